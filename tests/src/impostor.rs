@@ -4,7 +4,6 @@
 use crate::{
     Mesh,
     stranger::{Ask, Reply, stolen},
-    until,
 };
 use anyhow::{Context, Result};
 use async_trait::async_trait;
@@ -131,7 +130,8 @@ impl Impostor {
             ..Options::default()
         };
         let wire = Arc::new(Line(self.net.clone()));
-        let opening = Consensus::open(&self.data.join("raft"), self.me, options, wire);
+        let store = self.data.join("raft");
+        let opening = Consensus::open(&store, self.me, options, wire);
         let (consensus, _) = self.runtime.block_on(opening)?;
         drop(self.calls.consensus.set(consensus));
         Ok(())

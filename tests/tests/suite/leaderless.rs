@@ -84,7 +84,7 @@ fn lost_quorum_is_reported_once_and_so_is_its_return() -> Result<()> {
         messages.map(|message| message["event"].clone()).collect::<Vec<_>>()
     };
     let patience = Duration::from_secs(180);
-    until_within(patience, "the loss is reported", || (events() == ["called"]).then_some(()))?;
+    until_within(patience, "the loss is reported", || (events() == ["problem"]).then_some(()))?;
     let text = hook.taken()[0]["text"].to_string();
     assert!(
         text.contains("h1, h2: the mesh has no quorum. They do not reach h3, h4, h5."),
@@ -93,6 +93,6 @@ fn lost_quorum_is_reported_once_and_so_is_its_return() -> Result<()> {
     let status = String::from_utf8(mesh[0].hearten(&["status"])?.stdout)?;
     assert!(status.contains("NO QUORUM"), "{status}");
     mesh.hosts[2].start()?;
-    let both = || (events() == ["called", "resolved"]).then_some(());
+    let both = || (events() == ["problem", "resolved"]).then_some(());
     until_within(patience, "the return is reported", both)
 }
