@@ -18,10 +18,11 @@ use protocol::{
     types::{id::PeerId, time::Timestamp},
 };
 use std::{
+    collections::VecDeque,
     net::SocketAddr,
     path::PathBuf,
     sync::{
-        Arc, OnceLock,
+        Arc, Mutex, OnceLock, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
     time::{Duration, SystemTime},
@@ -35,6 +36,10 @@ struct Calls {
     /// How many times a host subscribed to the log.
     followed: AtomicUsize,
     consensus: OnceLock<Consensus>,
+    /// The frames of a forged log, for the hosts that subscribe.
+    forged: Mutex<VecDeque<Vec<u8>>>,
+    /// How many steps it was asked to confirm. It confirms all of them.
+    confirmed: AtomicUsize,
 }
 
 #[async_trait]
@@ -46,6 +51,12 @@ impl Handler for Calls {
         request: Vec<u8>,
     ) -> std::result::Result<Vec<u8>, String> {
         self.asked.fetch_add(1, Ordering::SeqCst);
+        if kind == StreamKind::Forward
+            && let Ok(Ask::Confirm(_)) = codec::decode(&request)
+        {
+            self.confirmed.fetch_add(1, Ordering::SeqCst);
+            return Ok(codec::encode(&Reply::Confirmed(Ok(()))));
+        }
         let group = self.consensus.get().ok_or("not now")?;
         if kind == StreamKind::Raft {
             return group.serve(from, &request).await.map_err(|error| error.to_string());
@@ -60,9 +71,16 @@ impl Handler for Calls {
 
     async fn gossip(&self, _from: PeerId, _message: Vec<u8>) {}
 
-    async fn follow(&self, _from: PeerId, _request: Vec<u8>, sink: FrameSink) {
+    async fn follow(&self, _from: PeerId, _request: Vec<u8>, mut sink: FrameSink) {
         self.followed.fetch_add(1, Ordering::SeqCst);
-        sink.closed().await;
+        while tokio::time::timeout(Duration::from_millis(10), sink.closed()).await.is_err() {
+            let frame = self.forged.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+            if let Some(frame) = frame
+                && sink.send(&frame).await.is_err()
+            {
+                return;
+            }
+        }
     }
 
     async fn join(&self, _: Vec<u8>, _: JoinBinding, _: SocketAddr) -> Vec<u8> {
@@ -118,6 +136,17 @@ impl Impostor {
 
     pub fn followed(&self) -> usize {
         self.calls.followed.load(Ordering::SeqCst)
+    }
+
+    pub fn confirmed(&self) -> usize {
+        self.calls.confirmed.load(Ordering::SeqCst)
+    }
+
+    /// Sends an encoded ledger to the next host that follows this one.
+    pub fn send_snapshot(&self, ledger: Vec<u8>) {
+        // The second kind of frame is a part of a snapshot. This one is the last part.
+        let frame = codec::encode(&(1_u8, ledger, true));
+        self.calls.forged.lock().unwrap_or_else(PoisonError::into_inner).push_back(frame);
     }
 
     /// Takes part in the Raft group with the store of the host. It stands for election when the

@@ -64,7 +64,24 @@ impl Mesh {
     }
 
     /// Adds an existing host.
-    pub fn add_host(&mut self, mut host: Host, labels: &str) -> Result<usize> {
+    pub fn add_host(&mut self, host: Host, labels: &str) -> Result<usize> {
+        let place = self.join(host, labels, &[])?;
+        // The first three hosts vote because of their tokens. A mesh of five has five voters.
+        if self.hosts.len() == VOTERS_MAX {
+            for host in &self.hosts[3..] {
+                self.hosts[0].ok(&["host", "promote", &host.name])?;
+            }
+        }
+        Ok(place)
+    }
+
+    /// Adds a host with a token that gives no vote.
+    pub fn add_member(&mut self) -> Result<usize> {
+        let host = Host::new(&self.folder(), &format!("h{}", self.hosts.len() + 1))?;
+        self.join(host, "", &["--member"])
+    }
+
+    fn join(&mut self, mut host: Host, labels: &str, token_options: &[&str]) -> Result<usize> {
         let address = host.address.to_string();
         let mut arguments =
             vec!["--name", &host.name, "--listen", &address, "--advertise", &address];
@@ -74,7 +91,7 @@ impl Mesh {
             arguments.extend(["--label", label]);
         }
         if let Some(founder) = self.hosts.first() {
-            let token = founder.ok(&["token", "create"])?;
+            let token = founder.ok(&[&["token", "create"], token_options].concat())?;
             let peer = founder.address.to_string();
             let mut join = vec!["join", "--via", &peer, token.trim()];
             join.extend(arguments);
@@ -91,12 +108,6 @@ impl Mesh {
             })?;
         }
         self.hosts.push(host);
-        // The first three hosts vote because of their tokens. A mesh of five has five voters.
-        if self.hosts.len() == VOTERS_MAX {
-            for host in &self.hosts[3..] {
-                self.hosts[0].ok(&["host", "promote", &host.name])?;
-            }
-        }
         Ok(self.hosts.len() - 1)
     }
 

@@ -5,17 +5,13 @@
 //! it does not send.
 
 use anyhow::{Context, Result, anyhow, bail};
+pub use node::daemon::{PeerRequest as Ask, PeerResponse as Reply};
 use node::{
     identity::PeerKey,
     net::StreamKind,
     setup::{data_dir, pinned_trust},
 };
-use protocol::{
-    codec,
-    ledger::outcome::Outcome,
-    record::{Entry, Position},
-    types::id::PeerId,
-};
+use protocol::codec;
 use quinn::crypto::rustls::QuicClientConfig;
 use rustls::{
     DigitallySignedStruct, SignatureScheme,
@@ -26,7 +22,6 @@ use rustls::{
     crypto::ring,
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
-use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, path::Path, sync::Arc, time::Duration};
 use tokio::{runtime::Runtime, time::timeout};
 
@@ -65,28 +60,6 @@ pub fn config(papers: &Papers, protocol: &str) -> Result<quinn::ClientConfig> {
         .with_client_cert_resolver(Arc::new(own));
     tls.alpn_protocols = vec![[protocol.as_bytes(), &papers.mesh].concat()];
     Ok(quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(tls)?)))
-}
-
-/// Requests between agents on a forward stream. The order of the variants is part of the protocol.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum Ask {
-    Propose(Entry),
-    Hear(protocol::types::health_report::SignedReport),
-    Probe(PeerId),
-    Join { request: Vec<u8>, exporter: [u8; 32], public_key: [u8; 32] },
-}
-
-/// Answers to [`Ask`]. The order of the variants is part of the protocol.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub enum Reply {
-    /// The position of the entry and the ledger's answer to it.
-    Proposed(Option<Position>, Outcome),
-    NotLeader(Option<PeerId>),
-    Heard,
-    Saw(protocol::record::ProbeResult),
-    Joined(Vec<u8>),
-    /// The request failed, with the reason.
-    Refused(String),
 }
 
 #[derive(Debug)]

@@ -28,7 +28,12 @@ pub(crate) async fn ask(daemon: &Daemon, voter: PeerId, asked: &Assignment) -> I
     };
     let (incident, attempt) = (asked.incident, asked.attempt);
     let micros = began.elapsed().as_micros();
-    tracing::debug!(%incident, attempt, %voter, ?answer, micros, "a voter answered whether a step may start");
+    match &answer {
+        Ok(()) => tracing::info!(%incident, attempt, %voter, micros, "a voter confirmed a step"),
+        Err(why) => {
+            tracing::info!(%incident, attempt, %voter, why, "a voter did not confirm a step")
+        }
+    }
     Input::Confirmed { voter, incident, attempt, answer }
 }
 

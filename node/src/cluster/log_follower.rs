@@ -130,7 +130,10 @@ pub(crate) async fn bring(daemon: Arc<Daemon>) {
         };
         let from = source.peer();
         let before = daemon.followed.borrow().clone();
-        let why = follow(&daemon, source, &mut told).await;
+        let why = tokio::select! {
+            why = follow(&daemon, source, &mut told) => why,
+            () = voter_search::compare_regularly(&daemon, from) => continue,
+        };
         tracing::debug!(%from, why, "the follow stream ended");
         // A host that is not a voter ends the stream at once, without sending anything.
         if *daemon.followed.borrow() == before {
@@ -266,6 +269,9 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, told: &mut Instant) ->
             Ok(Ok(None)) => return "it ended the stream",
             Ok(Ok(Some(bytes))) => codec::decode::<Frame>(&bytes),
         };
+        if !daemon.trust.chain().may_vote(source.peer()) {
+            return "it may no longer vote";
+        }
         match frame {
             Ok(Frame::Committed(position, entry)) => {
                 let entry = entry.map(|entry| *entry);
@@ -281,9 +287,6 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, told: &mut Instant) ->
                 }
             }
             Ok(Frame::Standing { term, leader, voters, learners }) => {
-                if !daemon.trust.chain().may_vote(source.peer()) {
-                    return "it may no longer vote";
-                }
                 *told = Instant::now();
                 let standing = RaftStatus { term, leader, leads: false, voters, learners };
                 daemon.followed.send_if_modified(|known| {

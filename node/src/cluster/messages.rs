@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// One request on a `Forward` stream. Sent over the network: add new variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum PeerRequest {
+pub enum PeerRequest {
     /// Append an entry to the log. For the leader.
     Propose(Entry),
     /// Process a health report without waiting for gossip.
@@ -58,7 +58,7 @@ pub(crate) enum PeerRequest {
 
 /// The response to a [`PeerRequest`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) enum PeerResponse {
+pub enum PeerResponse {
     /// The outcome of the entry, and its position in the log. There is no position if it was
     /// refused before it was appended.
     Proposed(Option<Position>, Outcome),

@@ -6,12 +6,13 @@
 use crate::{
     cluster::messages::{PeerRequest, PeerResponse},
     daemon::context::Daemon,
-    net::{Contacts, StreamKind},
+    net::{Contact, Contacts, StreamKind},
 };
 use consensus::run_blocking;
 use futures::{StreamExt, stream::FuturesUnordered};
 use protocol::{
     codec,
+    ledger::Ledger,
     record::trust_document::TrustChain,
     types::{id::PeerId, rendezvous_hash},
 };
@@ -22,6 +23,44 @@ const ASKED_AT_ONCE: usize = 8;
 
 /// Time limit for each answer.
 const ASK_WITHIN: Duration = Duration::from_secs(1);
+
+/// How often a host without a vote compares its trust document with that of another voter.
+const COMPARE_EVERY: Duration = Duration::from_secs(60);
+
+/// How to reach every member. `known` is the current address book.
+///
+/// The keys of voters come from the trust document. Otherwise, one voter could send a ledger in which
+/// all voters have its own key, and confirm steps in their names. A voter also stays reachable while
+/// this host replays the part of the log from before that voter joined.
+pub(crate) fn contacts(ledger: &Ledger, trust: &TrustChain, known: &Contacts) -> Contacts {
+    let members = ledger.roster().members();
+    let mut all: Contacts =
+        members.map(|(peer, member)| (peer, Contact::from(&member.card))).collect();
+    for (peer, public_key) in trust.voters() {
+        let listed = all.remove(&peer);
+        let has_left = listed.is_none() && ledger.roster().current_or_former(peer).is_some();
+        let mut candidates = listed.iter().chain(known.get(&peer));
+        let genuine = candidates.find(|contact| contact.public_key == public_key && !has_left);
+        all.extend(genuine.map(|contact| (peer, *contact)));
+    }
+    all
+}
+
+/// Asks the other voters in turn for the trust document, because the voter that this host follows
+/// could hide its own demotion. Never returns.
+pub(crate) async fn compare_regularly(daemon: &Arc<Daemon>, followed: PeerId) {
+    for turn in 0.. {
+        tokio::time::sleep(COMPARE_EVERY).await;
+        let voters = daemon.trust.chain().voters();
+        let others = voters.keys().filter(|peer| ![followed, daemon.me].contains(peer));
+        let other = others.cycle().nth(turn % voters.len().max(1)).copied();
+        if let Some(other) = other
+            && let Some((trust, _)) = ask(daemon, other).await
+        {
+            pin(daemon, trust).await;
+        }
+    }
+}
 
 /// Asks some hosts of the mesh, and takes over what is newer. Each attempt asks other hosts.
 pub(crate) async fn search(daemon: &Arc<Daemon>, tried: u64) {

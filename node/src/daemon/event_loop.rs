@@ -1,14 +1,9 @@
 //! The event loop: passes one input at a time to the agent and starts the resulting outputs.
 
 use super::effects;
-use crate::{
-    cluster::voter_search,
-    daemon::context::Daemon,
-    net::{Contact, Contacts},
-    setup::known_hosts,
-};
+use crate::{cluster::voter_search, daemon::context::Daemon, setup::known_hosts};
 use consensus::run_blocking;
-use protocol::agent::{Agent, Input, TICK};
+use protocol::agent::{Input, TICK};
 use std::sync::{Arc, atomic::Ordering};
 use tokio::sync::mpsc;
 
@@ -44,17 +39,19 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
             let changed = (position != before).then(|| {
                 let trust = agent.ledger().mesh().map(|mesh| &mesh.trust);
                 let pinned = daemon.trust.chain();
-                (members(&agent), trust.filter(|trust| **trust != *pinned).cloned())
+                trust.filter(|trust| **trust != *pinned).cloned()
             });
             (outputs, changed)
         };
         let millis = u64::try_from(now.mono.as_millis()).unwrap_or(u64::MAX);
         daemon.last_loop_at.store(millis, Ordering::Relaxed);
-        if let Some((book, trust)) = changed {
+        if let Some(trust) = changed {
             if let Some(trust) = trust {
                 voter_search::pin(&daemon, trust).await;
             }
-            if *daemon.book.entries() != book && !book.is_empty() {
+            let (trust, known) = (daemon.trust.chain(), daemon.book.entries());
+            let book = voter_search::contacts(daemon.agent().ledger(), &trust, &known);
+            if *known != book && !book.is_empty() {
                 daemon.book.set(book);
                 keep_hosts(&daemon);
             }
@@ -73,10 +70,4 @@ fn keep_hosts(daemon: &Arc<Daemon>) {
             tracing::warn!(%error, "could not save the addresses and keys of the other hosts");
         }
     }));
-}
-
-/// How to reach every member.
-fn members(agent: &Agent) -> Contacts {
-    let members = agent.ledger().roster().members();
-    members.map(|(peer, member)| (peer, Contact::from(&member.card))).collect()
 }

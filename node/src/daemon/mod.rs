@@ -33,7 +33,10 @@ pub(crate) mod startup;
 pub(crate) mod test_hooks;
 
 #[doc(hidden)]
-pub use crate::cluster::fuzz_targets::MESSAGES;
+pub use crate::cluster::{
+    fuzz_targets::MESSAGES,
+    messages::{PeerRequest, PeerResponse},
+};
 
 pub use startup::{Running, run};
 pub use test_hooks::{EffectRunner, StepObserver, TestHooks};

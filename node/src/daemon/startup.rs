@@ -222,8 +222,7 @@ async fn assemble(
     let replica = saved_state::load::<Ledger>(data, replica_cache::LEDGER);
     let contacts = |ledger: &Ledger| {
         let mut known = known_hosts::load(data);
-        let members = ledger.roster().members();
-        known.extend(members.map(|(peer, member)| (peer, Contact::from(&member.card))));
+        known.extend(crate::cluster::voter_search::contacts(ledger, &trust, &known));
         known
     };
     let book = Arc::new(Book::new(contacts(&replica)));

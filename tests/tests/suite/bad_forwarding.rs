@@ -340,7 +340,7 @@ fn others_speak_for_themselves(mesh: &mut Mesh, thief: &Thief, incident: Inciden
     };
     let signature = thief.papers.key.sign(&report.signed_bytes()).to_vec();
     let heard = thief.ask(mesh, &Ask::Hear(SignedReport { report, signature }))?;
-    ensure!(heard == Reply::Heard, "{heard:?}");
+    ensure!(matches!(heard, Reply::Heard), "{heard:?}");
     until("the forged report is dropped", || {
         (mesh[leader].counter("reports_dropped").ok()? > before).then_some(())
     })?;

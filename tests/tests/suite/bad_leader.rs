@@ -113,7 +113,7 @@ fn only_voters_can_lead_and_no_one_can_use_up_the_terms() -> Result<()> {
     mesh.apply("[limits]\nat_once = 2\n").map(drop)
 }
 
-const DOCUMENTS: &str = r#"
+pub(crate) const DOCUMENTS: &str = r#"
 [[check]]
 name    = "disk"
 every   = "1h"
@@ -159,13 +159,13 @@ fn take_over(mesh: &mut Mesh, impostor: &Impostor) -> Result<()> {
     }
 }
 
-fn opened(peer: PeerId, check: &str) -> Result<Record> {
+pub(crate) fn opened(peer: PeerId, check: &str) -> Result<Record> {
     let (check, since) = (Name::parse(check)?, now()?);
     let trigger = Trigger::Check { check, verdict: Verdict::Fail, since, summary: String::new() };
     Ok(Record::Opened { peer, trigger })
 }
 
-fn assigned(incident: IncidentId, worker: PeerId) -> Result<Record> {
+pub(crate) fn assigned(incident: IncidentId, worker: PeerId) -> Result<Record> {
     let start_by = now()?.plus(Duration::from_secs(60));
     let until = start_by.plus(Duration::from_secs(100));
     let (attempt, step, part) = (1, 0, Part::Act);

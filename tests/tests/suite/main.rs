@@ -20,6 +20,7 @@ mod evidence;
 mod fence;
 mod fencing;
 mod floods;
+mod forged_log;
 mod guarded;
 mod haproxy;
 mod healing;

@@ -144,3 +144,35 @@ fn five_voters_cover_all_zones_and_a_spare_replaces_a_lost_one() {
     })
     .unwrap();
 }
+
+#[test]
+#[ignore = "slow"]
+fn hosts_return_and_join_after_all_first_voters_were_replaced() -> anyhow::Result<()> {
+    let mut mesh = Mesh::sized(1)?;
+    let (absent, neighbor) = (mesh.add_member()?, mesh.add_member()?);
+    until("it knows its neighbor", || mesh[absent].peer("h3"))?;
+    mesh.hosts[absent].stop()?;
+    let successor = mesh.add("")?;
+    mesh.add("")?;
+    until("three vote", || (voters(&mesh, 0).len() == 3).then_some(()))?;
+    let key = mesh.key();
+    mesh.hosts[0].kill()?;
+    until("the founder is removed", || {
+        mesh[successor].ok(&["host", "remove", "h1", "--force", "--key", &key]).ok()
+    })?;
+
+    // Both replay a log that begins with a voter that no longer exists.
+    mesh.hosts[absent].start()?;
+    let token = mesh[successor].ok(&["token", "create", "--member", "--key", &key])?;
+    let mut new = tests::Host::new(&mesh.folder(), "h6")?;
+    let address = new.address.to_string();
+    new.start_with(
+        &["up", token.trim(), "--name", "h6", "--listen", &address, "--http", "off"],
+        &[],
+    )?;
+    mesh.apply_at(neighbor, &note("later"))?;
+    for host in [&mesh[absent], &new] {
+        until("it follows the new voters", || (host.revision().ok()? == 1).then_some(()))?;
+    }
+    Ok(())
+}

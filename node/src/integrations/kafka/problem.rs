@@ -9,7 +9,7 @@ use std::{
 
 /// Why a stream, or one of its partitions, cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct StreamProblem {
+pub struct StreamProblem {
     pub(crate) stream: Name,
     /// `None` if the whole stream is affected.
     pub(crate) partition: Option<u32>,
