@@ -6,8 +6,9 @@ use crate::common::{
     id, ordered,
 };
 use protocol::{
+    agent::Input,
     ledger::incident::{Incident, Subject},
-    record::{Record, operator_command::Action},
+    record::{ProbeResult, Record, operator_command::Action},
     types::{id::RaftId, incident_state::IncidentState, refusal::Refusal},
 };
 
@@ -82,4 +83,16 @@ fn votes_can_only_be_taken_away_while_most_voters_stay_healthy() {
     assert_eq!(quorum(&driver, 2), Err(Refusal::QuorumLost { healthy: 1, voters: 3 }));
     assert_eq!(quorum(&driver, 3), Ok(()), "the lost one can be removed");
     assert_eq!(quorum(&driver, 9), Ok(()), "it does not vote");
+}
+
+#[test]
+fn suspicion_does_not_make_a_healthy_voter_count_as_lost() {
+    let mut driver = mesh();
+    driver.pass(400_000);
+    for _ in 0..20 {
+        driver.tell(1, Input::Suspected { peer: id(3), seen: ProbeResult::NoAnswer });
+        assert_eq!(driver.hosts[&1].agent.keeps_quorum(|peer| peer == id(2)), Ok(()));
+        driver.pass(100);
+    }
+    assert!(about_vote(&driver).is_none(), "{}", driver.history());
 }

@@ -42,6 +42,9 @@ impl Leader {
         peer: PeerId,
         seen: ProbeResult,
     ) {
+        if context.ledger.roster().member(peer).is_none() {
+            return;
+        }
         let at = context.clock.now(now);
         let silences = &mut self.silence;
         if seen.is_silence() {

@@ -32,8 +32,12 @@ impl Agent {
         let group = &self.context.standing.voters;
         let is_healthy = |(peer, store): (&PeerId, &RaftId)| {
             let member = self.context.ledger.roster().member(*peer);
-            member.is_some_and(|member| member.card.raft_id == *store)
-                && self.leader.is_heard(&self.context, *peer)
+            // Suspicions of other hosts don't count, or a member could prevent every demotion.
+            member.is_some_and(|member| {
+                member.card.raft_id == *store && member.standing == MemberStatus::Running
+            }) && self.context.view.is_alive(*peer) != Some(false)
+                && !self.context.ledger.incidents.is_silent(*peer)
+                && !self.context.wards.missed().any(|(missed, _)| missed == *peer)
         };
         let left = group.iter().filter(|(peer, _)| !loses_vote(**peer));
         let healthy = left.filter(|voter| is_healthy(*voter)).count();
@@ -91,7 +95,11 @@ impl Leader {
         // is down.
         let alive = peer == context.card.id
             || (self.is_heard(context, peer) && !context.is_of_another_cell(peer));
-        let silent_since = context.view.since(peer).filter(|_| !alive);
+        // Any member can send a suspicion, so a suspicion says nothing about how long a host is gone.
+        let unheard =
+            context.view.since(peer).filter(|_| context.view.is_alive(peer) == Some(false));
+        let attested = context.ledger.incidents.silence_of(peer).map(|one| one.trigger.since());
+        let silent_since = unheard.or(attested).filter(|_| !alive);
         let healthy = alive
             && member.standing == MemberStatus::Running
             && !context.ledger.has_bad_store(peer);
