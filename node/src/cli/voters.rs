@@ -73,5 +73,10 @@ fn list(session: &Session) -> Result<(), Failure> {
     let status: StatusView = session.ask_for(Query::Status)?;
     let may_vote = status.hosts.into_iter().filter(|row| row.role != Role::Member);
     let names: Vec<String> = may_vote.map(|row| row.name).collect();
+    if names.len() < 3 {
+        format::message(
+            "warning: fewer than three hosts may vote, so only one does, and repairs stop if it fails: use `hearten host promote NAME`",
+        );
+    }
     format::data(&format!("{}\n", names.join("\n")))
 }

@@ -42,7 +42,10 @@ impl Handler for PeerRequestHandler {
         let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
         match kind {
             StreamKind::Raft if !daemon.trust.chain().may_vote(from) => {
-                Err("the caller may not vote".to_owned())
+                let name = daemon.agent().ledger().roster().name(from);
+                Err(format!(
+                    "{name} may not vote: an operator can allow it with `hearten host promote {name}`"
+                ))
             }
             StreamKind::Raft if !daemon.raft_is_open.load(Ordering::Relaxed) => {
                 Err("this host is still checking whether its data is current".to_owned())

@@ -252,6 +252,14 @@ async fn leave(daemon: &Daemon) -> Result<Value, Failure> {
         let agent = daemon.agent();
         // The last host can always leave.
         if agent.ledger().roster().members().count() > 1 {
+            // Otherwise, workers would wait for its confirmation forever.
+            if agent.ledger().may_vote(daemon.me) {
+                let name = &agent.card().name;
+                let message = format!(
+                    "{name} may vote, so it cannot leave: run `hearten host demote {name}` first, with the operator key"
+                );
+                return Err(Failure::new(Exit::Conflict, message));
+            }
             agent.keeps_quorum(|peer| peer == daemon.me)?;
         }
     }

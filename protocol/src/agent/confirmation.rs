@@ -138,8 +138,11 @@ impl AgentContext {
         };
         let others = allowed.iter().filter(|peer| !self.standing.voters.contains_key(peer));
         let asked = seated.filter(|peer| allowed.contains(peer)).chain(others);
+        // A forged ledger must not lower the number of seats.
+        let seats = usize::try_from(self.ledger.settings().voters_max)
+            .map_or(SEATS_MAX, |max| max.max(SEATS_MAX));
         // Half of an odd number and one more, which is half of the next even number.
-        let needed = allowed.len().min(SEATS_MAX).div_ceil(2).max(1);
+        let needed = allowed.len().min(seats).div_ceil(2).max(1);
         (asked.take(ASKED_MAX).copied().collect(), needed)
     }
 

@@ -173,7 +173,10 @@ impl TrustChain {
     /// Adds a voter that joined with a token, unless the token admits no voters, or no further
     /// ones. Returns whether it was added.
     pub fn admit(&mut self, vote: TokenVote) -> bool {
+        let Action::CreateToken(grant) = &vote.order.order.action else { return false };
+        let used = self.by_token.iter().filter(|known| known.order == vote.order).count();
         let is_admitted = self.voters().len() < VOTERS_BY_TOKEN
+            && u32::try_from(used).is_ok_and(|used| used < grant.uses)
             && !self.may_vote(vote.peer)
             && vote.is_valid(&self.mesh_id(), &self.newest().trust);
         if is_admitted {

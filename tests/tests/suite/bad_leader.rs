@@ -78,7 +78,10 @@ fn only_voters_can_lead_and_no_one_can_use_up_the_terms() -> Result<()> {
         let to = store_of(&stores, &host.name)?;
         for claimed in [term + RAISE, u64::MAX] {
             let refused = lead(host, &papers, [7, to], claimed)?.err().context("it follows")?;
-            ensure!(refused.contains("may not vote"), "{refused}");
+            ensure!(
+                refused.contains("h4 may not vote") && refused.contains("host promote h4"),
+                "{refused}"
+            );
         }
         ensure!(group(host)?.0 < term + RAISE, "{} has followed a member", host.name);
     }

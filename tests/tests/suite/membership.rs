@@ -128,6 +128,8 @@ fn clean_stop_or_leave_opens_no_incident() {
     let mut mesh = Mesh::sized(4).unwrap();
     let gone = (1..4).find(|n| mesh[0].peer(&mesh[*n].name).unwrap()["role"] == "member").unwrap();
     let gone_name = mesh[gone].name.clone();
+    mesh[gone].refused(&["leave"], 5, &["may vote", "hearten host demote"]).unwrap();
+    mesh[gone].ok(&["host", "demote", &mesh[gone].name, "--key", &mesh.key()]).unwrap();
     mesh[gone].ok(&["leave"]).unwrap();
     assert_eq!(mesh.hosts[gone].ended().unwrap(), 0, "the agent ends by itself");
     until("nobody shows the host that left", || mesh[0].peer(&gone_name).is_none().then_some(()))
