@@ -364,6 +364,9 @@ impl Agent {
     }
 
     fn restore(&mut self, ledger: Arc<Ledger>) {
+        // The snapshot may contain a new revision. Incidents that this host knows can still finish.
+        let known = self.context.ledger.open_incidents().filter(|one| self.context.may_finish(one));
+        self.context.finishing = known.map(|incident| incident.id).collect();
         self.context.ledger = ledger;
         #[cfg(feature = "mistakes")]
         if crate::fault_injection::is_active(
