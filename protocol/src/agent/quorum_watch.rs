@@ -97,7 +97,7 @@ impl Agent {
             }
         } else if self.quorum.sending.is_empty() {
             let library = self.context.ledger.library();
-            let mut notifiers = library.for_the_mesh(&self.context.card.labels);
+            let mut notifiers = library.for_the_mesh(&self.context.labels());
             if !is_lost {
                 notifiers.retain(|name| library.notifier(name).is_some_and(|n| n.policy.recovery));
             }

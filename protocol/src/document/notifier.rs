@@ -162,6 +162,7 @@ pub struct MeshSettings {
     pub storm_calm: Duration,
     pub check_in: Option<CheckIn>,
     pub notify_on_hold: Duration,
+    pub signed_labels: bool,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they
@@ -193,6 +194,7 @@ impl Default for MeshSettings {
             storm_calm: Duration::from_secs(300),
             check_in: None,
             notify_on_hold: Duration::from_secs(300),
+            signed_labels: false,
         }
     }
 }

@@ -136,7 +136,8 @@ impl DocumentStore {
 
     /// The labels that a host reports. Those in its `[[host]]` document win.
     pub fn labels_of(&self, card: &PeerInfo) -> Labels {
-        let mut labels = card.labels.clone();
+        let mut labels =
+            if self.settings().signed_labels { Labels::new() } else { card.labels.clone() };
         labels.extend(self.host(&card.name).into_iter().flat_map(|host| host.labels.clone()));
         labels
     }

@@ -132,9 +132,12 @@ impl Roster {
         let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
         record_limits::check_host(card).map_err(not_allowed)?;
         let old_name = self.member(card.id).map(|member| &member.card.name);
-        if old_name != Some(&card.name) && library.host(&card.name).is_some() {
+        let is_described = |name: &Name| library.host(name).is_some();
+        if old_name != Some(&card.name)
+            && (is_described(&card.name) || old_name.is_some_and(is_described))
+        {
             // Neighbors would act on the host that the document describes.
-            let why = "a host can't take a name that has a [[host]] document: remove that document, then rename the host";
+            let why = "a host can't take or give up a name that has a [[host]] document: remove that document, then rename the host";
             return Err(not_allowed(why.to_owned()));
         }
         self.name_is_free(&card.name, card.id)?;

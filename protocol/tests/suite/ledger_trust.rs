@@ -92,3 +92,21 @@ fn another_host_can_verify_a_vote_from_a_token() {
     let id = voted.mesh_id();
     assert_eq!(voted.clone().verify(&id), Ok(voted));
 }
+
+#[test]
+fn host_cannot_choose_or_escape_signed_labels() {
+    let mut mesh = Mesh::of(3);
+    let described = "[[host]]\nname = \"web-2\"\nlabels = { tier = \"web\" }\n";
+    mesh.documents(&format!("[mesh]\nsigned_labels = true\n{described}")).expect("valid");
+    for (n, signed) in [(2, Some("web")), (3, None)] {
+        let mut peer = card(n);
+        peer.labels.insert("tier".to_owned(), "db".to_owned());
+        mesh.done(n, Record::PeerStarted { peer });
+        let labels = &mesh.ledger.roster().member(id(n)).expect("a member").labels;
+        assert_eq!(labels.get("tier").map(String::as_str), signed);
+    }
+    let mut peer = card(2);
+    peer.name = crate::common::name("other");
+    let refusal = mesh.refused(2, Record::PeerStarted { peer });
+    assert!(refusal.to_string().contains("[[host]] document"), "{refusal}");
+}

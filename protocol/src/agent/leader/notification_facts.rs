@@ -72,8 +72,8 @@ impl AgentContext {
         ]
         .map(|(fact, value)| (fact.to_owned(), value))
         .into();
-        let labels = self.card.labels.iter();
-        facts.extend(labels.map(|(label, value)| (format!("{LABEL}{label}"), value.clone())));
+        let labels = self.labels().into_iter();
+        facts.extend(labels.map(|(label, value)| (format!("{LABEL}{label}"), value)));
         let (title, text) = fill_templates(notifier, &mut facts, title, text);
         Some(Notification {
             incident: NO_INCIDENT,

@@ -55,6 +55,8 @@ table! {
     storm_calm: Value::Duration { min: Duration::from_millis(1), max: DAY }, example = "5m";
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
+    /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
+    signed_labels: Value::Boolean, default = "false";
     /// An external service that expects regular calls, and notifies someone if the whole mesh is gone.
     check_in: Value::Table(&CHECK_IN), example = "{ url = \"https://hc-ping.com/UUID\" }";
 }
@@ -107,6 +109,7 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         storm_calm,
         check_in: reader.table("check_in").and_then(|table| check_in(&table)),
         notify_on_hold: reader.duration("notify_on_hold")?,
+        signed_labels: reader.boolean("signed_labels"),
     })
 }
 
