@@ -144,6 +144,11 @@ impl Consensus {
         self.inner.lines.me
     }
 
+    /// The index of the last entry in the local log.
+    pub fn last_index(&self) -> u64 {
+        self.inner.log.last().map_or(0, |last| last.index)
+    }
+
     /// Founds a group whose only member is this peer.
     ///
     /// # Errors

@@ -57,7 +57,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Trust { .. }
         | PeerResponse::Later { .. }
         | PeerResponse::Confirmed(_)
-        | PeerResponse::Started(_) => {
+        | PeerResponse::Started { .. } => {
             Err(ForwardError::Failed("it sent an unexpected answer".to_owned()))
         }
     }

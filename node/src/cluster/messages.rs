@@ -86,8 +86,14 @@ pub enum PeerResponse {
     },
     /// Whether the attempt may start, or why the voter does not agree.
     Confirmed(Result<(), String>),
-    /// The newest start of the host that asked, with its signature.
-    Started(Option<Box<PeerInfo>>),
+    /// What the receiver knows about the host that asked.
+    Started {
+        /// Its newest start, with its signature.
+        newest: Option<Box<PeerInfo>>,
+        /// From the leader: the last log index that the store of this start has acknowledged.
+        acknowledged: Option<u64>,
+        trust: Box<TrustChain>,
+    },
 }
 
 impl PeerRequest {

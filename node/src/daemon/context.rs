@@ -68,6 +68,7 @@ pub(crate) struct Daemon {
     pub(crate) watched: watch_channel::Sender<BTreeSet<PeerId>>,
     /// Whether this host takes part in the Raft group. First, it has to know that its data is current.
     pub(crate) raft_is_open: Arc<AtomicBool>,
+    pub(crate) starts: crate::daemon::start_counter::Starts,
     /// Set when this host knows that its data directory is an old copy.
     pub(crate) outdated: watch_channel::Sender<Option<crate::daemon::old_copy::Outdated>>,
     /// The last unknown host that has answered. Locked while one is asked.

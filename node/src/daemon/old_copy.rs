@@ -6,6 +6,10 @@
 //!
 //! An old copy of the first host may know no other host. So it also asks hosts that call it, if it
 //! does not know them. Only this host can sign its starts, so it can believe anyone.
+//!
+//! A copy from the time while the agent ran knows the newest start. Two other signs reveal it: the
+//! leader has received acknowledgments for entries that are missing, or other hosts have become voters
+//! although this host believes that it is the only one.
 
 use super::{replica_cache, start_counter};
 use crate::{
@@ -18,6 +22,7 @@ use crate::{
 use anyhow::Context;
 use protocol::{
     codec,
+    record::trust_document::{TrustChain, VOTERS_BY_TOKEN},
     types::{id::PeerId, peer_info::PeerInfo},
 };
 use std::{
@@ -64,7 +69,7 @@ pub(super) async fn ask_others(daemon: &Daemon) {
     let request = codec::encode(&PeerRequest::NewestStart);
     let asking = asked.iter().map(|peer| async {
         let answer = daemon.net().request(*peer, StreamKind::Forward, &request, ASK_WITHIN).await;
-        hear(daemon, answer)
+        hear(daemon, *peer, answer)
     });
     let answers = futures::future::join_all(asking).await;
     let answered = asked.iter().zip(answers).filter(|(_, answered)| *answered);
@@ -100,27 +105,54 @@ pub(crate) fn ask_stranger(daemon: &Arc<Daemon>, stranger: Contact) {
         if answer.is_ok() {
             *turn = Some(stranger);
         }
-        hear(&daemon, answer);
+        hear(&daemon, peer_id(&stranger.public_key), answer);
         tokio::time::sleep(PAUSE).await;
     });
 }
 
 /// Looks at the answer of another host. Returns whether there was one.
-fn hear(daemon: &Daemon, answer: Result<Vec<u8>, NetError>) -> bool {
+fn hear(daemon: &Daemon, from: PeerId, answer: Result<Vec<u8>, NetError>) -> bool {
     let answer = answer.ok().and_then(|answer| codec::decode(&answer).ok());
-    let Some(PeerResponse::Started(start)) = answer else { return false };
+    let Some(PeerResponse::Started { newest, acknowledged, trust }) = answer else { return false };
     let own = daemon.agent().card().clone();
-    if let Some(newest) = start.filter(|newest| own.is_outdated_by(newest)) {
+    let Some(newest) = newest.filter(|newest| own.has_signed(newest)) else { return true };
+    let has_lost_entries = daemon.trust.chain().may_vote(from)
+        && newest.raft_id == own.raft_id
+        && acknowledged.is_some_and(|index| index > daemon.consensus.last_index());
+    if own.is_outdated_by(&newest)
+        || daemon.starts.contradicts(newest.generation, newest.run.id)
+        || has_lost_entries
+        || has_missed_voters(daemon, from, &trust)
+    {
         is_outdated(daemon, *newest, false);
     }
     true
 }
 
+/// Whether this host votes alone, although `from` proves that it belongs to a complete group of
+/// voters. The only voter commits every change of the voters itself, so it cannot miss one.
+fn has_missed_voters(daemon: &Daemon, from: PeerId, proof: &TrustChain) -> bool {
+    let votes_alone = daemon.consensus.standing().borrow().voters.keys().eq([&daemon.me]);
+    let ledger = daemon.consensus.ledger();
+    let Some(mut trust) = ledger.mesh().map(|mesh| mesh.trust.clone()) else { return false };
+    votes_alone
+        && ledger.position().index >= daemon.consensus.last_index()
+        && !trust.may_vote(from)
+        && trust.learn(proof) == Ok(true)
+        && trust.may_vote(from)
+        && trust.voters().len() >= VOTERS_BY_TOKEN
+}
+
 /// The answer to a host that asks for its newest start.
 pub(crate) fn newest_start(daemon: &Daemon, from: PeerId) -> PeerResponse {
-    let agent = daemon.agent();
-    let member = agent.ledger().roster().member(from);
-    PeerResponse::Started(member.map(|member| Box::new(member.card.clone())))
+    let newest =
+        daemon.agent().ledger().roster().member(from).map(|member| Box::new(member.card.clone()));
+    let group = daemon.consensus.standing().borrow().clone();
+    let lag = newest.as_ref().and_then(|newest| group.lags.get(&newest.raft_id));
+    // A later leader can replace entries that are not committed, so those prove nothing.
+    let acknowledged =
+        lag.map(|lag| group.last_log.saturating_sub(lag.entries).min(group.applied.index));
+    PeerResponse::Started { newest, acknowledged, trust: Box::new((*daemon.trust.chain()).clone()) }
 }
 
 /// Waits until this host knows that its data is outdated.
@@ -133,7 +165,7 @@ pub(super) async fn found(daemon: &Daemon) -> anyhow::Result<()> {
     if found.is_some_and(|found| found.is_copied) {
         DepartureMarker::Copied.keep(&daemon.data)?;
         anyhow::bail!(
-            "another agent with the key of this host has started: the data directory {} was copied; this agent ends, and the other one continues",
+            "another agent with the key of this host has started: the data directory {} was copied; this agent ends, and the other one continues; to add this machine, join with a new token and an empty data directory",
             daemon.data.display()
         );
     }
@@ -164,7 +196,7 @@ pub(super) fn rejoin(
     tracing::error!(
         newest_start = newest.generation,
         ?moved_to,
-        "the data directory is an old copy, such as a restored backup; this host returns as a new member, and runs no step that was assigned before"
+        "the data directory is an old copy, such as a restored backup; this host returns as a new member, and runs no step that was assigned before; `hearten incident list --open` shows whether an incident needs your decision"
     );
     Ok(())
 }

@@ -5,50 +5,57 @@
 //! it, this host tells the mesh that it may have forgotten steps that it has run.
 
 use crate::{durable_file, setup::SetupError};
-use std::path::Path;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, path::Path};
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Starts {
+const FILE: &str = "generation";
+
+/// How many starts are remembered that the log does not have yet.
+const IDS_MAX: usize = 1_000;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Starts {
     pub(super) count: u64,
     /// The first start after the data was restored.
     pub(super) restored_at: Option<u64>,
+    /// The random IDs of recent starts, by number.
+    ids: BTreeMap<u64, u64>,
 }
 
 impl Starts {
-    fn read(text: &str) -> Option<Self> {
-        let mut numbers = text.split_whitespace().map(|word| word.parse::<u64>().ok());
-        let count = numbers.next()??;
-        let restored_at = match numbers.next() {
-            Some(number) => Some(number?),
-            None => None,
-        };
-        Some(Self { count, restored_at })
+    /// Whether this data directory has used the same number for another start. An old copy does
+    /// this if it starts several times before it reaches the mesh.
+    pub(super) fn contradicts(&self, number: u64, id: u64) -> bool {
+        self.ids.get(&number).is_some_and(|own| *own != id)
     }
 
-    fn store(self, data: &Path) -> Result<(), SetupError> {
-        let path = data.join("generation");
-        let restored_at = self.restored_at.map_or_else(String::new, |at| format!(" {at}"));
-        let text = format!("{}{restored_at}", self.count);
-        durable_file::write_durably(&path, text.as_bytes(), durable_file::PRIVATE)
+    fn load(data: &Path) -> Result<Self, SetupError> {
+        let path = data.join(FILE);
+        let bytes = durable_file::read_if_present(&path).map_err(SetupError::file(&path))?;
+        let reason = "delete this file, and start the agent again".to_owned();
+        bytes.map_or(Ok(Self::default()), |bytes| {
+            durable_file::unseal(&bytes).ok_or(SetupError::Damaged { path, reason })
+        })
+    }
+
+    fn store(&self, data: &Path) -> Result<(), SetupError> {
+        let path = data.join(FILE);
+        durable_file::write_durably(&path, &durable_file::seal(self), durable_file::PRIVATE)
             .map_err(SetupError::file(&path))
     }
 }
 
-/// Counts a start. The new number is on disk before it is used. `in_log` is the newest start of this
-/// host in its log.
-pub(super) fn next(data: &Path, in_log: u64) -> Result<Starts, SetupError> {
-    let path = data.join("generation");
-    let before = match durable_file::read_if_present(&path).map_err(SetupError::file(&path))? {
-        None => Starts::default(),
-        Some(bytes) => {
-            std::str::from_utf8(&bytes).ok().and_then(Starts::read).ok_or_else(|| {
-                let reason = "it holds no number".to_owned();
-                SetupError::Damaged { path: path.clone(), reason }
-            })?
-        }
-    };
-    let restored_at = before.restored_at.filter(|at| in_log < *at);
-    let starts = Starts { count: before.count + 1, restored_at };
+/// Counts the start with this ID. The new number is on disk before it is used. `in_log` is the newest
+/// start of this host in its log.
+pub(super) fn next(data: &Path, id: u64, in_log: u64) -> Result<Starts, SetupError> {
+    let mut starts = Starts::load(data)?;
+    // Never below the log. The only voter would otherwise discard its store if this file is lost.
+    starts.count = starts.count.max(in_log) + 1;
+    starts.restored_at = starts.restored_at.filter(|at| in_log < *at);
+    starts.ids.retain(|number, _| *number > in_log);
+    if starts.ids.len() < IDS_MAX {
+        starts.ids.insert(starts.count, id);
+    }
     starts.store(data)?;
     Ok(starts)
 }
@@ -56,7 +63,8 @@ pub(super) fn next(data: &Path, in_log: u64) -> Result<Starts, SetupError> {
 /// Records that the data was restored from an old copy. `newest` is the newest start that the mesh
 /// knows.
 pub(super) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
-    Starts { count: newest, restored_at: Some(newest + 1) }.store(data)
+    let count = Starts::load(data)?.count.max(newest);
+    Starts { count, restored_at: Some(count + 1), ids: BTreeMap::new() }.store(data)
 }
 
 #[cfg(test)]
@@ -66,14 +74,23 @@ mod tests {
     #[test]
     fn starts_are_counted_and_continue_after_an_old_copy() {
         let folder = tempfile::tempdir().unwrap();
-        let next = |in_log| next(folder.path(), in_log).map(|s| (s.count, s.restored_at)).unwrap();
+        let next =
+            |in_log| next(folder.path(), 7, in_log).map(|s| (s.count, s.restored_at)).unwrap();
         assert_eq!(next(0), (1, None));
         assert_eq!(next(1), (2, None));
         restored(folder.path(), 9).unwrap();
         assert_eq!(next(0), (10, Some(10)));
         assert_eq!(next(0), (11, Some(10)), "the log does not know it yet");
         assert_eq!(next(11), (12, None));
-        std::fs::write(folder.path().join("generation"), "x").unwrap();
-        assert!(super::next(folder.path(), 0).is_err());
+        std::fs::write(folder.path().join(FILE), "x").unwrap();
+        assert!(super::next(folder.path(), 7, 0).is_err());
+    }
+
+    #[test]
+    fn earlier_start_with_another_id_is_noticed() {
+        let folder = tempfile::tempdir().unwrap();
+        next(folder.path(), 10, 0).unwrap();
+        let starts = next(folder.path(), 20, 0).unwrap();
+        assert!(starts.contradicts(1, 11) && !starts.contradicts(1, 10));
     }
 }

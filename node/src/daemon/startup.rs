@@ -261,11 +261,12 @@ async fn assemble(
     })?;
     let started = journal.entries().collect();
     let in_log = ledger.roster().member(me).map_or(0, |own| own.card.generation);
-    let starts = start_counter::next(data, in_log).context("counting this start")?;
+    let run = rand::random_range(1..=u64::MAX);
+    let starts = start_counter::next(data, run, in_log).context("counting this start")?;
     let generation = starts.count;
     let mut card =
         peer_info::card(config, key.public_key(), consensus.raft_id(), generation, Some(bound));
-    card.run.id = rand::random_range(1..=u64::MAX);
+    card.run.id = run;
     card.run.is_restored = starts.restored_at.is_some();
     card.run.signature = key.sign(&card.signed_start()).to_vec();
     tracing::info!(name = %card.name, id = %me, address = %card.address, listen = %bound, generation, "this host starts");
@@ -304,6 +305,7 @@ async fn assemble(
         watched: watch::Sender::default(),
         applied: watch::Sender::default(),
         raft_is_open,
+        starts,
         outdated: watch::Sender::default(),
         stranger: Arc::default(),
         last_loop_at: AtomicU64::new(0),

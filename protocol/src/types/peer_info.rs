@@ -72,11 +72,16 @@ impl PeerInfo {
     pub fn is_outdated_by(&self, other: &Self) -> bool {
         let is_later = other.generation > self.generation
             || (other.generation == self.generation && other.run.id != self.run.id);
+        is_later && self.has_signed(other)
+    }
+
+    /// Whether `other` is a start of this host, with its signature.
+    pub fn has_signed(&self, other: &Self) -> bool {
         let is_signed = || {
             let key = VerifyingKey::from_bytes(&self.public_key).ok()?;
             let signature = Signature::from_slice(&other.run.signature).ok()?;
             key.verify_strict(&other.signed_start(), &signature).ok()
         };
-        other.id == self.id && is_later && is_signed().is_some()
+        other.id == self.id && is_signed().is_some()
     }
 }

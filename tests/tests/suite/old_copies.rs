@@ -1,6 +1,7 @@
 //! Data directories that are restored from an old copy, such as a backup or a VM snapshot.
 
-use std::{path::Path, process::Command};
+use anyhow::Result;
+use std::{path::Path, process::Command, time::Instant};
 use tests::{Host, Mesh, until};
 
 const DOCUMENTS: &str = r#"
@@ -58,28 +59,62 @@ fn worker_with_an_old_copy_returns_and_runs_no_step_twice() {
 }
 
 #[test]
-fn old_copy_of_the_first_host_joins_the_mesh_that_went_on() {
-    let mut mesh = Mesh::empty().unwrap();
-    mesh.add("").unwrap();
-    let (data, backup) = (mesh[0].data.clone(), mesh.folder().join("backup"));
-    mesh.hosts[0].stop().unwrap();
-    copy(&data, &backup);
-    mesh.hosts[0].start().unwrap();
-    mesh.add("").unwrap();
-    mesh.add("").unwrap();
-    mesh.settled().unwrap();
+fn old_copy_of_the_first_host_joins_the_mesh_that_went_on() -> Result<()> {
+    restore_first_host(|host, backup| {
+        host.stop()?;
+        copy(&host.data, backup);
+        host.start()
+    })
+}
 
-    mesh.hosts[0].kill().unwrap();
-    mesh.leader().unwrap();
+#[test]
+fn copy_of_the_running_first_host_joins_the_mesh_that_went_on() -> Result<()> {
+    restore_first_host(snapshot)
+}
+
+#[test]
+fn copy_of_a_running_voter_returns_with_a_new_store() -> Result<()> {
+    let mut mesh = Mesh::sized(3)?;
+    let (voter, backup) = (mesh.follower()?, mesh.folder().join("backup"));
+    snapshot(&mut mesh.hosts[voter], &backup)?;
+    for at_once in [2, 3] {
+        mesh.apply_at(voter, &format!("[limits]\nat_once = {at_once}\n"))?;
+    }
+    mesh.hosts[voter].kill()?;
+    copy(&backup, &mesh[voter].data);
+    mesh.hosts[voter].start()?;
+    until("the copy notices", || log_has(&mesh[voter], "is an old copy"))?;
+    until("it has caught up", || (mesh[voter].revision().ok()? == 2).then_some(()))
+}
+
+/// Copies the data directory at one moment, like the snapshot of a disk.
+fn snapshot(host: &mut Host, backup: &Path) -> Result<()> {
+    host.signal("STOP")?;
+    copy(&host.data, backup);
+    host.signal("CONT")
+}
+
+fn restore_first_host(back_up: fn(&mut Host, &Path) -> Result<()>) -> Result<()> {
+    let mut mesh = Mesh::empty()?;
+    mesh.add("")?;
+    let (data, backup) = (mesh[0].data.clone(), mesh.folder().join("backup"));
+    back_up(&mut mesh.hosts[0], &backup)?;
+    mesh.add("")?;
+    mesh.add("")?;
+    mesh.settled()?;
+
+    mesh.hosts[0].kill()?;
+    mesh.leader()?;
     // The copy knows no other host. It can only learn from those that call it.
     copy(&backup, &data);
-    mesh.hosts[0].start().unwrap();
-    until("the copy notices", || log_has(&mesh[0], "is an old copy")).unwrap();
-    mesh.settled().unwrap();
+    let began = Instant::now();
+    mesh.hosts[0].start()?;
+    until("the copy notices", || log_has(&mesh[0], "is an old copy"))?;
+    eprintln!("the old copy stopped leading {:.2?} after its start", began.elapsed());
+    mesh.settled()?;
     assert!(data.join("raft.quarantine-1").exists());
-    mesh.apply("[limits]\nat_once = 2\n").unwrap();
+    mesh.apply("[limits]\nat_once = 2\n")?;
     until("all have the same documents", || {
         mesh.hosts.iter().all(|host| host.revision().ok() == Some(1)).then_some(())
     })
-    .unwrap();
 }
