@@ -24,6 +24,7 @@ mod manual;
 #[cfg(test)]
 mod manual_tests;
 mod operator_commands;
+mod operator_keys;
 mod reference;
 mod revisions;
 mod runbooks;
@@ -44,7 +45,7 @@ use crate::{
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DemoOptions,
     DocumentCommand, GuardOptions, HostCommand, IncidentCommand, JobCommand, MaintenanceCommand,
-    NotifierCommand, RunbookCommand, StreamCommand, TokenCommand,
+    NotifierCommand, OperatorCommand, RunbookCommand, StreamCommand, TokenCommand,
 };
 use clap::Parser;
 use protocol::{
@@ -235,7 +236,10 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             AlertCommand::Clear(options) => alerts::clear(session, options)?,
             AlertCommand::End(options) => alerts::end(session, options)?,
         },
-        Command::Operator { key } => runbooks::operator(session, key)?,
+        Command::Operator { command } => match command {
+            OperatorCommand::Key(key) => operator_keys::show(session, key)?,
+            OperatorCommand::Rotate { new, key } => operator_keys::rotate(session, &new, key)?,
+        },
         Command::Freeze { reason, key } => operator_commands::freeze(session, reason, key)?,
         Command::Unfreeze { key } => operator_commands::unfreeze(session, key)?,
         Command::Debug { command } => match command {

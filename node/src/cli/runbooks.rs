@@ -1,14 +1,11 @@
-//! Commands that start runbooks and maintenance, and `hearten operator`.
+//! Commands that start runbooks and maintenance.
 
 use super::{
     arguments::{MaintenanceOptions, RunOptions},
     format::{self, table},
     session::{self, Session},
 };
-use crate::{
-    cli::arguments::common::KeyOption,
-    control::{Failure, Query, views::MaintenanceRow},
-};
+use crate::control::{Failure, Query, views::MaintenanceRow};
 use protocol::{document::Selector, record::operator_command::Action, types::id::PeerId};
 use serde_json::Value;
 
@@ -94,14 +91,6 @@ fn covered(row: &MaintenanceRow, labels: &[String]) -> String {
         ),
         count => format!("nothing is repaired on {count} hosts: {}", row.covers),
     }
-}
-
-pub(super) fn operator(session: &Session, key: KeyOption) -> Result<(), Failure> {
-    let operator = session.operator(key)?;
-    format::data(&format!(
-        "{}\n",
-        data_encoding::HEXLOWER.encode(operator.key.verifying_key().as_bytes())
-    ))
 }
 
 #[cfg(test)]

@@ -13,7 +13,10 @@ use crate::{
     setup::operator_key,
 };
 use ed25519_dalek::SigningKey;
-use protocol::record::operator_command::{Action, Order};
+use protocol::record::{
+    operator_command::{Action, Order},
+    trust_document::TrustDocument,
+};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{
@@ -35,6 +38,25 @@ pub(super) struct Operator {
     pub(super) key: SigningKey,
     pub(super) mesh: MeshView,
     pub(super) mesh_id: [u8; 32],
+}
+
+impl Operator {
+    /// The next version of the trust document. It continues a version that this operator has signed,
+    /// because a compromised agent could add its own key to the document that it sends.
+    pub(super) fn next_trust(&self) -> Result<TrustDocument, Failure> {
+        let chain = self.mesh.chain.clone().verify(&self.mesh_id).ok();
+        let chain = chain.filter(|chain| chain.is_signed_by(self.key.verifying_key().to_bytes()));
+        let Some(mut next) = chain.map(|chain| chain.next()) else {
+            let message = "nothing was signed, because this host has a trust document that you have not signed: run this command on another host";
+            return Err(Failure::new(Exit::NotAllowed, message));
+        };
+        // The agent could also claim that all other voters have left.
+        for peer in self.mesh.departed.iter().take(next.voters.len() / 2) {
+            next.voters.remove(peer);
+            format::message(&format!("host {peer} has left the mesh, so it loses its vote"));
+        }
+        Ok(next)
+    }
 }
 
 impl Session {

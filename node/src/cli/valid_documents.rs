@@ -76,8 +76,22 @@ mod tests {
     use crate::control::views::{MeshView, test_fixtures::Sample};
     use protocol::{
         document::bundle::Source,
+        record::trust_document::TrustChain,
         types::time::{Now, Timestamp},
     };
+
+    #[test]
+    fn operator_does_not_sign_a_trust_document_that_the_agent_made_up() {
+        let sample = Sample::quiet();
+        let mesh = MeshView::of(&sample.agent, sample.now()).unwrap();
+        let [key, attacker] = [9, 7].map(|seed| ed25519_dalek::SigningKey::from_bytes(&[seed; 32]));
+        let mut operator = Operator { key, mesh_id: mesh.chain.mesh_id(), mesh };
+        let mut forged = operator.next_trust().unwrap();
+        forged.trust.operators.push(attacker.verifying_key().to_bytes());
+        operator.mesh_id = forged.mesh_id();
+        operator.mesh.chain = TrustChain::found(forged.sign(&attacker)).unwrap();
+        assert!(operator.next_trust().unwrap_err().message.contains("you have not signed"));
+    }
 
     #[test]
     fn operator_signs_only_changes_of_the_signed_list() {

@@ -29,7 +29,7 @@ pub(super) fn promote(session: &Session, name: String, key: KeyOption) -> Result
     let public_key = public_key.and_then(|key| key.try_into().ok()).ok_or_else(|| {
         Failure::new(Exit::Failed, format!("{} is not a public key", host.public_key))
     })?;
-    let mut next = operator.mesh.next_trust.clone();
+    let mut next = operator.next_trust()?;
     if next.voters.insert(host.id, public_key).is_none() {
         sign(session, &operator, next)?;
         format::message(&format!("{} may vote now", host.name));
@@ -56,7 +56,7 @@ pub(super) fn withdraw(
     operator: &Operator,
     peer: PeerId,
 ) -> Result<bool, Failure> {
-    let mut next = operator.mesh.next_trust.clone();
+    let mut next = operator.next_trust()?;
     let may_vote = next.voters.remove(&peer).is_some();
     if may_vote {
         sign(session, operator, next)?;

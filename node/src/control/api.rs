@@ -5,7 +5,7 @@
 
 use super::exit_code::Exit;
 use protocol::{
-    document::bundle::{SignedBundle, Source},
+    document::bundle::{OperatorSignature, SignedBundle, Source},
     record::{operator_command::SignedOrder, trust_document::SignedTrust},
     types::{
         document_key::DocumentKey,
@@ -56,6 +56,8 @@ pub enum Query {
     History,
     /// What an operator needs for signing.
     Mesh,
+    /// The signatures that a new operator key has to repeat.
+    RevisionsInUse,
     /// What these documents would change.
     Preview {
         sources: Vec<Source>,
@@ -105,6 +107,8 @@ pub enum Request {
     Order { order: SignedOrder },
     /// Changes which hosts may vote.
     ChangeTrust { trust: SignedTrust },
+    /// Replaces the key of an operator.
+    RotateKey { trust: SignedTrust, revisions: Vec<(u64, OperatorSignature)> },
     /// Pauses or resumes a job.
     PauseJob { name: String, pauses: bool },
     /// Raises or clears an alert from this host.

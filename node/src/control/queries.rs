@@ -57,6 +57,7 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
             .ok_or_else(|| Refusal::UnknownDocument { key: key.clone() })?,
         Query::History => views::history(agent),
         Query::Mesh => json(&MeshView::of(agent, now).ok_or(Refusal::NotFounded)?)?,
+        Query::RevisionsInUse => json(&ledger.revisions_in_use())?,
         Query::Preview { sources } => json(&PreviewView::of(agent, sources))?,
         Query::Difference { from, to } => {
             let to = to.unwrap_or(latest);

@@ -74,7 +74,12 @@ impl Service for Operators {
             Request::Query(query) => answer(daemon, query).await,
             Request::Apply { bundle } => apply(daemon, bundle).await,
             Request::Order { order } => give_order(daemon, order).await,
-            Request::ChangeTrust { trust } => change_trust(daemon, trust).await,
+            Request::ChangeTrust { trust } => {
+                change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
+            }
+            Request::RotateKey { trust, revisions } => {
+                change_trust(daemon, trust.clone(), Record::KeyRotated { trust, revisions }).await
+            }
             Request::Leave => leave(daemon).await,
             Request::Evidence { id } => {
                 queries::json(&evidence_replication::read(daemon, id).await?)
@@ -225,8 +230,11 @@ async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Value, Failur
     }
 }
 
-async fn change_trust(daemon: &Daemon, trust: SignedTrust) -> Result<Value, Failure> {
-    let record = Record::TrustChanged { trust: trust.clone() };
+async fn change_trust(
+    daemon: &Daemon,
+    trust: SignedTrust,
+    record: Record,
+) -> Result<Value, Failure> {
     let (position, outcome) = commit(daemon, record).await?;
     wait_applied(daemon, position).await;
     let is_newest = {

@@ -18,6 +18,20 @@ pub fn create(data: &Path) -> Result<[u8; 32], SetupError> {
     Ok(key.public_key())
 }
 
+/// Reads an operator's key, or creates it in an existing directory.
+///
+/// # Errors
+/// As [`load`], or if the file cannot be written.
+pub fn load_or_create(path: &Path) -> Result<SigningKey, SetupError> {
+    let path = &std::path::absolute(path).map_err(SetupError::file(path))?;
+    if !path.exists() {
+        let pem = PeerKey::generate().to_pem()?;
+        durable_file::write_durably(path, pem.as_bytes(), durable_file::PRIVATE)
+            .map_err(SetupError::file(path))?;
+    }
+    load(path)
+}
+
 /// The path of the key: the one that the operator has `given`, else the one in the data directory.
 pub fn path(given: Option<PathBuf>, data: &Path) -> PathBuf {
     given.unwrap_or_else(|| data_dir::operator_key_path(data))

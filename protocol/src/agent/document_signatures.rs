@@ -28,6 +28,7 @@ impl Agent {
         let trust = &chain.newest().trust;
         if !self.context.trust.has_same_operators(trust) {
             self.context.authorised.clear();
+            self.checks_of = None;
         }
         self.context.trust = trust.clone();
         self.context.may_vote = Some(chain.voters().into_keys().collect());

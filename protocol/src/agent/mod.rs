@@ -348,6 +348,11 @@ impl Agent {
             self.context.let_incidents_finish();
             self.context.authorise_new_revisions();
         }
+        if applied.is_ok() && matches!(entry.record, Record::KeyRotated { .. }) {
+            // This host may have learned the new key before the signatures arrived.
+            self.context.authorise_new_revisions();
+            self.checks_of = None;
+        }
         if applied.is_ok() && matches!(entry.record, Record::Assigned { .. }) {
             self.leader.watch_attempts(&self.context, now);
         }

@@ -102,6 +102,27 @@ impl SignedBundle {
     }
 }
 
+/// What operators have signed for a revision, without its texts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignedRevision {
+    pub number: u64,
+    pub files: [u8; 32],
+    pub valid: [u8; 32],
+    pub signatures: Vec<OperatorSignature>,
+}
+
+impl SignedRevision {
+    pub fn is_authorised(&self, mesh: &[u8; 32], trust: &Trust) -> bool {
+        let bytes = signed_bytes(mesh, self.number, &self.files, &self.valid);
+        count_signers(&self.signatures, trust, &bytes) >= trust.threshold.max(1)
+    }
+
+    /// Signs the same revision with another key.
+    pub fn countersign(&self, mesh: &[u8; 32], key: &SigningKey) -> OperatorSignature {
+        sign_bytes(key, &signed_bytes(mesh, self.number, &self.files, &self.valid))
+    }
+}
+
 /// The number of different operators in `trust` whose signatures are valid for these bytes.
 pub(crate) fn count_signers(signatures: &[OperatorSignature], trust: &Trust, bytes: &[u8]) -> u32 {
     let signers: BTreeSet<[u8; 32]> = signatures

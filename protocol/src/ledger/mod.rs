@@ -81,7 +81,7 @@ impl Mesh {
         if let Record::Ordered { order } = record {
             return self.check_order(order);
         }
-        if let Record::TrustChanged { trust } = record {
+        if let Record::TrustChanged { trust } | Record::KeyRotated { trust, .. } = record {
             return self.trust.clone().accept(trust.clone()).map_err(Refusal::TrustRefused);
         }
         Ok(())

@@ -69,6 +69,15 @@ pub fn check_size(record: &Record) -> Result<(), String> {
             limit("the trust document", codec::encode(trust).len(), "bytes", TRUST_BYTES_MAX)?;
             limit("the trust document", trust.signatures.len(), "signatures", SIGNATURES_MAX)
         }
+        Record::KeyRotated { trust, revisions } => {
+            limit(
+                "the list of signatures",
+                codec::encode(revisions).len(),
+                "bytes",
+                BUNDLE_BYTES_MAX,
+            )?;
+            check_size(&Record::TrustChanged { trust: trust.clone() })
+        }
         Record::Ordered { order } => {
             limit("the order", codec::encode(order).len(), "bytes", ORDER_BYTES_MAX)
         }

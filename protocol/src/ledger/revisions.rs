@@ -1,9 +1,9 @@
 //! Reads earlier revisions of the documents, and restores them.
 
-use super::documents::DocumentStore;
+use super::{Ledger, documents::DocumentStore};
 use crate::{
     document::{
-        bundle::{Bundle, Source},
+        bundle::{Bundle, SignedRevision, Source},
         diff::{Change, ChangeKind, difference},
         source_text::{Written, removal, written},
         valid_documents::{SignedList, ValidDocuments},
@@ -11,7 +11,30 @@ use crate::{
     },
     types::document_key::DocumentKey,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl Ledger {
+    /// The revisions whose signatures hosts still verify: those of the current documents, and those of
+    /// open incidents.
+    pub fn revisions_in_use(&self) -> Vec<SignedRevision> {
+        let library = &self.library;
+        let mut numbers: BTreeSet<u64> =
+            self.open_incidents().map(|incident| incident.revision).collect();
+        numbers.insert(library.revision());
+        for number in numbers.clone() {
+            numbers.extend(library.valid_at(number).by_revision().into_keys());
+        }
+        let in_use = library.revisions().iter().filter(|one| numbers.contains(&one.number));
+        in_use
+            .map(|one| SignedRevision {
+                number: one.number,
+                files: one.files,
+                valid: one.bundle.bundle.valid,
+                signatures: one.bundle.signatures.clone(),
+            })
+            .collect()
+    }
+}
 
 impl DocumentStore {
     /// The documents that are valid after this revision, according to the changes in the ledger.

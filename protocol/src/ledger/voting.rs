@@ -24,10 +24,7 @@ impl Ledger {
     /// The next version of the trust document, with the hosts that may vote now. An operator can
     /// change it, and has to sign it.
     pub fn next_trust(&self) -> Option<TrustDocument> {
-        let trust = &self.mesh.as_ref()?.trust;
-        let mut next = trust.newest().clone();
-        next.trust.version += 1;
-        next.voters = trust.voters();
+        let mut next = self.mesh.as_ref()?.trust.next();
         next.voters.retain(|peer, _| self.roster.member(*peer).is_some());
         Some(next)
     }

@@ -13,7 +13,7 @@ pub use proposer::Author;
 pub use trigger::{Failing, ProbeResult, StormCause, Trigger, WitnessReport};
 
 use crate::{
-    document::bundle::SignedBundle,
+    document::bundle::{OperatorSignature, SignedBundle},
     record::{operator_command::SignedOrder, trust_document::SignedTrust},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -219,6 +219,12 @@ pub enum Record {
     /// Operators changed who may vote, or who the operators are.
     TrustChanged {
         trust: SignedTrust,
+    },
+    /// An operator has a new key.
+    KeyRotated {
+        trust: SignedTrust,
+        /// The new key's signatures of the revisions that are still in use.
+        revisions: Vec<(u64, OperatorSignature)>,
     },
 }
 

@@ -28,9 +28,10 @@ impl Record {
     pub const fn author(&self) -> Author {
         match self {
             Self::Founded(_) => Author::Founder,
-            Self::Ordered { .. } | Self::DocumentsApplied { .. } | Self::TrustChanged { .. } => {
-                Author::Operators
-            }
+            Self::Ordered { .. }
+            | Self::DocumentsApplied { .. }
+            | Self::TrustChanged { .. }
+            | Self::KeyRotated { .. } => Author::Operators,
             Self::PeerStarted { peer } => Author::Peer(peer.id),
             Self::PeerStopped { peer }
             | Self::PeerLeft { peer }
@@ -103,6 +104,7 @@ impl Record {
             | Self::PeerLeft { .. }
             | Self::DocumentsApplied { .. }
             | Self::TrustChanged { .. }
+            | Self::KeyRotated { .. }
             | Self::HostRebooted { .. }
             | Self::AlertEventsReceived { .. }
             | Self::JobEventsReceived { .. }

@@ -159,6 +159,19 @@ impl TrustChain {
         &self.later.last().unwrap_or(&self.first).document
     }
 
+    /// Whether this key has signed the newest version.
+    pub fn is_signed_by(&self, key: [u8; 32]) -> bool {
+        let alone = Trust { version: 0, threshold: 1, operators: vec![key] };
+        self.later.last().unwrap_or(&self.first).check_signatures(&alone).is_ok()
+    }
+
+    /// The next version, with the hosts that may vote now. An operator can change it, and has to sign it.
+    pub fn next(&self) -> TrustDocument {
+        let mut next = TrustDocument { voters: self.voters(), ..self.newest().clone() };
+        next.trust.version += 1;
+        next
+    }
+
     /// The hosts that may vote, with their public keys.
     pub fn voters(&self) -> BTreeMap<PeerId, [u8; 32]> {
         let by_token = self.by_token.iter().map(|vote| (vote.peer, vote.public_key));

@@ -207,6 +207,13 @@ fn records() -> Vec<(&'static str, Record)> {
         ),
         ("withdrawn", Record::Withdrawn { incident, attempt: 3, reason: "late".to_owned() }),
         ("trust", Record::TrustChanged { trust: trust_of(2, &[1, 2]) }),
+        (
+            "key-rotated",
+            Record::KeyRotated {
+                trust: trust_of(3, &[1]),
+                revisions: vec![(1, self::order().signature)],
+            },
+        ),
     ]
 }
 

@@ -72,3 +72,41 @@ fn running_host_is_removed_only_with_force_and_learns_of_it() {
     mesh[1].refused(&["run"], 5, &told).unwrap();
     mesh[1].refused(&join("h2"), 5, &told).unwrap();
 }
+
+#[test]
+fn rotated_key_replaces_the_old_one_and_repairs_continue() -> Result<()> {
+    let mut mesh = Mesh::sized(4)?;
+    let folder = mesh.folder().display().to_string();
+    mesh.apply(&format!(
+        "[[check]]\nname = 'web'\nevery = '500ms'\ncommand = 'test ! -e {folder}/$HEARTEN_HOST.broken'\n\
+         [[runbook]]\nname = 'mend'\non = {{ check = 'web' }}\n\
+         [[runbook.step]]\nname = 'mend'\nrun = 'rm {folder}/$HEARTEN_HOST.broken'\n"
+    ))?;
+    mesh.apply("[limits]\nat_once = 2\n")?;
+    let token = mesh[0].ok(&["token", "create"])?;
+    mesh.hosts[3].stop()?;
+
+    let new = format!("{folder}/new.key");
+    mesh[0].refused(&["operator", "rotate", &mesh.key()], 5, &["name a new file"])?;
+    let public = mesh[0].ok(&["operator", "rotate", &new])?;
+    ensure!(mesh[0].ok(&["operator", "key", "--key", &new])? == public);
+    mesh[0].refused(&["freeze", "--reason", "theft"], 4, &["doesn't belong to an operator"])?;
+    Host::new(&mesh.folder(), "h5")?.refused(
+        &["join", token.trim(), "--name", "h5"],
+        4,
+        &["token"],
+    )?;
+
+    // One host has kept running, and the other one has missed the rotation.
+    mesh.hosts[3].start()?;
+    for host in ["h2", "h4"] {
+        std::fs::write(format!("{folder}/{host}.broken"), "")?;
+        mesh.incident(0, "it is repaired", |one| {
+            one["host"] == host && one["attempts"][0]["outcome"] == "succeeded"
+        })?;
+    }
+    std::fs::rename(&new, mesh.key())?;
+    mesh.apply("[limits]\nat_once = 3\n")?;
+    mesh.add("")?;
+    mesh.settled()
+}

@@ -5,6 +5,7 @@ mod documents;
 mod host;
 mod incidents;
 mod integrations;
+mod operators;
 mod values;
 
 use crate::cli::arguments::common::KeyOption;
@@ -21,6 +22,7 @@ pub use integrations::{
     AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,
 };
+pub use operators::OperatorCommand;
 
 use crate::setup::data_dir;
 use clap::{Parser, Subcommand};
@@ -163,10 +165,10 @@ pub enum Command {
         #[command(flatten)]
         key: KeyOption,
     },
-    /// Print the public key of an operator, which runbooks use to name approvers.
+    /// Show and replace the keys of operators.
     Operator {
-        #[command(flatten)]
-        key: KeyOption,
+        #[command(subcommand)]
+        command: OperatorCommand,
     },
     /// Show the Raft group and network counters.
     Debug {

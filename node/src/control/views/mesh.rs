@@ -5,7 +5,7 @@ use crate::control::api::Failure;
 use protocol::{
     agent::Agent,
     ledger::outcome::{Effect, Outcome},
-    record::trust_document::TrustDocument,
+    record::trust_document::TrustChain,
     types::{
         id::{PeerId, RaftId},
         time::{Now, Timestamp},
@@ -34,8 +34,10 @@ pub struct MeshView {
     /// The log's time, which decides when orders expire.
     pub now: Timestamp,
     pub trust: TrustView,
-    /// The next version of the trust document, with the hosts that may vote now.
-    pub next_trust: TrustDocument,
+    /// The trust document with its signatures.
+    pub chain: TrustChain,
+    /// The hosts in it that are no longer members.
+    pub departed: Vec<PeerId>,
 }
 
 impl MeshView {
@@ -53,7 +55,13 @@ impl MeshView {
                 threshold: trust.threshold,
                 operators: trust.operators.iter().map(|key| hex.encode(key)).collect(),
             },
-            next_trust: agent.ledger().next_trust()?,
+            chain: mesh.trust.clone(),
+            departed: mesh
+                .trust
+                .voters()
+                .into_keys()
+                .filter(|peer| !agent.ledger().may_vote(*peer))
+                .collect(),
         })
     }
 }

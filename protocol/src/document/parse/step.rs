@@ -85,7 +85,7 @@ table! {
     /// After this time, the incident is handed over to a person.
     within: DURATION, default = "1h";
     /// The operators that can approve it: the first 8 or more digits of their keys, as shown by
-    /// `hearten operator`. Default: all operators.
+    /// `hearten operator key`. Default: all operators.
     by: Value::List(&OPERATOR, 32), example = "[\"3f9a01c2\"]";
 }
 

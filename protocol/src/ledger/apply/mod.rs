@@ -149,7 +149,8 @@ impl Ledger {
             Record::Withdrawn { incident, attempt, reason } => {
                 self.withdraw(context, (*incident, *attempt), reason)
             }
-            Record::TrustChanged { trust } => self.change_trust(trust),
+            Record::TrustChanged { trust } => self.change_trust(trust, &[]),
+            Record::KeyRotated { trust, revisions } => self.change_trust(trust, revisions),
         }
     }
 

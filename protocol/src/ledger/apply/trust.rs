@@ -1,6 +1,7 @@
 //! Founding, joining, and changes of the trust document: who belongs to the mesh, and who may vote.
 
 use crate::{
+    document::bundle::OperatorSignature,
     ledger::{
         Ledger, Mesh,
         incident::Subject,
@@ -77,7 +78,13 @@ impl Ledger {
         Ok(done)
     }
 
-    pub(super) fn change_trust(&mut self, trust: &SignedTrust) -> Outcome {
+    /// Accepts a new version of the trust document. If it replaces a key, `signatures` must keep all
+    /// documents valid that are in use.
+    pub(super) fn change_trust(
+        &mut self,
+        trust: &SignedTrust,
+        signatures: &[(u64, OperatorSignature)],
+    ) -> Outcome {
         for (peer, key) in &trust.document.voters {
             // Otherwise, a version could give a vote to a host that never joined.
             let known = self.roster.members().find(|(member, _)| member == peer);
@@ -85,8 +92,33 @@ impl Ledger {
                 return Err(Refusal::UnknownPeer { peer: peer.to_string() });
             }
         }
-        let mesh = self.mesh.as_mut().ok_or(Refusal::NotFounded)?;
+        let mut mesh = self.mesh.clone().ok_or(Refusal::NotFounded)?;
+        let operators = &trust.document.trust;
+        let is_rotation = !mesh.operators().has_same_operators(operators);
         mesh.trust.accept(trust.clone()).map_err(Refusal::TrustRefused)?;
+        if is_rotation {
+            let mut in_use = self.revisions_in_use();
+            for revision in &mut in_use {
+                let new = signatures.iter().find(|(number, _)| *number == revision.number);
+                revision.signatures.extend(new.map(|(_, signature)| signature.clone()));
+                if !revision.is_authorised(&mesh.id, operators) {
+                    let base = signatures.last().map_or(0, |(number, _)| *number);
+                    return Err(Refusal::RevisionConflict {
+                        base,
+                        current: self.library.revision(),
+                    });
+                }
+            }
+            for revision in &mut self.library.revisions {
+                if let Some(signed) = in_use.iter().find(|signed| signed.number == revision.number)
+                {
+                    revision.bundle.signatures.clone_from(&signed.signatures);
+                }
+            }
+            // A thief of the old key may have created tokens.
+            self.tokens.retain(|_, token| token.order.is_authorised(operators));
+        }
+        self.mesh = Some(mesh);
         Ok(Effect::Done)
     }
 }
