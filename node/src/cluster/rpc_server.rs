@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use protocol::{
     agent::Input,
     codec,
-    types::{id::PeerId, member::MemberStatus, time::Timestamp},
+    types::{health_report::SignedReport, id::PeerId, member::MemberStatus, time::Timestamp},
 };
 use std::{
     net::SocketAddr,
@@ -115,6 +115,9 @@ pub(crate) async fn answer_ask(
             crate::cluster::propose::propose_for(daemon, from, entry).await
         }
         PeerRequest::Hear(report) => {
+            // Decoding checks the size, before the report waits in the queue of the agent.
+            let report =
+                SignedReport::decode(&report.encode()).map_err(|error| error.to_string())?;
             daemon.tell(Input::ReportReceived(report)).await;
             Ok(PeerResponse::Heard)
         }

@@ -97,6 +97,20 @@ run    = "date +%s%N > {files}/$HEARTEN_HOST.new && mv {files}/$HEARTEN_HOST.new
         let (status, answer) = post(told, "/v1/alertmanager", &over)?;
         ensure!(status == 200, "{status}: {answer}");
     }
+    report_confirmations(mesh)
+}
+
+/// Prints how long the voters needed to confirm the steps, according to the logs of the workers.
+fn report_confirmations(mesh: &Mesh) -> Result<()> {
+    let mut micros: Vec<u64> = Vec::new();
+    for host in &mesh.hosts {
+        let log = fs::read_to_string(host.log())?;
+        let lines = log.lines().filter(|line| line.contains("a voter confirmed a step"));
+        micros.extend(lines.filter_map(|line| line.rsplit_once("micros=")?.1.parse::<u64>().ok()));
+    }
+    micros.sort_unstable();
+    let rank = |percent: usize| micros.get(micros.len() * percent / 100).context("no confirmation");
+    eprintln!("{} confirmations: median {} µs, p99 {} µs", micros.len(), rank(50)?, rank(99)?);
     Ok(())
 }
 

@@ -116,6 +116,19 @@ fn only_voters_can_lead_and_no_one_can_use_up_the_terms() -> Result<()> {
     mesh.apply("[limits]\nat_once = 2\n").map(drop)
 }
 
+#[test]
+fn stolen_member_token_gives_no_vote_even_if_a_seat_is_free() -> Result<()> {
+    let mut mesh = Mesh::sized(2)?;
+    let thief = mesh.add_member()?;
+    until("it has the log", || mesh[thief].peer("h3").filter(|own| own["state"] == "up"))?;
+    mesh.hosts[thief].kill()?;
+    let (term, stores) = group(&mesh[0])?;
+    let to = store_of(&stores, "h1")?;
+    let refused = lead(&mesh[0], &stolen(&mesh[thief].data)?, [7, to], term + RAISE)?;
+    ensure!(refused.is_err_and(|why| why.contains("may not vote")), "the thief leads");
+    mesh[0].refused(&["host", "demote", "h1"], 5, &["majority"]).map(drop)
+}
+
 pub(crate) const DOCUMENTS: &str = r#"
 [[check]]
 name    = "disk"

@@ -152,3 +152,21 @@ fn neighbor_fences_a_host_without_leaking_the_password() {
         assert!(found.is_empty(), "{secret}: {found:?}");
     }
 }
+
+#[test]
+fn neighbors_ignore_the_power_controller_that_a_host_names_itself() -> anyhow::Result<()> {
+    let mut mesh = Mesh::of(&["", "", "bmc=10.9.9.9"])?;
+    let folder = mesh.folder();
+    let place = |text: &str| text.replace("FOLDER", &folder.to_string_lossy());
+    fs::write(folder.join("agent"), place(AGENT))?;
+    fs::set_permissions(folder.join("agent"), Permissions::from_mode(0o755))?;
+    mesh.apply(&place(
+        "[[runbook]]\nname = 'fence'\non = { host = 'silent' }\n[[runbook.step]]\nname = 'off'\n\
+         fence = { agent = 'FOLDER/agent', action = 'off', params = { ip = 'label:bmc' } }\n",
+    ))?;
+    mesh.hosts[2].kill()?;
+    let incident = mesh.incident(0, "a person takes over", is_about("h3", "handed-over"))?;
+    anyhow::ensure!(!folder.join("told").exists(), "the fence agent ran");
+    anyhow::ensure!(incident.to_string().contains("[[host]]"), "{incident:#}");
+    Ok(())
+}

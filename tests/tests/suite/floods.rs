@@ -4,11 +4,14 @@
 use anyhow::{Context, Result, ensure};
 use data_encoding::HEXLOWER;
 use node::net::StreamKind;
-use protocol::types::id::PeerId;
+use protocol::{
+    record::{Entry, Record},
+    types::id::PeerId,
+};
 use std::{net::SocketAddr, time::Instant};
 use tests::{
     Host, Mesh, Stranger,
-    stranger::{JOIN, MEMBER, Papers, config, framed, self_made, stolen},
+    stranger::{Ask, JOIN, MEMBER, Papers, Reply, config, framed, self_made, stolen},
     until,
 };
 use tokio::task::JoinSet;
@@ -89,15 +92,21 @@ fn bomb() -> Vec<u8> {
 
 /// Chitchat's first message of a round, in which all hosts are invented.
 fn invented(mesh: &[u8; 32], turn: u32) -> Vec<u8> {
-    let mut message = [&CHITCHAT[..], &[0], &INVENTED.to_le_bytes()].concat();
-    for number in 0..INVENTED {
-        let name = PeerId::from_random(u64::from(turn) << 16 | u64::from(number)).to_string();
+    let host = |number| PeerId::from_random(u64::from(turn) << 16 | u64::from(number));
+    digest(mesh, &(0..INVENTED).map(host).collect::<Vec<_>>(), 4327, 5)
+}
+
+/// Chitchat's first message of a round. It claims this port and this heartbeat for all hosts.
+fn digest(mesh: &[u8; 32], hosts: &[PeerId], port: u16, heartbeat: u64) -> Vec<u8> {
+    let mut message = [&CHITCHAT[..], &[0], &hosts.len().to_le_bytes()[..2]].concat();
+    for host in hosts {
         message.extend([9, 0]);
-        message.extend(name.as_bytes());
-        // The generation, the address 10.0.0.1:4327, the heartbeat and two versions.
-        message.extend(1_u64.to_le_bytes());
-        message.extend([4, 10, 0, 0, 1, 0xe7, 0x10]);
-        message.extend([5_u64, 0, 1].iter().flat_map(|value| value.to_le_bytes()));
+        message.extend(host.to_string().as_bytes());
+        // The generation of the first start, the address, the heartbeat and two versions.
+        message.extend((1_u64 << 16).to_le_bytes());
+        message.extend([4, 127, 0, 0, 1]);
+        message.extend(port.to_le_bytes());
+        message.extend([heartbeat, 0, 1].iter().flat_map(|value| value.to_le_bytes()));
     }
     let cluster = format!("{}/0", HEXLOWER.encode(mesh));
     message.extend([66, 0]);
@@ -131,4 +140,50 @@ fn forged_gossip_of_a_member_uses_little_memory() -> Result<()> {
     drop(line);
     mesh.hosts[1].start()?;
     mesh.settled()
+}
+
+#[test]
+#[ignore = "slow"]
+fn highest_heartbeat_does_not_make_a_voter_look_dead() -> Result<()> {
+    let mut mesh = Mesh::sized(4)?;
+    let victim = stolen(&mesh[1].data)?.key.peer();
+    mesh.hosts[3].kill()?;
+    let papers = stolen(&mesh[3].data)?;
+    let forged = digest(&papers.mesh, &[victim], mesh[1].address.port(), u64::MAX);
+    for host in [&mesh[0], &mesh[2]] {
+        Stranger::call(host.address, MEMBER, papers.clone())?
+            .one_way(&framed(StreamKind::Gossip, &forged))?;
+        until("it is rejected", || (host.counter("gossip_forged").ok()? > 0).then_some(()))?;
+    }
+    mesh.hosts[3].start()?;
+    mesh.settled()?;
+    ensure!(mesh[0].peer("h4").context("a host")?["role"] == "member");
+    Ok(())
+}
+
+#[test]
+#[ignore = "slow"]
+fn large_records_of_a_member_are_not_stored_and_use_up_its_quota() -> Result<()> {
+    let mut mesh = Mesh::sized(2)?;
+    mesh.hosts[1].stop()?;
+    let (host, papers) = (&mesh[0], stolen(&mesh[1].data)?);
+    let line = Stranger::call(host.address, MEMBER, papers.clone())?;
+    let Reply::Started { newest: Some(mut own), .. } = line.ask(&Ask::NewestStart)? else {
+        anyhow::bail!("it is a member")
+    };
+    own.labels.insert("role".to_owned(), "x".repeat(4 << 20));
+    let (at, by) = (tests::impostor::now()?, own.id);
+    let request =
+        Ask::Propose(Entry { at, by, term: 1, record: Record::PeerStarted { peer: *own } });
+    let (idle, mut postponed) = (memory(host, "VmRSS")?, 0);
+    for _ in 0..50 {
+        let reply = line.ask(&request)?;
+        let is_postponed = matches!(reply, Reply::Later { .. });
+        ensure!(is_postponed || matches!(reply, Reply::Proposed(None, Err(_))), "{reply:?}");
+        postponed += usize::from(is_postponed);
+    }
+    let peak = memory(host, "VmHWM")?;
+    eprintln!("50 records of 4 MiB, {postponed} postponed: {idle} MiB before, {peak} at most");
+    ensure!(postponed > 0 && peak <= idle + MORE_MAX);
+    Ok(())
 }
