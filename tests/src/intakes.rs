@@ -25,7 +25,7 @@ pub struct Intake {
     pub take: fn(&[u8]) -> bool,
 }
 
-pub const ALL: [Intake; 21] = [
+pub const ALL: [Intake; 22] = [
     Intake { name: "alerts", take: alerts::requests },
     Intake { name: "mapped", take: alerts::mapped },
     Intake { name: "jobs", take: jobs::requests },
@@ -42,6 +42,7 @@ pub const ALL: [Intake; 21] = [
     Intake { name: "control", take: texts::control },
     Intake { name: "evidence", take: messages::evidence },
     Intake { name: "report", take: messages::report },
+    Intake { name: "gossip", take: messages::gossip },
     Intake { name: "join", take: messages::join },
     Intake { name: "peers", take: messages::peers },
     Intake { name: "raft", take: messages::raft },

@@ -76,9 +76,9 @@ pub(crate) fn highest(now: Timestamp) -> u64 {
 /// A member, as the log describes it.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Listed {
-    generation: u64,
-    address: SocketAddr,
-    public_key: [u8; 32],
+    pub(super) generation: u64,
+    pub(super) address: SocketAddr,
+    pub(super) public_key: [u8; 32],
 }
 
 impl Listed {

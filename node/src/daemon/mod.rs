@@ -34,7 +34,7 @@ pub(crate) mod test_hooks;
 
 #[doc(hidden)]
 pub use crate::cluster::{
-    fuzz_targets::MESSAGES,
+    fuzz_targets::{MESSAGES, filter_gossip},
     messages::{PeerRequest, PeerResponse},
 };
 

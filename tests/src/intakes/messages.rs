@@ -74,6 +74,13 @@ pub(super) fn report(bytes: &[u8]) -> bool {
     }
 }
 
+/// A gossip message. Whatever it unpacks to, the filter passes on no more than it has received.
+pub(super) fn gossip(bytes: &[u8]) -> bool {
+    daemon::filter_gossip(bytes)
+        .inspect(|accepted| assert!(accepted.len() <= bytes.len()))
+        .is_some()
+}
+
 /// A request to join the mesh, or the answer to it.
 pub(super) fn join(bytes: &[u8]) -> bool {
     let request = JoinRequest::decode(bytes).inspect(|request| {
