@@ -176,6 +176,12 @@ impl DocumentStore {
     /// A runbook for the exact kind of silence wins over a general one. Then the higher priority
     /// wins. Documents that would lead to a tie are refused when they are applied.
     pub fn runbook_for(&self, trigger: &Trigger, labels: &Labels) -> Option<&Runbook> {
+        // The checks of a ladder are not repaired individually.
+        if let Trigger::Check { check, .. } = trigger
+            && self.ladder_for(check, labels).is_some()
+        {
+            return None;
+        }
         let names = self.answers.get(&trigger.check().cloned()).into_iter().flatten();
         names
             .filter_map(|name| self.runbook(name))

@@ -181,9 +181,13 @@ impl Trigger {
             }
             Self::Silent { kind, .. } => silence::problem(*kind),
             Self::Ladder { ladder, level, failing, .. } => {
+                let own = failing.iter().find(|one| name_of(one.peer) == host).or(failing.first());
+                let check = own.map_or("", |one| one.check.as_str());
                 let failing = ladder::named(failing, name_of);
-                let what = format!("ladder \"{ladder}\" has to repair level {level}");
-                (what, format!("failing checks: {failing}"))
+                (
+                    format!("check \"{check}\" fails"),
+                    format!("ladder \"{ladder}\" has to repair level {level} for {failing}"),
+                )
             }
             Self::Operator { runbook, reason, .. } => {
                 (format!("runbook \"{runbook}\" was ordered"), reason.clone())

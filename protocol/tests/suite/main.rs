@@ -28,6 +28,7 @@ mod agent_silence;
 mod agent_steps;
 mod agent_stopped;
 mod agent_storm;
+mod agent_stuck_ladders;
 mod agent_texts;
 mod agent_untold;
 mod agent_voters;

@@ -5,7 +5,10 @@ use protocol::{
     document::Quiet,
     ledger::{incident::Incident, repair_rules::maintenance},
     record::Trigger,
-    types::id::{Name, PeerId},
+    types::{
+        id::{Name, PeerId},
+        incident_state::IncidentState,
+    },
 };
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +45,14 @@ pub(super) fn incidents<'w>(
     problem: &'w Problem,
 ) -> impl Iterator<Item = &'w Incident> {
     let is_about = move |incident: &&Incident| match (problem, &incident.trigger) {
-        (Problem::Check(..) | Problem::Silence(_), Trigger::Ladder { .. }) => true,
+        // A ladder may repair anything. When it has stopped, people only know what it names.
+        (Problem::Check(peer, check), Trigger::Ladder { failing, .. }) => {
+            incident.state != IncidentState::HandedOver
+                || failing.iter().any(|one| one.peer == *peer && one.check == *check)
+        }
+        (Problem::Silence(_), Trigger::Ladder { .. }) => {
+            incident.state != IncidentState::HandedOver
+        }
         (Problem::Check(peer, check), trigger) => {
             incident.peer == *peer && trigger.check() == Some(check)
         }

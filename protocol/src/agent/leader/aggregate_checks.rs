@@ -127,15 +127,6 @@ impl AgentContext {
         }
     }
 
-    /// Failures that a ladder handles are not repaired individually.
-    fn is_on_a_ladder(&self, peer: PeerId, trigger: &Trigger) -> bool {
-        let member = self.ledger.roster().member(peer);
-        trigger
-            .check()
-            .zip(member)
-            .is_some_and(|(check, member)| self.on_a_ladder(check, &member.labels))
-    }
-
     fn has_open_incident_about(&self, name: &Name) -> bool {
         self.ledger.open_incidents().any(
             |incident| matches!(&incident.trigger, Trigger::Check { check, .. } if check == name),
@@ -202,7 +193,11 @@ impl Leader {
             .filter(|(name, _)| !context.has_open_incident_about(name))
             .filter_map(|(name, counted)| Some((counted.affected?, failure(name, &counted.state))))
             .filter(|(peer, trigger)| context.ledger.incidents.can_open(*peer, trigger).is_ok())
-            .filter(|(peer, trigger)| !context.is_on_a_ladder(*peer, trigger))
+            .filter(|(peer, trigger)| {
+                trigger.check().is_none_or(|check| {
+                    !context.is_left_to_ladder(*peer, check, trigger.since(), at)
+                })
+            })
             .collect();
         for (peer, trigger) in failing {
             let Trigger::Check { check, .. } = &trigger else { continue };

@@ -101,16 +101,14 @@ impl AgentContext {
             let summary = format!("its result changes all the time; latest: {result}: {latest}");
             return unclear(since, summary).filter(|_| is_due);
         }
-        let is_on_ladder = self.on_a_ladder(name, labels);
         match state.verdict {
             Verdict::Pass => None,
-            // Failures that a ladder handles are not repaired individually.
-            Verdict::Fail => (!is_on_ladder).then(|| failure(name, state)),
+            Verdict::Fail if self.is_left_to_ladder(member.card.id, name, state.since, at) => None,
+            Verdict::Fail => Some(failure(name, state)),
             Verdict::Warn => {
                 let trigger = failure(name, state);
                 let is_repaired = self.ledger.library().runbook_for(&trigger, labels).is_some();
-                let is_due = if is_repaired { !is_on_ladder } else { lasts(state.since) };
-                is_due.then_some(trigger)
+                (is_repaired || lasts(state.since)).then_some(trigger)
             }
             Verdict::Unknown => {
                 let summary = format!("it cannot run: {}", state.summary);
@@ -137,7 +135,7 @@ impl AgentContext {
         let peer = member.card.id;
         let latest = self.ledger.incidents.latest_about(peer, Subject::Check(name.clone()));
         let is_covered = latest.is_some_and(|incident| !incident.state.is_over())
-            || self.on_a_ladder(name, &member.labels)
+            || self.ledger.library().ladder_for(name, &member.labels).is_some()
             || cause.unstable_since.is_some();
         (cause.verdict == Verdict::Fail && !is_covered).then_some((name, cause.since))
     }

@@ -7,17 +7,49 @@ use crate::{
     record::{Failing, Record, Trigger},
     types::{
         health_report::CheckState,
-        id::{Labels, Name, PeerId},
+        id::{Name, PeerId},
+        incident_state::IncidentState,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
 };
+use std::time::Duration;
+
+/// How far the clock of a host, which dates its failures, may be ahead of the log.
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(3_600);
 
 impl AgentContext {
-    /// Whether a ladder handles failures of this check on hosts with these labels.
-    pub(super) fn on_a_ladder(&self, check: &Name, labels: &Labels) -> bool {
-        let mut ladders = self.ledger.library().ladders();
-        ladders.any(|ladder| ladder.level_of(check).is_some() && ladder.selector.fits(labels))
+    /// Whether a ladder takes care of this failure, so that it needs no incident of its own. A ladder
+    /// that waits for a person does not take care of failures that began later.
+    pub(super) fn is_left_to_ladder(
+        &self,
+        peer: PeerId,
+        check: &Name,
+        since: Timestamp,
+        at: Timestamp,
+    ) -> bool {
+        let member = self.ledger.roster().member(peer);
+        let ladder =
+            member.and_then(|member| self.ledger.library().ladder_for(check, &member.labels));
+        let Some(ladder) = ladder else { return false };
+        let Some(open) = self.ledger.incidents.open_on_ladder(&ladder.name) else { return true };
+        let is_stuck = open.state == IncidentState::HandedOver
+            || (open.state == IncidentState::Waiting && !open.notices.is_empty());
+        !is_stuck
+            || at < since.plus(ladder.quiesce)
+            || open.trigger.checks(open.peer).any(|known| known == (peer, check))
+    }
+
+    /// Removes the failures whose incident an operator has closed. These checks have to pass once before
+    /// they start the ladder again.
+    fn without_closed(&self, mut failing: Vec<Failing>) -> Vec<Failing> {
+        let Some(earliest) = failing.iter().map(|one| one.since).min() else { return failing };
+        let newest_first = self.ledger.incidents().values().rev();
+        let recent = newest_first.take_while(|one| one.opened_at.plus(CLOCK_SKEW_MAX) >= earliest);
+        for closed in recent.filter(|incident| incident.state == IncidentState::Closed) {
+            failing.retain(|one| !closed.trigger.failing().contains(one));
+        }
+        failing
     }
 }
 
@@ -29,7 +61,7 @@ impl Leader {
         let mut due: Vec<(Name, PeerId, Trigger)> = Vec::new();
         let mut failing_now = std::collections::BTreeMap::new();
         for ladder in context.ledger.library().ladders() {
-            let failing = self.failing_on(context, ladder);
+            let failing = context.without_closed(self.failing_on(context, ladder));
             if failing.is_empty() {
                 continue;
             }

@@ -166,7 +166,7 @@ impl AgentContext {
             return String::new();
         }
         if incident.is_uncovered() {
-            return " No runbook covers this problem.".to_owned();
+            return self.why_not_repaired(incident);
         }
         let tried = self.tried(incident);
         let next = if incident.is_on_hold() {
@@ -191,6 +191,22 @@ impl AgentContext {
             }
         };
         format!("{tried}{next}")
+    }
+
+    /// Why an incident has no runbook. Begins with a space.
+    fn why_not_repaired(&self, incident: &Incident) -> String {
+        let labels = self.ledger.roster().labels_of(incident);
+        if let Trigger::Check { verdict: Verdict::Unknown, .. } = incident.trigger {
+            " Nothing is repaired without a clear result.".to_owned()
+        } else if let Trigger::Check { verdict: Verdict::Fail, check, .. } = &incident.trigger
+            && let Some(ladder) = self.ledger.library().ladder_for(check, &labels)
+        {
+            format!(" Ladder \"{}\" waits for a person because of an earlier failure.", ladder.name)
+        } else if incident.trigger.is_shutdown() {
+            " Hearten does not start a host that was shut down.".to_owned()
+        } else {
+            " No runbook covers this problem.".to_owned()
+        }
     }
 
     /// The latest steps, and why each one did not solve the problem. Begins with a space.

@@ -10,7 +10,7 @@ use crate::{
     record::{Failing, Trigger},
     types::{
         document_key::{DocumentKey, DocumentKind},
-        id::{Name, PeerId},
+        id::{Labels, Name, PeerId},
         outcome::Part,
         refusal::Refusal,
         time::Timestamp,
@@ -111,6 +111,12 @@ impl Ledger {
 }
 
 impl DocumentStore {
+    /// The ladder that handles failures of this check on hosts with these labels.
+    pub fn ladder_for(&self, check: &Name, labels: &Labels) -> Option<&Ladder> {
+        self.ladders()
+            .find(|ladder| ladder.level_of(check).is_some() && ladder.selector.fits(labels))
+    }
+
     fn known_ladder(&self, name: &Name) -> Result<&Ladder, Refusal> {
         let key = DocumentKey { kind: DocumentKind::Ladder, name: name.clone() };
         self.ladder(name).ok_or(Refusal::UnknownDocument { key })
