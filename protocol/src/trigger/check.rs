@@ -62,7 +62,9 @@ pub(crate) fn solved(
 ) -> Option<String> {
     let was_unclear = verdict == Verdict::Unknown;
     // Both times come from the affected host. An older report must not resolve a newer incident.
-    if state.since <= since || (was_unclear && state.is_left_alone()) {
+    // But a check can stop flapping or waiting for another one without a change of its verdict.
+    let is_unchanged = if was_unclear { state.is_left_alone() } else { state.since <= since };
+    if is_unchanged {
         return None;
     }
     let is_now = match (state.verdict, step) {

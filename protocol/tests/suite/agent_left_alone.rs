@@ -77,11 +77,14 @@ fn check_behind_a_failure_that_an_operator_closed_is_reported_once() {
     driver.pass(1_200_000);
     assert_eq!(called(&driver, "ops"), 2, "{}", driver.history());
     assert_eq!(driver.executed(), [], "a repair could not help");
+    find(&mut driver, "host", Verdict::Pass);
+    driver.until("the remaining failure is repaired", |driver| !driver.executed().is_empty());
 }
 
 #[test]
 fn lasting_warning_without_a_runbook_is_reported_once() {
-    let mut driver = Driver::with(3, &format!("{WEB}{RUNBOOK}{}", notifier("ops", "")));
+    let runbook = RUNBOOK.replace("check = ", "verdict = \"fail\", check = ");
+    let mut driver = Driver::with(3, &format!("{WEB}{runbook}{}", notifier("ops", "")));
     find(&mut driver, "web", Verdict::Warn);
     driver.pass(590_000);
     assert_eq!(told(&driver), [], "{}", driver.history());

@@ -18,6 +18,7 @@ use crate::{
         member::MemberStatus,
         outcome::Part,
         refusal::Refusal,
+        verdict::Verdict,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -37,6 +38,12 @@ impl IncidentStore {
     pub fn can_open(&self, peer: PeerId, trigger: &Trigger) -> Result<(), Refusal> {
         match self.latest_about(peer, Subject::of(trigger)) {
             Some(same) if !same.state.is_over() => Err(Refusal::AlreadyOpen { incident: same.id }),
+            // That incident only reported an unclear result. The failure itself still needs a repair.
+            Some(Incident {
+                state: IncidentState::Resolved,
+                trigger: Trigger::Check { verdict: Verdict::Unknown, .. },
+                ..
+            }) => Ok(()),
             Some(same) if same.trigger.since() == trigger.since() => {
                 Err(Refusal::IncidentOver { incident: same.id })
             }
