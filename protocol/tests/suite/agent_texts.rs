@@ -139,3 +139,14 @@ fn other_problems_begin_with_the_host_too() {
     driver.pass(65_000);
     assert_eq!(read(&driver, "quorum").len(), 2);
 }
+
+#[test]
+fn failed_repair_is_reported_although_the_runbook_notified_first() {
+    let call = "[[runbook.step]]\nname = \"tell\"\nnotify = \"ops\"\n";
+    let mut driver = mesh(&(call.to_owned() + &step("restart")));
+    driver.effects.insert("restart".to_owned(), Effect::Fails);
+    driver.fails(2);
+    driver.until("handed over", |driver| state(driver) == Some(IncidentState::HandedOver));
+    let texts = read(&driver, CHECK);
+    assert!(texts[1].contains("Tried: \"restart\" failed"), "{texts:?}");
+}

@@ -301,10 +301,11 @@ impl Ledger {
         incident.state = IncidentState::HandedOver;
         incident.held = None;
         incident.note(context.at, context.by, Fact::HandedOver(reason.to_owned()));
-        // A ladder that stops at a high level does not reach its steps that notify people.
-        let is_told = incident.notices.iter().any(|notice| notice.news == NotificationKind::Called);
-        let calls = incident.calls_by_itself() && (is_told || incident.ladder().is_none());
-        if !calls {
+        // People must learn of every step that has run since they were last notified.
+        let facts = incident.timeline.iter().rev().map(|line| &line.fact);
+        let mut since_last_step = facts.take_while(|fact| !matches!(fact, Fact::Assigned(_)));
+        let is_known = since_last_step.any(|fact| matches!(fact, Fact::Called(_)));
+        if !(is_known && incident.calls_by_itself()) {
             tell_people(incident, context, &told, NotificationKind::Called);
         }
         Ok(Effect::Done)
