@@ -384,3 +384,20 @@ fn other_repairs_wait_until_a_job_reboot_has_settled() {
     assert_eq!(driver.executed()[1], (2, "restart".to_owned()));
     assert!(driver.now - rebooted >= 60_000, "{}", driver.history());
 }
+
+#[test]
+fn all_failed_jobs_are_reported_even_if_their_check_selects_no_host() {
+    let mut driver = driver("where = { role = \"gone\" }");
+    for number in 0..120 {
+        let name = format!("job-{number}");
+        let schedule = Schedule::Every { period: Duration::from_secs(3_600) };
+        let mut job = JobRegistration::new(&name, JobSchedule { schedule, grace: Duration::ZERO });
+        job.labels.insert("app".to_owned(), "shop".to_owned());
+        tell(&mut driver, JobEvent::Reserve(job));
+        let (job, at, signal) = (JobRef::Name(name), now(&driver), Signal::Fail(None));
+        tell(&mut driver, JobEvent::Ping(Ping { job, at, signal, run: None, body: String::new() }));
+    }
+    driver.until("all are reported", |driver| {
+        driver.ledger.open_incidents().filter(|one| !one.notices.is_empty()).count() >= 120
+    });
+}

@@ -27,8 +27,8 @@ pub const MISSED_AFTER: Duration = Duration::from_secs(3);
 /// How often the deadlines are checked.
 const LOOKS_EVERY: Duration = Duration::from_millis(500);
 
-/// The maximum number of open incidents about jobs. More are opened as these end. Each job has its
-/// own incident and notification, but a thousand at once are easier to read in the job list.
+/// The maximum number of open incidents about jobs that people were not notified of yet. More are
+/// opened as these end or are reported.
 const OPEN_MAX: usize = 100;
 
 impl Leader {
@@ -125,7 +125,8 @@ impl Leader {
         let at = context.clock.now(now);
         let server = context.card.address.ip().to_string();
         let open = context.ledger.open_incidents();
-        let open = open.filter(|open| matches!(open.trigger, Trigger::Job { .. })).count();
+        let open =
+            open.filter(|open| open.trigger.is_about_job() && open.notices.is_empty()).count();
         let mut found: Vec<(PeerId, Name, JobId, Trigger)> = Vec::new();
         for job in troubled {
             let Some(trouble) = &job.trouble else { continue };
@@ -189,7 +190,8 @@ impl AgentContext {
                 .min_by_key(|(_, member)| member.card.name.clone())
                 .map(|(peer, _)| peer)
         };
-        first(true).or_else(|| first(false))
+        // If the check selects no host, nothing can be repaired, but people must still be notified.
+        first(true).or_else(|| first(false)).or(Some(self.card.id))
     }
 
     /// Returns a description if the problem of the job is over.

@@ -111,7 +111,14 @@ impl Ledger {
     ) -> Outcome {
         let member = self.roster.known(peer)?;
         self.incidents.can_open(peer, trigger)?;
+        let job_check = trigger.check().filter(|_| trigger.is_about_job());
+        let has_no_host =
+            job_check.and_then(|check| self.library.check(check)).is_some_and(|check| {
+                !check.selector.fits(&member.labels)
+                    && !self.roster.members().any(|(_, other)| check.selector.fits(&other.labels))
+            });
         match trigger {
+            Trigger::Job { .. } if has_no_host => self.job_is_due(trigger)?,
             Trigger::Check { check, .. } | Trigger::Job { check, .. } => {
                 let known = self.library.check(check);
                 if known.is_none_or(|check| !check.selector.fits(&member.labels)) {
@@ -145,6 +152,7 @@ impl Ledger {
         let plan = match trigger {
             // A neighbor must not switch on a host that someone works on. A person has to look.
             Trigger::Silent { .. } if trigger.is_shutdown() => None,
+            Trigger::Job { .. } if has_no_host => None,
             Trigger::Check { .. } | Trigger::Silent { .. } | Trigger::Job { .. } => self
                 .way_down_for_silence(peer, trigger)
                 .or_else(|| self.library.runbook_for(trigger, &member.labels).cloned()),
