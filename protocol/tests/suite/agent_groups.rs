@@ -23,25 +23,39 @@ fn counts(messages: &[Notification]) -> Vec<usize> {
 
 #[test]
 fn check_that_fails_everywhere_causes_one_message_and_one_summary() {
-    let mut driver = Driver::with(SIZE, &format!("{WEB}{}", notifier("ops", "")));
+    fail_everywhere(SIZE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn check_that_fails_on_300_hosts_causes_one_message_and_one_summary() {
+    fail_everywhere(300);
+}
+
+fn fail_everywhere(size: u64) {
+    let rest = usize::try_from(size - 1).expect("a small number");
+    let mut driver = Driver::with(size, &format!("{WEB}{}", notifier("ops", "")));
     driver.pass(3_000);
-    (1..=SIZE).for_each(|n| driver.fails(n));
+    (1..=size).for_each(|n| driver.fails(n));
     driver.pass(25_000);
     let calls = of(&driver, NotificationKind::Called);
     assert_eq!(counts(&calls), [1], "{calls:?}");
     driver.pass(120_000);
     let calls = of(&driver, NotificationKind::Called);
-    assert_eq!(counts(&calls), [1, 39]);
+    assert_eq!(counts(&calls), [1, rest]);
     assert!(driver.ledger.notices_due().next().is_none(), "the log knows that all were reported");
     let text = &calls[1].text;
-    assert!(text.contains("and 38 more: check \"web\" fails. The others: web-"), "{text}");
+    assert!(
+        text.contains(&format!("and {} more: check \"web\" fails. The others: web-", rest - 1)),
+        "{text}"
+    );
     assert!(text.contains(" more (zone a), web-"), "{text}");
     // The same applies to the end.
-    (1..=SIZE).for_each(|n| driver.host(n).verdict = Verdict::Pass);
+    (1..=size).for_each(|n| driver.host(n).verdict = Verdict::Pass);
     driver.pass(120_000);
     let mut incidents = driver.ledger.incidents().values();
     assert!(incidents.all(|incident| incident.state == IncidentState::Resolved));
-    assert_eq!(counts(&of(&driver, NotificationKind::Resolved)), [1, 39]);
+    assert_eq!(counts(&of(&driver, NotificationKind::Resolved)), [1, rest]);
 }
 
 #[test]

@@ -5,7 +5,7 @@
 //! report.
 
 use crate::{
-    document::{Channel, Notifier},
+    document::{Channel, Notifier, Severity},
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
     types::id::{IncidentId, Name},
@@ -19,9 +19,9 @@ const FIRST_PAUSE: Duration = Duration::from_secs(30);
 /// before.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
-/// What the notifications of a group have in common: the notifier, the kind, and the runbook or
-/// check. A silent host without a runbook has neither.
-pub(crate) type GroupKey = (Name, NotificationKind, Option<Name>);
+/// What the notifications of a group have in common: the notifier, the kind, the severity, and
+/// the runbook or check. A silent host without a runbook has neither.
+pub(crate) type GroupKey = (Name, NotificationKind, Severity, Option<Name>);
 
 #[derive(Debug, Clone, Copy)]
 struct Pause {
@@ -89,5 +89,5 @@ pub(super) fn group_of(
         | Trigger::VoterLost { .. } => return None,
     };
     let runbook = incident.plan.as_ref().map(|plan| &plan.name);
-    Some((notice.notifier.clone(), notice.news, runbook.or(problem).cloned()))
+    Some((notice.notifier.clone(), notice.news, incident.severity, runbook.or(problem).cloned()))
 }

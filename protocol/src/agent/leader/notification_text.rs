@@ -68,6 +68,10 @@ impl AgentContext {
             let list = self.by_zone(others.iter().map(|(other, _)| *other));
             words.who = format!("{example} and {} more", others.len());
             words.rest = format!(". The others: {list}. {example}{}", words.rest);
+            if notice.news == NotificationKind::Asked {
+                let ids = shortened(others.iter().map(|(other, _)| other.id.to_string()));
+                words.rest += &format!(" The others need their own approvals: {ids}.");
+            }
             facts.insert("host".to_owned(), words.who.clone());
         }
         let title = words.title();
