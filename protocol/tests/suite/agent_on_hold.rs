@@ -168,3 +168,30 @@ fn repair_that_waits_long_for_its_turn_is_reported_once() {
     let text = messages(&driver).remove(0).text;
     assert!(text.contains("on hold: blast radius: 1 repairs are running in the mesh"), "{text}");
 }
+
+#[test]
+fn hourly_limit_and_circuit_breaker_are_reported_with_the_reason() {
+    for (rule, effect, reason) in [
+        ("limits = { per_hour = 1 }", Effect::Heals, "hour"),
+        ("breaker = { failures = 1, within = \"1h\" }", Effect::Fails, "breaker"),
+    ] {
+        let mut driver = mesh(5, &format!("{rule}\n{STEP}"), "");
+        driver.effects.insert("restart".to_owned(), effect);
+        driver.fails(2);
+        driver.pass(60_000);
+        driver.fails(3);
+        driver.pass(310_000);
+        let text = messages(&driver).pop().expect("a message").text;
+        assert!(text.starts_with("web-3: check \"web\"") && text.contains(reason), "{text}");
+        assert_eq!(driver.executed().len(), 1);
+    }
+}
+
+#[test]
+fn repair_without_a_worker_is_reported_with_the_reason() {
+    let mut driver = mesh(1, &format!("{STEP}by = \"neighbor\"\n"), "");
+    driver.fails(1);
+    driver.pass(310_000);
+    let text = messages(&driver).pop().expect("a message").text;
+    assert!(text.contains("on hold") && text.contains("neighbor"), "{text}");
+}

@@ -110,3 +110,56 @@ fn rotated_key_replaces_the_old_one_and_repairs_continue() -> Result<()> {
     mesh.add("")?;
     mesh.settled()
 }
+
+#[test]
+fn mistakes_in_documents_and_uncovered_failures_are_reported() -> Result<()> {
+    let mesh = Mesh::of(&["role=web"])?;
+    let (host, hook, file) = (&mesh[0], tests::Hook::listen()?, mesh.folder().join("web.toml"));
+    let path = file.display().to_string();
+    contains(&host.ok(&["status"])?, &["one host or 10 % at once, at least 51 % healthy"]);
+    std::fs::write(
+        &file,
+        "[[check]]\nname = 'backup'\njob = 'backup'\nevery = '1h'\nhost = 'h-1'",
+    )?;
+    contains(&host.fails(&["apply", &path])?.1, &["there is no host \"h-1\"", "\"h1\""]);
+    let check = "[[check]]\nname = 'web'\nevery = '500ms'\ncommand = 'exit 2'\n";
+    std::fs::write(&file, format!("{check}where = {{ rol = 'web' }}"))?;
+    contains(&said(host, &["apply", &path])?, &["role", "no notifier"]);
+
+    let notifier =
+        format!("[[notifier]]\nname = 'ops'\nkind = 'webhook'\nurl = '{}'\n", hook.url());
+    std::fs::write(&file, format!("{check}{notifier}"))?;
+    for changed in [true, false] {
+        ensure!(host.json(&["apply", &path, "-m", "first check"])?["changed"] == changed);
+    }
+    contains(&host.ok(&["document", "history"])?, &["first check"]);
+    let message = |n: usize| until("a message arrives", || Some(hook.taken().get(n)?.to_string()));
+    contains(&message(0)?, &["h1: check", "No runbook covers this problem"]);
+    let incident = mesh.incidents(0)?.remove(0);
+    host.ok(&[
+        "incident",
+        "close",
+        incident["id"].as_str().unwrap_or_default(),
+        "--reason",
+        "known",
+    ])?;
+    contains(&message(1)?, &["fails, but an operator closed the incident: known"]);
+
+    std::fs::write(&file, notifier)?;
+    let pruned = host.hearten(&["apply", &path, "--prune"])?;
+    contains(&String::from_utf8([pruned.stdout, pruned.stderr].concat())?, &["check/web"]);
+    until("the result is gone", || host.peer("h1").filter(|row| row["health"] != "failing"))?;
+
+    let token = host.ok(&["token", "create"])?;
+    Host::new(&mesh.folder(), "spot")?.ok(&[
+        "join",
+        token.trim(),
+        "--name",
+        "spot",
+        "--ephemeral",
+    ])?;
+    until("it is ephemeral", || {
+        host.peer("spot").filter(|row| row["labels"]["ephemeral"] == "true")
+    })
+    .map(drop)
+}
