@@ -11,7 +11,7 @@ use super::{
     repair_rules::check_of_others,
 };
 use crate::{
-    document::{Bounds, GROUP_MIN, Runbook, Selector},
+    document::{Bounds, GROUP_MIN, Probe, Runbook, Selector},
     record::Trigger,
     types::{
         id::{Name, PeerId},
@@ -193,7 +193,16 @@ fn well_enough(
         // a runbook has looked at the hosts.
         let is_wanted = matches!(incident.trigger, Trigger::Operator { .. });
         let is_small = number((counted.peers)().len()) < GROUP_MIN;
-        if is_small || is_wanted || incident.ladder().is_some() {
+        // A drained host must not stay out of service because another one fails meanwhile.
+        let has_begun = !incident.attempts.is_empty();
+        // The runbook of an aggregate check exists for the case that too few hosts are healthy.
+        let check = incident.trigger.check().and_then(|check| ledger.library().check(check));
+        let is_for_group = incident.ladder().is_some()
+            || check.is_some_and(|check| matches!(check.probe, Probe::Aggregate { .. }));
+        let has_own = incident.plan.as_ref().is_some_and(|plan| {
+            plan.bounds.min_healthy_percent.is_some() && plan.bounds != *bounds
+        });
+        if is_small || is_wanted || has_begun || is_for_group || has_own {
             return Ok(());
         }
     }
