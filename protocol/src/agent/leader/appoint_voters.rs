@@ -7,7 +7,7 @@ use crate::{
         leader::{Leader, PROPOSE_AGAIN},
         voters::{self, Candidate},
     },
-    ledger::repair_rules,
+    ledger::{incident::Incident, repair_rules},
     record::{Record, Trigger},
     types::{
         id::{PeerId, RaftId},
@@ -124,6 +124,10 @@ impl Leader {
         let Some(member) = context.ledger.roster().member(peer) else { return };
         // This time is in the ledger, so that every leader reports the same problem.
         let silence = context.ledger.incidents.silence_of(peer);
+        // A neighbor may still bring it back.
+        if silence.is_some_and(Incident::is_under_repair) {
+            return;
+        }
         let since = silence.map_or(member.since, |incident| incident.trigger.since());
         let trigger = Trigger::VoterLost { store_failed: false, since };
         let (host, at) = ((peer, &member.labels), context.clock.now(now));
