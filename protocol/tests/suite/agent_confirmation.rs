@@ -15,6 +15,8 @@ use protocol::{
 fn voters() -> Driver {
     let mut driver = Driver::with(3, &without_evidence());
     driver.until("all vote", |driver| driver.hosts[&2].agent.standing().voters.len() == 3);
+    // An agent refuses steps that were assigned at the moment of its start.
+    driver.pass(1_000);
     driver
 }
 
@@ -86,14 +88,17 @@ fn step_runs_when_the_voters_have_caught_up() {
 fn step_runs_if_one_of_three_voters_is_down() {
     let mut driver = voters();
     driver.kill(3);
-    driver.fails(2);
-    driver.until("it runs", |driver| !driver.executed().is_empty());
+    driver.pass(100);
+    driver.until("it runs", |driver| driver.executed().iter().any(|(_, step)| step == "power"));
 }
 
 #[test]
 fn follower_does_not_believe_a_voter_that_claims_to_be_the_only_one() {
     let mut driver = Driver::with(4, &without_evidence());
-    driver.settle();
+    driver.pass(1_000);
+    let mut claimed = driver.hosts[&2].agent.standing().clone();
+    claimed.voters.retain(|voter, _| *voter == id(1));
+    driver.tell(2, Input::Standing(claimed));
     let trust = TrustChain::found(trust_of(1, &[1, 3, 4])).expect("signed");
     driver.host(2).agent.pin_trust(&trust);
     assert_eq!(driver.hosts[&2].agent.standing().voters.len(), 1);

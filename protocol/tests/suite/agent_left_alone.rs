@@ -16,7 +16,7 @@ use protocol::{
 };
 
 const RUNBOOK: &str = "[[runbook]]\nname = \"web\"\non = { check = \"web\" }\n\
-    [[runbook.step]]\nname = \"restart\"\nrun = \"restart\"\ntimeout = \"10s\"\n";
+    [[runbook.step]]\nname = \"restart\"\nrun = \"restart\"\ntimeout = \"10s\"\nsettle = \"3s\"\n";
 
 fn find(driver: &mut Driver, check: &str, verdict: Verdict) {
     driver.host(2).findings.insert(check.to_owned(), verdict);

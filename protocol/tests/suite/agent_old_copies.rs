@@ -50,6 +50,7 @@ fn old_copy_cannot_start_as_if_nothing_had_happened() {
 #[test]
 fn attempts_of_a_restored_host_have_an_unknown_outcome() {
     let mut mesh = Mesh::ready(3);
+    mesh.documents("[limits]\nat_once = 2").expect("valid");
     let (second, third) = (mesh.open(2), mesh.open(3));
     mesh.assign(second, 2);
     mesh.assign(third, 3);

@@ -111,7 +111,7 @@ fn approval_request_replaces_the_on_hold_notification() {
 
 #[test]
 fn silent_host_and_its_failing_checks_share_one_notification() {
-    let mut driver = mesh(5, STEP, "");
+    let mut driver = mesh(6, STEP, "");
     freeze(&mut driver);
     driver.fails(5);
     driver.until("held", |driver| state(driver) == Some(IncidentState::Waiting));

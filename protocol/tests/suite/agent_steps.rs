@@ -305,7 +305,7 @@ fn interrupted_step_is_repeated_only_if_it_is_idempotent() {
 #[test]
 fn step_that_did_not_help_is_skipped_next_time_on_the_same_host() {
     let two = step("restart", "") + &step("reinstall", "");
-    let mut driver = Driver::with(3, &documents("repeat = { times = 2, within = \"1h\" }", &two));
+    let mut driver = Driver::with(5, &documents("repeat = { times = 2, within = \"1h\" }", &two));
     driver.effects.insert("restart".to_owned(), Effect::InVain);
     driver.fails(2);
     driver.until("resolved", |driver| state(driver) == Some(IncidentState::Resolved));

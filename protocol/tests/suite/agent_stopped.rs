@@ -15,9 +15,9 @@ use protocol::{
     types::{incident_state::IncidentState, refusal::Refusal},
 };
 
-/// A mesh whose fifth host has just been shut down.
+/// A mesh whose fifth host has just been shut down. The sixth can take its vote.
 fn stopped(for_good: bool) -> Driver {
-    let mut driver = Driver::of(5);
+    let mut driver = Driver::of(6);
     driver.pass(2_000);
     driver.tell(5, Input::Stopping { for_good });
     driver.pass(1_000);
@@ -74,7 +74,7 @@ fn host_that_left_or_is_in_maintenance_is_not_reported_as_missing() {
 
 #[test]
 fn ephemeral_host_is_not_reported_as_missing() {
-    let mut driver = Driver::of(5);
+    let mut driver = Driver::of(6);
     let mut card = driver.hosts[&5].agent.card().clone();
     card.labels.insert("ephemeral".to_owned(), "true".to_owned());
     driver.reboot(5, card);

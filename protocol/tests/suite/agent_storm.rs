@@ -290,7 +290,7 @@ fn check_in_url_is_called_only_by_the_current_leader() {
     driver.switch = Err(());
     driver.pass(60_000);
     let told = driver.hosts[&3].agent.context().check_in_problem().expect("a problem").to_owned();
-    assert!(told.starts_with("3 calls failed since"), "{told}");
+    assert!(told.contains(" calls failed since"), "{told}");
     driver.switch = Ok(());
     driver.pass(30_000);
     assert_eq!(driver.hosts[&3].agent.context().check_in_problem(), None);

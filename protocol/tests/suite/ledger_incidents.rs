@@ -344,7 +344,6 @@ fn notifications_are_due_at_the_notify_step_and_on_resolution() {
 fn over_while_due(mesh: &mut Mesh) -> IncidentId {
     let incident = mesh.open(2);
     mesh.done(1, Record::HandedOver { incident, reason: "enough".to_owned() });
-    mesh.done(1, held(incident, Refusal::UnknownOutcome { incident, attempt: 1 }));
     assert_eq!(mesh.ledger.notices_due().count(), 1);
     mesh.resolve(incident);
     incident

@@ -169,6 +169,7 @@ fn short_settle_time_does_not_shorten_a_longer_one() {
 #[test]
 fn cooldown_delays_the_next_repair_of_the_same_host() {
     let mut mesh = Mesh::ready(3);
+    mesh.documents("[limits]\nat_once = 2").expect("valid");
     let incident = mesh.open(2);
     mesh.climb(incident, 2, Outcome::Succeeded);
     let acted = mesh.now;

@@ -197,6 +197,7 @@ fn likely_storm_cause_is_the_zone_the_leader_or_the_network() {
 #[test]
 fn storm_brake_is_released_only_after_a_calm_period() {
     let (mut mesh, fallen) = four_of_ten();
+    mesh.documents("[limits]\nat_once = 2").expect("valid");
     let trigger = storm(&mesh, &[7, 8, 9, 10]);
     let incident = mesh.opened(1, trigger);
     let over = || Record::Resolved { incident, reason: "calm".to_owned() };
@@ -247,6 +248,7 @@ fn closing_the_storm_incident_releases_the_storm_brake() {
 #[test]
 fn storm_does_not_block_check_repairs_or_operator_orders() {
     let (mut mesh, _) = four_of_ten();
+    mesh.documents("[limits]\nat_once = 2").expect("valid");
     assert!(mesh.ledger.brake().is_some());
     let check = mesh.open(2);
     mesh.assign(check, 2);

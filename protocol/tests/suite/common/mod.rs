@@ -155,7 +155,10 @@ pub(crate) fn trust() -> Trust {
 }
 
 pub(crate) fn peer_key(n: u64) -> SigningKey {
-    key(u8::try_from(n).expect("few hosts"))
+    let [low, high, ..] = n.to_le_bytes();
+    let mut seed = [low; 32];
+    seed[0] ^= high;
+    SigningKey::from_bytes(&seed)
 }
 
 /// Peer `n` is named `web-n`. The peers alternate between three zones.
@@ -168,7 +171,10 @@ pub(crate) fn card(n: u64) -> PeerInfo {
             ("role".to_owned(), "web".to_owned()),
             ("zone".to_owned(), zone.to_owned()),
         ]),
-        address: std::net::SocketAddr::from(([10, 0, 0, u8::try_from(n).expect("small")], 7946)),
+        address: std::net::SocketAddr::from((
+            [10, 0, n.to_le_bytes()[1], n.to_le_bytes()[0]],
+            7946,
+        )),
         public_key: peer_key(n).verifying_key().to_bytes(),
         raft_id: RaftId(n),
         generation: 1,
