@@ -58,7 +58,8 @@ impl Leader {
         now: Now,
         out: &mut Vec<Output>,
     ) {
-        if self.changing_members || now.mono < self.members_due {
+        // The first leader has no trust document until it has founded the mesh.
+        if self.changing_members || now.mono < self.members_due || context.ledger.mesh().is_none() {
             return;
         }
         let (me, group) = (context.card.id, &context.standing);
