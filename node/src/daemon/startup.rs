@@ -31,6 +31,7 @@ use protocol::{
     types::{id::PeerId, peer_info::PeerInfo},
 };
 use std::{
+    os::unix::process::CommandExt,
     path::Path,
     sync::{
         Arc, Mutex, OnceLock,
@@ -53,10 +54,12 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub async fn run(data: &Path) -> anyhow::Result<()> {
-    while let Some((newest, stranger)) = run_once(data).await? {
-        old_copy::rejoin(data, &newest, stranger)?;
-    }
-    Ok(())
+    let Some((newest, stranger)) = run_once(data).await? else { return Ok(()) };
+    old_copy::rejoin(data, &newest, stranger)?;
+    // A new program image releases the sockets and the store, whichever task still holds them.
+    let program = std::env::current_exe().context("finding this program")?;
+    let error = std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
+    Err(error).context("the agent could not restart itself: start it again")
 }
 
 /// Runs the agent until it is stopped. If the data directory is an old copy, returns the newest start
@@ -78,6 +81,10 @@ async fn run_once(data: &Path) -> anyhow::Result<Option<(PeerInfo, Option<Contac
         by_itself = running.ended() => ended = by_itself,
     }
     let outdated = daemon.outdated.borrow().clone();
+    if outdated.is_some() {
+        // It must not lead while the other tasks end.
+        daemon.raft_is_open.store(false, Ordering::Relaxed);
+    }
     // An old copy must not say goodbye: the newest start of this host may still run.
     running.stop(ended.is_ok() && outdated.is_none()).await;
     ended?;

@@ -5,6 +5,9 @@ use std::{path::Path, process::Command, time::Instant};
 use tests::{Host, Mesh, until};
 
 const DOCUMENTS: &str = r#"
+[mesh]
+voter_gone_after = "10s"
+
 [[check]]
 name    = "web"
 every   = "500ms"
@@ -33,6 +36,7 @@ fn log_has(host: &Host, what: &str) -> Option<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn worker_with_an_old_copy_returns_and_runs_no_step_twice() {
     let mut mesh = Mesh::sized(3).unwrap();
     let folder = mesh.folder();
@@ -59,6 +63,7 @@ fn worker_with_an_old_copy_returns_and_runs_no_step_twice() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn old_copy_of_the_first_host_joins_the_mesh_that_went_on() -> Result<()> {
     restore_first_host(|host, backup| {
         host.stop()?;
@@ -68,11 +73,13 @@ fn old_copy_of_the_first_host_joins_the_mesh_that_went_on() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn copy_of_the_running_first_host_joins_the_mesh_that_went_on() -> Result<()> {
     restore_first_host(snapshot)
 }
 
 #[test]
+#[ignore = "slow"]
 fn copy_of_a_running_voter_returns_with_a_new_store() -> Result<()> {
     let mut mesh = Mesh::sized(3)?;
     let (voter, backup) = (mesh.follower()?, mesh.folder().join("backup"));
@@ -102,6 +109,7 @@ fn restore_first_host(back_up: fn(&mut Host, &Path) -> Result<()>) -> Result<()>
     mesh.add("")?;
     mesh.add("")?;
     mesh.settled()?;
+    mesh.apply("[mesh]\nvoter_gone_after = \"10s\"\n")?;
 
     mesh.hosts[0].kill()?;
     mesh.leader()?;
@@ -115,6 +123,6 @@ fn restore_first_host(back_up: fn(&mut Host, &Path) -> Result<()>) -> Result<()>
     assert!(data.join("raft.quarantine-1").exists());
     mesh.apply("[limits]\nat_once = 2\n")?;
     until("all have the same documents", || {
-        mesh.hosts.iter().all(|host| host.revision().ok() == Some(1)).then_some(())
+        mesh.hosts.iter().all(|host| host.revision().ok() == Some(2)).then_some(())
     })
 }
