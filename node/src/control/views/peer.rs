@@ -113,11 +113,12 @@ fn silent_state(trigger: &Trigger) -> PeerState {
     }
 }
 
-fn role(agent: &Agent, peer: PeerId) -> Role {
+/// A host that has lost its Raft store keeps its seat, but is not shown as a voter.
+fn role(agent: &Agent, peer: PeerId, member: &Member) -> Role {
     let standing = agent.standing();
     if agent.context().led_by() == Some(peer) {
         Role::Leader
-    } else if standing.voters.contains_key(&peer) {
+    } else if standing.voters.get(&peer) == Some(&member.card.raft_id) {
         Role::Voter
     } else if standing.learners.contains_key(&peer) {
         Role::Learner
@@ -149,7 +150,7 @@ impl PeerRow {
             name: card.name.to_string(),
             id: peer,
             state,
-            role: role(agent, peer),
+            role: role(agent, peer, member),
             zone: member.zone().to_owned(),
             labels: member.labels.clone(),
             address: card.address.to_string(),
