@@ -111,7 +111,7 @@ fn within_the_shares_of_others(
     let plans: BTreeMap<&Name, &Runbook> = plans.map(|plan| (&plan.name, plan)).collect();
     for (name, plan) in plans.into_iter().filter(|(name, _)| Some(*name) != own) {
         let peers = peers_in_scope(ledger, plan);
-        if !peers.contains(&incident.peer) {
+        if !peers.contains(&incident.next_target()) {
             continue;
         }
         let theirs = Counted {
@@ -121,7 +121,7 @@ fn within_the_shares_of_others(
             begun: Vec::new(),
             peers: &|| &peers,
         };
-        within_share(bounds, incident.peer, &theirs)?;
+        within_share(bounds, incident.next_target(), &theirs)?;
     }
     Ok(())
 }
@@ -148,7 +148,7 @@ fn permitted(
         let (scope, until) = (counted.whole.clone(), oldest.plus(HOUR));
         return Err(Refusal::PerHour { scope, limit, begun, until });
     }
-    within_share(bounds, incident.peer, counted)?;
+    within_share(bounds, incident.next_target(), counted)?;
     well_enough(ledger, bounds, incident, counted)?;
     within_zone(ledger, bounds, incident.peer, counted)
 }
@@ -159,7 +159,7 @@ fn within_share(bounds: &Bounds, target: PeerId, counted: &Counted<'_>) -> Resul
     let targets: BTreeSet<PeerId> = counted
         .others
         .iter()
-        .map(|other| other.peer)
+        .map(|other| other.latest_target())
         .filter(|peer| *peer != target && (counted.peers)().contains(peer))
         .collect();
     // One repair is always allowed. Otherwise, the share of a small group would forbid every

@@ -44,7 +44,7 @@ impl Invariant for Limits {
             let fits = in_scope(world, incident);
             let targets: BTreeSet<PeerId> = given_out
                 .iter()
-                .map(|other| other.peer)
+                .map(|other| other.latest_target())
                 .chain(world.executions().map(|(_, target)| target))
                 .filter(|peer| fits.contains(peer))
                 .collect();

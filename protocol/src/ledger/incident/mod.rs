@@ -104,6 +104,17 @@ impl Incident {
         step.level.as_ref().and_then(|level| level.target).unwrap_or(self.peer)
     }
 
+    /// The host that the latest step repairs.
+    pub fn latest_target(&self) -> PeerId {
+        let step = self.last_attempt().and_then(|attempt| self.step(attempt.step));
+        step.map_or(self.peer, |step| self.target_of(step))
+    }
+
+    /// The host that the next step repairs.
+    pub fn next_target(&self) -> PeerId {
+        self.next_step().map_or(self.peer, |step| self.target_of(step))
+    }
+
     /// `None` without a runbook.
     pub fn cooldown_key(&self) -> Option<CooldownKey> {
         Some((self.plan.as_ref()?.name.clone(), self.peer, self.trigger.silence()))
