@@ -44,7 +44,7 @@ goals! {
     HeldByALimit => "a limit put a repair on hold",
     HeldByACoolDown => "a cooldown put a repair on hold",
     HeldByAFreeze => "a freeze put a repair on hold",
-    PersonCalled => "a person was called",
+    PersonCalled => "a person was notified",
     ClockBackInARepair => "a clock jumped back during a repair",
     StartNotWritten => "a worker could not write the start of a step: disk full",
     FactTwice => "the leader received the same fact twice",

@@ -188,16 +188,6 @@ impl Impostor {
         let entry = Entry { at: now()?, by: self.me, term, record };
         Ok(self.runtime.block_on(consensus.propose(entry))?.1)
     }
-
-    /// Closes the store, so that the agent can start again.
-    pub fn stop(self) {
-        self.runtime.block_on(async {
-            if let Some(consensus) = self.calls.consensus.get() {
-                consensus.shutdown().await;
-            }
-            self.net.close().await;
-        });
-    }
 }
 
 /// The time of this machine.

@@ -173,9 +173,9 @@ fn called(incident: &Incident) -> &'static str {
     let told = |notice: &Notice| matches!(notice.done, Some((_, DeliveryStatus::Yes, _)));
     let denied = |line: &TimelineEntry| matches!(line.fact, Fact::Denied(..));
     if incident.notices.iter().any(told) || incident.timeline.iter().any(denied) {
-        "a person was called"
+        "a person was notified"
     } else if incident.notices_due().next().is_some() {
-        "a person is to be called"
+        "a person is being notified"
     } else {
         "a person has to look, but no one was notified"
     }

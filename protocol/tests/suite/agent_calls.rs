@@ -213,7 +213,7 @@ fn failed_notification_is_shown_by_every_agent() {
         explain::waiting(&driver.ledger, driver.incident(), leader, at).expect("waits").text
     };
     driver.until("handed-over", |driver| state(driver) == Some(IncidentState::HandedOver));
-    assert!(waits(&driver).starts_with("a person is to be called"), "{}", waits(&driver));
+    assert!(waits(&driver).starts_with("a person is being notified"), "{}", waits(&driver));
     // The next leader starts its own delivery attempts. It has no failure to report before the
     // first one.
     driver.elect(3);
@@ -221,7 +221,7 @@ fn failed_notification_is_shown_by_every_agent() {
     driver.channel = Ok(());
     driver.until("told", |driver| untold(driver, 2).is_none());
     driver.pass(5_000);
-    assert!(waits(&driver).starts_with("a person was called"), "{}", waits(&driver));
+    assert!(waits(&driver).starts_with("a person was notified"), "{}", waits(&driver));
     assert_eq!((untold(&driver, 1), untold(&driver, 3)), (None, None));
 }
 

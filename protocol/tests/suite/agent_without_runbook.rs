@@ -53,7 +53,7 @@ fn failing_check_causes_one_notification_and_another_at_recovery() {
     assert!(text.starts_with(words), "{text}");
     let waits = waits_for(&driver);
     assert!(
-        waits.starts_with("no runbook covers this problem, and a person was called"),
+        waits.starts_with("no runbook covers this problem, and a person was notified"),
         "{waits}"
     );
     recovers(&mut driver);

@@ -168,7 +168,7 @@ fn closed_incident_is_not_reopened_until_the_check_passes() {
             .any(|incident| incident.state == IncidentState::HandedOver)
     });
     let incident = driver.incident().id;
-    says(&driver, 1, Reason::OpenIncident, "a person was called");
+    says(&driver, 1, Reason::OpenIncident, "a person was notified");
     order(&mut driver, Action::Close { incident, reason: "known".to_owned() });
     driver.pass(2_000);
     let why = says(&driver, 1, Reason::ClosedIncident, "has to pass once before the next");

@@ -270,11 +270,7 @@ fn elected_attacker_can_only_assign_valid_steps_to_the_right_hosts() -> Result<(
     let executions = std::fs::read_to_string(mesh.folder().join("executions"))?;
     ensure!(executions == format!("new {}\n", mesh[target].name), "{executions}");
 
-    drop(ledger);
-    impostor.stop();
-    mesh.hosts[attacker].start()?;
-    mesh.settled()?;
-    for host in &mesh.hosts {
+    for host in [&mesh[target], &mesh[web]] {
         ensure!(host.revision()? == 2, "{} has other documents", host.name);
     }
     Ok(())

@@ -36,7 +36,7 @@ fn with_stolen_seat(ledger: &Ledger, mesh: &Mesh, host: usize, attacker: usize) 
 fn one_voter_cannot_start_a_step_even_if_it_poses_as_another_voter() -> Result<()> {
     let mut mesh = Mesh::of(&["role=db"; 4])?;
     let (attacker, victim) = (2, 3);
-    mesh.apply(&DOCUMENTS.replace("FOLDER", &mesh.folder().to_string_lossy()))?;
+    mesh.apply(&(DOCUMENTS.replace("FOLDER", &mesh.folder().to_string_lossy()) + "[limits]"))?;
     for host in &mesh.hosts {
         until("all have the documents", || (host.revision().ok()? == 1).then_some(()))?;
     }

@@ -238,7 +238,7 @@ url  = "OTHER"
         .replace("FOLDER", &folder.to_string_lossy())
         .replace("PORT", &port.to_string())
         .replace("OTHER", &other);
-    mesh.apply(&documents).unwrap();
+    mesh.apply(&(documents + "[limits]")).unwrap();
     until("the tree has grown", || folder.join("grown").exists().then_some(())).unwrap();
     until("the whole tree is gone", || processes(&marker).is_empty().then_some(())).unwrap();
 
@@ -321,7 +321,7 @@ fn host_that_forbids_repairs_refuses_them_with_the_reason() {
         flag(&folder, "denied", "h3", "5s", &touch("denied")),
         flag(&folder, "allowed", "h3", "5s", &touch("allowed")),
     ];
-    mesh.apply(&documents.concat()).unwrap();
+    mesh.apply(&(documents.concat() + "\n[limits]")).unwrap();
     mesh.incident(0, "what is allowed is done", of_runbook("mend-allowed", "resolved")).unwrap();
     for (name, key) in [("mend-observed", "observe_only"), ("mend-denied", "denied_runbooks")] {
         let refused = mesh.incident(0, "it goes to a person", of_runbook(name, "handed-over"));

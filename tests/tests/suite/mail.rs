@@ -175,7 +175,7 @@ fn mail_and_command_notifiers_work_despite_a_broken_notifier() -> Result<()> {
 
     fs::write(folder.join("ok"), "")?;
     let over = until("the mail says that it is over", || office.taken().get(1).cloned())?;
-    ensure!(over["text"].as_str().is_some_and(|text| text.contains("is resolved")), "{over}");
+    ensure!(over["text"].as_str().is_some_and(|text| text.contains("passes again")), "{over}");
     until("and the program", || paged().contains("\"event\":\"resolved\"").then_some(()))?;
     Ok(())
 }

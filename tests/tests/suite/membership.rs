@@ -114,6 +114,9 @@ fn every_host_shows_the_whole_mesh_and_accepts_every_command() {
     assert_eq!(again.fails(&twice).unwrap().0, 4, "a token is used once");
     mesh.hosts.push(newcomer);
     mesh.hosts[4].start().unwrap();
+    for name in ["h4", "h5"] {
+        mesh[0].ok(&["host", "promote", name]).unwrap();
+    }
     mesh.settled().unwrap();
 
     // Only one agent can use a data directory.
@@ -128,8 +131,7 @@ fn clean_stop_or_leave_opens_no_incident() {
     let mut mesh = Mesh::sized(4).unwrap();
     let gone = (1..4).find(|n| mesh[0].peer(&mesh[*n].name).unwrap()["role"] == "member").unwrap();
     let gone_name = mesh[gone].name.clone();
-    mesh[gone].refused(&["leave"], 5, &["may vote", "hearten host demote"]).unwrap();
-    mesh[gone].ok(&["host", "demote", &mesh[gone].name, "--key", &mesh.key()]).unwrap();
+    mesh[0].refused(&["leave"], 5, &["may vote", "hearten host demote h1"]).unwrap();
     mesh[gone].ok(&["leave"]).unwrap();
     assert_eq!(mesh.hosts[gone].ended().unwrap(), 0, "the agent ends by itself");
     until("nobody shows the host that left", || mesh[0].peer(&gone_name).is_none().then_some(()))

@@ -117,7 +117,7 @@ fn undelivered_notification_is_shown_in_status_and_incidents() -> Result<()> {
         let id = line.split_whitespace().next().unwrap_or_default();
         let told = host.ok(&["incident", "explain", id])?;
         assert!(told.contains(words), "{told}");
-        assert!(!told.contains("a person was called"), "{told}");
+        assert!(!told.contains("a person was notified"), "{told}");
         let status = host.ok(&["status"])?;
         assert!(status.contains(&format!("{id}: {words}")), "{status}");
     }

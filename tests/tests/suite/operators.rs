@@ -119,7 +119,7 @@ fn mistakes_in_documents_and_uncovered_failures_are_reported() -> Result<()> {
     contains(&host.ok(&["status"])?, &["one host or 10 % at once, at least 51 % healthy"]);
     std::fs::write(
         &file,
-        "[[check]]\nname = 'backup'\njob = 'backup'\nevery = '1h'\nhost = 'h-1'",
+        "[[check]]\nname = 'backup'\njob = 'backup'\ncron = '0 3 * * *'\nhost = 'h-1'",
     )?;
     contains(&host.fails(&["apply", &path])?.1, &["there is no host \"h-1\"", "\"h1\""]);
     let check = "[[check]]\nname = 'web'\nevery = '500ms'\ncommand = 'exit 2'\n";
