@@ -4,6 +4,7 @@
 //! but all hosts only observe, so no step of an example touches this machine.
 
 use anyhow::{Context, Result, ensure};
+use regex::Regex;
 use std::{
     fmt::Write as _,
     fs,
@@ -15,8 +16,27 @@ use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 /// Commands that change who is in the mesh. `up.rs` and `membership.rs` run them.
 const ELSEWHERE: [&str; 6] = ["up", "run", "init", "join", "leave", "host remove"];
 
-/// Commands that do not succeed here, with their exit code.
-const OTHER_ENDS: [(&str, i32); 0] = [];
+/// Commands that do not succeed here, with a part of their output. The services and plugins of the
+/// examples are not installed, and one page shows errors on purpose.
+const OTHER_ENDS: [(&str, &str); 4] = [
+    ("check run mail-queue", "mail-queue (command) on web-1: "),
+    ("check run spool", "spool (plugin) on app-1: "),
+    ("check run web", "web (http) on web-1: fail"),
+    ("host show web-9", "did you mean"),
+];
+
+/// Gives the commands an incident with evidence that waits for approval.
+const PRACTICE: &str = r#"
+[[runbook]]
+name     = "practice"
+on       = { operator = true }
+cooldown = "0s"
+evidence = [{ run = "echo evidence" }]
+step     = [{ name = "ask", run = "true", approve = true }]
+"#;
+
+/// For pages that use this check without showing it.
+const WEB: &str = "[[check]]\nname = \"web\"\nhttp = \"http://127.0.0.1:1/\"\n";
 
 /// The pages in the order in which they are read.
 fn pages() -> Result<Vec<PathBuf>> {
@@ -58,7 +78,13 @@ fn own((host, command): (&str, &str)) -> (String, String) {
 /// Starts the hosts of the manual.
 fn mesh() -> Result<Mesh> {
     let mut mesh = Mesh::empty()?;
-    for (name, labels) in [("web-1", "role=web"), ("web-2", "role=web"), ("db-1", "role=db")] {
+    for (name, labels) in [
+        ("web-1", "role=web"),
+        ("web-2", "role=web"),
+        ("db-1", "role=db"),
+        ("db-2", "role=db"),
+        ("app-1", "role=app"),
+    ] {
         let mut host = Host::new(&mesh.folder(), name)?;
         host.http = Some(free_port()?);
         mesh.add_host(host, labels)?;
@@ -100,45 +126,111 @@ fn run(mesh: &Mesh, prompt: &str, line: &str) -> Result<(i32, String)> {
     Ok((code, String::from_utf8(text)?))
 }
 
+/// Opens an incident on the practice host, and returns its id.
+fn new_incident(host: &Host) -> Result<String> {
+    for open in
+        host.json(&["incident", "list", "--open"])?["incidents"].as_array().context("a list")?
+    {
+        // It may have ended meanwhile.
+        host.hearten(&[
+            "incident",
+            "close",
+            open["id"].as_str().context("an id")?,
+            "--reason",
+            "done",
+        ])?;
+    }
+    let opened =
+        host.json(&["runbook", "run", "practice", "--host", &host.name, "--reason", "test"])?;
+    let id = opened["id"].as_str().context("an id")?;
+    until("it waits for approval", || {
+        let incident = host.json(&["incident", "show", id]).ok()?;
+        (incident["evidence"].is_object() && incident["waiting_for"].as_str()?.contains("approv"))
+            .then(|| id.to_owned())
+    })
+}
+
+/// Starts a host in a mesh of its own. It has no document of the manual, so it may run steps.
+fn practice_host(mesh: &Mesh) -> Result<Host> {
+    let mut host = Host::new(&mesh.folder(), "practice")?;
+    let address = host.address.to_string();
+    host.start_with(&["up", "--name", "practice", "--listen", &address, "--http", "off"], &[])?;
+    let file = mesh.folder().join("practice.toml");
+    fs::write(&file, PRACTICE)?;
+    host.ok(&["apply", &file.to_string_lossy()])?;
+    Ok(host)
+}
+
 #[test]
 #[ignore = "slow"]
 fn commands_in_the_manual_do_what_it_says() -> Result<()> {
     let mesh = mesh()?;
+    let practice = practice_host(&mesh)?;
     let hook = Hook::listen()?;
     let (server, _) = hook.url().rsplit_once('/').map(own).context("an address")?;
-    let incident = regex::Regex::new(r"INC-\d+")?;
-    let address = regex::Regex::new(r#"(url +=) "https://[^"/]+"#)?;
+    let (incident, alert) = (Regex::new(r"INC-\d+")?, Regex::new("alert end [0-9a-f]+")?);
+    let address = Regex::new(r#"(url +=) "https://[^"/]+"#)?;
+    let file = mesh.folder().join("documents/page.toml");
+    fs::create_dir(mesh.folder().join("documents"))?;
     let (mut count, mut wrong) = (0, String::new());
     for page in pages()? {
         let (documents, commands) = read(&page)?;
         // No message may leave this machine.
-        let documents = address.replace_all(&documents, format!("$1 \"{server}")).into_owned();
-        let file = mesh.folder().join("page.toml");
-        fs::write(&file, &documents)?;
-        run(&mesh, "", "hearten document rollback 0")?;
-        if !documents.is_empty() {
-            let (code, said) = run(&mesh, "", "hearten apply page.toml")?;
-            ensure!(code == 0, "{}: {said}", page.display());
-        }
+        let documents = address.replace_all(&documents, format!("$1 \"{server}"));
+        // The tutorial lets its test fail first, and then asks the reader to add this line.
+        let documents = if page.ends_with("first-runbook.md") {
+            documents.replacen("[[check]]", "[[check]]\nevery = \"5s\"", 1).into()
+        } else {
+            documents
+        };
+        fs::write(&file, if documents.is_empty() { WEB } else { &documents })?;
+        let applied = mesh[0]
+            .json(&["apply", "--prune", &file.to_string_lossy()])
+            .with_context(|| page.display().to_string())?;
+        until("all have the documents", || {
+            mesh.hosts
+                .iter()
+                .all(|host| host.revision().ok() == applied["revision"].as_u64())
+                .then_some(())
+        })?;
         for (prompt, line) in commands {
             let command = line.trim_start_matches("sudo ").trim_start_matches("hearten ");
             let is_ours = command != line || line.contains("curl ");
-            if !is_ours || prompt == "laptop" || ELSEWHERE.iter().any(|c| command.starts_with(c)) {
+            let is_elsewhere =
+                ELSEWHERE.iter().any(|it| format!("{command} ").starts_with(&format!("{it} ")));
+            if !is_ours || prompt == "laptop" || is_elsewhere {
                 continue;
             }
             for name in line.split(' ').filter(|word| word.ends_with(".toml")) {
                 fs::copy(&file, mesh.folder().join(name))?;
             }
-            let open = mesh.incidents(0)?;
-            let id = open.first().and_then(|incident| incident["id"].as_str()).unwrap_or("INC-1");
-            let (code, said) = run(&mesh, &prompt, &incident.replace_all(&line, id))?;
-            let expected = OTHER_ENDS.iter().find(|(start, _)| command.starts_with(start));
+            let line = if incident.is_match(&line) {
+                let (data, line) = (
+                    practice.data.display(),
+                    incident.replace_all(&line, new_incident(&practice)?),
+                );
+                format!("unset HEARTEN_OPERATOR_KEY; HEARTEN_DATA_DIR={data}; {line}")
+            } else if alert.is_match(&line) {
+                let active = mesh[0].json(&["alert", "list"])?;
+                alert
+                    .replace(&line, format!("alert end {}", active["alerts"][0]["id"]))
+                    .into_owned()
+            } else {
+                line.clone()
+            };
+            let (code, said) = run(&mesh, &prompt, &line)?;
+            let is_expected = OTHER_ENDS
+                .iter()
+                .any(|(start, output)| command.starts_with(start) && said.contains(output));
+            // The exit code of this command is the health of the mesh.
+            let is_health = command.starts_with("status --check") && code < 3;
             count += 1;
-            if code != expected.map_or(0, |(_, code)| *code) {
+            if code != 0 && !is_expected && !is_health {
                 writeln!(wrong, "{}: {line}\nexit code {code}: {said}", page.display())?;
             }
         }
     }
+    eprintln!("{count} commands of the manual were run");
     ensure!(wrong.is_empty(), "{wrong}");
     ensure!(count > 60, "only {count} commands were found");
     Ok(())
