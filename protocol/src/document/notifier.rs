@@ -163,6 +163,7 @@ pub struct MeshSettings {
     pub check_in: Option<CheckIn>,
     pub notify_on_hold: Duration,
     pub signed_labels: bool,
+    pub web_url: Option<String>,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they
@@ -195,6 +196,7 @@ impl Default for MeshSettings {
             check_in: None,
             notify_on_hold: Duration::from_secs(300),
             signed_labels: false,
+            web_url: None,
         }
     }
 }

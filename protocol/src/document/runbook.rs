@@ -242,11 +242,12 @@ pub const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 pub struct Approve {
     pub within: Duration,
     pub by: Vec<String>,
+    pub command_line: bool,
 }
 
 impl Default for Approve {
     fn default() -> Self {
-        Self { within: Duration::from_secs(3_600), by: Vec::new() }
+        Self { within: Duration::from_secs(3_600), by: Vec::new(), command_line: false }
     }
 }
 

@@ -16,7 +16,7 @@ pub type Facts = BTreeMap<String, String>;
 
 /// All placeholders with a description. A value that an incident doesn't have is empty. If you add
 /// a trigger, add its values here and in the agent.
-pub const PLACES: [(&str, &str); 30] = [
+pub const PLACES: [(&str, &str); 31] = [
     ("mesh", "the mesh's name"),
     ("incident", "INC-42"),
     ("key", "identifies the notification, to detect duplicate deliveries"),
@@ -34,6 +34,7 @@ pub const PLACES: [(&str, &str); 30] = [
     ("attempts", "the number of attempts"),
     ("ran", "the latest attempt: step, host and outcome"),
     ("explain", "the command that shows the whole incident"),
+    ("link", "the page of the incident, if `web_url` is set"),
     ("jobid", "what the incident is about: a check, a ladder, `silence`, or the number of a job"),
     ("app", "the label `app` of the affected host or job"),
     ("component", "its label `component`"),

@@ -53,6 +53,7 @@ pub const fn fact_name(fact: &Fact) -> &'static str {
         Fact::Denied(..) => "denied",
         Fact::Acknowledged(_) => "acknowledged",
         Fact::Skipped(..) => "skipped",
+        Fact::ApprovedInBrowser(_) => "approved-in-browser",
         Fact::Restarted => "restarted",
         Fact::Rebooted(_) => "rebooted",
         Fact::NotRebooted(_) => "not-rebooted",
@@ -103,6 +104,10 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Denied(place, operator, reason) => {
             format!("step {} is denied by operator {operator}: {reason}", step(incident, *place))
         }
+        Fact::ApprovedInBrowser(name) => format!(
+            "{name} approved in a browser; the step also needs `hearten approve {}`",
+            incident.id
+        ),
         Fact::Acknowledged(operator) => format!("acknowledged by operator {operator}"),
         Fact::AlertEnded(alert, operator, reason) => {
             format!("alert {alert} is cleared by operator {operator}: {reason}")

@@ -17,6 +17,7 @@ pub mod alerts;
 pub mod apply;
 mod blast_radius;
 pub mod change_impact;
+pub mod changes;
 pub mod documents;
 mod host_names;
 pub mod incident;
@@ -69,6 +70,16 @@ impl Mesh {
         &self.trust.newest().trust
     }
 
+    /// Describes the owner of a key.
+    pub fn signer(&self, key: [u8; 32]) -> changes::Signer {
+        let browser = self.trust.newest().browsers.iter().find(|(_, known)| **known == key);
+        let name = browser.map_or_else(
+            || data_encoding::HEXLOWER.encode(&key[..4]),
+            |(name, _)| name.to_string(),
+        );
+        changes::Signer { key, name, is_browser: browser.is_some() }
+    }
+
     /// Checks that operators of this mesh have signed a record that needs their signatures. The
     /// leader asks before it appends the record, and [`Ledger::apply`] asks again.
     ///
@@ -98,7 +109,12 @@ impl Mesh {
     }
 
     fn check_order(&self, signed: &SignedOrder) -> Result<(), Refusal> {
-        if signed.order.mesh != self.id || !signed.is_authorised(self.operators()) {
+        let is_from_browser = signed.order.action.is_for_browsers()
+            && self.signer(signed.signature.key).is_browser
+            && signed.is_intact();
+        if signed.order.mesh != self.id
+            || !(is_from_browser || signed.is_authorised(self.operators()))
+        {
             return Err(Refusal::OrderNotSigned);
         }
         Ok(())
@@ -157,6 +173,7 @@ pub struct Ledger {
     job_store: jobs::JobStore,
     streams: stream_offsets::Streams,
     agentless_hosts: agentless_hosts::AgentlessHosts,
+    changes: changes::Changes,
 }
 
 impl Ledger {
@@ -218,6 +235,11 @@ impl Ledger {
     /// The maintenance windows that operators started, including expired ones.
     pub const fn windows(&self) -> &BTreeMap<Name, MaintenanceWindow> {
         &self.windows
+    }
+
+    /// What operators have done recently.
+    pub const fn changes(&self) -> &changes::Changes {
+        &self.changes
     }
 
     pub const fn memory(&self) -> &recent_repairs::Memory {

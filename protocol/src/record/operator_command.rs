@@ -77,6 +77,33 @@ pub enum Action {
         alert: AlertId,
         reason: String,
     },
+    /// Like `Approve`, but only for the request that the person has seen.
+    ApproveRequest {
+        incident: IncidentId,
+        step: u32,
+        until: Timestamp,
+    },
+}
+
+impl Action {
+    /// Whether the key of a browser may sign this. It may not change who is in the mesh.
+    pub const fn is_for_browsers(&self) -> bool {
+        match self {
+            Self::Freeze { .. }
+            | Self::Unfreeze
+            | Self::Close { .. }
+            | Self::ApproveRequest { .. }
+            | Self::Deny { .. }
+            | Self::Acknowledge { .. }
+            | Self::StartMaintenance { .. }
+            | Self::EndMaintenance { .. }
+            | Self::RunRunbook { .. } => true,
+            Self::CreateToken(_)
+            | Self::RemovePeer { .. }
+            | Self::Approve { .. }
+            | Self::EndAlert { .. } => false,
+        }
+    }
 }
 
 /// A command for one mesh. It runs once before it expires, or never.
@@ -97,7 +124,7 @@ pub struct SignedOrder {
 }
 
 impl Order {
-    fn signed_bytes(&self) -> Vec<u8> {
+    pub fn signed_bytes(&self) -> Vec<u8> {
         let mut bytes = b"hearten order 1\n".to_vec();
         bytes.extend(codec::encode(self));
         bytes
@@ -115,8 +142,12 @@ impl SignedOrder {
     /// One signature is enough, because such a command cannot add new code. Documents can, so they
     /// need as many signatures as [`Trust::threshold`] says.
     pub fn is_authorised(&self, trust: &Trust) -> bool {
-        trust.operators.contains(&self.signature.key)
-            && signature_holds(&self.signature, &self.order.signed_bytes())
+        trust.operators.contains(&self.signature.key) && self.is_intact()
+    }
+
+    /// Whether the signature is valid. The caller has to check whose key it is.
+    pub fn is_intact(&self) -> bool {
+        signature_holds(&self.signature, &self.order.signed_bytes())
     }
 }
 

@@ -84,6 +84,7 @@ impl Record {
             Self::Ordered { order } => match &order.order.action {
                 Action::Close { incident, .. }
                 | Action::Approve { incident }
+                | Action::ApproveRequest { incident, .. }
                 | Action::Deny { incident, .. }
                 | Action::Acknowledge { incident } => Some(*incident),
                 Action::CreateToken(_)

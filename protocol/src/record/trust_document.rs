@@ -32,6 +32,8 @@ pub struct TrustDocument {
     pub trust: Trust,
     /// The hosts that may vote, with their public keys.
     pub voters: BTreeMap<PeerId, [u8; 32]>,
+    /// The keys in the browsers of people. They can give everyday orders, but sign no documents.
+    pub browsers: BTreeMap<Name, [u8; 32]>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +83,7 @@ impl TrustDocument {
         let operators = vec![operator.verifying_key().to_bytes()];
         let trust = Trust { version: 1, threshold: 1, operators };
         let voters = BTreeMap::from([(founder.id, founder.public_key)]);
-        Self { mesh, nonce, trust, voters }.sign(operator)
+        Self { mesh, nonce, trust, voters, browsers: BTreeMap::new() }.sign(operator)
     }
 
     fn signed_bytes(&self) -> Vec<u8> {
@@ -283,6 +285,7 @@ mod tests {
             nonce: [1; 16],
             trust: Trust { version, threshold: 1, operators },
             voters: BTreeMap::from([(PeerId::from_random(version), [1; 32])]),
+            browsers: BTreeMap::new(),
         }
     }
 

@@ -110,3 +110,28 @@ fn host_cannot_choose_or_escape_signed_labels() {
     let refusal = mesh.refused(2, Record::PeerStarted { peer });
     assert!(refusal.to_string().contains("[[host]] document"), "{refusal}");
 }
+
+#[test]
+fn browser_key_gives_everyday_orders_but_signs_no_documents_and_admits_no_hosts() {
+    let (mut mesh, browser) = (Mesh::of(3), key(77));
+    let mut trust = mesh.ledger.next_trust().expect("a mesh");
+    trust.browsers.insert(crate::common::name("anna"), browser.verifying_key().to_bytes());
+    mesh.done(1, Record::TrustChanged { trust: trust.sign(&operator()) });
+    let order = |nonce, action| {
+        let order = crate::common::ordered(nonce, at(60_000), action).order;
+        Record::Ordered { order: order.sign(&browser) }
+    };
+    mesh.done(1, order(901, Action::Freeze { reason: "storm".to_owned() }));
+    let change = mesh.ledger.changes().newest_first().next().expect("a change");
+    assert_eq!((change.operator.as_str(), change.reason.as_str()), ("anna", "storm"));
+    for action in [Action::RemovePeer { peer: id(2) }, Action::CreateToken(token(9, 1))] {
+        assert_eq!(mesh.refused(1, order(902, action)), Refusal::OrderNotSigned);
+    }
+    let bundle = crate::common::next_revision(&mesh.ledger, "[limits]").bundle.sign(&browser);
+    assert!(matches!(
+        mesh.refused(1, Record::DocumentsApplied { bundle }),
+        Refusal::NotSigned { .. }
+    ));
+    let trust = mesh.ledger.next_trust().expect("a mesh").sign(&browser);
+    assert!(matches!(mesh.refused(1, Record::TrustChanged { trust }), Refusal::TrustRefused(_)));
+}

@@ -75,7 +75,12 @@ impl AgentContext {
             facts.insert("host".to_owned(), words.who.clone());
         }
         let title = words.title();
-        let text = format!("{title}{}", words.rest);
+        let mut text = format!("{title}{}", words.rest);
+        if let Some(url) = self.ledger.settings().web_url {
+            let link = format!("{url}/incidents/{}", incident.id);
+            text = format!("{text} {link}");
+            facts.insert("link".to_owned(), link);
+        }
         let (title, text) = fill_templates(notifier, &mut facts, title, text);
         let other = |(incident, notice): &(&Incident, &Notice)| OtherNotice {
             incident: incident.id,

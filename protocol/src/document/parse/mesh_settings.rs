@@ -57,6 +57,8 @@ table! {
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
+    /// The address of the web interface. Notifications and invitations link to it.
+    web_url: URL, example = "https://hearten.example.com";
     /// An external service that expects regular calls, and notifies someone if the whole mesh is gone.
     check_in: Value::Table(&CHECK_IN), example = "{ url = \"https://hc-ping.com/UUID\" }";
 }
@@ -110,6 +112,7 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         check_in: reader.table("check_in").and_then(|table| check_in(&table)),
         notify_on_hold: reader.duration("notify_on_hold")?,
         signed_labels: reader.boolean("signed_labels"),
+        web_url: reader.string("web_url").map(|url| url.trim_end_matches('/').to_owned()),
     })
 }
 

@@ -87,6 +87,8 @@ table! {
     /// The operators that can approve it: the first 8 or more digits of their keys, as shown by
     /// `hearten operator key`. Default: all operators.
     by: Value::List(&OPERATOR, 32), example = "[\"3f9a01c2\"]";
+    /// An approval from a browser is not enough. The step also needs `hearten approve`.
+    command_line: Value::Boolean, default = "false";
 }
 
 const OPERATOR: Value =
@@ -228,7 +230,11 @@ fn approve(reader: &mut Reader<'_, '_>) -> Option<Approve> {
         return reader.boolean("approve").then(Approve::default);
     };
     let by = table.texts("by").into_iter().map(str::to_ascii_lowercase).collect();
-    Some(Approve { within: table.duration("within")?, by })
+    Some(Approve {
+        within: table.duration("within")?,
+        by,
+        command_line: table.boolean("command_line"),
+    })
 }
 
 fn http(mut table: Reader<'_, '_>) -> Option<HttpCall> {

@@ -4,6 +4,7 @@ use crate::{
     document::{Approve, Mode},
     ledger::{
         Ledger,
+        changes::Signer,
         documents::DocumentStore,
         incident::{ApprovalRequest, Fact, Incident, NotificationKind},
         incident_store::IncidentStore,
@@ -41,14 +42,18 @@ impl IncidentStore {
         &mut self,
         context: &Context,
         id: IncidentId,
-        operator: [u8; 32],
+        operator: &Signer,
     ) -> Outcome {
         let step = self.question(context, id, operator)?;
         let incident = self.still_open(id)?;
+        if operator.is_browser && incident.needs_approval().is_some_and(|rule| rule.command_line) {
+            incident.note(context.at, context.by, Fact::ApprovedInBrowser(operator.name.clone()));
+            return Ok(Effect::Done);
+        }
         incident.approved.insert(step);
         incident.asked = None;
         incident.held = None;
-        incident.note(context.at, context.by, Fact::Approved(step, short(operator)));
+        incident.note(context.at, context.by, Fact::Approved(step, operator.name.clone()));
         Ok(Effect::Done)
     }
 
@@ -56,7 +61,7 @@ impl IncidentStore {
         &mut self,
         context: &Context,
         id: IncidentId,
-        operator: [u8; 32],
+        operator: &Signer,
         reason: &str,
     ) -> Outcome {
         let step = self.question(context, id, operator)?;
@@ -67,7 +72,7 @@ impl IncidentStore {
         incident.note(
             context.at,
             context.by,
-            Fact::Denied(step, short(operator), reason.to_owned()),
+            Fact::Denied(step, operator.name.clone(), reason.to_owned()),
         );
         Ok(Effect::Done)
     }
@@ -77,7 +82,7 @@ impl IncidentStore {
         &self,
         context: &Context,
         id: IncidentId,
-        operator: [u8; 32],
+        operator: &Signer,
     ) -> Result<u32, Refusal> {
         let incident = self.known(id)?;
         if incident.state.is_over() {
@@ -89,7 +94,7 @@ impl IncidentStore {
         if question.until < context.at || question.step != incident.next_step_index {
             return Err(nothing);
         }
-        let key = HEXLOWER.encode(&operator);
+        let key = HEXLOWER.encode(&operator.key);
         if !approve.by.is_empty() && !approve.by.iter().any(|by| key.starts_with(by.as_str())) {
             return Err(Refusal::NotApprover);
         }
@@ -100,10 +105,10 @@ impl IncidentStore {
         &mut self,
         context: &Context,
         id: IncidentId,
-        operator: [u8; 32],
+        operator: &Signer,
     ) -> Outcome {
         let incident = self.still_open(id)?;
-        incident.note(context.at, context.by, Fact::Acknowledged(short(operator)));
+        incident.note(context.at, context.by, Fact::Acknowledged(operator.name.clone()));
         Ok(Effect::Done)
     }
 }

@@ -65,6 +65,9 @@ impl Ledger {
         }
         let context = Context { position, at, by: entry.by };
         let outcome = self.apply_record(&context, entry);
+        if outcome.is_ok() {
+            self.remember_change(&context, &entry.record);
+        }
         if let Some(id) = entry.record.incident() {
             self.incidents.index_incident(id);
         }

@@ -3,9 +3,14 @@
 use crate::{
     ledger::{
         Freeze, Ledger, MaintenanceWindow, Token,
+        changes::{Change, Signer, describe},
+        incident::ApprovalRequest,
         outcome::{Context, Effect, Outcome},
     },
-    record::operator_command::{Action, SignedOrder},
+    record::{
+        Record,
+        operator_command::{Action, SignedOrder},
+    },
     types::refusal::Refusal,
 };
 
@@ -22,7 +27,8 @@ impl Ledger {
         if self.spent_orders.contains_key(&order.nonce) {
             return Err(Refusal::OrderSpent);
         }
-        let effect = self.carry_out(context, signed)?;
+        let signer = mesh.signer(signed.signature.key);
+        let effect = self.carry_out(context, signed, &signer)?;
         // An expired order is refused anyway, so its nonce can be dropped.
         self.spent_orders.retain(|_, expires| *expires >= context.at);
         self.spent_orders.insert(order.nonce, order.expires);
@@ -35,8 +41,25 @@ impl Ledger {
         self.spent_orders.contains_key(&nonce)
     }
 
-    fn carry_out(&mut self, context: &Context, signed: &SignedOrder) -> Outcome {
-        let operator = signed.signature.key;
+    /// Adds an accepted record of an operator to the list of changes.
+    pub(super) fn remember_change(&mut self, context: &Context, record: &Record) {
+        let Some(((kind, subject, reason), mesh)) =
+            describe(record, &self.roster).zip(self.mesh.as_ref())
+        else {
+            return;
+        };
+        // Everything but orders is signed with the operator key, of which there is only one.
+        let key = if let Record::Ordered { order } = record {
+            Some(&order.signature.key)
+        } else {
+            mesh.operators().operators.first()
+        };
+        let operator = key.map(|key| mesh.signer(*key).name).unwrap_or_default();
+        let (at, host, reason) = (context.at, context.by, reason.to_owned());
+        self.changes.add(Change { at, operator, host, kind, subject, reason });
+    }
+
+    fn carry_out(&mut self, context: &Context, signed: &SignedOrder, operator: &Signer) -> Outcome {
         match &signed.order.action {
             Action::CreateToken(grant) => {
                 // A used token is remembered until it expires, so that its refusal can say so.
@@ -62,6 +85,15 @@ impl Ledger {
                 self.close(context, *incident, &reason)
             }
             Action::Approve { incident } => self.incidents.approve(context, *incident, operator),
+            Action::ApproveRequest { incident, step, until } => {
+                let seen = ApprovalRequest { step: *step, until: *until };
+                if self.incidents.known(*incident)?.asked != Some(seen) {
+                    let why =
+                        "this request is no longer open; look at the incident again".to_owned();
+                    return Err(Refusal::WrongState { incident: *incident, why });
+                }
+                self.incidents.approve(context, *incident, operator)
+            }
             Action::Deny { incident, reason } => {
                 let reason = bounded(reason)?;
                 self.incidents.deny(context, *incident, operator, &reason)
@@ -91,7 +123,7 @@ impl Ledger {
             }
             Action::EndAlert { alert, reason } => {
                 let reason = bounded(reason)?;
-                self.end_alert(context, *alert, operator, &reason)
+                self.end_alert(context, *alert, operator.key, &reason)
             }
         }
     }

@@ -147,6 +147,8 @@ pub enum Fact {
     /// An operator cleared an alert that made the check fail: the alert, the operator and the
     /// reason.
     AlertEnded(AlertId, String, String),
+    /// This person approved the next step, but it also needs a signature from the command line.
+    ApprovedInBrowser(String),
 }
 
 /// The approval that a step requests before it runs.
