@@ -167,6 +167,10 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 operator_commands::close(session, id, reason, key)?;
             }
         },
+        Command::Stats { by, days, shown } => {
+            let columns = "name count helped notified mean last";
+            session.list(Query::Stats { by, days }, shown, columns, "no incidents in this time")?;
+        }
         Command::Explain(options) => incidents::why_not(session, options)?,
         Command::Runbook { command } => match command {
             RunbookCommand::List(shown) => {

@@ -6,6 +6,7 @@
 use super::exit_code::Exit;
 use protocol::{
     document::bundle::{OperatorSignature, SignedBundle, Source},
+    ledger::statistics::Grouping,
     record::{operator_command::SignedOrder, trust_document::SignedTrust},
     types::{
         document_key::DocumentKey,
@@ -88,6 +89,10 @@ pub enum Query {
     /// The members of the Raft group.
     RaftMembers,
     Counters,
+    Stats {
+        by: Grouping,
+        days: u32,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

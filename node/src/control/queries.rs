@@ -74,6 +74,7 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::Jobs => views::jobs(agent, at),
         Query::Job { name } => views::job(agent, name, at)?,
         Query::AgentlessHosts => views::agentless_hosts(agent),
+        Query::Stats { by, days } => views::stats(agent, *by, at, *days),
         Query::RaftMembers => views::members(agent),
         Query::Counters => serde_json::json!({ "schema": SCHEMA, "counters": counters }),
     })

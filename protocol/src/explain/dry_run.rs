@@ -51,7 +51,8 @@ pub fn plan(ledger: &Ledger, runbook: &Name, peer: PeerId, at: Timestamp) -> Res
     Ok(Plan { steps: steps.map(planned).collect(), answers: answers.collect() })
 }
 
-fn planned(step: &Step) -> PlannedStep {
+/// Describes a step in words.
+pub fn planned(step: &Step) -> PlannedStep {
     let mut notes = vec![format!("at most {}", format_span(step.timeout))];
     if !step.settle.is_zero() {
         notes.push(format!("settles for {}", format_span(step.settle)));

@@ -166,7 +166,7 @@ pub fn story(
     }
     story.extend(overtaken(ledger, incident));
     let now = match waiting(ledger, incident, leader, at) {
-        Some(Waiting { text, until: Some(until) }) if until > at => {
+        Some(Waiting { text, until: Some(until), .. }) if until > at => {
             format!("now: {text} ({} left)", format_span(whole_seconds(until.since(at))))
         }
         Some(waiting) => format!("now: {}", waiting.text),

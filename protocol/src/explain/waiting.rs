@@ -22,6 +22,9 @@ pub(super) const NO_QUORUM: &str = "the mesh has no quorum, so nothing is repair
 /// The reason why an incident does not progress now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
+    /// For programs: the code of the rule, or another fixed word.
+    pub code: &'static str,
+    pub rule: Option<Refusal>,
     /// The rule, or the host or person that the incident waits for.
     pub text: String,
     /// When the wait ends by itself. `None`: a person or an event has to end it.
@@ -39,7 +42,8 @@ pub fn waiting(
     if incident.state.is_over() {
         return None;
     }
-    let event = |text: String| Some(Waiting { text, until: None });
+    let event = |code, text| Some(Waiting { code, rule: None, text, until: None });
+    let timed = |code, text, until| Some(Waiting { code, rule: None, text, until: Some(until) });
     if let Some(attempt) = incident.in_flight() {
         let worker = ledger.roster().name(attempt.worker);
         let number = attempt.number;
@@ -48,14 +52,14 @@ pub fn waiting(
             let text = format!(
                 "attempt {number} waits until {until} for {worker}'s surgeon to ask for it"
             );
-            return Some(Waiting { text, until: Some(until) });
+            return timed("surgeon", text, until);
         }
         let text = format!(
             "attempt {number} is assigned to {worker} and may act until {}; no other host starts it before then{}",
             attempt.until,
             safe_time(incident, attempt)
         );
-        return Some(Waiting { text, until: Some(attempt.until) });
+        return timed("attempt-under-way", text, attempt.until);
     }
     if incident.trigger.is_storm()
         && let Some(until) = ledger.calm_at()
@@ -64,40 +68,51 @@ pub fn waiting(
             "neighbors do not act on silent hosts until no other host has fallen silent for {}, or until `hearten unfreeze`",
             format_span(ledger.settings().storm_calm)
         );
-        return Some(Waiting { text, until: Some(until) });
+        return timed("storm-brake", text, until);
     }
     if incident.state == IncidentState::HandedOver {
         let why = if incident.is_uncovered() { "no runbook covers this problem, and " } else { "" };
-        return event(format!(
-            "{why}{}; it resolves by itself when {}, or with `hearten incident close {}`",
-            called(incident),
-            incident.trigger.wording().resolved_when,
-            incident.id
-        ));
+        return event(
+            "person",
+            format!(
+                "{why}{}; it resolves by itself when {}, or with `hearten incident close {}`",
+                called(incident),
+                incident.trigger.wording().resolved_when,
+                incident.id
+            ),
+        );
     }
     if let Some(until) = incident.reboot_due() {
         let text = format!("the host has to be back with another boot id by {until}");
-        return Some(Waiting { text, until: Some(until) });
+        return timed("reboot", text, until);
     }
     let Some(leader) = leader else {
-        return event(NO_QUORUM.to_owned());
+        return event("no-quorum", NO_QUORUM.to_owned());
     };
     if incident.state == IncidentState::Verifying
         && let Some(until) = incident.settles_until().filter(|until| *until > at)
     {
         let text =
             format!("the last step settles until {until}; then the trigger is checked again");
-        return Some(Waiting { text, until: Some(until) });
+        return timed("settling", text, until);
     }
     match rule(ledger, incident, leader, at) {
         Some(Refusal::NoRunbook) if !ledger.library().has_notifiers() => event(
+            "no-notifier",
             "no runbook covers this problem, and there is no notifier to report it".to_owned(),
         ),
-        Some(refusal) => Some(Waiting { text: refusal.to_string(), until: ends_at(&refusal) }),
+        Some(refusal) => Some(Waiting {
+            code: refusal.word(),
+            text: refusal.to_string(),
+            until: ends_at(&refusal),
+            rule: Some(refusal),
+        }),
         None if incident.state == IncidentState::Verifying => {
-            event("the trigger is being checked again after the last step".to_owned())
+            event("verifying", "the trigger is being checked again after the last step".to_owned())
         }
-        None => event("nothing holds it back: the leader acts at its next look".to_owned()),
+        None => {
+            event("leader", "nothing holds it back: the leader acts at its next look".to_owned())
+        }
     }
 }
 

@@ -56,4 +56,5 @@ mod ledger_storm;
 mod ledger_streams;
 mod ledger_trust;
 mod rollback;
+mod statistics;
 mod why_not;

@@ -26,7 +26,10 @@ pub use operators::OperatorCommand;
 
 use crate::setup::data_dir;
 use clap::{Parser, Subcommand};
-use protocol::types::id::IncidentId;
+use protocol::{
+    ledger::statistics::{DAYS_MAX, Grouping},
+    types::id::IncidentId,
+};
 use std::path::PathBuf;
 use values::parse_incident;
 
@@ -107,6 +110,17 @@ pub enum Command {
     Incident {
         #[command(subcommand)]
         command: IncidentCommand,
+    },
+    /// Show how often repairs ran, how often they helped, and how long they took.
+    Stats {
+        /// runbook, step, check, host, zone, label, day, or problem for recurring problems.
+        #[arg(long, default_value = "runbook", value_parser = crate::control::views::grouping)]
+        by: Grouping,
+        /// The period, up to 30 days.
+        #[arg(long, default_value_t = DAYS_MAX, value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
+        days: u32,
+        #[command(flatten)]
+        shown: common::Shown,
     },
     /// Explain why a check on a host doesn't lead to a repair.
     Explain(ExplainOptions),

@@ -4,32 +4,55 @@ use super::list;
 use protocol::{
     agent::Agent,
     document::Probe,
-    types::{alert::Alert, time::Timestamp},
+    types::{alert::Alert, id::Labels, time::Timestamp},
 };
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct AlertRow {
+    pub(crate) id: String,
+    pub(crate) name: Option<String>,
+    /// The host as the sender names it. Each check decides which host of the mesh that is.
+    pub(crate) host: Option<String>,
+    pub(crate) labels: Labels,
+    pub(crate) summary: String,
+    #[schemars(with = "super::Time")]
+    pub(crate) starts_at: Timestamp,
+    /// The end that the sender announced, if it did.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) ends_at: Option<Timestamp>,
+    /// When the alert ends if it isn't repeated.
+    #[schemars(with = "super::Time")]
+    pub(crate) until: Timestamp,
+    #[schemars(with = "super::Time")]
+    pub(crate) since: Timestamp,
+    pub(crate) checks: Vec<String>,
+}
+
+pub(crate) fn alerts(agent: &Agent, at: Timestamp) -> Value {
+    list("alerts", alert_rows(agent, at))
+}
 
 /// Sorted by id.
-pub(crate) fn alerts(agent: &Agent, at: Timestamp) -> Value {
+pub(crate) fn alert_rows(agent: &Agent, at: Timestamp) -> impl Iterator<Item = AlertRow> {
     let firing = agent.ledger().alerts().firing(at);
-    let rows = firing.map(|(id, firing)| {
+    firing.map(|(id, firing)| {
         let Alert { labels, summary, starts_at, ends_at } = &firing.alert;
-        json!({
-            "id": id.to_string(),
-            "name": labels.get("alertname"),
-            // The host as the sender names it. Each check decides which host of the mesh that is.
-            "host": labels.get("host").or_else(|| labels.get("instance")),
-            "labels": labels,
-            "summary": summary,
-            "starts_at": starts_at,
-            // The end that the sender announced, if it did.
-            "ends_at": ends_at,
-            // When the alert ends if it isn't repeated.
-            "until": firing.until(),
-            "since": firing.since,
-            "checks": checks_by(agent, &firing.alert),
-        })
-    });
-    list("alerts", rows)
+        AlertRow {
+            id: id.to_string(),
+            name: labels.get("alertname").cloned(),
+            host: labels.get("host").or_else(|| labels.get("instance")).cloned(),
+            labels: labels.clone(),
+            summary: summary.clone(),
+            starts_at: *starts_at,
+            ends_at: *ends_at,
+            until: firing.until(),
+            since: firing.since,
+            checks: checks_by(agent, &firing.alert),
+        }
+    })
 }
 
 /// The checks that fail because of an alert, such as `exporter-down on web-1`.

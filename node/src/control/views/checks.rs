@@ -11,26 +11,43 @@ use protocol::{
     document::Check,
     types::{
         document_key::{DocumentKey, DocumentKind},
+        id::Name,
         perfdata::{Datum, Range},
         time::format_span,
     },
 };
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct CheckRow {
+    #[schemars(with = "String")]
+    pub(crate) name: Name,
+    pub(crate) kind: &'static str,
+    pub(crate) every: String,
+    #[serde(rename = "where")]
+    pub(crate) selector: String,
+    /// Whether it runs on the host that answers.
+    pub(crate) here: bool,
+    pub(crate) depends_on: Vec<String>,
+    pub(crate) revision: u64,
+}
 
 pub(crate) fn checks(agent: &Agent) -> Value {
     let (library, labels) = (agent.ledger().library(), agent.context().labels());
     let row = |check: &Check| {
         let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
-        json!({
-            "name": check.name,
-            "kind": check.probe.kind(),
-            "every": format_span(check.every),
-            "where": check.selector.to_string(),
-            "here": check.selector.fits(&labels),
-            "depends_on": check.depends_on,
-            "revision": library.origin(&key).unwrap_or(0),
-        })
+        CheckRow {
+            name: check.name.clone(),
+            kind: check.probe.kind(),
+            every: format_span(check.every),
+            selector: check.selector.to_string(),
+            here: check.selector.fits(&labels),
+            depends_on: check.depends_on.iter().map(ToString::to_string).collect(),
+            revision: library.origin(&key).unwrap_or(0),
+        }
     };
     list("checks", library.checks().map(row))
 }

@@ -17,9 +17,18 @@ use protocol::{
     },
     types::document_key::DocumentKey,
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct DocumentRow {
+    pub(crate) kind: &'static str,
+    pub(crate) name: String,
+    /// The revision that last changed it.
+    pub(crate) revision: u64,
+}
 
 pub(crate) fn documents(agent: &Agent) -> Value {
     let library = agent.ledger().library();
@@ -28,9 +37,9 @@ pub(crate) fn documents(agent: &Agent) -> Value {
     view
 }
 
-fn row(agent: &Agent, key: &DocumentKey) -> Value {
+fn row(agent: &Agent, key: &DocumentKey) -> DocumentRow {
     let revision = agent.ledger().library().origin(key).unwrap_or(0);
-    json!({ "kind": key.kind.as_str(), "name": key.name, "revision": revision })
+    DocumentRow { kind: key.kind.as_str(), name: key.name.to_string(), revision }
 }
 
 /// One document, as its operator wrote it. Returns `None` if it isn't active.
@@ -42,7 +51,7 @@ pub(crate) fn document(agent: &Agent, key: &DocumentKey) -> Option<Value> {
         revision.bundle.bundle.sources.iter().find_map(|source| written(source).remove(key))
     });
     let (file, text) = source.map(|one| (one.file, one.text)).unzip();
-    let mut view = row(agent, key);
+    let mut view = json!(row(agent, key));
     view["schema"] = SCHEMA.into();
     // The keys that were written, without defaults.
     view["document"] = text.as_deref().and_then(|text| fields(text, key)).unwrap_or_default();

@@ -1,6 +1,10 @@
 //! Incidents as JSON, and why nothing is done.
 
-use super::{SCHEMA, list, trigger::trigger};
+use super::{
+    SCHEMA,
+    incident_row::{IncidentRow, failed_notification},
+    list,
+};
 use crate::control::Failure;
 use protocol::{
     agent::Agent,
@@ -8,11 +12,10 @@ use protocol::{
         self,
         why_not::{Reason, WhyNot},
     },
-    ledger::incident::{Attempt, Incident, Notice},
+    ledger::incident::{Incident, Notice},
     record::{DeliveryStatus, EvidenceSummary},
     types::{
         id::{Name, PeerId},
-        incident_state::IncidentState,
         time::{Now, Timestamp},
     },
 };
@@ -50,7 +53,7 @@ pub(crate) fn incidents(
             && since.is_none_or(|since| incident.opened_at >= since)
     };
     let incidents = agent.ledger().incidents().values().rev().filter(fits);
-    list("incidents", incidents.map(|incident| summary(agent, incident, at, false)))
+    list("incidents", incidents.map(|incident| IncidentRow::of(agent, incident, at)))
 }
 
 /// The same data as in a list, plus the output of the attempts, the timeline and so on.
@@ -64,63 +67,17 @@ pub(crate) fn incident(agent: &Agent, now: Now, incident: &Incident) -> Value {
             "text": explain::line(ledger, incident, line),
         })
     });
-    let mut view = summary(agent, incident, agent.log_now(now), true);
+    let mut view = json!(IncidentRow::of(agent, incident, agent.log_now(now)));
+    for (place, attempt) in incident.attempts.iter().enumerate() {
+        if let Some(report) = &attempt.report {
+            view["attempts"][place]["output"] = report.output.as_str().into();
+        }
+    }
     view["schema"] = SCHEMA.into();
     view["revision"] = incident.revision.into();
     view["evidence"] = incident.evidence.as_ref().map(|taken| evidence(agent, taken)).into();
     view["notifications"] = incident.notices.iter().map(notice).collect();
     view["timeline"] = timeline.collect();
-    view
-}
-
-fn summary(agent: &Agent, incident: &Incident, at: Timestamp, with_output: bool) -> Value {
-    let waits = match incident.state {
-        IncidentState::Open
-        | IncidentState::Verifying
-        | IncidentState::Waiting
-        | IncidentState::HandedOver => true,
-        IncidentState::Acting | IncidentState::Resolved | IncidentState::Closed => false,
-    };
-    let waiting = explain::waiting(agent.ledger(), incident, agent.context().acting_leader(), at);
-    let attempts = incident.attempts.iter().map(|one| attempt(agent, incident, one, with_output));
-    json!({
-        "id": incident.id,
-        "state": incident.state.as_str(),
-        "waiting_for": waiting.filter(|_| waits).map(|waiting| waiting.text),
-        "failed_notification": failed_notification(agent, incident),
-        "host": agent.ledger().roster().name(incident.peer),
-        "runbook": incident.plan.as_ref().map(|plan| &plan.name),
-        "trigger": trigger(agent, &incident.trigger),
-        "opened_at": incident.opened_at,
-        "closed_at": incident.closed_at,
-        "attempts": attempts.collect::<Vec<_>>(),
-    })
-}
-
-/// Which notifications about an open incident failed, and why.
-fn failed_notification(agent: &Agent, incident: &Incident) -> Option<String> {
-    agent.context().untold(incident).filter(|_| !incident.state.is_over())
-}
-
-fn attempt(agent: &Agent, incident: &Incident, attempt: &Attempt, with_output: bool) -> Value {
-    let (report, step) = (attempt.report.as_ref(), incident.step(attempt.step));
-    let mut view = json!({
-        "number": attempt.number,
-        "step": step.map_or_else(|| attempt.step.to_string(), |step| step.name.clone()),
-        "worker": agent.ledger().roster().name(attempt.worker),
-        // Missing while the attempt may still act.
-        "outcome": attempt.outcome().map(|outcome| outcome.as_str()),
-        "exit_code": report.and_then(|report| report.exit_code),
-        "assigned_at": attempt.assigned_at,
-        "started_at": report.and_then(|report| report.started_at),
-        // When it ended, or was given up.
-        "finished_at": report.map(|report| report.finished_at).or(attempt.ended_at),
-        // After this time, it can no longer act.
-        "until": attempt.until,
-    });
-    if let Some(report) = report.filter(|_| with_output) {
-        view["output"] = report.output.as_str().into();
-    }
     view
 }
 

@@ -7,12 +7,56 @@ use protocol::{
     ledger::jobs::{Job, Learned, TroubleKind},
     record::Record,
     types::{
+        id::Labels,
         job::{DeadlineModel, Due, JobEvent, JobRef, Schedule},
         refusal::Refusal,
         time::{Timestamp, format_span},
     },
 };
+use schemars::JsonSchema;
+use serde::Serialize;
 use serde_json::{Value, json};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct JobRow {
+    pub(crate) name: String,
+    pub(crate) id: u64,
+    /// `new`, `well`, `running`, `missed`, `overran`, `failed`, `paused` or `snoozed`.
+    pub(crate) state: &'static str,
+    pub(crate) trouble: Option<String>,
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) since: Option<Timestamp>,
+    pub(crate) schedule: String,
+    pub(crate) time_zone: Option<String>,
+    pub(crate) grace: String,
+    /// The median time between check-ins, or how long the latest heartbeat of PaceHB is valid.
+    pub(crate) learned_pace: Option<String>,
+    /// How long the job may stay silent.
+    pub(crate) learned_wait: Option<String>,
+    /// The number of check-ins.
+    pub(crate) learned_from: Option<u64>,
+    /// When the job counts as missed, if it is expected.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) deadline: Option<Timestamp>,
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) last: Option<Timestamp>,
+    pub(crate) ran_for: Option<String>,
+    pub(crate) checkins: u64,
+    pub(crate) misses: u32,
+    pub(crate) failures: u32,
+    /// No notifications are sent until then, because a person voted on the alerts of this job.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) quiet_until: Option<Timestamp>,
+    /// When the job is deleted if it stays silent.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) forgotten_at: Option<Timestamp>,
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) snoozed_until: Option<Timestamp>,
+    pub(crate) declared: bool,
+    pub(crate) labels: Labels,
+    /// The checks that watch it, with their hosts. If there are none, no one is notified.
+    pub(crate) checks: Vec<String>,
+}
 
 /// Sorted by name.
 pub(crate) fn jobs(agent: &Agent, at: Timestamp) -> Value {
@@ -27,7 +71,7 @@ pub(crate) fn job(agent: &Agent, name: &str, at: Timestamp) -> Result<Value, Ref
     // Oldest first. An event is `success`, `start`, `fail` or `log`.
     let recent = job.recent.iter();
     let recent = recent.map(|told| json!({ "at": told.at, "event": told.signal.as_str() }));
-    let mut view = row(agent, job, at);
+    let mut view = json!(row(agent, job, at));
     view["schema"] = SCHEMA.into();
     // The secret in the job's ping URL.
     view["uuid"] = job.uuid.map(uuid_text).into();
@@ -40,7 +84,7 @@ pub(crate) fn job(agent: &Agent, name: &str, at: Timestamp) -> Result<Value, Ref
     Ok(view)
 }
 
-fn row(agent: &Agent, job: &Job, at: Timestamp) -> Value {
+pub(crate) fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
     let due = Due::read(&job.pace.schedule).ok();
     let mut waits_for = None;
     let (schedule, time_zone) = match &job.pace.schedule {
@@ -60,38 +104,31 @@ fn row(agent: &Agent, job: &Job, at: Timestamp) -> Value {
         Some(peer) => format!("{check} on {}", agent.ledger().roster().name(peer)),
         None => format!("{check}, which selects no host"),
     });
-    json!({
-        "name": job.name,
-        "id": job.id.0,
-        "state": state(job, at),
-        "trouble": job.trouble.as_ref().map(|_| job.in_words(at)),
-        "since": job.trouble.as_ref().map(|trouble| trouble.since),
-        "schedule": schedule,
-        "time_zone": time_zone,
-        "grace": format_span(job.pace.grace),
-        // The median time between check-ins, or how long the latest heartbeat of PaceHB is valid.
-        "learned_pace": learned.and_then(Learned::pace).map(format_span),
-        // How long the job may stay silent.
-        "learned_wait": waits_for.map(format_span),
-        // The number of check-ins.
-        "learned_from": learned.and_then(Learned::arrivals),
-        // When the job counts as missed, if it is expected.
-        "deadline": due.and_then(|due| job.deadline(&due)).map(|deadline| deadline.at),
-        "last": job.last,
-        "ran_for": job.ran_for.map(format_span),
-        "checkins": job.checkins,
-        "misses": job.misses,
-        "failures": job.failures,
-        // No notifications are sent until then, because a person voted on the alerts of this job.
-        "quiet_until": job.quiet.map(|quiet| quiet.until).filter(|until| *until > at),
-        // When the job is deleted if it stays silent.
-        "forgotten_at": silent.map(|(since, after)| since.plus(after)),
-        "snoozed_until": Some(job.snoozed_until).filter(|until| *until > at),
-        "declared": job.declared,
-        "labels": job.labels,
-        // The checks that watch it, with their hosts. If there are none, no one is notified.
-        "checks": checks.collect::<Vec<_>>(),
-    })
+    JobRow {
+        name: job.name.clone(),
+        id: job.id.0,
+        state: state(job, at),
+        trouble: job.trouble.as_ref().map(|_| job.in_words(at)),
+        since: job.trouble.as_ref().map(|trouble| trouble.since),
+        schedule,
+        time_zone: time_zone.cloned(),
+        grace: format_span(job.pace.grace),
+        learned_pace: learned.and_then(Learned::pace).map(format_span),
+        learned_wait: waits_for.map(format_span),
+        learned_from: learned.and_then(Learned::arrivals),
+        deadline: due.and_then(|due| job.deadline(&due)).map(|deadline| deadline.at),
+        last: job.last,
+        ran_for: job.ran_for.map(format_span),
+        checkins: job.checkins,
+        misses: job.misses,
+        failures: job.failures,
+        quiet_until: job.quiet.map(|quiet| quiet.until).filter(|until| *until > at),
+        forgotten_at: silent.map(|(since, after)| since.plus(after)),
+        snoozed_until: Some(job.snoozed_until).filter(|until| *until > at),
+        declared: job.declared,
+        labels: job.labels.clone(),
+        checks: checks.collect(),
+    }
 }
 
 /// The state of a job in one word.

@@ -12,10 +12,11 @@ use protocol::{
         verdict::Verdict,
     },
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum PeerState {
     Up,
@@ -32,7 +33,7 @@ pub enum PeerState {
 }
 
 /// The role in the Raft group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
     Leader,
@@ -45,7 +46,7 @@ pub enum Role {
     Member,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
     Passing,
@@ -55,9 +56,10 @@ pub enum Health {
     Unknown,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PeerRow {
     pub name: String,
+    #[schemars(with = "String")]
     pub id: PeerId,
     pub state: PeerState,
     pub role: Role,
@@ -67,6 +69,7 @@ pub struct PeerRow {
     pub address: String,
     pub health: Health,
     /// When the host entered this state.
+    #[schemars(with = "super::Time")]
     pub since: Timestamp,
     /// The version of Hearten.
     pub version: String,
@@ -160,7 +163,7 @@ impl PeerRow {
         }
     }
 
-    pub(super) fn all(agent: &Agent) -> Vec<Self> {
+    pub(crate) fn all(agent: &Agent) -> Vec<Self> {
         let members = agent.ledger().roster().members();
         let mut rows: Vec<Self> =
             members.map(|(peer, member)| Self::of(agent, peer, member)).collect();

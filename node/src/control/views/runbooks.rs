@@ -7,37 +7,60 @@ use protocol::{
     explain::dry_run,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        id::{Labels, Name, PeerId},
+        id::{IncidentId, Labels, Name, PeerId},
         refusal::Refusal,
         time::{Timestamp, format_span},
     },
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-pub(crate) fn runbooks(agent: &Agent) -> Value {
-    let ledger = agent.ledger();
-    let row = |runbook: &Runbook| {
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct RunbookRow {
+    #[schemars(with = "String")]
+    pub(crate) name: Name,
+    pub(crate) on: String,
+    pub(crate) mode: &'static str,
+    pub(crate) steps: Vec<String>,
+    /// The number of hosts that it can repair.
+    pub(crate) hosts: usize,
+    pub(crate) revision: u64,
+    #[schemars(with = "Vec<String>")]
+    pub(crate) open: Vec<IncidentId>,
+}
+
+impl RunbookRow {
+    pub(crate) fn of(agent: &Agent, runbook: &Runbook) -> Self {
+        let ledger = agent.ledger();
+        let check = runbook.on.check().and_then(|check| ledger.library().check(check));
         let name = &runbook.name;
         let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
         let uses_it = |plan: &Runbook| plan.name == *name;
         let open = ledger.open_incidents().filter(|one| one.plan.as_ref().is_some_and(uses_it));
-        json!({
-            "name": name,
-            "on": match &runbook.on {
+        Self {
+            name: name.clone(),
+            on: match &runbook.on {
                 On::Check(check) => format!("check {check}"),
                 On::Peer(silence) => format!("host {}", silence.as_str()),
                 On::Ladder(ladder) => format!("ladder {ladder}"),
                 On::Operator => "operator".to_owned(),
             },
-            "mode": runbook.mode.as_str(),
-            "steps": runbook.steps.iter().map(|step| &step.name).collect::<Vec<_>>(),
-            "hosts": ledger.roster().selected(&runbook.selector).count(),
-            "revision": ledger.library().origin(&key).unwrap_or(0),
-            "open": open.map(|incident| incident.id).collect::<Vec<_>>(),
-        })
-    };
-    list("runbooks", ledger.library().runbooks().map(row))
+            mode: runbook.mode.as_str(),
+            steps: runbook.steps.iter().map(|step| step.name.clone()).collect(),
+            hosts: ledger
+                .roster()
+                .selected(&runbook.selector)
+                .filter(|(_, host)| check.is_none_or(|check| check.selector.fits(&host.labels)))
+                .count(),
+            revision: ledger.library().origin(&key).unwrap_or(0),
+            open: open.map(|incident| incident.id).collect(),
+        }
+    }
+}
+
+pub(crate) fn runbooks(agent: &Agent) -> Value {
+    list("runbooks", agent.ledger().library().runbooks().map(|one| RunbookRow::of(agent, one)))
 }
 
 /// A dry run: what a runbook would do now, according to this host's knowledge.
@@ -68,13 +91,14 @@ pub(crate) fn plan(
     }))
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MaintenanceRow {
     pub name: String,
     /// `once`, a period, or a cron expression with its time zone and duration.
     pub when: String,
     /// The origin: `document` or `order`.
     pub from: String,
+    #[schemars(with = "Option<super::Time>")]
     pub until: Option<Timestamp>,
     pub hosts: usize,
     /// The covered hosts in words. A few hosts are listed by name.

@@ -7,23 +7,27 @@ use protocol::{
     ledger::Ledger,
     types::{incident_state::IncidentState, refusal::Refusal, time::Timestamp},
 };
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// What `hearten status` and `hearten apply` say if there is no notifier.
 pub(super) const NO_NOTIFIER: &str =
     "no notifier is configured: no one is notified of problems that Hearten can't repair";
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FrozenView {
+    #[schemars(with = "super::Time")]
     pub since: Timestamp,
     pub reason: String,
 }
 
 /// The storm brake: while it is on, neighbors don't act on silent hosts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct BrakeView {
+    #[schemars(with = "super::Time")]
     pub since: Timestamp,
     /// When the brake is released, unless another host falls silent.
+    #[schemars(with = "super::Time")]
     pub until: Timestamp,
     pub silent: u32,
     /// The incident about the storm, once it is open.
@@ -41,7 +45,7 @@ impl BrakeView {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IncidentCounts {
     /// Incidents that are not over.
     pub open: usize,
@@ -51,7 +55,7 @@ pub struct IncidentCounts {
     pub handed_over: usize,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StatusView {
     pub schema: u32,
     /// Empty before the mesh is created.

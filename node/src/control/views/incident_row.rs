@@ -1,0 +1,142 @@
+//! An incident in a list.
+
+use super::trigger::trigger;
+use protocol::{
+    agent::Agent,
+    explain::{self, dry_run::planned},
+    ledger::incident::{Attempt, Fact, Incident},
+    types::{
+        id::{IncidentId, Name},
+        incident_state::IncidentState,
+        time::Timestamp,
+    },
+};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct IncidentRow {
+    #[schemars(with = "String")]
+    pub(crate) id: IncidentId,
+    /// `open`, `acting`, `verifying`, `waiting`, `resolved`, `handed-over` or `closed`.
+    pub(crate) state: &'static str,
+    /// Why nothing runs now.
+    pub(crate) waiting: Option<WaitingView>,
+    /// The same reason as a sentence, for people.
+    pub(crate) waiting_for: Option<String>,
+    pub(crate) next: Option<NextStep>,
+    pub(crate) acknowledged_by: Option<String>,
+    pub(crate) failed_notification: Option<String>,
+    pub(crate) host: String,
+    #[schemars(with = "Option<String>")]
+    pub(crate) runbook: Option<Name>,
+    /// The cause. Its other fields depend on `kind`.
+    #[schemars(extend("type" = "object", "required" = ["kind", "since"]))]
+    pub(crate) trigger: Value,
+    #[schemars(with = "super::Time")]
+    pub(crate) opened_at: Timestamp,
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) closed_at: Option<Timestamp>,
+    pub(crate) attempts: Vec<AttemptRow>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct WaitingView {
+    /// A fixed word, such as `cooldown`, `frozen`, `person` or `no-quorum`.
+    pub(crate) code: &'static str,
+    /// The figures of the rule, such as `limit` and `in_flight`.
+    pub(crate) parameters: Map<String, Value>,
+    /// When the wait ends by itself.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) until: Option<Timestamp>,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct NextStep {
+    pub(crate) step: String,
+    /// What it does, in words.
+    pub(crate) does: String,
+    /// `affected`, `neighbor` or `leader`.
+    pub(crate) by: &'static str,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct AttemptRow {
+    pub(crate) number: u32,
+    pub(crate) step: String,
+    pub(crate) worker: String,
+    /// Missing while the attempt may still act.
+    pub(crate) outcome: Option<&'static str>,
+    /// Whether it solved the problem.
+    pub(crate) helped: bool,
+    pub(crate) exit_code: Option<i32>,
+    #[schemars(with = "super::Time")]
+    pub(crate) assigned_at: Timestamp,
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) started_at: Option<Timestamp>,
+    /// When it ended, or was given up.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) finished_at: Option<Timestamp>,
+    /// After this time, it can no longer act.
+    #[schemars(with = "super::Time")]
+    pub(crate) until: Timestamp,
+}
+
+impl IncidentRow {
+    pub(crate) fn of(agent: &Agent, incident: &Incident, at: Timestamp) -> Self {
+        let waiting =
+            explain::waiting(agent.ledger(), incident, agent.context().acting_leader(), at);
+        let waiting = waiting.filter(|_| incident.state != IncidentState::Acting);
+        let continues = waiting.is_some() && incident.state != IncidentState::HandedOver;
+        let next = incident.next_step().filter(|_| continues).map(planned);
+        Self {
+            id: incident.id,
+            state: incident.state.as_str(),
+            waiting: waiting.as_ref().map(|waiting| {
+                // Serde writes the fields of a rule below the name of its variant.
+                let fields = json!(waiting.rule)
+                    .as_object()
+                    .and_then(|rule| rule.values().next()?.as_object().cloned());
+                WaitingView {
+                    code: waiting.code,
+                    parameters: fields.unwrap_or_default(),
+                    until: waiting.until,
+                }
+            }),
+            waiting_for: waiting.map(|waiting| waiting.text),
+            next: next.map(|next| NextStep { step: next.step, does: next.does, by: next.by }),
+            acknowledged_by: incident.timeline.iter().rev().find_map(|line| {
+                if let Fact::Acknowledged(by) = &line.fact { Some(by.clone()) } else { None }
+            }),
+            failed_notification: failed_notification(agent, incident),
+            host: agent.ledger().roster().name(incident.peer),
+            runbook: incident.plan.as_ref().map(|plan| plan.name.clone()),
+            trigger: trigger(agent, &incident.trigger),
+            opened_at: incident.opened_at,
+            closed_at: incident.closed_at,
+            attempts: incident.attempts.iter().map(|one| attempt(agent, incident, one)).collect(),
+        }
+    }
+}
+
+/// Which notifications about an open incident failed, and why.
+pub(super) fn failed_notification(agent: &Agent, incident: &Incident) -> Option<String> {
+    agent.context().untold(incident).filter(|_| !incident.state.is_over())
+}
+
+fn attempt(agent: &Agent, incident: &Incident, attempt: &Attempt) -> AttemptRow {
+    let (report, step) = (attempt.report.as_ref(), incident.step(attempt.step));
+    AttemptRow {
+        number: attempt.number,
+        step: step.map_or_else(|| attempt.step.to_string(), |step| step.name.clone()),
+        worker: agent.ledger().roster().name(attempt.worker),
+        outcome: attempt.outcome().map(|outcome| outcome.as_str()),
+        helped: incident.was_helped_by(attempt),
+        exit_code: report.and_then(|report| report.exit_code),
+        assigned_at: attempt.assigned_at,
+        started_at: report.and_then(|report| report.started_at),
+        finished_at: report.map(|report| report.finished_at).or(attempt.ended_at),
+        until: attempt.until,
+    }
+}

@@ -1,0 +1,79 @@
+//! Statistics of repairs, and the changes by operators, as JSON.
+
+use super::list;
+use protocol::{
+    agent::Agent,
+    ledger::statistics::Grouping,
+    types::time::{Timestamp, format_span},
+};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+use std::cmp::Reverse;
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct StatsRow {
+    pub(crate) name: String,
+    /// The number of incidents, or of attempts for a step.
+    pub(crate) count: u32,
+    /// How many of them solved the problem.
+    pub(crate) helped: u32,
+    /// In how many of them a person was notified.
+    pub(crate) notified: u32,
+    /// The average duration of those that have ended.
+    pub(crate) mean: Option<String>,
+    #[schemars(with = "super::Time")]
+    pub(crate) last: Timestamp,
+}
+
+#[derive(Debug, Serialize, JsonSchema)]
+pub(crate) struct ChangeRow {
+    #[schemars(with = "super::Time")]
+    pub(crate) at: Timestamp,
+    /// The name of a browser, or the first digits of a key.
+    pub(crate) operator: String,
+    /// The host that received the command.
+    pub(crate) host: String,
+    /// A fixed word, such as `apply`, `approve` or `freeze`.
+    pub(crate) kind: &'static str,
+    /// The incident, host, runbook, maintenance, revision or version. It can be empty.
+    pub(crate) subject: String,
+    pub(crate) reason: String,
+}
+
+/// Reads the value of `--by`.
+pub(crate) fn grouping(text: &str) -> Result<Grouping, String> {
+    let found = Grouping::WORDS.into_iter().find(|(word, _)| *word == text);
+    let words = || Grouping::WORDS.map(|(word, _)| word).join(", ");
+    found.map(|(_, by)| by).ok_or_else(|| format!("use one of {}", words()))
+}
+
+/// The most frequent first. Days are sorted by date.
+pub(crate) fn stats(agent: &Agent, by: Grouping, at: Timestamp, days: u32) -> Value {
+    let mut groups: Vec<_> = agent.ledger().statistics(by, at, days).into_iter().collect();
+    if by != Grouping::Day {
+        groups.sort_by_key(|(_, tally)| Reverse(tally.count));
+    }
+    let rows = groups.into_iter().map(|(name, tally)| StatsRow {
+        name,
+        count: tally.count,
+        helped: tally.helped,
+        notified: tally.notified,
+        mean: tally.mean().map(format_span),
+        last: tally.last,
+    });
+    list("stats", rows)
+}
+
+/// Newest first.
+pub(crate) fn changes(agent: &Agent) -> Value {
+    let rows = agent.ledger().changes().newest_first().map(|change| ChangeRow {
+        at: change.at,
+        operator: change.operator.clone(),
+        host: agent.ledger().roster().name(change.host),
+        kind: change.kind.as_str(),
+        subject: change.subject.clone(),
+        reason: change.reason.clone(),
+    });
+    list("changes", rows)
+}

@@ -1,0 +1,143 @@
+//! Statistics: how often repairs ran, how often they helped, and how long they took.
+//!
+//! They are computed from the incidents in the ledger. So all hosts get the same figures, and nothing
+//! else has to be stored.
+
+use super::{
+    Ledger,
+    incident::{Attempt, Fact, Incident, Subject},
+};
+use crate::types::{
+    incident_state::IncidentState,
+    outcome::{Outcome, Part},
+    time::Timestamp,
+};
+use std::{collections::BTreeMap, time::Duration};
+
+pub const DAY: Duration = Duration::from_secs(86_400);
+
+/// The longest period of the statistics.
+pub const DAYS_MAX: u32 = 30;
+
+word_enum! {
+    pub enum Grouping {
+        Runbook = "runbook",
+        Step = "step",
+        Check = "check",
+        Host = "host",
+        Zone = "zone",
+        Label = "label",
+        /// The same problem on the same host.
+        Problem = "problem",
+        Day = "day",
+    }
+}
+
+/// The figures of one group. They count attempts for steps, and incidents for everything else.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Tally {
+    pub count: u32,
+    pub helped: u32,
+    pub notified: u32,
+    pub last: Timestamp,
+    ended: u32,
+    took: Duration,
+}
+
+impl Tally {
+    /// The average duration of those that have ended.
+    pub fn mean(&self) -> Option<Duration> {
+        self.took.checked_div(self.ended)
+    }
+
+    fn add(
+        &mut self,
+        (began, ended): (Timestamp, Option<Timestamp>),
+        helped: bool,
+        notified: bool,
+    ) {
+        self.count += 1;
+        self.helped += u32::from(helped);
+        self.notified += u32::from(notified);
+        self.last = self.last.max(began);
+        if let Some(ended) = ended {
+            self.ended += 1;
+            self.took = self.took.saturating_add(ended.since(began));
+        }
+    }
+}
+
+impl Incident {
+    /// Whether the runbook solved the problem, before a person had to take over.
+    pub fn was_repaired(&self) -> bool {
+        self.state == IncidentState::Resolved
+            && self.repaired_by().is_some()
+            && !self.timeline.iter().any(|line| matches!(line.fact, Fact::HandedOver(_)))
+    }
+
+    /// Whether this attempt solved the problem. In a workflow or a ladder, all steps do that together.
+    pub fn was_helped_by(&self, attempt: &Attempt) -> bool {
+        let is_last = self.repaired_by().is_some_and(|last| last.number == attempt.number);
+        self.was_repaired() && (is_last || (self.is_staged() && self.succeeded(attempt)))
+    }
+
+    /// Whether a notification may have reached a person.
+    pub fn has_notified(&self) -> bool {
+        let mut calls = self.notices.iter().filter(|notice| notice.news.is_call());
+        calls.any(|call| call.done.as_ref().is_some_and(|(_, delivered, _)| delivered.may_be()))
+    }
+}
+
+impl Ledger {
+    /// The incidents that were opened in the last days, newest first.
+    pub fn recent_incidents(&self, at: Timestamp, days: u32) -> impl Iterator<Item = &Incident> {
+        self.incidents().values().rev().take_while(move |one| at.since(one.opened_at) < DAY * days)
+    }
+
+    /// The figures of the last days. Zones and labels are those that the hosts have now.
+    pub fn statistics(&self, by: Grouping, at: Timestamp, days: u32) -> BTreeMap<String, Tally> {
+        let mut groups: BTreeMap<String, Tally> = BTreeMap::new();
+        for incident in self.recent_incidents(at, days) {
+            let notified = incident.has_notified();
+            for name in self.groups_of(incident, by) {
+                let span = (incident.opened_at, incident.closed_at);
+                groups.entry(name).or_default().add(span, incident.was_repaired(), notified);
+            }
+            let Some(plan) = incident.plan.as_ref().filter(|_| by == Grouping::Step) else {
+                continue;
+            };
+            let ran =
+                |one: &&Attempt| one.part == Part::Act && one.outcome() != Some(Outcome::Refused);
+            for attempt in incident.attempts.iter().filter(ran) {
+                let Some(step) = incident.step(attempt.step) else { continue };
+                let tally = groups.entry(format!("{}/{}", plan.name, step.name)).or_default();
+                tally.add(
+                    (attempt.assigned_at, attempt.ended_at),
+                    incident.was_helped_by(attempt),
+                    notified,
+                );
+            }
+        }
+        groups
+    }
+
+    fn groups_of(&self, incident: &Incident, by: Grouping) -> Vec<String> {
+        let member = self.roster.current_or_former(incident.peer).into_iter();
+        let host = || self.roster.name(incident.peer);
+        match by {
+            Grouping::Runbook => incident.plan.iter().map(|plan| plan.name.to_string()).collect(),
+            Grouping::Step => Vec::new(),
+            Grouping::Check => incident.trigger.check().iter().map(ToString::to_string).collect(),
+            Grouping::Host => vec![host()],
+            Grouping::Zone => member.map(|member| member.zone().to_owned()).collect(),
+            Grouping::Label => member
+                .flat_map(|member| &member.labels)
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect(),
+            Grouping::Problem => {
+                vec![format!("{}/{}", host(), Subject::of(&incident.trigger).name())]
+            }
+            Grouping::Day => vec![incident.opened_at.to_string().chars().take(10).collect()],
+        }
+    }
+}
