@@ -3,9 +3,10 @@
 //! - [`daemon`]: startup, the event loop, and the effects that it carries out.
 //! - `cluster`: communication between agents: gossip, the committed log, requests to the leader.
 //! - `http` and [`integrations`]: the HTTP server, and one folder for each external system.
+//! - [`web`]: the web interface, the JSON API, metrics and traces.
 //! - [`exec`]: processes, checks, steps, notifications and evidence.
 //! - [`host`]: information about this host from `/proc` and systemd.
-//! - [`net`], [`identity`], [`setup`]: QUIC, certificates, creating and joining a mesh.
+//! - [`net`], [`identity`], [`setup`]: QUIC, keys, creating and joining a mesh.
 //! - [`control`], [`cli`]: the local API on a Unix socket, and the commands that use it.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
@@ -22,3 +23,4 @@ pub mod identity;
 pub mod integrations;
 pub mod net;
 pub mod setup;
+pub mod web;

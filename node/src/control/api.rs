@@ -114,6 +114,8 @@ pub enum Request {
     ChangeTrust { trust: SignedTrust },
     /// Replaces the key of an operator.
     RotateKey { trust: SignedTrust, revisions: Vec<(u64, OperatorSignature)> },
+    /// Keeps an invitation open for a moment. Returns the key of the browser that has used it.
+    Invite { code: String },
     /// Pauses or resumes a job.
     PauseJob { name: String, pauses: bool },
     /// Raises or clears an alert from this host.

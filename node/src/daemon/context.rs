@@ -79,6 +79,7 @@ pub(crate) struct Daemon {
     pub(crate) last_loop_at: AtomicU64,
     /// Why the HTTP address could not be opened, if it failed.
     pub(crate) http_problem: Mutex<Option<String>>,
+    pub(crate) invitations: crate::web::invitations::Invitations,
     pub(crate) troubles: crate::integrations::kafka::problem::Troubles,
     /// Stops the agent, which then waits for the tasks in `work`.
     pub(crate) stop: CancellationToken,

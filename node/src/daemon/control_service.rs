@@ -80,6 +80,9 @@ impl Service for Operators {
             Request::RotateKey { trust, revisions } => {
                 change_trust(daemon, trust.clone(), Record::KeyRotated { trust, revisions }).await
             }
+            Request::Invite { code } => {
+                Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
+            }
             Request::Leave => leave(daemon).await,
             Request::Evidence { id } => {
                 queries::json(&evidence_replication::read(daemon, id).await?)
@@ -218,7 +221,7 @@ fn is_applied(daemon: &Daemon, bundle: &SignedBundle) -> bool {
     revision.is_some_and(|revision| revision.bundle == *bundle)
 }
 
-async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Value, Failure> {
+pub(crate) async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Value, Failure> {
     let nonce = order.order.nonce;
     let is_repeated = daemon.agent().ledger().has_carried_out(nonce);
     let (position, outcome) = commit(daemon, Record::Ordered { order }).await?;

@@ -147,12 +147,15 @@ impl Running {
             self.parts.spawn(http::serve(
                 Arc::clone(daemon),
                 address,
-                crate::integrations::routes::routes(),
+                crate::integrations::routes::routes().merge(crate::web::routes::routes(daemon)),
             ));
         }
         let listener =
             control_service::listen(&daemon.data).context("opening the control socket")?;
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));
+        if let Some(url) = crate::web::traces::endpoint()? {
+            self.parts.spawn(crate::web::traces::export(Arc::clone(daemon), url));
+        }
         self.parts.spawn(kafka::run(Arc::clone(daemon)));
         for mapping in self.config.intake.iter().filter(|mapping| !mapping.run.is_empty()) {
             self.parts.spawn(event_programs::keep(Arc::clone(daemon), mapping.clone()));
@@ -303,6 +306,7 @@ async fn assemble(
         lately: Mutex::default(),
         own: Arc::new(self_checks::SelfChecks(daemon.clone())),
         http_problem: Mutex::default(),
+        invitations: Default::default(),
         agent: Mutex::new(agent),
         journal: Arc::new(Mutex::new(journal)),
         net: OnceLock::new(),

@@ -71,7 +71,7 @@ impl HttpClient {
             .user_agent(concat!("hearten/", env!("CARGO_PKG_VERSION")))
     }
 
-    pub(super) fn request(
+    pub(crate) fn request(
         &self,
         method: reqwest::Method,
         url: reqwest::Url,
@@ -81,7 +81,7 @@ impl HttpClient {
 }
 
 /// Parses a URL. Only `http` and `https` are allowed.
-pub(super) fn parse_url(text: &str) -> Result<reqwest::Url, String> {
+pub(crate) fn parse_url(text: &str) -> Result<reqwest::Url, String> {
     let url = reqwest::Url::parse(text).map_err(|error| format!("\"{text}\": {error}"))?;
     if matches!(url.scheme(), "http" | "https") {
         Ok(url)

@@ -105,9 +105,9 @@ impl From<Refusal> for ApiError {
     }
 }
 
-pub(crate) async fn no_such_path() -> ApiError {
+pub(crate) fn no_such_path() -> ApiError {
     let error = "there is nothing at this path: POST /v1/alertmanager, /api/v2/alerts, /v1/reception, \
-         /v1/passive, /v1/report or /v1/intake/NAME, GET /v1/alerts, /v1/operation, /counters or /ping; POST /reservation, \
+         /v1/passive, /v1/report or /v1/intake/NAME, GET /v1/openapi.json, /metrics, /v1/operation, /counters or /ping; POST /reservation, \
          /checkin, /snooze or /checkout, GET /reservation, /status, /badguests or /nodes; \
          /ping/UUID or /ping/KEY/SLUG";
     ApiError::new(StatusCode::NOT_FOUND, error)

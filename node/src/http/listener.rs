@@ -27,7 +27,7 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-const CONNECTIONS_MAX: usize = 256;
+const CONNECTIONS_MAX: usize = 512;
 
 /// How long a TLS handshake may take, and then the headers of a request.
 const HEADERS_WITHIN: Duration = Duration::from_secs(10);

@@ -96,7 +96,6 @@ pub(crate) async fn serve(daemon: Arc<Daemon>, address: Address, routes: Router<
     drop(tokio::spawn(Arc::clone(&jobs).carry(Arc::clone(&daemon))));
     let router = routes
         .route("/counters", get(counters))
-        .fallback(error::no_such_path)
         .method_not_allowed_fallback(error::no_such_method)
         .with_state(Arc::new(Shared {
             daemon,

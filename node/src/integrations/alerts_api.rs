@@ -4,7 +4,6 @@
 //! sending them again changes nothing.
 
 use crate::{
-    control::views,
     http::{
         client::{Caller, Sender},
         error::ApiError,
@@ -102,16 +101,6 @@ pub(crate) async fn mapped(
     let missing = "hearten.toml of this host has no [[intake]] of that name";
     let words = words.ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, missing))?;
     take(&shared, &who.sender, words).await
-}
-
-/// `GET /v1/alerts`: the active alerts, from this host's copy of the ledger.
-pub(crate) async fn firing(
-    State(shared): State<Arc<Shared>>,
-    caller: Caller,
-) -> Result<Json<Value>, ApiError> {
-    shared.door.open(&caller)?;
-    let at = shared.daemon.log_now();
-    Ok(Json(views::alerts(&shared.daemon.agent(), at)))
 }
 
 /// Commits the events that change something.

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 pub(crate) fn routes() -> Router<Arc<Shared>> {
     Router::new()
-        .route("/", get(gotel::api::liveness).post(pacehb::api::beat))
+        .route("/", post(pacehb::api::beat))
         .route("/http", post(pacehb::api::beat_of_http))
         .route("/vote", post(pacehb::api::vote))
         .route("/echo", post(pacehb::api::echo))
@@ -26,7 +26,6 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/nodes", get(gotel::pages::nodes))
         .route("/is-coordinator", get(gotel::pages::is_coordinator))
         .route("/ping", get(|| async { "Pong" }))
-        .route("/v1/alerts", get(alerts_api::firing))
         .route("/v1/alertmanager", post(alerts_api::alertmanager))
         .route("/api/v2/alerts", post(alerts_api::prometheus))
         .route("/v1/reception", post(alerts_api::reception))

@@ -24,7 +24,7 @@ const LOUD: [u8; 4] = [127, 0, 0, 2];
 const QUIET: [u8; 4] = [127, 0, 0, 3];
 
 /// Maximum number of connections from one address if no other address is connected.
-const SHARE: usize = 128;
+const SHARE: usize = 256;
 
 fn mesh() -> Result<(Mesh, u16)> {
     let mesh = Mesh::with_http(1)?;
@@ -123,7 +123,7 @@ fn slow_clients_of_one_address_do_not_block_other_addresses() -> Result<()> {
     let why = refused.error()?;
     assert_eq!(
         why,
-        "too many connections: 127.0.0.2 already uses 128 of 256; the rest is for other clients",
+        "too many connections: 127.0.0.2 already uses 256 of 512; the rest is for other clients",
         "{refused:?}"
     );
     assert_eq!(refused.header("retry-after"), Some("1"), "{refused:?}");

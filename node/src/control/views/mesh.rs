@@ -38,6 +38,7 @@ pub struct MeshView {
     pub chain: TrustChain,
     /// The hosts in it that are no longer members.
     pub departed: Vec<PeerId>,
+    pub web_url: Option<String>,
 }
 
 impl MeshView {
@@ -56,6 +57,7 @@ impl MeshView {
                 operators: trust.operators.iter().map(|key| hex.encode(key)).collect(),
             },
             chain: mesh.trust.clone(),
+            web_url: agent.ledger().settings().web_url,
             departed: mesh
                 .trust
                 .voters()

@@ -46,6 +46,7 @@ pub(crate) use runbooks::{RunbookRow, maintenances, plan, runbooks};
 pub(crate) use statistics::{ChangeRow, StatsRow, changes, grouping, stats};
 pub use status::{FrozenView, StatusView};
 pub(crate) use streams::streams;
+pub(crate) use trigger::trigger;
 
 use serde_json::{Value, json};
 

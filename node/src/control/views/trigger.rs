@@ -25,7 +25,7 @@ pub(super) fn witnesses(agent: &Agent, witnesses: &[WitnessReport]) -> Value {
 }
 
 /// `since` says when the problem was first seen. The other fields depend on `kind`.
-pub(super) fn trigger(agent: &Agent, trigger: &Trigger) -> Value {
+pub(crate) fn trigger(agent: &Agent, trigger: &Trigger) -> Value {
     let name = |peer: &PeerId| agent.ledger().roster().name(*peer);
     let mut view = match trigger {
         Trigger::Check { check, verdict, summary, .. } => json!({

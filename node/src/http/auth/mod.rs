@@ -152,6 +152,23 @@ impl Authenticator {
         self.check_rate_limit(self.known(caller, token(headers).as_deref())?)
     }
 
+    /// Authenticates a request that only reads the state of the mesh. A link on another site, such as
+    /// a chat, may lead here.
+    pub(crate) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
+        let is_link = caller.headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate");
+        let client = if is_link {
+            self.check_rate_limit(self.known(caller, token(&caller.headers).as_deref())?)?
+        } else {
+            self.open_to_browser(caller)?
+        };
+        if client.jobs != Namespace::ALL {
+            let why =
+                "this token is only for the jobs of its namespace: use one without a namespace";
+            return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+        }
+        Ok(())
+    }
+
     fn known(&self, caller: &Caller, token: Option<&str>) -> Result<AuthenticatedClient, ApiError> {
         match &self.tokens {
             Some(file) => {

@@ -42,7 +42,7 @@ const LEADER_WITHIN: Duration = Duration::from_secs(5);
 const FRESH_FOR: Duration = Duration::from_millis(300);
 
 /// `GET /`: shows that the agent is running.
-pub(crate) async fn liveness() -> Json<Value> {
+pub(crate) fn liveness() -> Json<Value> {
     Json(json!({ "success": true, "message": "A-OK!" }))
 }
 

@@ -1,0 +1,135 @@
+//! The last 30 days: statistics, recurring problems, incidents, and the changes by operators.
+
+use super::{
+    forms::search,
+    incident_lists::past_list,
+    view::View,
+    widgets::{counted, date, duration, legend, percent, share},
+};
+use maud::{Markup, html};
+use protocol::ledger::{
+    changes::ChangeKind,
+    incident::Subject,
+    statistics::{DAY, DAYS_MAX, Grouping, Tally},
+};
+use std::{cmp::Reverse, collections::BTreeMap};
+
+pub(super) fn page(view: &View<'_>) -> Markup {
+    let tallies = |by| view.ledger.statistics(by, view.at, DAYS_MAX).into_iter();
+    let mut recurring: Vec<_> = tallies(Grouping::Problem).filter(|(_, it)| it.count > 1).collect();
+    recurring.sort_by_key(|(_, tally)| Reverse(tally.count));
+    let mut weak: Vec<_> = tallies(Grouping::Step).filter(|(_, it)| it.helped < it.count).collect();
+    weak.sort_by_key(|(_, tally)| (tally.helped * 100 / tally.count, Reverse(tally.count)));
+    let statistics = view.live(html! {
+        section id="statistics" {
+            h2 { "Recurring problems" } (table(["Host and problem", "Repaired"], &recurring))
+            h2 { "Least effective steps" } (table(["Runbook and step", "Helped"], &weak))
+            h2 { "Changes by operators" } (changes(view))
+        }
+    });
+    let (incidents, more) = view.paginate(view.ledger.incidents().values().rev().filter(|one| {
+        let runbook = one.plan.as_ref().map_or("", |plan| plan.name.as_str());
+        view.is_wanted([
+            &view.ledger.roster().name(one.peer),
+            Subject::of(&one.trigger).name(),
+            runbook,
+            &one.id.to_string(),
+        ])
+    }));
+    html! {
+        (view.live(days(view)))
+        div.two.even {
+            (statistics)
+            section {
+                h2 { "Incidents" }
+                (search(view, "Host, check or runbook"))
+                (view.live(html! { div id="incidents" { (past_list(view, incidents)) (more) } }))
+            }
+        }
+    }
+}
+
+fn days(view: &View<'_>) -> Markup {
+    // The number of all incidents and of the repaired ones, by their age in days.
+    let mut days: BTreeMap<u64, [u32; 2]> = BTreeMap::new();
+    let (mut all, mut repaired, mut notified) = (0_usize, 0, 0);
+    for incident in view.ledger.recent_incidents(view.at, DAYS_MAX) {
+        let day =
+            days.entry(view.at.since(incident.opened_at).as_secs() / DAY.as_secs()).or_default();
+        let is_repaired = incident.was_repaired();
+        *day = [day[0] + 1, day[1] + u32::from(is_repaired)];
+        all += 1;
+        repaired += usize::from(is_repaired);
+        notified += usize::from(incident.has_notified());
+    }
+    let most = days.values().map(|day| day[0]).max().unwrap_or(0);
+    html! {
+        header id="head" {
+            @if let Some(share) = (repaired * 100).checked_div(all) {
+                h1 { (share) " % repaired automatically" }
+                p.lead { (counted(all, "incident")) " in 30 days. On-call was notified for " (notified) "." }
+                (legend())
+                svg height="56" role="img" aria-label={ "Up to " (most) " incidents per day" } {
+                    @for age in 0..DAYS_MAX {
+                        @let x = percent(1.0 - f64::from(age + 1) / f64::from(DAYS_MAX));
+                        rect.calm x=(x) width="2.6%" y="54" height="2" {}
+                        @let counts = days.get(&age.into()).into_iter().flatten();
+                        @for (count, class) in counts.zip(["bad", "good"]) {
+                            @let height = f64::from(*count) / f64::from(most);
+                            rect.(class) x=(x) width="2.6%" y=(percent(1.0 - height))
+                                height=(percent(height)) {}
+                        }
+                    }
+                }
+                p.axis.soft { span { "30 days ago" } span { "today" } }
+            } @else { h1 { "No incidents in 30 days" } }
+        }
+    }
+}
+
+fn table([name, result]: [&str; 2], rows: &[(String, Tally)]) -> Markup {
+    html! {
+        @if rows.is_empty() { p.soft { "None in the last 30 days." } } @else {
+            table {
+                thead { tr { th { (name) } th { (result) } th.num { "Average" } } }
+                tbody { @for (name, tally) in rows.iter().take(8) { tr {
+                    th scope="row" { (name.replacen('/', ": ", 1)) }
+                    td.share { (share(tally.helped, tally.count)) }
+                    td.num { (tally.mean().map(duration).unwrap_or_default()) }
+                } } }
+            }
+        }
+    }
+}
+
+fn changes(view: &View<'_>) -> Markup {
+    html! {
+        ol.audit { @for change in view.ledger.changes().newest_first().take(20) { li {
+            (date(change.at))
+            span {
+                b { (change.operator) } " " (verb(change.kind)) " " (change.subject)
+                em { (change.reason) }
+            }
+        } } }
+    }
+}
+
+const fn verb(kind: ChangeKind) -> &'static str {
+    match kind {
+        ChangeKind::Apply => "applied revision",
+        ChangeKind::Approve => "approved a step of",
+        ChangeKind::Deny => "denied a step of",
+        ChangeKind::Acknowledge => "acknowledged",
+        ChangeKind::Close => "closed",
+        ChangeKind::Freeze => "froze all repairs",
+        ChangeKind::Unfreeze => "allowed repairs again",
+        ChangeKind::StartMaintenance => "started maintenance",
+        ChangeKind::EndMaintenance => "ended maintenance",
+        ChangeKind::RunRunbook => "started runbook",
+        ChangeKind::EndAlert => "ended alert",
+        ChangeKind::CreateToken => "created a join token",
+        ChangeKind::RemoveHost => "removed host",
+        ChangeKind::ChangeTrust => "changed voters or browsers, version",
+        ChangeKind::RotateKey => "replaced the previous operator key",
+    }
+}
