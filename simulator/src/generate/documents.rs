@@ -201,7 +201,7 @@ impl Writer<'_> {
             Value::Choice(words) => format!("{:?}", self.random.pick(words)?),
             // Small numbers matter most, except for percentages.
             Value::Number { min, max } => {
-                let range = if *max == 100 && *min == 1 { 100 } else { 4 };
+                let range = if key.name.contains("percent") { 100 } else { 4 };
                 (u64::from(*min) + self.random.below(range)).min(u64::from(*max)).to_string()
             }
             Value::Duration { min, max } => {
