@@ -12,6 +12,7 @@ pub mod arguments;
 
 mod agentless_hosts;
 mod alerts;
+mod browsers;
 mod checks;
 mod documents;
 mod editor_schema;
@@ -242,8 +243,14 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         },
         Command::Operator { command } => match command {
             OperatorCommand::Key(key) => operator_keys::show(session, key)?,
+            OperatorCommand::List(shown) => browsers::list(session, shown)?,
+            OperatorCommand::Invite { name, url, ttl, key } => {
+                browsers::invite(session, &name, url, ttl, key)?
+            }
+            OperatorCommand::Remove { name, key } => browsers::remove(session, &name, key)?,
             OperatorCommand::Rotate { new, key } => operator_keys::rotate(session, &new, key)?,
         },
+        Command::Certificate { names } => browsers::certificate(session, names)?,
         Command::Freeze { reason, key } => operator_commands::freeze(session, reason, key)?,
         Command::Unfreeze { key } => operator_commands::unfreeze(session, key)?,
         Command::Debug { command } => match command {

@@ -32,6 +32,8 @@ pub(super) fn rotate(session: &Session, file: &Path, key: KeyOption) -> Result<(
     }
     next.trust.operators.retain(|key| *key != old_public);
     next.trust.operators.push(new_public);
+    // A thief of the old key may have invited browsers.
+    next.browsers.clear();
     let mut trust = next.clone().sign(&operator.key);
     trust.signatures.extend(next.sign(&new).signatures);
     let countersign = |one: &SignedRevision| (one.number, one.countersign(&operator.mesh_id, &new));

@@ -64,7 +64,11 @@ pub(super) fn withdraw(
     Ok(may_vote)
 }
 
-fn sign(session: &Session, operator: &Operator, next: TrustDocument) -> Result<(), Failure> {
+pub(super) fn sign(
+    session: &Session,
+    operator: &Operator,
+    next: TrustDocument,
+) -> Result<(), Failure> {
     session.ask(Request::ChangeTrust { trust: next.sign(&operator.key) }).map(drop)
 }
 

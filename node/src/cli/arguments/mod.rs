@@ -179,7 +179,13 @@ pub enum Command {
         #[command(flatten)]
         key: KeyOption,
     },
-    /// Show and replace the keys of operators.
+    /// Create a self-signed certificate, so that the web interface can use HTTPS.
+    Certificate {
+        /// The names and IP addresses at which browsers reach this host.
+        #[arg(required = true)]
+        names: Vec<String>,
+    },
+    /// Replace the operator key, and let browsers take actions.
     Operator {
         #[command(subcommand)]
         command: OperatorCommand,

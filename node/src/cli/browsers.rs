@@ -1,0 +1,147 @@
+//! Commands for the web interface: invite and remove browsers, and create a certificate.
+
+use super::{
+    arguments::common::{KeyOption, Shown},
+    format::{self, table},
+    session::Session,
+    voters::sign,
+};
+use crate::{
+    control::{
+        Exit, Failure, Query, Request,
+        views::{MeshView, SCHEMA},
+    },
+    durable_file::{PRIVATE, write_durably},
+    setup::config::{Config, Http},
+};
+use data_encoding::HEXLOWER;
+use protocol::types::{id::Name, time::format_span};
+use qrcode::{QrCode, render::unicode::Dense1x2};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use std::time::{Duration, Instant};
+
+/// How often the agent is asked whether a browser has used the link.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+
+fn failed(error: impl ToString) -> Failure {
+    Failure::new(Exit::Failed, error.to_string())
+}
+
+pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
+    let mesh: MeshView = session.ask_for(Query::Mesh)?;
+    let row = |name: &str, kind, key: &str| json!({ "name": name, "kind": kind, "key": key });
+    let files =
+        mesh.trust.operators.iter().map(|key| row(key.get(..8).unwrap_or(key), "file", key));
+    let browsers = mesh
+        .chain
+        .newest()
+        .browsers
+        .iter()
+        .map(|(name, key)| row(name.as_str(), "browser", &HEXLOWER.encode(key)));
+    let answer =
+        json!({ "schema": SCHEMA, "operators": files.chain(browsers).collect::<Vec<_>>() });
+    format::show(shown, &answer, |answer| table::of(&answer["operators"], "name kind key", ""))
+}
+
+pub(super) fn invite(
+    session: &Session,
+    name: &Name,
+    url: Option<String>,
+    ttl: Duration,
+    key: KeyOption,
+) -> Result<(), Failure> {
+    let url =
+        url.or(session.operator(key.clone())?.mesh.web_url).map_or_else(|| own_url(session), Ok)?;
+    let code = HEXLOWER.encode(&rand::random::<[u8; 16]>());
+    let ask = || session.ask_for::<Option<[u8; 32]>>(Request::Invite { code: code.clone() });
+    ask()?;
+    let link = format!("{}/sign-in#{code}", url.trim_end_matches('/'));
+    let picture = QrCode::new(&link).map_err(failed)?;
+    // Most terminals have a dark background.
+    format::message(
+        &picture.render().dark_color(Dense1x2::Light).light_color(Dense1x2::Dark).build(),
+    );
+    format::data(&link)?;
+    format::message(&format!(
+        "waiting up to {} for {name} to open this link; Ctrl-C cancels it",
+        format_span(ttl)
+    ));
+    let began = Instant::now();
+    while began.elapsed() < ttl {
+        if let Some(browser) = ask()? {
+            // The trust document may have changed while this command waited.
+            let operator = session.operator(key)?;
+            let mut next = operator.next_trust()?;
+            if next
+                .trust
+                .operators
+                .iter()
+                .chain(next.browsers.values())
+                .any(|known| *known == browser)
+            {
+                return Err(failed("the browser sent the key of someone else: nothing was signed"));
+            }
+            next.browsers.insert(name.clone(), browser);
+            sign(session, &operator, next)?;
+            format::message(&format!(
+                "{name} can take actions now; `hearten operator remove {name}` ends this"
+            ));
+            return Ok(());
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
+    Err(failed("the link has expired, and nothing was changed: run this command again"))
+}
+
+fn own_url(session: &Session) -> Result<String, Failure> {
+    let config = Config::load(session.data())?;
+    let Http::At(mut address) = config.http else {
+        return Err(failed("this host has no web interface: set `http` in hearten.toml"));
+    };
+    if address.ip().is_unspecified() {
+        address.set_ip(config.advertise.ip());
+    }
+    let scheme = if config.http_certificate.is_some() { "https" } else { "http" };
+    Ok(format!("{scheme}://{address}"))
+}
+
+pub(super) fn remove(session: &Session, name: &Name, key: KeyOption) -> Result<(), Failure> {
+    let operator = session.operator(key)?;
+    let mut next = operator.next_trust()?;
+    if next.browsers.remove(name).is_none() {
+        return Err(Failure::not_found(format!(
+            "there is no browser \"{name}\": see `hearten operator list`"
+        )));
+    }
+    sign(session, &operator, next)?;
+    format::message(&format!("{name} can no longer take actions"));
+    Ok(())
+}
+
+pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {
+    Config::load(session.data())?;
+    let data = std::path::absolute(session.data()).map_err(failed)?;
+    let made = rcgen::generate_simple_self_signed(names).map_err(failed)?;
+    let files = [
+        ("http_key", data.join("http.key"), made.signing_key.serialize_pem()),
+        ("http_certificate", data.join("http.crt"), made.cert.pem()),
+    ];
+    if let Some((_, path, _)) = files.iter().find(|(_, path, _)| path.exists()) {
+        return Err(Failure::new(
+            Exit::Conflict,
+            format!("{} exists: delete it first", path.display()),
+        ));
+    }
+    let mut settings = String::new();
+    for (setting, path, pem) in files {
+        write_durably(&path, pem.as_bytes(), PRIVATE)
+            .map_err(|error| failed(format!("{}: {error}", path.display())))?;
+        settings += &format!("{setting} = {path:?}\n");
+    }
+    let fingerprint = HEXLOWER.encode(&Sha256::digest(made.cert.der()));
+    format::message(&format!(
+        "SHA-256: {fingerprint}\nadd these lines at the top of hearten.toml, and restart the agent:"
+    ));
+    format::data(&settings)
+}
