@@ -3,7 +3,17 @@
 use super::format::{age, table};
 use serde_json::Value;
 
+const COLUMNS: &str = "name state role health zone address since version labels";
+
 pub(super) fn table(hosts: &Value) -> String {
+    table::of(&with_ages(hosts), COLUMNS, "no hosts")
+}
+
+pub(super) fn narrow_table(hosts: &Value) -> String {
+    table::narrow(&with_ages(hosts), COLUMNS, "no hosts")
+}
+
+fn with_ages(hosts: &Value) -> Value {
     let now = age::now();
     // The age is easier to read than the time.
     let hosts = table::list(hosts).map(|host| {
@@ -11,8 +21,7 @@ pub(super) fn table(hosts: &Value) -> String {
         host["since"] = age::ago(&host["since"], now).into();
         host
     });
-    let columns = "name state role health zone address since version labels";
-    table::of(&hosts.collect(), columns, "no hosts")
+    hosts.collect()
 }
 
 pub(super) fn host(host: &Value) -> String {

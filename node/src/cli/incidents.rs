@@ -25,24 +25,29 @@ pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<()
     });
     let query = Query::Incidents { open: options.open, peer: options.host, since };
     session.show(query, options.shown, |answer| {
-        let rows = table::list(&answer["incidents"]).map(|incident| row(incident, now));
-        let headings =
-            ["ID", "STATE", "HOST", "TRIGGER", "RUNBOOK", "TRIED", "OPENED", "WAITS FOR"];
-        table::rows(&headings, rows.collect(), "no incidents")
+        let table = rows(&answer["incidents"]);
+        // A failed notification comes first, because the reader may be the first person to know about
+        // the incident.
+        let reasons = table::list(&answer["incidents"]).map(|incident| {
+            let reasons = ["failed_notification", "waiting_for"].map(|key| incident[key].as_str());
+            reasons.into_iter().flatten().map(|why| table::wrapped(why, "  ", "  ")).collect()
+        });
+        let below = [String::new()].into_iter().chain(reasons);
+        table.lines().zip(below).map(|(line, below)| format!("{line}\n{below}")).collect()
     })
 }
 
-fn row(incident: &Value, now: Timestamp) -> Vec<String> {
-    let [id, state, host, runbook] =
-        ["id", "state", "host", "runbook"].map(|key| table::text(&incident[key]));
-    let attempts = table::list(&incident["attempts"]).count().to_string();
-    let opened = format!("{} ago", age::ago(&incident["opened_at"], now));
-    // A failed notification comes first, because the reader may be the first person to know about
-    // the incident.
-    let waits = [&incident["failed_notification"], &incident["waiting_for"]].map(Value::as_str);
-    let waits = waits.into_iter().flatten().collect::<Vec<_>>().join("; ");
-    let waits = table::text(&waits.into());
-    vec![id, state, host, trigger(&incident["trigger"]), runbook, attempts, opened, waits]
+/// A heading, and one line for each incident.
+pub(super) fn rows(incidents: &Value) -> String {
+    let now = age::now();
+    let rows = table::list(incidents).map(|incident| {
+        let mut row = incident.clone();
+        row["trigger"] = trigger(&incident["trigger"]).into();
+        row["age"] = age::ago(&incident["opened_at"], now).into();
+        row["tried"] = table::list(&incident["attempts"]).count().into();
+        row
+    });
+    table::narrow(&rows.collect(), "id state host trigger age tried runbook", "no incidents")
 }
 
 fn trigger(trigger: &Value) -> String {
@@ -50,7 +55,8 @@ fn trigger(trigger: &Value) -> String {
     match trigger["kind"].as_str() {
         Some("check") => format!("check {} {}", text("check"), text("verdict")),
         Some("job") => format!("job {}", text("job")),
-        Some(_) | None => text("silence"),
+        Some("silent") => text("silence"),
+        Some(_) | None => text("kind"),
     }
 }
 

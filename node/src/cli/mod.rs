@@ -38,6 +38,8 @@ mod tests;
 mod valid_documents;
 mod voters;
 
+pub(crate) use format::table::wrapped;
+
 use crate::{
     control::{Exit, Failure, Query, Request},
     exec::process::watchdog::{self, Guarded, WatchdogConfig},

@@ -20,7 +20,7 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
     let answer = session.ask(Query::Status)?;
     let status: StatusView = session::read(&answer)?;
     format::show(options.shown, &answer, |answer| {
-        format!("{}\n{}", summary(&status), hosts::table(&answer["hosts"]))
+        format!("{}\n{}", summary(&status), hosts::narrow_table(&answer["hosts"]))
     })?;
     Ok(if status.quorum { Exit::Done } else { Exit::Unavailable }.code())
 }
@@ -32,15 +32,16 @@ fn summary(status: &StatusView) -> String {
         1 => Colour::Yellow,
         _ => Colour::Red,
     };
-    let mut text = format::coloured(colour, &status.headline()) + "\n";
+    let wrapped = |line: &str| table::wrapped(line, "", "  ");
+    let mut text = format::coloured(colour, &wrapped(&status.headline()));
     if let Some(problem) = &status.notifier_problem {
-        text.push_str(&format!("{problem}\n"));
+        text.push_str(&wrapped(problem));
     }
-    text.push_str(&format!("limits for repairs: {}\n", status.limits));
+    text.push_str(&wrapped(&format!("limits for repairs: {}", status.limits)));
     for MaintenanceRow { name, covers, until, reason, .. } in &status.maintenances {
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
         let line = format!("maintenance {name} on {covers}{until}: {reason}");
-        text.push_str(&(table::one_line(&line) + "\n"));
+        text.push_str(&wrapped(&line));
     }
     text
 }

@@ -24,6 +24,7 @@ pub(super) struct Host {
     pub(super) name: String,
     pub(super) role: &'static str,
     address: SocketAddr,
+    pub(super) http: SocketAddr,
     daemon: Option<Child>,
 }
 
@@ -53,7 +54,7 @@ impl Stage {
             let (role, number) = if number == 2 { ("web", 1) } else { ("app", number) };
             let name =
                 format!("{role}-{}", if role == "app" && number > 2 { number - 1 } else { number });
-            hosts.push(Host { name, role, address, daemon: None });
+            hosts.push(Host { name, role, address, http: free_address()?, daemon: None });
         }
         Ok(Self { program, hosts, service, curtain: Arc::default(), folder })
     }
@@ -84,7 +85,7 @@ impl Stage {
 
     /// Adds a host to the mesh. The first host creates the mesh, the others join with a token.
     pub(super) fn enter(&mut self, host: usize) -> anyhow::Result<()> {
-        let Host { name, role, address, .. } = &self.hosts[host];
+        let Host { name, role, address, http, .. } = &self.hosts[host];
         let (address, label) = (address.to_string(), format!("role={role}"));
         let zone = format!("zone={}", ["a", "b", "c"][host % 3]);
         let options = [
@@ -95,7 +96,7 @@ impl Stage {
             "--advertise",
             &address,
             "--http",
-            "off",
+            &http.to_string(),
             "--label",
             &label,
             "--label",

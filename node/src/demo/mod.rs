@@ -24,7 +24,12 @@ impl Narrator {
     /// Prints a line with the time since the start of the demo.
     pub(crate) fn say(&self, text: &str) -> anyhow::Result<()> {
         let seconds = self.began.elapsed().as_secs_f64();
-        self.line(&format!("[{seconds:5.1} s]  {text}"))
+        self.indented(&format!("[{seconds:5.1} s]"), text)
+    }
+
+    /// Prints a text to the right of a short label.
+    pub(crate) fn indented(&self, label: &str, text: &str) -> anyhow::Result<()> {
+        self.line(crate::cli::wrapped(text, &format!("{label:>9}  "), &" ".repeat(11)).trim_end())
     }
 
     pub(crate) fn line(&self, text: &str) -> anyhow::Result<()> {
@@ -53,6 +58,14 @@ async fn show(peers: usize, keep: bool) -> anyhow::Result<()> {
     let mut stage = Stage::new(peers)?;
     let (folder, curtain) = (stage.folder().to_owned(), Arc::clone(&stage.curtain));
     let (place, data) = (folder.display(), stage.data(0));
+    // The demo never kills the agent of this host.
+    let url = format!("http://{}/", stage.hosts[1].http);
+    say(&format!("Watch it in your browser: {url}"));
+    if !keep {
+        say("The demo takes a few seconds. With --keep, the mesh keeps running.");
+    }
+    say("");
+    let web = stage.data(1);
     let script = tokio::task::spawn_blocking(move || script::tell(&mut stage, &teller));
     let (told, keep) = tokio::select! {
         told = script => {
@@ -61,8 +74,14 @@ async fn show(peers: usize, keep: bool) -> anyhow::Result<()> {
             let failed = told.is_err();
             if keep && !failed {
                 say(&format!("\nThe mesh keeps running; its data and logs are in {place}"));
-                say(&format!("  look at it:  hearten --data-dir {} status", data.display()));
-                say("  Ctrl-C ends it");
+                say(&format!("Open {url} and try this in another terminal:\n"));
+                say(&format!("  export HEARTEN_DATA_DIR={}", web.display()));
+                say(&format!("  export HEARTEN_OPERATOR_KEY={}/operator.key", data.display()));
+                say(&format!("  kill $(cat {place}/web.pid)    # break the service again"));
+                say("  hearten top                   # watch it in the terminal");
+                say("  hearten stats                 # which repairs helped");
+                say("  hearten operator invite me    # take actions in your browser");
+                say("\nCtrl-C ends it");
                 stopped(&mut signals).await;
             }
             (told, keep || failed)

@@ -176,7 +176,7 @@ fn tell_incident(teller: &Narrator, incident: &Value, began: Instant) -> anyhow:
         before = at;
         let text = line["text"].as_str().unwrap_or_default();
         let by = line["by"].as_str().unwrap_or_default();
-        teller.line(&format!("           {after:>9}  {id} {by}: {text}"))?;
+        teller.indented(&after, &format!("{by}: {text}"))?;
     }
     let took = began.elapsed().as_secs_f64();
     teller.say(&format!("{id} is resolved, {took:.1} s after it began"))

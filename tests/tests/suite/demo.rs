@@ -44,6 +44,9 @@ impl Demo {
                 bail!("the story ends before {words:?}:\n{story}{why}");
             }
         }
+        let wide =
+            story.lines().find(|line| line.chars().count() > 80 && !line.contains("hearten-demo-"));
+        anyhow::ensure!(wide.is_none(), "too wide: {wide:?}");
         Ok(story)
     }
 

@@ -74,6 +74,28 @@ pub(in crate::cli) fn one_line(string: &str) -> String {
     string.trim().chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
+/// The width of a small terminal.
+const COLUMNS: usize = 80;
+
+/// Breaks a line between words, so that it fits into a small terminal. `first` and `margin` begin the
+/// first and the following lines.
+pub(crate) fn wrapped(text: &str, first: &str, margin: &str) -> String {
+    let options = textwrap::Options::new(COLUMNS).initial_indent(first).subsequent_indent(margin);
+    textwrap::fill(&one_line(text), options.word_splitter(textwrap::WordSplitter::NoHyphenation))
+        + "\n"
+}
+
+/// Like [`of`], but without the last columns if the table is too wide for a small terminal.
+pub(in crate::cli) fn narrow(list: &Value, columns: &str, empty: &str) -> String {
+    let table = of(list, columns, empty);
+    match columns.rsplit_once(' ') {
+        Some((fewer, _)) if table.lines().any(|line| line.chars().count() > COLUMNS) => {
+            narrow(list, fewer, empty)
+        }
+        Some(_) | None => table,
+    }
+}
+
 /// Indents each line and replaces its control characters.
 pub(in crate::cli) fn indented(string: &str, margin: &str) -> String {
     let safe = |line: &str| -> String {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// What `hearten status` and `hearten apply` say if there is no notifier.
 pub(super) const NO_NOTIFIER: &str =
-    "no notifier is configured: no one is notified of problems that Hearten can't repair";
+    "no notifier is configured: no one is notified of problems that remain";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct FrozenView {
