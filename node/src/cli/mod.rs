@@ -35,6 +35,7 @@ mod status;
 mod streams;
 #[cfg(test)]
 mod tests;
+mod top;
 mod valid_documents;
 mod voters;
 
@@ -109,6 +110,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Join(options) => setup::join(session, options)?,
         Command::Leave => setup::leave(session)?,
         Command::Status(options) => return status::status(session, &options),
+        Command::Top(key) => top::run(session, key)?,
         Command::Token { command: TokenCommand::Create(options) } => {
             operator_commands::create_token(session, options)?;
         }

@@ -75,6 +75,8 @@ pub enum Command {
     Leave,
     /// Show the state of the mesh and its hosts.
     Status(StatusOptions),
+    /// Watch incidents and hosts in the terminal, and approve, close or freeze.
+    Top(KeyOption),
     /// List, show and remove hosts.
     Host {
         #[command(subcommand)]

@@ -1,0 +1,241 @@
+//! `hearten top`: the overview in a terminal, with the details of incidents and actions.
+
+mod screen;
+
+use super::{
+    arguments::common::KeyOption,
+    format::table,
+    hosts, incidents,
+    session::{Session, read},
+};
+use crate::control::{Exit, Failure, Query, views::StatusView};
+use crossterm::{
+    event::{self, Event, KeyCode, KeyModifiers},
+    style::Attribute,
+};
+use protocol::{record::operator_command::Action, types::id::IncidentId};
+use screen::{Line, Screen};
+use serde_json::{Value, json};
+use std::{
+    io::{self, IsTerminal},
+    time::Duration,
+};
+
+const REFRESH: Duration = Duration::from_secs(1);
+
+const KEYS: &str = "↑↓ Enter details  a approve  d deny  k ack  c close  f (un)freeze  q quit";
+
+struct Top<'a> {
+    session: &'a Session,
+    key: KeyOption,
+    /// The state of the mesh in one line, or why it is unknown.
+    headline: String,
+    is_frozen: bool,
+    hosts: Value,
+    incidents: Value,
+    /// An ID and not a place, so that a new incident does not move the selection.
+    selected: Option<IncidentId>,
+    /// While details are shown: their lines, and the first visible one.
+    details: Option<(Vec<Line>, usize)>,
+    /// An action that waits for Enter, and its question.
+    prompt: Option<(String, Action)>,
+    message: String,
+}
+
+pub(super) fn run(session: &Session, key: KeyOption) -> Result<(), Failure> {
+    if !io::stdout().is_terminal() {
+        return Err(Failure::new(
+            Exit::Usage,
+            "this command needs a terminal: use `hearten status` in scripts",
+        ));
+    }
+    let mut top = Top {
+        session,
+        key,
+        headline: String::new(),
+        is_frozen: false,
+        hosts: Value::Null,
+        incidents: Value::Null,
+        selected: None,
+        details: None,
+        prompt: None,
+        message: String::new(),
+    };
+    top.refresh()?;
+    top.show().map_err(|error| Failure::new(Exit::Failed, format!("the terminal: {error}")))
+}
+
+fn lines(style: Attribute, text: &str) -> Vec<Line> {
+    text.lines().map(|line| (style, line.to_owned())).collect()
+}
+
+/// The reason that the user has to type, if the action has one.
+fn reason(action: &mut Action) -> Option<&mut String> {
+    let (Action::Deny { reason, .. } | Action::Close { reason, .. } | Action::Freeze { reason }) =
+        action
+    else {
+        return None;
+    };
+    Some(reason)
+}
+
+impl Top<'_> {
+    fn show(&mut self) -> io::Result<()> {
+        let mut screen = Screen::open()?;
+        loop {
+            let footer = self.footer();
+            screen.draw(|height| self.body(height), footer)?;
+            if event::poll(REFRESH)?
+                && let Event::Key(key) = event::read()?
+            {
+                let is_interrupt =
+                    key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL;
+                if is_interrupt || (key.code == KeyCode::Char('q') && self.prompt.is_none()) {
+                    return Ok(());
+                }
+                self.message.clear();
+                if let Err(failure) = self.press(key.code) {
+                    self.message = failure.message;
+                }
+            }
+            if let Err(failure) = self.refresh() {
+                self.headline = format!("OUT OF DATE: {failure}");
+            }
+        }
+    }
+
+    fn refresh(&mut self) -> Result<(), Failure> {
+        let status: StatusView = self.session.ask_for(Query::Status)?;
+        (self.headline, self.is_frozen) = (status.headline(), status.frozen.is_some());
+        let mut hosts: Vec<Value> = status.hosts.iter().map(|host| json!(host)).collect();
+        hosts.sort_by_key(|host| {
+            (host["state"] == "up", host["health"] != "failing", host["health"] == "passing")
+        });
+        self.hosts = hosts.into();
+        self.incidents = self.session.ask(Query::Incidents {
+            open: true,
+            peer: None,
+            since: None,
+        })?["incidents"]
+            .take();
+        if let (Some((text, _)), Some(id)) = (&mut self.details, self.selected) {
+            let shown = incidents::incident(&self.session.ask(Query::Incident { id })?);
+            let wrapped: String =
+                shown.lines().map(|line| table::wrapped(line, "", "    ")).collect();
+            *text = lines(Attribute::Reset, &wrapped);
+        } else if self.place().is_none() {
+            self.selected = read(&self.incidents[0]["id"])?;
+        }
+        Ok(())
+    }
+
+    fn place(&self) -> Option<usize> {
+        table::list(&self.incidents).position(|incident| incident["id"] == json!(self.selected))
+    }
+
+    fn body(&self, height: usize) -> Vec<Line> {
+        let mut body = lines(Attribute::Bold, &(table::wrapped(&self.headline, "", "  ") + "\n"));
+        if let Some((text, first)) = &self.details {
+            body.extend(text.iter().skip(*first).cloned());
+            return body;
+        }
+        let mut rows = lines(Attribute::Reset, &incidents::rows(&self.incidents));
+        body.push(rows.remove(0));
+        if let Some(place) = self.place() {
+            rows[place].0 = Attribute::Reverse;
+            // Incidents get half of the screen, and scroll with the selection.
+            body.extend(
+                rows.into_iter().skip((place + 1).saturating_sub(height / 2)).take(height / 2),
+            );
+            let waits = self.incidents[place]["waiting_for"].as_str();
+            body.extend(
+                waits
+                    .into_iter()
+                    .flat_map(|why| lines(Attribute::Reset, &table::wrapped(why, "  ", "  "))),
+            );
+        }
+        body.extend(lines(Attribute::Reset, &format!("\n{}", hosts::narrow_table(&self.hosts))));
+        body
+    }
+
+    fn footer(&mut self) -> Vec<Line> {
+        let (text, keys) = match &mut self.prompt {
+            Some((question, action)) => {
+                let typed =
+                    reason(action).map(|typed| format!(" Reason: {typed}_")).unwrap_or_default();
+                (format!("{question}{typed}"), "Enter confirm  Esc cancel")
+            }
+            None => (self.message.clone(), KEYS),
+        };
+        [lines(Attribute::Bold, &table::wrapped(&text, "", "")), lines(Attribute::Reverse, keys)]
+            .concat()
+    }
+
+    fn press(&mut self, key: KeyCode) -> Result<(), Failure> {
+        if let Some((question, mut action)) = self.prompt.take() {
+            match (key, reason(&mut action)) {
+                (KeyCode::Esc, _) => return Ok(()),
+                (KeyCode::Char(letter), Some(typed)) => typed.push(letter),
+                (KeyCode::Backspace, Some(typed)) => drop(typed.pop()),
+                (KeyCode::Enter, typed) if typed.as_ref().is_none_or(|typed| !typed.is_empty()) => {
+                    self.session.order(&self.session.operator(self.key.clone())?, action)?;
+                    self.message = "Done.".to_owned();
+                    return Ok(());
+                }
+                _ => {}
+            }
+            self.prompt = Some((question, action));
+            return Ok(());
+        }
+        let step = if key == KeyCode::Up { -1 } else { 1 };
+        match (key, &mut self.details) {
+            (KeyCode::Up | KeyCode::Down, Some((text, first))) => {
+                *first = first.saturating_add_signed(step).min(text.len())
+            }
+            (KeyCode::Up | KeyCode::Down, None) => {
+                let next = self.place().unwrap_or(0).saturating_add_signed(step);
+                self.selected = read::<Option<_>>(&self.incidents[next]["id"])?.or(self.selected);
+            }
+            (KeyCode::Enter | KeyCode::Esc, Some(_)) => self.details = None,
+            (KeyCode::Enter, None) => self.details = self.selected.map(|_| (Vec::new(), 0)),
+            (KeyCode::Char(letter), _) => self.prompt = self.ask(letter)?,
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// The action of a key, and the question that confirms it.
+    fn ask(&self, letter: char) -> Result<Option<(String, Action)>, Failure> {
+        let reason = String::new();
+        Ok(Some(match (letter, self.selected.zip(self.place())) {
+            ('f', _) if self.is_frozen => ("Allow repairs again?".to_owned(), Action::Unfreeze),
+            ('f', _) => ("Freeze all repairs?".to_owned(), Action::Freeze { reason }),
+            ('k', Some((incident, _))) => {
+                (format!("Acknowledge {incident}?"), Action::Acknowledge { incident })
+            }
+            ('c', Some((incident, _))) => {
+                (format!("Close {incident}?"), Action::Close { incident, reason })
+            }
+            ('d', Some((incident, _))) => {
+                (format!("Deny the step of {incident}?"), Action::Deny { incident, reason })
+            }
+            ('a', Some((incident, place))) => {
+                let (row, waiting) = (&self.incidents[place], &self.incidents[place]["waiting"]);
+                if waiting["code"] != "awaiting-approval" {
+                    return Err(Failure::new(
+                        Exit::Conflict,
+                        format!("{incident} does not wait for approval"),
+                    ));
+                }
+                let (step, until) =
+                    (read(&waiting["parameters"]["step"])?, read(&waiting["until"])?);
+                let [host, does] = [&row["host"], &row["next"]["does"]].map(table::text);
+                (
+                    format!("Approve {incident} on {host}? It {does}"),
+                    Action::ApproveRequest { incident, step, until },
+                )
+            }
+            _ => return Ok(None),
+        }))
+    }
+}
