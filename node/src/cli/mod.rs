@@ -43,13 +43,14 @@ pub(crate) use format::table::wrapped;
 
 use crate::{
     control::{Exit, Failure, Query, Request},
+    daemon::logging::{self, LogFormat},
     exec::process::watchdog::{self, Guarded, WatchdogConfig},
     setup::SetupError,
 };
 use arguments::{
-    AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DemoOptions,
-    DocumentCommand, GuardOptions, HostCommand, IncidentCommand, JobCommand, MaintenanceCommand,
-    NotifierCommand, OperatorCommand, RunbookCommand, StreamCommand, TokenCommand,
+    AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
+    GuardOptions, HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, NotifierCommand,
+    OperatorCommand, RunbookCommand, StreamCommand, TokenCommand,
 };
 use clap::Parser;
 use protocol::{
@@ -57,23 +58,19 @@ use protocol::{
     types::document_key::{DocumentKey, DocumentKind},
 };
 use session::Session;
-use std::{path::PathBuf, process::ExitCode, time::Duration};
+use std::{path::Path, process::ExitCode, time::Duration};
 
-/// Runs the command that this process was started with. `run` runs the agent of the given data
-/// directory, and `demo` runs `hearten demo`.
-pub fn main_with(
-    run: impl FnOnce(PathBuf) -> anyhow::Result<()>,
-    demo: impl FnOnce(DemoOptions) -> anyhow::Result<()>,
-) -> ExitCode {
+/// Runs the command that this process was started with.
+pub fn main() -> ExitCode {
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let Cli { data_dir, command } = Cli::parse();
+    let Cli { data_dir, log_format, command } = Cli::parse();
     let result = if matches!(command, Command::Run) {
-        run(data_dir).map_err(failure).map(|()| 0)
+        run_agent(&data_dir, log_format).map_err(failure).map(|()| 0)
     } else if let Command::Up(options) = command {
         let prepared = setup::up(&Session::new(data_dir.clone()), options);
-        prepared.and_then(|()| run(data_dir).map_err(failure)).map(|()| 0)
+        prepared.and_then(|()| run_agent(&data_dir, log_format).map_err(failure)).map(|()| 0)
     } else if let Command::Demo(options) = command {
-        demo(options).map_err(failure).map(|()| 0)
+        crate::demo::run(options.hosts.into(), options.keep).map_err(failure).map(|()| 0)
     } else {
         carry_out(&Session::new(data_dir), command)
     };
@@ -86,6 +83,16 @@ pub fn main_with(
             ExitCode::from(failure.exit_code.code())
         }
     }
+}
+
+fn run_agent(data: &Path, log_format: LogFormat) -> anyhow::Result<()> {
+    logging::start(log_format)?;
+    // One thread handles all network I/O. A second one would wake up with every other packet, which
+    // costs an idle host more than it saves. Long computations and blocking calls run in their own
+    // threads.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    watchdog::enable();
+    runtime.block_on(crate::daemon::run(data))
 }
 
 /// Prints data to standard output.

@@ -82,7 +82,7 @@ impl Host {
             .chain(line.split_whitespace())
             .map(str::to_owned)
             .collect();
-        let Cli { data_dir, command } = Cli::try_parse_from(words).unwrap();
+        let Cli { data_dir, command, .. } = Cli::try_parse_from(words).unwrap();
         let work = move || match carry_out(&Session::new(data_dir), command) {
             Ok(code) => code,
             Err(failure) => failure.exit_code.code(),

@@ -295,7 +295,7 @@ impl Socket for Port {
             let daemon = Arc::clone(&daemon);
             async move {
                 if let Err(error) = daemon.net().send(peer, StreamKind::Gossip, bytes).await {
-                    tracing::trace!(%peer, %error, "a gossip message was not sent");
+                    tracing::trace!(host = %peer, %error, "a gossip message was not sent");
                 }
                 if begins {
                     lock(&busy).remove(&peer);

@@ -20,6 +20,7 @@ pub(crate) mod effects;
 pub(crate) mod event_loop;
 pub(crate) mod host_facts;
 pub(crate) mod local_alerts;
+pub mod logging;
 pub(crate) mod mesh_memory;
 pub(crate) mod old_copy;
 pub(crate) mod recent_elections;

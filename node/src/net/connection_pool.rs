@@ -84,7 +84,7 @@ impl PooledConnection {
     pub(crate) fn beat(&self, beat: Beat) {
         let bytes = beat.bytes().to_vec();
         if let Err(error) = self.connection.send_datagram(bytes.into()) {
-            tracing::trace!(peer = %self.peer, %error, "a beat was not sent");
+            tracing::trace!(host = %self.peer, %error, "a beat was not sent");
         }
     }
 

@@ -246,7 +246,7 @@ impl Ward {
                 let shared = Arc::clone(shared);
                 drop(tokio::spawn(async move {
                     if let Err(error) = shared.link(peer).await {
-                        tracing::trace!(%peer, %error, "could not connect to a monitored peer");
+                        tracing::trace!(host = %peer, %error, "could not connect to a monitored peer");
                     }
                 }));
             }

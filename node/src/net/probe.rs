@@ -136,7 +136,7 @@ async fn on_new_connection(
     let connection = match shared.connect(contact, tls::PROBE).await {
         Ok(connection) => connection,
         Err(reason) => {
-            tracing::debug!(%peer, address = %contact.address, reason, "a probe could not connect");
+            tracing::debug!(host = %peer, address = %contact.address, reason, "a probe could not connect");
             return None;
         }
     };

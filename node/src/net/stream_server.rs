@@ -169,7 +169,7 @@ impl Call {
     ) {
         let written = framing::write_answer(send, kind, answer, &self.shared.counters).await;
         if let Err(error) = written {
-            tracing::debug!(peer = %self.link.peer, %kind, %error, "could not send an answer");
+            tracing::debug!(host = %self.link.peer, %kind, %error, "could not send an answer");
         }
     }
 

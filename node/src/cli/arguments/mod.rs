@@ -46,6 +46,15 @@ pub struct Cli {
         default_value = data_dir::DEFAULT
     )]
     pub data_dir: PathBuf,
+    /// The format of the agent's log, for `run` and `up`.
+    #[arg(
+        long,
+        global = true,
+        hide_short_help = true,
+        env = "HEARTEN_LOG_FORMAT",
+        default_value = "text"
+    )]
+    pub log_format: crate::daemon::logging::LogFormat,
     #[command(subcommand)]
     pub command: Command,
 }
