@@ -1,5 +1,5 @@
-//! What `hearten status` shows of a large mesh: 10,000 documents, 100,000 closed incidents, 1,000
-//! peers of 20 checks, fifty open incidents. Aimed at: 100 ms.
+//! The time for `hearten status` and the web pages of a large mesh: 10,000 documents, 100,000 closed
+//! incidents, 1,000 hosts with 20 checks each, and 50 open incidents. The goal is 100 ms.
 //!
 //! ```text
 //! cargo bench -p node --bench status
@@ -17,6 +17,7 @@ mod figures;
 mod large;
 
 use figures::Figures;
+use flate2::{Compression, read::GzEncoder};
 use large::Large;
 use node::control::views::StatusView;
 use protocol::{
@@ -25,6 +26,7 @@ use protocol::{
 };
 use std::{
     collections::BTreeSet,
+    io::Read,
     time::{Duration, Instant},
 };
 
@@ -63,5 +65,21 @@ fn main() -> std::io::Result<()> {
         spans.push(began.elapsed());
         assert!(bytes.len() > 100_000 && status.incidents.open == 50, "it is the large mesh");
     }
-    Figures::new("status")?.keep("status", &spans, "of a large mesh, as JSON")
+    let mut figures = Figures::new("status")?;
+    for path in ["/", "/hosts", "/runbooks", "/jobs", "/incidents"] {
+        let render = || {
+            let began = Instant::now();
+            let page = node::web::pages::html(&agent, now, path).expect("a page");
+            let packed =
+                GzEncoder::new(&page[..], Compression::fast()).read_to_end(&mut Vec::new());
+            (began.elapsed(), packed.expect("it is in memory"))
+        };
+        let (spans, sizes): (Vec<_>, Vec<_>) = (0..20).map(|_| render()).unzip();
+        figures.keep(
+            &format!("page-{}", &path[1..]),
+            &spans,
+            &format!("{} bytes with gzip", sizes[0]),
+        )?;
+    }
+    figures.keep("status", &spans, "of a large mesh, as JSON")
 }

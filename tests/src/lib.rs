@@ -6,6 +6,7 @@
 
 pub mod authority;
 pub mod broker;
+pub mod browser;
 pub mod desk;
 pub mod door;
 pub mod hook;
@@ -17,6 +18,7 @@ pub mod mesh;
 pub mod monitoring;
 pub mod parts;
 pub mod post_office;
+pub mod shop;
 pub mod stranger;
 pub mod surgeon;
 pub mod turn;

@@ -17,7 +17,7 @@ use std::{
 pub struct Program(Child);
 
 impl Program {
-    fn start(program: &Path, log: &Path, arguments: &[String]) -> Result<Self> {
+    pub fn start(program: &Path, log: &Path, arguments: &[String]) -> Result<Self> {
         let log = File::create(log)?;
         let mut command = Command::new(program);
         command.args(arguments).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);

@@ -6,6 +6,7 @@ use socket2::{Domain, Socket, Type};
 use std::{
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
+    process::{Command, Stdio},
     time::Duration,
 };
 
@@ -89,4 +90,30 @@ pub fn connect_from(from: [u8; 4], port: u16) -> Result<TcpStream> {
     socket.bind(&SocketAddr::from((from, 0)).into())?;
     socket.connect(&SocketAddr::from(([127, 0, 0, 1], port)).into())?;
     Ok(socket.into())
+}
+
+/// Sends a GET request with additional header lines.
+pub fn get(port: u16, path: &str, headers: &str) -> Result<Answer> {
+    let head = format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{headers}");
+    exchange_over(TcpStream::connect(("127.0.0.1", port))?, &head, |_| Ok(()))
+}
+
+/// Runs a program with this input, and returns its output. It has to succeed.
+pub fn pipe(program: &str, arguments: &[&str], input: &str) -> Result<String> {
+    let mut child = Command::new(program)
+        .args(arguments)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .context(program.to_owned())?;
+    child.stdin.take().context("its input")?.write_all(input.as_bytes())?;
+    let ended = child.wait_with_output()?;
+    let output = String::from_utf8(ended.stdout)?;
+    ensure!(
+        ended.status.success(),
+        "{program}: {output}{}",
+        String::from_utf8_lossy(&ended.stderr)
+    );
+    Ok(output)
 }

@@ -1,0 +1,182 @@
+//! The web interface in a real browser, while things fail.
+
+use anyhow::{Context, Result, ensure};
+use protocol::types::time::Timestamp;
+use serde_json::json;
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    process::Stdio,
+};
+use tests::{
+    browser::Browser,
+    shop::{ATTACK, Shop},
+    until,
+};
+
+#[test]
+#[ignore = "needs Chromium"]
+fn pages_are_accessible_and_follow_the_mesh() -> Result<()> {
+    let mut shop = Shop::start(3)?;
+    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let site = format!("http://127.0.0.1:{}", shop.port(0));
+    let visit = |path: &str, text: &str, name: &str| {
+        browser.open(&format!("{site}{path}"))?;
+        browser.sees(text)?;
+        browser.inspect(name)
+    };
+    visit("/", "Nothing is monitored yet", "first-steps")?;
+    shop.open()?;
+    browser.sees("3 of 3 hosts healthy")?;
+    let repaired = shop.fail("web-1", "web", "Connection refused", "resolved")?;
+    browser.sees("Repaired by “restart nginx”")?;
+    visit(&format!("/incidents/{repaired}"), "restart nginx helped", "incident-repaired")?;
+    shop.fail("web-1", "web", ATTACK, "resolved")?;
+    let waiting = shop.fail("db-1", "replica", ATTACK, "waiting")?;
+    visit("/", "1 incident needs action", "overview")?;
+    visit(&format!("/incidents/{waiting}"), ATTACK, "incident-approval")?;
+    visit("/hosts?q=role%3D", "web-2", "hosts")?;
+    visit("/hosts/db-1", ATTACK, "host")?;
+    visit("/runbooks", "2 of 2", "runbooks")?;
+    visit("/runbooks/restart-web?host=web-2", "No rule holds back", "runbook")?;
+    visit("/jobs", ATTACK, "jobs")?;
+    visit("/incidents", "web-1: web", "history")?;
+    visit("/sign-in", "Sign in", "sign-in")?;
+    visit("/incidents/INC-9999", "There is no incident", "not-found")?;
+
+    browser.open(&site)?;
+    browser.sees("Live.")?;
+    browser.run("new MutationObserver(() => { if (document.querySelector('.notice')) window.shown ??= Date.now() })\
+        .observe(document.body, { childList: true, subtree: true })")?;
+    shop.mesh[0].ok(&["freeze", "--reason", ATTACK])?;
+    browser.sees("Repairs are frozen")?;
+    let logged: Timestamp = serde_json::from_value(
+        shop.mesh[0].status().context("a status")?["frozen"]["since"].take(),
+    )?;
+    let shown =
+        Timestamp::from_millis(browser.run("return window.shown")?.as_u64().context("a time")?);
+    eprintln!("the page showed the freeze {:?} after its log entry", shown.since(logged));
+    shop.fail("web-2", "web", "Connection refused", "waiting")?;
+    for host in [1, 2] {
+        shop.mesh.hosts[host].kill()?;
+    }
+    browser.sees("Start or reconnect web-1, web-2")?;
+    browser.inspect("no-quorum")?;
+    ensure!(tests::web::get(shop.port(0), "/readyz", "")?.status == 503);
+    shop.mesh.hosts[0].kill()?;
+    browser.sees("Disconnected since")
+}
+
+/// Lets a host serve HTTPS, and returns its address.
+fn with_https(shop: &mut Shop, place: usize) -> Result<String> {
+    let host = &mut shop.mesh.hosts[place];
+    let file = host.data.join("hearten.toml");
+    fs::write(&file, host.ok(&["certificate", "127.0.0.1"])? + &fs::read_to_string(&file)?)?;
+    host.stop()?;
+    host.start()?;
+    shop.mesh.settled()?;
+    Ok(format!("https://127.0.0.1:{}", shop.port(place)))
+}
+
+fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<()> {
+    let mut invite = shop.mesh[place].command(&[
+        "operator",
+        "invite",
+        "anna",
+        "--url",
+        site,
+        "--key",
+        &shop.mesh.key(),
+    ]);
+    let mut invite = invite.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    let link = BufReader::new(invite.stdout.take().context("its output")?)
+        .lines()
+        .next()
+        .context("a link")??;
+    for answer in ["You are signed in as anna", "this link has expired or was used"] {
+        browser.open("about:blank")?;
+        browser.open(&link)?;
+        browser.enter("main > form button", "")?;
+        browser.sees(answer)?;
+    }
+    ensure!(invite.wait()?.success());
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
+    let mut shop = Shop::start(3)?;
+    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let place = shop.mesh.follower()?;
+    let (site, name, key) =
+        (with_https(&mut shop, place)?, shop.mesh[place].name.clone(), shop.mesh.key());
+    shop.open()?;
+    let id = shop.fail(&name, "replica", ATTACK, "waiting")?;
+    let (page, link) =
+        (format!("{site}/incidents/{id}"), format!("https://hearten.example.com/incidents/{id}"));
+    until("the notification has a link", || {
+        json!(shop.hook.taken()).to_string().contains(&link).then_some(())
+    })?;
+    browser.open(&page)?;
+    browser.enter(".approve button", "")?;
+    browser.sees("this browser is not signed in")?;
+    sign_in(&shop, place, &site, &browser)?;
+
+    browser.open(&page)?;
+    // This copy of the form gets no updates, like a page on a phone that has slept.
+    browser.run(
+        "const copy = document.querySelector('.approve form').cloneNode(true);\
+        copy.className = 'stale'; document.querySelector('.about').append(copy)",
+    )?;
+    let leader = shop.mesh.leader()?;
+    // On a busy machine, the host that serves the page may have been elected.
+    let victim = if leader == place { 0 } else { leader };
+    shop.mesh.hosts[victim].kill()?;
+    browser.enter(".approve button", "")?;
+    browser.sees("Approve “rebuild from primary”?")?;
+    shop.mesh.hosts[victim].start()?;
+    browser.enter(".stale button", "")?;
+    browser.sees("this request is no longer open")?;
+    browser.enter(".approve button", "")?;
+    browser.sees("approved in a browser")?;
+    browser.inspect("second-signature")?;
+    // This fails if the signature of the browser was enough.
+    shop.mesh[place].ok(&["approve", &id, "--key", &key])?;
+    browser.sees("Repaired by “rebuild from primary”")?;
+
+    let act = |id: &str, result: &str| {
+        browser.enter(&format!("#{id} summary"), "")?;
+        browser.enter(
+            &format!("#{id} :is([name=reason], button)"),
+            if id == "acknowledge" { "" } else { ATTACK },
+        )?;
+        browser.sees(result)
+    };
+    browser.open(&format!("{site}/runbooks/rebuild-replica?host={name}"))?;
+    act("run", "was ordered")?;
+    act("deny", "denied")?;
+    act("acknowledge", "Acknowledged by anna")?;
+    act("close", "Closed by an operator")?;
+    browser.open(&format!("{site}/hosts/{name}"))?;
+    act("maintenance", &format!("Maintenance on {name}"))?;
+    browser.enter(".notice button", "")?;
+    until("it has ended", || {
+        (shop.mesh[place].status()?["maintenances"] == json!([])).then_some(())
+    })?;
+    browser.open(&site)?;
+    act("freeze", "Repairs are frozen")?;
+    browser.open(&format!("{site}/incidents"))?;
+    browser.sees("anna froze all repairs")?;
+    browser.inspect("changes")?;
+
+    shop.mesh[place].ok(&["operator", "remove", "anna", "--key", &key])?;
+    browser.enter(".notice button", "")?;
+    browser.sees("this browser may not take actions")?;
+    browser.devtools("Emulation.setScriptExecutionDisabled", &json!({ "value": true }))?;
+    browser.open(&site)?;
+    browser.enter(".notice button", "")?;
+    browser.sees("turn on JavaScript")?;
+    ensure!(shop.mesh[place].status().context("a status")?["frozen"].is_object());
+    Ok(())
+}
