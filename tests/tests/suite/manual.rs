@@ -13,8 +13,23 @@ use std::{
 };
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
-/// Commands that change who is in the mesh. `up.rs` and `membership.rs` run them.
-const ELSEWHERE: [&str; 6] = ["up", "run", "init", "join", "leave", "host remove"];
+/// Commands that other tests run, because they wait for a person, or change hosts or keys.
+const ELSEWHERE: [&str; 10] = [
+    // `up.rs` and `membership.rs`
+    "up",
+    "run",
+    "init",
+    "join",
+    "leave",
+    "host remove",
+    // `operators.rs`
+    "operator rotate",
+    // `web_pages.rs`
+    "operator invite",
+    "operator remove",
+    // `top.rs`
+    "top",
+];
 
 /// Commands that do not succeed here, with a part of their output. The services and plugins of the
 /// examples are not installed, and one page shows errors on purpose.
