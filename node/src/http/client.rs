@@ -8,7 +8,7 @@ use axum::{
 use std::{
     convert::Infallible,
     fmt,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
 /// The network part of an IPv6 address. A single host can use all addresses of its network.
@@ -50,19 +50,19 @@ impl fmt::Display for Sender {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct From(pub(super) IpAddr);
+pub(super) struct From(pub(super) SocketAddr);
 
 /// The headers of a request and the address that it comes from.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
     pub(crate) headers: HeaderMap,
-    pub(super) from: IpAddr,
+    pub(super) from: SocketAddr,
 }
 
 impl Caller {
     /// The client, before a token identifies it.
     pub(super) fn sender(&self) -> Sender {
-        Sender::at(self.from)
+        Sender::at(self.from.ip())
     }
 }
 
@@ -72,7 +72,7 @@ impl<S: Sync> FromRequestParts<S> for Caller {
     async fn from_request_parts(parts: &mut Parts, _shared: &S) -> Result<Self, Infallible> {
         // The listener sets the address. Connections without one would count as a single client.
         let from = parts.extensions.get::<From>();
-        let from = from.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |from| from.0);
+        let from = from.map_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into(), |from| from.0);
         Ok(Self { headers: parts.headers.clone(), from })
     }
 }

@@ -53,7 +53,7 @@ pub(super) async fn serve(
             accepted = listener.accept() => accepted,
         };
         let (stream, from) = match accepted {
-            Ok((stream, from)) => (stream, from.ip()),
+            Ok(connection) => connection,
             Err(error) => {
                 tracing::warn!(%error, "the HTTP server cannot accept a connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
@@ -61,7 +61,7 @@ pub(super) async fn serve(
             }
         };
         let tls = tls.as_mut().map(Tls::acceptor);
-        match connections.take(&Sender::at(from), 1) {
+        match connections.take(&Sender::at(from.ip()), 1) {
             Ok(share) => {
                 let router = router.clone().layer(Extension(From(from)));
                 let stop = stop.clone();

@@ -83,6 +83,13 @@ async fn list(
 async fn page(shared: Server, live: Extension<Arc<Live>>, caller: Caller, uri: Uri) -> Response {
     let response = async {
         shared.door.open_to_reader(&caller)?;
+        let is_runbook = uri.path().starts_with("/runbooks/");
+        if is_runbook || uri.path().starts_with("/incidents/") {
+            shared.door.may_see_scripts(&caller).await?;
+        }
+        // The query asks for a dry run, which is expensive and is not updated live.
+        let skips_query = is_runbook && has(&caller.headers, header::ACCEPT, "text/event-stream");
+        let uri = uri.path().parse().ok().filter(|_| skips_query).unwrap_or(uri);
         live.respond(pages::render, uri, &caller.headers).await
     };
     response.await.unwrap_or_else(|error| pages::error(&error).respond(&caller.headers))

@@ -6,6 +6,8 @@ use std::{
     fs,
     io::{BufRead, BufReader, Write},
     net::TcpStream,
+    os::unix::process::CommandExt,
+    process::Command,
 };
 use tests::{
     PATIENCE,
@@ -115,12 +117,12 @@ fn wrong_calls_get_a_clear_answer_and_change_nothing() -> Result<()> {
 
     let host = &mut shop.mesh.hosts[0];
     let (tokens, config) = (host.data.join("tokens"), host.data.join("hearten.toml"));
-    fs::write(&tokens, "people right\ncron limited namespace=cron\n")?;
+    fs::write(&tokens, "people right read\ncron limited\n")?;
     fs::write(&config, format!("intake_tokens = {tokens:?}\n{}", fs::read_to_string(&config)?))?;
     host.stop()?;
     host.start()?;
     for path in ["/hosts", "/v1/status", "/metrics"] {
-        for (token, status) in [("wrong", 401), ("limited", 403), ("right", 200)] {
+        for (token, status) in [("wrong", 401), ("limited", 401), ("right", 200)] {
             let answer = get(port, path, &format!("authorization: Bearer {token}\r\n"))?;
             ensure!(
                 answer.status == status && (status == 200 || !answer.body.contains("db-1")),
@@ -128,6 +130,27 @@ fn wrong_calls_get_a_clear_answer_and_change_nothing() -> Result<()> {
             );
         }
     }
+    let ping = get(port, "/ping/right/backup?create=1", "")?;
+    ensure!(ping.status == 403 && ping.body.contains("can only read"), "{ping:?}");
     ensure!(get(port, "/livez", "")?.status == 200);
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs root and curl"]
+fn other_local_users_do_not_see_scripts_or_their_output() -> Result<()> {
+    const NOBODY: u32 = 65_534;
+    let Some(curl) = program("curl", "curl").filter(|_| rustix::process::geteuid().is_root())
+    else {
+        return Ok(());
+    };
+    let shop = Shop::start(1)?;
+    let port = shop.port(0);
+    for path in ["/runbooks/any", "/incidents/INC-1"] {
+        let url = format!("http://127.0.0.1:{port}{path}");
+        let page = Command::new(&curl).uid(NOBODY).args(["-s", "--noproxy", "*", &url]).output()?;
+        ensure!(String::from_utf8(page.stdout)?.contains("only root"), "{path}");
+        ensure!(get(port, path, "")?.status == 404);
+    }
     Ok(())
 }

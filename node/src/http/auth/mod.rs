@@ -4,10 +4,11 @@
 //! cannot send any. Web pages are rejected, because a page in a browser must not be able to send
 //! alerts.
 
+mod local_user;
 pub(crate) mod token_file;
 
 use super::{
-    auth::token_file::{Bearer, at, bearer, lines},
+    auth::token_file::{Access, Bearer, at, bearer, lines},
     client::{Caller, Sender},
     client_quota::{ClientQuota, Share},
 };
@@ -40,7 +41,7 @@ pub(crate) struct AuthenticatedClient {
 
 #[derive(Debug)]
 pub(crate) struct Authenticator {
-    loopback: bool,
+    address: SocketAddr,
     tokens: Option<PathBuf>,
     requests: ClientQuota,
     recent: Mutex<VecDeque<(Instant, Share)>>,
@@ -50,7 +51,7 @@ impl Authenticator {
     pub(super) fn new(at: SocketAddr, tokens: Option<PathBuf>) -> Self {
         // A single client can use half of the quota.
         let requests = ClientQuota::new(2 * PER_SECOND * 2);
-        Self { loopback: at.ip().is_loopback(), tokens, requests, recent: Mutex::default() }
+        Self { address: at, tokens, requests, recent: Mutex::default() }
     }
 
     /// The mistakes in the token file.
@@ -58,7 +59,7 @@ impl Authenticator {
         let Some(file) = &self.tokens else { return Vec::new() };
         match std::fs::read_to_string(file) {
             Ok(known) => {
-                lines(&known).filter_map(|line| line.jobs().err()).map(|e| at(file, &e)).collect()
+                lines(&known).filter_map(|line| line.access().err()).map(|e| at(file, &e)).collect()
             }
             Err(error) => vec![format!("{}: {error}", file.display())],
         }
@@ -100,7 +101,7 @@ impl Authenticator {
     /// function checks the secret. Web pages are accepted too, because this secret only permits
     /// pings of one job.
     pub(crate) fn by_secret(&self, caller: &Caller) -> Result<AuthenticatedClient, ApiError> {
-        if self.tokens.is_none() && self.loopback {
+        if self.tokens.is_none() && self.address.ip().is_loopback() {
             is_for_loopback(&caller.headers)?;
         }
         Ok(AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() })
@@ -139,37 +140,45 @@ impl Authenticator {
     /// Like [`Self::open`], for the HTML pages of this server. Pages of other sites are rejected by
     /// their origin. The browser asks for the token as a password.
     pub(crate) fn open_to_browser(&self, caller: &Caller) -> Result<AuthenticatedClient, ApiError> {
-        let headers = &caller.headers;
-        let text = |name: header::HeaderName| headers.get(name).and_then(|it| it.to_str().ok());
-        if let Some(origin) = text(header::ORIGIN) {
-            let from = origin.split_once("://").map(|(_, host)| host);
-            if from.is_none() || from != text(header::HOST) {
-                return Err(from_page());
-            }
-        } else if headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site") {
-            return Err(from_page());
-        }
-        self.check_rate_limit(self.known(caller, token(headers).as_deref())?)
+        is_from_no_other_site(&caller.headers)?;
+        self.check_rate_limit(self.known(caller, token(&caller.headers).as_deref())?)
     }
 
-    /// Authenticates a request that only reads the state of the mesh. A link on another site, such as
-    /// a chat, may lead here.
+    /// Authenticates a request for the web interface, the API or the metrics.
     pub(crate) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
+        // A link on another site, such as a chat, may lead here. Unlike a form, it sends no origin.
         let is_link = caller.headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate");
-        let client = if is_link {
-            self.check_rate_limit(self.known(caller, token(&caller.headers).as_deref())?)?
-        } else {
-            self.open_to_browser(caller)?
-        };
-        if client.jobs != Namespace::ALL {
-            let why =
-                "this token is only for the jobs of its namespace: use one without a namespace";
-            return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+        if !is_link || caller.headers.contains_key(header::ORIGIN) {
+            is_from_no_other_site(&caller.headers)?;
         }
-        Ok(())
+        let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
+        if self.tokens.is_some() && access != Access::Read {
+            // With this status, a browser asks for another token.
+            let why = "this token is only for alerts and jobs: use one that has `read` after it in the token file";
+            return Err(ApiError::new(StatusCode::UNAUTHORIZED, why));
+        }
+        self.check_rate_limit(AuthenticatedClient { jobs: Namespace::ALL, sender }).map(drop)
+    }
+
+    /// Checks that a reader may also see scripts and their output. Without tokens, that is limited
+    /// to the users who can read the data directory anyway.
+    pub(crate) async fn may_see_scripts(&self, caller: &Caller) -> Result<(), ApiError> {
+        if self.tokens.is_some() || local_user::is_privileged(caller.from, self.address).await {
+            return Ok(());
+        }
+        let why = "this page shows scripts and their output, so only root and the agent's user can open it without a token: see `hearten help web-interface`";
+        Err(ApiError::new(StatusCode::FORBIDDEN, why))
     }
 
     fn known(&self, caller: &Caller, token: Option<&str>) -> Result<AuthenticatedClient, ApiError> {
+        let (Access::Send(jobs), sender) = self.identify(caller, token)? else {
+            let why = "this token can only read: use one without `read` for alerts and jobs";
+            return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+        };
+        Ok(AuthenticatedClient { jobs, sender })
+    }
+
+    fn identify(&self, caller: &Caller, token: Option<&str>) -> Result<(Access, Sender), ApiError> {
         match &self.tokens {
             Some(file) => {
                 let closed = |why| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why);
@@ -182,15 +191,17 @@ impl Authenticator {
                 let missing = || ApiError::new(StatusCode::UNAUTHORIZED, NO_TOKEN);
                 let found = bearer(token.unwrap_or_default(), &known).ok_or_else(missing)?;
                 // The token could otherwise get too many permissions.
-                let Bearer { name, jobs } = found.map_err(|why| {
+                let Bearer { name, access } = found.map_err(|why| {
                     closed(format!("this token is not accepted: {}", at(file, &why)))
                 })?;
-                Ok(AuthenticatedClient { jobs, sender: Sender::Token(name) })
+                Ok((access, Sender::Token(name)))
             }
-            None if !self.loopback => Err(ApiError::new(StatusCode::FORBIDDEN, NO_FILE)),
+            None if !self.address.ip().is_loopback() => {
+                Err(ApiError::new(StatusCode::FORBIDDEN, NO_FILE))
+            }
             None => {
                 is_for_loopback(&caller.headers)?;
-                Ok(AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() })
+                Ok((Access::Send(Namespace::ALL), caller.sender()))
             }
         }
     }
@@ -198,6 +209,15 @@ impl Authenticator {
 
 fn from_page() -> ApiError {
     ApiError::new(StatusCode::FORBIDDEN, "requests from web pages are not accepted")
+}
+
+fn is_from_no_other_site(headers: &HeaderMap) -> Result<(), ApiError> {
+    let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+    let is_own = text("origin").map_or_else(
+        || text("sec-fetch-site") != Some("cross-site"),
+        |origin| origin.split_once("://").is_some_and(|(_, host)| Some(host) == text("host")),
+    );
+    is_own.then_some(()).ok_or_else(from_page)
 }
 
 /// Rejects requests from web pages, which browsers mark with these headers.
@@ -249,7 +269,7 @@ mod tests {
 
     fn caller(pairs: &[(header::HeaderName, &str)]) -> Caller {
         let pairs = pairs.iter().map(|(name, value)| (name.clone(), value.parse().unwrap()));
-        Caller { headers: pairs.collect(), from: [127, 0, 0, 1].into() }
+        Caller { headers: pairs.collect(), from: ([127, 0, 0, 1], 1).into() }
     }
 
     fn jobs(known: Result<AuthenticatedClient, ApiError>) -> Result<Namespace, StatusCode> {

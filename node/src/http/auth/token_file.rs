@@ -8,7 +8,7 @@ use std::path::Path;
 const TOKEN_BYTES_MAX: usize = 1_024;
 
 /// A line of the file: a client's name, its token, and optionally `namespace=NAME`, which limits
-/// the client to the jobs of this namespace. `#` starts a comment.
+/// the client to the jobs of this namespace, or `read`. `#` starts a comment.
 pub(in crate::http) struct Line<'a> {
     number: usize,
     name: &'a str,
@@ -24,21 +24,31 @@ pub(in crate::http) fn lines(known: &str) -> impl Iterator<Item = Line<'_>> {
     })
 }
 
+/// What a token permits. A source of alerts cannot read runbooks, and a reader cannot start them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::http) enum Access {
+    /// Alerts, and the jobs of this namespace.
+    Send(Namespace),
+    /// The web interface, the API and the metrics.
+    Read,
+}
+
 impl Line<'_> {
-    /// The client's namespace, or the line's number and what is wrong with it. The error doesn't
+    /// The client's access, or the line's number and what is wrong with it. The error doesn't
     /// quote the line, because it may contain a token.
-    pub(in crate::http) fn jobs(&self) -> Result<Namespace, String> {
+    pub(in crate::http) fn access(&self) -> Result<Access, String> {
         const KEY: &str = "namespace=";
         let wrong = |why: &str| Err(format!("{}: {why}", self.number));
         match self.more.as_slice() {
-            [] => Ok(Namespace::ALL),
+            [] => Ok(Access::Send(Namespace::ALL)),
+            ["read"] => Ok(Access::Read),
             [one] => match one.strip_prefix(KEY).map(Name::parse) {
-                Some(Ok(name)) => Ok(Namespace::of(name)),
+                Some(Ok(name)) => Ok(Access::Send(Namespace::of(name))),
                 Some(Err(_)) => wrong(
                     "the namespace is not a valid name: use letters, digits, \"-\", \"_\" and \".\"",
                 ),
                 None => wrong(
-                    "unexpected text after the token: write namespace=NAME, or \"#\" before a comment",
+                    "unexpected text after the token: write namespace=NAME, read, or \"#\" before a comment",
                 ),
             },
             [_, ..] => {
@@ -52,7 +62,7 @@ impl Line<'_> {
 pub(in crate::http) struct Bearer {
     /// The name in the first line with this token.
     pub(in crate::http) name: String,
-    pub(in crate::http) jobs: Namespace,
+    pub(in crate::http) access: Access,
 }
 
 /// Finds the client with this token. Returns an error if its line has a mistake, and `None` if the
@@ -63,21 +73,21 @@ pub(in crate::http) fn bearer(token: &str, known: &str) -> Option<Result<Bearer,
     }
     // Compare hashes, so that the duration says nothing about the tokens.
     let hash = Sha256::digest(token);
-    let mut found: Option<(Line<'_>, Result<Namespace, String>)> = None;
+    let mut found: Option<(Line<'_>, Result<Access, String>)> = None;
     for line in lines(known).filter(|line| Sha256::digest(line.token) == hash) {
-        let jobs = line.jobs();
+        let access = line.access();
         match &found {
-            Some((first, earlier)) if *earlier != jobs => {
+            Some((first, earlier)) if *earlier != access => {
                 let (number, first) = (line.number, first.number);
                 let why =
                     format!("{number}: this line and line {first} disagree about the same token");
                 return Some(Err(why));
             }
             Some(_) => {}
-            None => found = Some((line, jobs)),
+            None => found = Some((line, access)),
         }
     }
-    found.map(|(line, jobs)| jobs.map(|jobs| Bearer { name: line.name.to_owned(), jobs }))
+    found.map(|(line, access)| access.map(|access| Bearer { name: line.name.to_owned(), access }))
 }
 
 /// `FILE:LINE: …`.
@@ -92,7 +102,10 @@ mod tests {
     #[test]
     fn token_can_have_a_namespace_and_invalid_lines_are_reported() {
         let team = |name: &str| Namespace::of(Name::parse(name).unwrap());
-        let by = |name: &str, jobs: Namespace| Bearer { name: name.to_owned(), jobs };
+        let by = |name: &str, jobs: Namespace| Bearer {
+            name: name.to_owned(),
+            access: Access::Send(jobs),
+        };
         let known = "ops one\nshop two namespace=shop # theirs\n\n# three four\n\
              typo five namspace=shop\nnone six namespace=\nslash seven namespace=a/b\n\
              many eight namespace=a namespace=b\ntwice nine\ntwice nine namespace=a\nlone\n";
