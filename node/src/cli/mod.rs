@@ -202,10 +202,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 format!("{notifier} ({kind}) on {host}: {answer}\n")
             })?;
         }
-        Command::Approve { id, key } => {
-            let said = format!("{id} is approved: the step starts as soon as all rules permit it");
-            session.order_and_say(key, Action::Approve { incident: id }, &said)?;
-        }
+        Command::Approve { id, step, key } => operator_commands::approve(session, id, step, key)?,
         Command::Deny { id, reason, key } => {
             let said = format!("{id} is denied and handed over to a person");
             session.order_and_say(key, Action::Deny { incident: id, reason }, &said)?;

@@ -3,7 +3,7 @@
 use super::{
     arguments::TokenOptions,
     format::{self, table},
-    session::Session,
+    session::{Session, read},
     voters,
 };
 use crate::{
@@ -124,6 +124,37 @@ pub(super) fn close(
     let closed = session.ask(Query::Incident { id: incident });
     tell_what_runs_on(closed.map(|one| json!([one])), operator.mesh.now);
     Ok(())
+}
+
+/// The step that an incident waits for in words, and an approval that is valid only for it. A leader
+/// could otherwise delay the approval until a later step asks.
+pub(super) fn approval(row: &Value) -> Result<(String, Action), Failure> {
+    let (incident, next): (IncidentId, _) = (read(&row["id"])?, &row["next"]);
+    if next["approve_until"].is_null() {
+        let message = format!(
+            "{incident} does not wait for approval: see `hearten incident explain {incident}`"
+        );
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    let [name, target] = ["step", "target"].map(|key| table::text(&next[key]));
+    let (step, until) = (read(&next["index"])?, read(&next["approve_until"])?);
+    Ok((format!("\"{name}\" for {target}"), Action::ApproveRequest { incident, step, until }))
+}
+
+pub(super) fn approve(
+    session: &Session,
+    id: IncidentId,
+    expected: Option<String>,
+    key: KeyOption,
+) -> Result<(), Failure> {
+    let row = session.ask(Query::Incident { id })?;
+    let (step, action) = approval(&row)?;
+    if let Some(other) = expected.filter(|name| row["next"]["step"] != *name) {
+        let message = format!("nothing was approved: {id} waits for {step}, not for \"{other}\"");
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    let said = format!("{id} is approved: {step} starts as soon as all rules permit it");
+    session.order_and_say(key, action, &said)
 }
 
 pub(super) fn freeze(session: &Session, reason: String, key: KeyOption) -> Result<(), Failure> {

@@ -25,13 +25,13 @@ fn top_shows_an_incident_and_takes_actions() -> Result<()> {
     tmux(&["new-session", "-d", "-x", "80", "-y", "24", &command])?;
     press(&["Down"], "no incidents")?;
     shop.open()?;
-    let id = shop.fail("db-1", "replica", "1843 s behind", "waiting")?;
+    shop.fail("db-1", "replica", "1843 s behind", "waiting")?;
     eprintln!("{}", press(&["Up"], "waits for approval")?);
     for command in [&["status"][..], &["incident", "list"]] {
         let text = host.ok(command)?;
         ensure!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
     }
-    press(&["a"], &format!("Approve {id} on db-1? It runs cat"))?;
+    press(&["a"], "for db-1? It runs cat")?;
     press(&["Enter"], "Done.")?;
     eprintln!("{}", press(&["Enter"], "| 1843 s behind")?);
     press(&["c", "quite fine", "Enter"], "closed")?;

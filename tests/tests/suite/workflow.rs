@@ -89,6 +89,8 @@ fn disk_replacement_runbook_survives_the_loss_of_the_leader() {
 
     // Only an operator can approve the step, but from any host.
     assert_eq!(mesh[ill].fails(&["approve", "INC-999999", "--key", &mesh.key()]).unwrap().0, 3);
+    let other = mesh[ill].fails(&["approve", &id, "--step", "other", "--key", &mesh.key()]);
+    assert!(other.unwrap().1.contains("nothing was approved"));
     mesh[ill].ok(&["approve", &id, "--key", &mesh.key()]).unwrap();
     assert_eq!(mesh[ill].fails(&["approve", &id, "--key", &mesh.key()]).unwrap().0, 5);
     let wait = format!("GET /requests/{id}");

@@ -139,6 +139,9 @@ pub enum Command {
     Approve {
         #[arg(value_parser = parse_incident)]
         id: IncidentId,
+        /// Approve only if the waiting step has this name.
+        #[arg(long, value_name = "NAME")]
+        step: Option<String>,
         #[command(flatten)]
         key: KeyOption,
     },

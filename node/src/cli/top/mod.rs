@@ -219,21 +219,10 @@ impl Top<'_> {
             ('d', Some((incident, _))) => {
                 (format!("Deny the step of {incident}?"), Action::Deny { incident, reason })
             }
-            ('a', Some((incident, place))) => {
-                let (row, waiting) = (&self.incidents[place], &self.incidents[place]["waiting"]);
-                if waiting["code"] != "awaiting-approval" {
-                    return Err(Failure::new(
-                        Exit::Conflict,
-                        format!("{incident} does not wait for approval"),
-                    ));
-                }
-                let (step, until) =
-                    (read(&waiting["parameters"]["step"])?, read(&waiting["until"])?);
-                let [host, does] = [&row["host"], &row["next"]["does"]].map(table::text);
-                (
-                    format!("Approve {incident} on {host}? It {does}"),
-                    Action::ApproveRequest { incident, step, until },
-                )
+            ('a', Some((_, place))) => {
+                let (step, action) = super::operator_commands::approval(&self.incidents[place])?;
+                let does = table::text(&self.incidents[place]["next"]["does"]);
+                (format!("Approve {step}? It {does}"), action)
             }
             _ => return Ok(None),
         }))

@@ -59,6 +59,13 @@ pub(crate) struct NextStep {
     pub(crate) does: String,
     /// `affected`, `neighbor` or `leader`.
     pub(crate) by: &'static str,
+    /// The host that it acts on. In a ladder, this can differ from the host of the incident.
+    pub(crate) target: String,
+    /// Its position in the runbook, from 0.
+    pub(crate) index: u32,
+    /// If it waits for approval: when the request expires.
+    #[schemars(with = "Option<super::Time>")]
+    pub(crate) approve_until: Option<Timestamp>,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -89,7 +96,14 @@ impl IncidentRow {
             explain::waiting(agent.ledger(), incident, agent.context().acting_leader(), at);
         let waiting = waiting.filter(|_| incident.state != IncidentState::Acting);
         let continues = waiting.is_some() && incident.state != IncidentState::HandedOver;
-        let next = incident.next_step().filter(|_| continues).map(planned);
+        let next = incident.next_step().filter(|_| continues).map(|step| {
+            let (plan, target) =
+                (planned(step), agent.ledger().roster().name(incident.target_of(step)));
+            let index = incident.next_step_index;
+            let approve_until =
+                incident.asked.filter(|asked| asked.step == index).map(|asked| asked.until);
+            NextStep { step: plan.step, does: plan.does, by: plan.by, target, index, approve_until }
+        });
         Self {
             id: incident.id,
             state: incident.state.as_str(),
@@ -105,7 +119,7 @@ impl IncidentRow {
                 }
             }),
             waiting_for: waiting.map(|waiting| waiting.text),
-            next: next.map(|next| NextStep { step: next.step, does: next.does, by: next.by }),
+            next,
             acknowledged_by: incident.timeline.iter().rev().find_map(|line| {
                 if let Fact::Acknowledged(by) = &line.fact { Some(by.clone()) } else { None }
             }),

@@ -122,7 +122,7 @@ fn approval(view: &View<'_>, incident: &Incident, request: ApprovalRequest, step
     let effect = html! {
         (describe_step(step))
         @if step.approve.as_ref().is_some_and(|rule| rule.command_line) {
-            p { "It starts only after a second signature: " code { "hearten approve " (id) } }
+            p { "A browser is not enough for this step. An operator must also run " code { "hearten approve " (id) } }
         } @else if step.approve.is_none() {
             p { "If it does not help, the next steps run without another question." }
         }
