@@ -115,7 +115,10 @@ fn banner(mark: Mark, title: &str, text: &Markup, action: Option<Markup>) -> Mar
 
 fn banners(view: &View<'_>) -> Markup {
     let status = &view.status;
-    let unfreeze = |button| Some(form("unfreeze", &[], &html! {}, button));
+    // One command ends the freeze and releases the brake.
+    let both = (status.frozen.is_some() && status.brake.is_some())
+        .then_some("End the freeze and the storm brake");
+    let unfreeze = |button| Some(form("unfreeze", &[], &html! {}, both.unwrap_or(button)));
     let voters = status.hosts.iter().filter(|host| matches!(host.role, Role::Voter | Role::Leader));
     let missing: Vec<&str> =
         voters.filter(|host| host.state != PeerState::Up).map(|host| host.name.as_str()).collect();
