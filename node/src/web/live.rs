@@ -48,6 +48,8 @@ pub(super) struct Live {
     watchers: Arc<Semaphore>,
     /// When the next reader may lock the agent.
     next_turn: Arc<tokio::sync::Mutex<Instant>>,
+    /// Only one update waits for its turn, so that open pages cannot delay new requests.
+    updating: tokio::sync::Mutex<()>,
 }
 
 impl Live {
@@ -57,6 +59,7 @@ impl Live {
             daemon,
             watched: Mutex::default(),
             watchers,
+            updating: ().into(),
             next_turn: Arc::new(Instant::now().into()),
         }
     }
@@ -147,6 +150,7 @@ impl Live {
         loop {
             sleep(PAUSE).await;
             drop(timeout(REFRESH - PAUSE, applied.changed()).await);
+            let _updating = self.updating.lock().await;
             let rendered = self.render(render, uri.clone()).await;
             let mut watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
             match (watched.get(&key), rendered) {

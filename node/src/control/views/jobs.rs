@@ -108,7 +108,7 @@ pub(crate) fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
         name: job.name.clone(),
         id: job.id.0,
         state: state(job, at),
-        trouble: job.trouble.as_ref().map(|_| job.in_words(at)),
+        trouble: job.trouble.as_ref().map(|_| job.in_words(None)),
         since: job.trouble.as_ref().map(|trouble| trouble.since),
         schedule,
         time_zone: time_zone.cloned(),

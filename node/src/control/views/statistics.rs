@@ -22,6 +22,7 @@ pub(crate) struct StatsRow {
     pub(crate) notified: u32,
     /// The average duration of those that have ended.
     pub(crate) mean: Option<String>,
+    pub(crate) mean_seconds: Option<f64>,
     #[schemars(with = "super::Time")]
     pub(crate) last: Timestamp,
 }
@@ -60,6 +61,7 @@ pub(crate) fn stats(agent: &Agent, by: Grouping, at: Timestamp, days: u32) -> Va
         helped: tally.helped,
         notified: tally.notified,
         mean: tally.mean().map(format_span),
+        mean_seconds: tally.mean().map(|mean| mean.as_secs_f64()),
         last: tally.last,
     });
     list("stats", rows)

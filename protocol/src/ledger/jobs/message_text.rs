@@ -53,14 +53,16 @@ impl Job {
     }
 
     /// Describes the job's problem in one line.
-    pub fn in_words(&self, at: Timestamp) -> String {
+    /// Without a current time, the text does not change as time passes.
+    pub fn in_words(&self, at: impl Into<Option<Timestamp>>) -> String {
         let Some(trouble) = &self.trouble else { return format!("job \"{}\" is well", self.name) };
-        let last = self.last.map_or_else(
-            || "it has never checked in".to_owned(),
-            |last| {
+        let last = match (self.last, at.into()) {
+            (None, _) => "it has never checked in".to_owned(),
+            (Some(last), None) => format!("its last check-in was at {last}"),
+            (Some(last), Some(at)) => {
                 format!("its last check-in was {} ago", format_span(whole_seconds(at.since(last))))
-            },
-        );
+            }
+        };
         let what = match trouble.kind {
             TroubleKind::Missed { deadline } => format!("did not check in by {deadline}; {last}"),
             TroubleKind::Overran { deadline } => {
