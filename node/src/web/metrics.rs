@@ -20,7 +20,7 @@ use protocol::{
 };
 use serde_json::json;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt,
     sync::{Mutex, PoisonError},
 };
@@ -55,10 +55,16 @@ impl Finished {
     }
 }
 
+/// Incidents with the number of a notification, or with `None` for the repair.
+type Counted = BTreeSet<(IncidentId, Option<u32>)>;
+
 /// The counters. They are kept between scrapes, because the ledger forgets old incidents.
 #[derive(Debug)]
 pub(super) struct Metrics {
-    finished: Mutex<Finished>,
+    /// Earlier events do not count. After a restart, Prometheus would take them for new ones.
+    started: Timestamp,
+    /// With the results of unfinished incidents that were counted already.
+    progress: Mutex<(Finished, Counted)>,
     incidents: Family<Labels, Counter>,
     repairs: Family<Labels, Counter>,
     notifications: Family<Labels, Counter>,
@@ -67,8 +73,8 @@ pub(super) struct Metrics {
     step_duration: Family<Labels, Histogram>,
 }
 
-impl Default for Metrics {
-    fn default() -> Self {
+impl Metrics {
+    pub(super) fn new(started: Timestamp) -> Self {
         // From a quarter of a second to four and a half hours.
         let durations = || {
             Family::<Labels, Histogram>::new_with_constructor(|| {
@@ -76,7 +82,8 @@ impl Default for Metrics {
             })
         };
         Self {
-            finished: Mutex::default(),
+            started,
+            progress: Mutex::default(),
             incidents: Family::default(),
             repairs: Family::default(),
             notifications: Family::default(),
@@ -85,9 +92,7 @@ impl Default for Metrics {
             step_duration: durations(),
         }
     }
-}
 
-impl Metrics {
     pub(super) fn encode(
         &self,
         agent: &Agent,
@@ -102,21 +107,15 @@ impl Metrics {
                     .inc_by(0);
             }
         }
-        let finished =
-            self.finished.lock().unwrap_or_else(PoisonError::into_inner).since_last_call(agent);
-        finished.into_iter().for_each(|incident| self.count(agent, incident));
+        self.update(agent);
         let events = Family::<Labels, Counter>::default();
         for (event, count) in network {
             events.get_or_create(&labels!(event = event)).inc_by(count);
         }
         let mut registry = Registry::with_prefix("hearten");
         registry.register("incidents", "Finished incidents", self.incidents.clone());
-        registry.register("repairs", "Finished incidents in which steps ran", self.repairs.clone());
-        registry.register(
-            "notifications",
-            "Notifications of finished incidents",
-            self.notifications.clone(),
-        );
+        registry.register("repairs", "Repairs by result", self.repairs.clone());
+        registry.register("notifications", "Notifications by result", self.notifications.clone());
         registry.register(
             "pages_avoided",
             "Repairs for which no one was notified",
@@ -138,6 +137,42 @@ impl Metrics {
         encode(&mut text, &registry).map(|()| text)
     }
 
+    fn update(&self, agent: &Agent) {
+        let (finished, counted) =
+            &mut *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        for incident in finished.since_last_call(agent) {
+            self.count_results(incident, counted);
+            if incident.closed_at > Some(self.started) {
+                self.count(agent, incident);
+            }
+        }
+        counted.retain(|(id, _)| finished.unfinished.binary_search(id).is_ok());
+        for incident in
+            finished.unfinished.iter().filter_map(|id| agent.ledger().incidents().get(id))
+        {
+            self.count_results(incident, counted);
+        }
+    }
+
+    /// Counts the repair and the notifications as soon as their results are known.
+    fn count_results(&self, incident: &Incident, counted: &mut Counted) {
+        let mut is_new = |at, number| at > self.started && counted.insert((incident.id, number));
+        let ended = incident.handed_over_at().or(incident.closed_at);
+        if !incident.attempts.is_empty() && ended.is_some_and(|at| is_new(at, None)) {
+            let runbook = incident.plan.as_ref().map(|plan| &plan.name);
+            let result = if incident.was_repaired() { "helped" } else { "not-helped" };
+            self.repairs.get_or_create(&labels!(runbook = runbook, result = result)).inc();
+        }
+        for notice in &incident.notices {
+            if let Some((at, delivered, _)) = &notice.done
+                && is_new(*at, Some(notice.number))
+            {
+                let labels = labels!(notifier = notice.notifier, delivered = delivered.as_str());
+                self.notifications.get_or_create(&labels).inc();
+            }
+        }
+    }
+
     fn count(&self, agent: &Agent, incident: &Incident) {
         let trigger = views::trigger(agent, &incident.trigger);
         let runbook = incident.plan.as_ref().map(|plan| &plan.name);
@@ -154,17 +189,7 @@ impl Metrics {
                 .get_or_create(&labels!(runbook = runbook))
                 .observe(seconds(attempt.assigned_at, attempt.ended_at));
         }
-        if !incident.attempts.is_empty() {
-            let result = if incident.was_repaired() { "helped" } else { "not-helped" };
-            self.repairs.get_or_create(&labels!(runbook = runbook, result = result)).inc();
-        }
         self.pages_avoided.inc_by(u64::from(incident.was_repaired() && !incident.has_notified()));
-        for notice in &incident.notices {
-            let delivered = notice.done.as_ref().map(|(_, delivered, _)| delivered.as_str());
-            self.notifications
-                .get_or_create(&labels!(notifier = notice.notifier, delivered = delivered))
-                .inc();
-        }
     }
 }
 

@@ -57,7 +57,7 @@ pub(crate) fn routes(daemon: &Arc<Daemon>) -> Router<Arc<Shared>> {
         .route("/readyz", get(ready))
         .fallback(unknown)
         .layer(Extension(Arc::new(Live::new(Arc::clone(daemon)))))
-        .layer(Extension(Arc::new(Metrics::default())))
+        .layer(Extension(Arc::new(Metrics::new(daemon.log_now()))))
 }
 
 fn file(media_type: &'static str, text: &'static str) -> MethodRouter<Arc<Shared>> {

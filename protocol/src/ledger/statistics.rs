@@ -10,7 +10,7 @@ use super::{
 use crate::types::{
     incident_state::IncidentState,
     outcome::{Outcome, Part},
-    time::Timestamp,
+    {refusal::Refusal, time::Timestamp},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -70,9 +70,25 @@ impl Tally {
 impl Incident {
     /// Whether the runbook solved the problem, before a person had to take over.
     pub fn was_repaired(&self) -> bool {
+        // The next step only asks for approval after the last one has failed to help.
+        let asked_for_more = self
+            .timeline
+            .iter()
+            .rev()
+            .take_while(|line| !matches!(line.fact, Fact::Assigned(_)))
+            .any(|line| matches!(line.fact, Fact::Held(Refusal::AwaitingApproval { .. })));
         self.state == IncidentState::Resolved
             && self.repaired_by().is_some()
-            && !self.timeline.iter().any(|line| matches!(line.fact, Fact::HandedOver(_)))
+            && self.handed_over_at().is_none()
+            && !asked_for_more
+    }
+
+    /// When a person first had to take over.
+    pub fn handed_over_at(&self) -> Option<Timestamp> {
+        let mut lines = self.timeline.iter();
+        lines
+            .find(|line| matches!(line.fact, Fact::HandedOver(_) | Fact::Denied(..)))
+            .map(|line| line.at)
     }
 
     /// Whether this attempt solved the problem. In a workflow or a ladder, all steps do that together.
