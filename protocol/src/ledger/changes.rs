@@ -100,12 +100,17 @@ fn describe_action<'a>(action: &'a Action, roster: &Roster) -> Description<'a> {
         }
         Action::Deny { incident, reason } => (ChangeKind::Deny, incident.to_string(), reason),
         Action::Acknowledge { incident } => (ChangeKind::Acknowledge, incident.to_string(), ""),
-        Action::StartMaintenance { name, reason, .. } => {
-            (ChangeKind::StartMaintenance, name.to_string(), reason)
+        Action::StartMaintenance { name, peers, selector, reason, .. } => {
+            let hosts = match peers[..] {
+                [] => selector.to_string(),
+                [peer] => roster.name(peer),
+                _ => format!("{} hosts", peers.len()),
+            };
+            (ChangeKind::StartMaintenance, format!("{name} on {hosts}"), reason)
         }
         Action::EndMaintenance { name } => (ChangeKind::EndMaintenance, name.to_string(), ""),
-        Action::RunRunbook { runbook, reason, .. } => {
-            (ChangeKind::RunRunbook, runbook.to_string(), reason)
+        Action::RunRunbook { runbook, peer, reason } => {
+            (ChangeKind::RunRunbook, format!("{runbook} on {}", roster.name(*peer)), reason)
         }
         Action::EndAlert { alert, reason } => (ChangeKind::EndAlert, alert.to_string(), reason),
     }

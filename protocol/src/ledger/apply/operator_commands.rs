@@ -16,6 +16,9 @@ use crate::{
 
 pub const REASON_BYTES_MAX: usize = 1_000;
 
+/// The ledger remembers each order until it expires.
+const BROWSER_ORDER_LIFETIME: std::time::Duration = std::time::Duration::from_secs(600);
+
 impl Ledger {
     pub(in crate::ledger) fn order(&mut self, context: &Context, signed: &SignedOrder) -> Outcome {
         let mesh = self.mesh.as_ref().ok_or(Refusal::NotFounded)?;
@@ -28,6 +31,10 @@ impl Ledger {
             return Err(Refusal::OrderSpent);
         }
         let signer = mesh.signer(signed.signature.key);
+        if signer.is_browser && order.expires.since(context.at) > BROWSER_ORDER_LIFETIME {
+            let why = "an action from a browser must expire within ten minutes".to_owned();
+            return Err(Refusal::NotAllowed { by: context.by, why });
+        }
         let effect = self.carry_out(context, signed, &signer)?;
         // An expired order is refused anyway, so its nonce can be dropped.
         self.spent_orders.retain(|_, expires| *expires >= context.at);
