@@ -64,7 +64,7 @@ pub(super) fn invite(
     );
     format::data(&link)?;
     format::message(&format!(
-        "waiting up to {} for {name} to open this link; Ctrl-C cancels it",
+        "the link must lead to this host; if the browser asks for a password, use a `read` token\nwaiting up to {} for {name} to open it; Ctrl-C cancels it",
         format_span(ttl)
     ));
     let began = Instant::now();
@@ -102,6 +102,11 @@ fn own_url(session: &Session) -> Result<String, Failure> {
     if address.ip().is_unspecified() {
         address.set_ip(config.advertise.ip());
     }
+    if config.http_certificate.is_none() && !address.ip().is_loopback() {
+        return Err(failed(
+            "browsers need HTTPS to sign actions: run `hearten certificate`, or pass the address of your proxy with --url",
+        ));
+    }
     let scheme = if config.http_certificate.is_some() { "https" } else { "http" };
     Ok(format!("{scheme}://{address}"))
 }
@@ -122,10 +127,14 @@ pub(super) fn remove(session: &Session, name: &Name, key: KeyOption) -> Result<(
 pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {
     Config::load(session.data())?;
     let data = std::path::absolute(session.data()).map_err(failed)?;
-    let made = rcgen::generate_simple_self_signed(names).map_err(failed)?;
+    let key = rcgen::KeyPair::generate().map_err(failed)?;
+    let mut request = rcgen::CertificateParams::new(names).map_err(failed)?;
+    request.distinguished_name.push(rcgen::DnType::CommonName, "Hearten");
+    request.extended_key_usages.push(rcgen::ExtendedKeyUsagePurpose::ServerAuth);
+    let certificate = request.self_signed(&key).map_err(failed)?;
     let files = [
-        ("http_key", data.join("http.key"), made.signing_key.serialize_pem()),
-        ("http_certificate", data.join("http.crt"), made.cert.pem()),
+        ("http_key", data.join("http.key"), key.serialize_pem()),
+        ("http_certificate", data.join("http.crt"), certificate.pem()),
     ];
     if let Some((_, path, _)) = files.iter().find(|(_, path, _)| path.exists()) {
         return Err(Failure::new(
@@ -139,7 +148,7 @@ pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), F
             .map_err(|error| failed(format!("{}: {error}", path.display())))?;
         settings += &format!("{setting} = {path:?}\n");
     }
-    let fingerprint = HEXLOWER.encode(&Sha256::digest(made.cert.der()));
+    let fingerprint = HEXLOWER.encode(&Sha256::digest(certificate.der()));
     format::message(&format!(
         "SHA-256: {fingerprint}\nadd these lines at the top of hearten.toml, and restart the agent:"
     ));

@@ -40,7 +40,7 @@ pub(super) fn rotate(session: &Session, file: &Path, key: KeyOption) -> Result<(
     session
         .ask(Request::RotateKey { trust, revisions: in_use.iter().map(countersign).collect() })?;
     format::message(&format!(
-        "the operator key is {} now: keep a copy in a safe place, and update runbooks that name the old key as an approver",
+        "the operator key is {} now: move it over the old file, and keep a copy in a safe place\nall browsers and join tokens were removed; update runbooks that name the old key as an approver",
         file.display()
     ));
     format::data(&format!("{}\n", HEXLOWER.encode(&new_public)))
