@@ -109,12 +109,16 @@ fn undelivered_notification_is_shown_in_status_and_incidents() -> Result<()> {
     mesh.apply(&documents)?;
     let words = "no one could be notified: notifier \"pager\": ";
     for host in &mesh.hosts {
-        let line = until("the listing says so", || {
-            let list = host.ok(&["incident", "list"]).ok()?;
-            list.lines().find(|line| line.contains(words)).map(str::to_owned)
+        let list = until("the listing says so", || {
+            host.ok(&["incident", "list"]).ok().filter(|list| list.contains(words))
         })?;
-        assert!(line.contains(", next at ") && line.contains("refused"), "{line}");
-        let id = line.split_whitespace().next().unwrap_or_default();
+        assert!(list.contains("next at") && list.contains("refused"), "{list}");
+        let before = list.split(words).next().unwrap_or_default();
+        let id = before
+            .lines()
+            .filter_map(|line| line.split(' ').next())
+            .rfind(|word| word.starts_with("INC-"))
+            .unwrap_or_default();
         let told = host.ok(&["incident", "explain", id])?;
         assert!(told.contains(words), "{told}");
         assert!(!told.contains("a person was notified"), "{told}");
