@@ -146,7 +146,7 @@ pub(super) async fn sign_in(shared: State<Arc<Shared>>, caller: Caller, body: Bo
     }
     let host = daemon.agent().card().name.clone();
     let why = format!(
-        "this link has expired or was used: ask an operator to run `hearten operator invite NAME` on {host}"
+        "this link has expired, was used, or belongs to another host: ask an operator to run `hearten operator invite NAME` on {host}"
     );
     Err(ApiError::new(StatusCode::GONE, why))
 }

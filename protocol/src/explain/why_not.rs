@@ -202,7 +202,7 @@ impl Agent {
         let mut troubled = job_store.troubled().filter(|job| job.is_subject_of(check));
         let (text, reason) = match (troubled.next(), count) {
             (Some(job), _) if self.context.acting_leader().is_none() => {
-                let text = format!("{}; {NO_QUORUM}", job.in_words(job.made_at));
+                let text = format!("{}; {NO_QUORUM}", job.in_words(None));
                 (text, Reason::NoLeader)
             }
             (Some(job), _)
@@ -211,7 +211,7 @@ impl Agent {
                 let lacks = job_store.lacks(job, check, self.context.ledger.last_at());
                 let text = format!(
                     "{}; an incident is opened if this lasts for another {}",
-                    job.in_words(job.made_at),
+                    job.in_words(None),
                     format_span(lacks.unwrap_or_default())
                 );
                 (text, Reason::NotOftenEnough)
