@@ -146,11 +146,12 @@ fi
 /// Returns shell commands that kill all processes of a host and disconnect it.
 pub(super) fn power_off(bed: &Bed, place: usize) -> String {
     let space = bed.host(place);
+    // The link goes first. Otherwise, the kernel could still report that only the agent is down.
     format!(
-        "while pids=$(ip netns pids {space}) && [ -n \"$pids\" ]; do kill -KILL $pids; done\n\
+        "ip -n {space} link set eth0 down\n\
+         while pids=$(ip netns pids {space}) && [ -n \"$pids\" ]; do kill -KILL $pids; done\n\
          ip netns exec {space} nft flush ruleset\n\
-         ip -n {space} addr flush dev eth0\n\
-         ip -n {space} link set eth0 down\n"
+         ip -n {space} addr flush dev eth0\n"
     )
 }
 

@@ -156,6 +156,9 @@ fn hosts_return_and_join_after_all_first_voters_were_replaced() -> anyhow::Resul
     mesh.add("")?;
     until("three vote", || (voters(&mesh, 0).len() == 3).then_some(()))?;
     let key = mesh.key();
+    // A change of voters takes two log entries, and needs the founder until both are committed.
+    mesh[0].ok(&["freeze", "--reason", "test"])?;
+    mesh[0].ok(&["unfreeze"])?;
     mesh.hosts[0].kill()?;
     until("the founder is removed", || {
         mesh[successor].ok(&["host", "remove", "h1", "--force", "--key", &key]).ok()
