@@ -52,11 +52,13 @@ document.addEventListener('submit', async event => {
   event.preventDefault();
   const [button, output] = ['button', 'output'].map(tag => form.querySelector(tag));
   button.disabled = true;
+  output.className = '';
   output.textContent = 'Signing…';
   try {
     if (!isSecureContext) throw new Error('actions need HTTPS: see `hearten help web-interface`');
     output.textContent = await (form.elements.do.value === 'sign-in' ? signIn : act)(form);
   } catch (error) {
+    output.className = 'failed';
     output.textContent = `Error: ${error.message}`;
   }
   button.disabled = false;
