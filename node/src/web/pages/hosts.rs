@@ -178,8 +178,8 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                     td.num.wide { (view.age(state.since)) }
                 } } }
             }
-            h2 { "Earlier incidents" }
-            (past_list(view, earlier.take(10)))
+            @let earlier: Vec<_> = earlier.take(10).collect();
+            @if !earlier.is_empty() { h2 { "Earlier incidents" } (past_list(view, earlier)) }
         }
     }
 }
