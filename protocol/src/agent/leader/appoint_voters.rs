@@ -22,6 +22,10 @@ use std::time::Duration;
 /// sooner.
 const STEADY_AFTER: Duration = Duration::from_secs(30);
 
+/// How long the choice of voters waits for hosts that gossip has not reported yet. This is a few
+/// gossip rounds; see scenarios/silent-rack.toml.
+const HEARD_WITHIN: Duration = Duration::from_secs(3);
+
 impl Agent {
     /// Checks that the Raft group still has a majority of healthy voters if some lose their votes.
     /// Otherwise, it could not even remove them.
@@ -79,6 +83,9 @@ impl Leader {
         }
         let trust = context.ledger.mesh().map(|mesh| mesh.trust.voters()).unwrap_or_default();
         let candidates: Vec<Candidate> = trust.into_keys().filter_map(candidate).collect();
+        if self.awaits_candidates(context, now, &candidates) {
+            return;
+        }
         let plan = voters::plan(me, group, &candidates, voters_max);
         for peer in plan.irreplaceable {
             self.report_lost_voter(context, now, peer, out);
@@ -87,6 +94,24 @@ impl Leader {
             self.changing_members = true;
             out.push(Output::ChangeMembers(change));
         }
+    }
+
+    /// Whether it is too early to choose among more candidates than there are seats. Voters keep their
+    /// seats, and the hosts that are heard first may all be in one zone. A leader waits only once.
+    fn awaits_candidates(
+        &mut self,
+        context: &AgentContext,
+        now: Now,
+        candidates: &[Candidate],
+    ) -> bool {
+        let seats = usize::try_from(context.ledger.settings().voters_max).unwrap_or(usize::MAX);
+        let is_unknown = |candidate: &Candidate| {
+            candidate.peer != context.card.id && context.view.is_alive(candidate.peer).is_none()
+        };
+        if candidates.len() <= seats || !candidates.iter().any(is_unknown) {
+            return false;
+        }
+        now.mono < *self.awaits_candidates_since.get_or_insert(now.mono) + HEARD_WITHIN
     }
 
     fn candidate(&self, context: &AgentContext, now: Now, peer: PeerId) -> Option<Candidate> {

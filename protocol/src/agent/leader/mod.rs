@@ -91,6 +91,8 @@ pub struct Leader {
     since: Option<Duration>,
     members_due: Duration,
     changing_members: bool,
+    /// When the choice of voters first waited for hosts that gossip had not reported yet.
+    awaits_candidates_since: Option<Duration>,
     /// Since when checks of each ladder have been failing.
     ladders: BTreeMap<Name, Timestamp>,
 }
