@@ -40,10 +40,7 @@ impl Invariant for Liveness {
 
     fn at_end(&mut self, world: &dyn Observed) -> Result<(), String> {
         if !world.is_led() {
-            // A runbook can switch off hosts, and the last ones have no majority.
-            let running = world.peers().iter().filter(|peer| world.runs(**peer)).count();
-            let can_lead = running * 2 > world.peers().len();
-            return if can_lead { Err("nobody leads".to_owned()) } else { Ok(()) };
+            return if most_voters_run(world) { Err("nobody leads".to_owned()) } else { Ok(()) };
         }
         for peer in world.peers() {
             let Some(replica) = world.replica(*peer) else { continue };
@@ -63,15 +60,33 @@ impl Invariant for Liveness {
                 Problem::Silence(peer) => world.is_stopped(*peer),
                 Problem::Check(..) => false,
             };
-            // An incident that an operator closed stays closed until the check has passed once.
-            let latest = incidents(world, &problem).last().map(|latest| latest.state);
-            let has_none = latest.is_none_or(|state| state == IncidentState::Resolved);
-            if has_none && !may_wait && !is_under_maintenance(world, &problem) {
+            if !has_incident(world, &problem) && !may_wait && !is_under_maintenance(world, &problem)
+            {
                 return Err(format!("no incident is open about {}", shown(world, &problem)));
             }
         }
         Ok(())
     }
+}
+
+/// Whether a leader can be elected. Hosts without a vote cannot help with that. If the voters are
+/// not known, all hosts count.
+fn most_voters_run(world: &dyn Observed) -> bool {
+    let known: Vec<PeerId> = world.voters().into_keys().collect();
+    let voters = if known.is_empty() { world.peers() } else { known.as_slice() };
+    voters.iter().filter(|peer| world.runs(**peer)).count() * 2 > voters.len()
+}
+
+/// Whether a problem has an incident that is open, or that an operator has closed. Such an incident
+/// stays closed until the check has passed once.
+fn has_incident(world: &dyn Observed, problem: &Problem) -> bool {
+    // A storm or a ladder can begin and end while the problem's own incident stays open.
+    let is_own = |incident: &&Incident| {
+        !matches!(Subject::of(&incident.trigger), Subject::Storm | Subject::Ladder(_))
+    };
+    let own = incidents(world, problem).filter(is_own).last();
+    let latest = incidents(world, problem).last();
+    own.into_iter().chain(latest).any(|incident| incident.state != IncidentState::Resolved)
 }
 
 /// Returns the time of the log. It can be ahead of the real time if a clock has jumped.
