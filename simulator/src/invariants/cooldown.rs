@@ -19,7 +19,8 @@ use std::{collections::BTreeMap, time::Duration};
 #[derive(Debug, Default)]
 pub(super) struct CoolDown {
     acted: BTreeMap<(Name, PeerId, Option<Silence>), (IncidentId, Duration)>,
-    tried: BTreeMap<(IncidentId, u32, Part), u32>,
+    /// The number of executions, by incident, try of its ladder, step and part.
+    tried: BTreeMap<(IncidentId, u32, u32, Part), u32>,
     /// The number of log entries that were read.
     read: usize,
     /// The number of surgeon operations that were checked.
@@ -78,7 +79,10 @@ impl CoolDown {
         attempt: &Attempt,
     ) -> Result<(), String> {
         let Some(plan) = &incident.plan else { return Ok(()) };
-        let key = (incident.id, attempt.step, attempt.part);
+        // Each try of a ladder runs all steps again. Tries beyond the allowed ones count as the last.
+        let ladder = incident.ladder().and_then(|(name, _)| world.truth().library().ladder(name));
+        let restarts_max = ladder.map_or(0, |ladder| ladder.tries.saturating_sub(1));
+        let key = (incident.id, incident.restarts.min(restarts_max), attempt.step, attempt.part);
         let tried = self.tried.entry(key).or_default();
         *tried += 1;
         if *tried > times_at_most(incident.step(attempt.step)) {
