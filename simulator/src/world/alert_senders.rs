@@ -82,7 +82,7 @@ impl World<'_> {
         let library = self.raft.truth.library();
         let runs_there = |(peer, check): &&(PeerId, Name)| {
             let host = self.hosts.get(peer).zip(library.check(check));
-            host.is_some_and(|(host, check)| check.selector.fits(&host.card.labels))
+            host.is_some_and(|(host, check)| check.selector.fits(&library.labels_of(&host.card)))
         };
         let mut ailing: BTreeSet<(PeerId, Name)> =
             self.broken.keys().filter(runs_there).cloned().collect();
