@@ -46,7 +46,7 @@ pub(crate) fn scenario(seed: u64) -> String {
     // A majority has to stay.
     let mut may_stay_away = (hosts - 1) / 2;
     for _ in 0..=random.below(4) {
-        let check = random.pick(&checks);
+        let check = random.pick(&checks).and_then(|check| underlying(check, &checks));
         let host = 1 + random.below(hosts);
         let from = 20 + random.below(LASTS / 2);
         let until = from + 1 + random.below(LASTS / 2);
@@ -74,6 +74,13 @@ pub(crate) fn scenario(seed: u64) -> String {
         lines(events),
         lines(labels.collect())
     )
+}
+
+/// Returns the check that has to break so that this one fails. An aggregate has no service of its
+/// own: it only counts the results of another check.
+fn underlying<'c>(check: &'c Check, checks: &[&'c Check]) -> Option<&'c Check> {
+    let Probe::Aggregate(aggregate) = &check.probe else { return Some(check) };
+    checks.iter().copied().find(|counted| counted.name == aggregate.check)
 }
 
 /// Draws something that goes wrong from one time until another.
@@ -171,7 +178,8 @@ pub(crate) fn smallest(seed: u64, rule: &str, until: Instant) -> String {
     };
     loop {
         let before = lines.len();
-        let mut place = 0;
+        // The times at the top stay. A shorter run would fail only because the mesh is not done yet.
+        let mut place = lines.iter().take_while(|line| **line != "step = [").count();
         while place < lines.len() && Instant::now() < until {
             let table = end_of(&lines, place);
             let ends = if table == place + 1 { vec![table] } else { vec![table, place + 1] };
