@@ -6,6 +6,7 @@ use crate::{
     scenario::Scenario,
 };
 use protocol::fault_injection::{InjectedBug, make};
+use std::ops::Range;
 
 #[derive(Debug)]
 pub(crate) struct Found {
@@ -15,25 +16,43 @@ pub(crate) struct Found {
     pub(crate) failure: Failure,
 }
 
-/// Injects a bug and runs all scenarios, seed by seed, until one fails. Returns `None` if no run
-/// fails.
-pub(crate) fn find(
-    mistake: InjectedBug,
-    stories: &[Scenario],
-    seeds: impl Iterator<Item = u64>,
-) -> Option<Found> {
+/// Injects a bug and runs scenarios until one fails because of it. The scenario that is known to find
+/// the bug runs first, with all seeds. The others follow, seed by seed.
+pub(crate) fn find(mistake: InjectedBug, stories: &[Scenario], seeds: Range<u64>) -> Option<Found> {
+    let (known, others): (Vec<&Scenario>, Vec<&Scenario>) =
+        stories.iter().partition(|story| story.name == known_to_find(mistake));
+    let first = seeds.clone().flat_map(|seed| known.iter().map(move |story| (*story, seed)));
+    let then = seeds.flat_map(|seed| others.iter().map(move |story| (*story, seed)));
+    first.chain(then).zip(1..).find_map(|((story, seed), runs)| {
+        let failure = failure_caused_by(mistake, story, seed)?;
+        Some(Found { story: story.name.clone(), seed, runs, failure })
+    })
+}
+
+/// Returns how a run fails with the bug, but only if the same run holds without it.
+fn failure_caused_by(mistake: InjectedBug, story: &Scenario, seed: u64) -> Option<Failure> {
     make(Some(mistake));
-    let mut runs = 0;
-    let mut found = None;
-    'search: for seed in seeds {
-        for story in stories {
-            runs += 1;
-            if let Some(failure) = run(story, seed, false).failure {
-                found = Some(Found { story: story.name.clone(), seed, runs, failure });
-                break 'search;
-            }
-        }
-    }
+    let failure = run(story, seed, false).failure;
     make(None);
-    found
+    failure.filter(|_| run(story, seed, false).failure.is_none())
+}
+
+/// Returns the name of a scenario that finds the bug within a few seeds. This only saves time.
+const fn known_to_find(mistake: InjectedBug) -> &'static str {
+    match mistake {
+        InjectedBug::QuorumOffByOne => "partition",
+        InjectedBug::StartNotKept => "worker-crashes-mid-repair",
+        InjectedBug::LimitsOfTheLeaderAlone => "chaos-agentless-hosts",
+        InjectedBug::StaleTermTaken => "late-decisions",
+        InjectedBug::WitnessCountedTwice | InjectedBug::BrakeForgotten => "chaos-clocks",
+        InjectedBug::CoolDownByWallClock => "cooldown-clock-back",
+        InjectedBug::ResolvedUnverified => "alert-from-outside",
+        InjectedBug::NoticeRepeated | InjectedBug::SnapshotWithoutLimits => "agentless-host",
+        InjectedBug::OffsetNotCompared
+        | InjectedBug::OffsetBeforeWords
+        | InjectedBug::OffsetAfterWords => "streams",
+        InjectedBug::DeafnessForgotten => "jobs-check-in",
+        InjectedBug::DeafnessLearned => "learned-jobs",
+        InjectedBug::LostVoterForgotten => "bad-disk",
+    }
 }
