@@ -23,16 +23,8 @@ fn counts(messages: &[Notification]) -> Vec<usize> {
 
 #[test]
 fn check_that_fails_everywhere_causes_one_message_and_one_summary() {
-    fail_everywhere(SIZE);
-}
-
-#[test]
-#[ignore = "slow"]
-fn check_that_fails_on_300_hosts_causes_one_message_and_one_summary() {
-    fail_everywhere(300);
-}
-
-fn fail_everywhere(size: u64) {
+    // 300 hosts take three minutes, so that size is only tried by hand.
+    let size = std::env::var("HEARTEN_HOSTS").map_or(SIZE, |size| size.parse().expect("a number"));
     let rest = usize::try_from(size - 1).expect("a small number");
     let mut driver = Driver::with(size, &format!("{WEB}{}", notifier("ops", "")));
     driver.pass(3_000);
