@@ -8,8 +8,8 @@ use crate::{
 };
 use protocol::{
     agent::{
-        Input,
-        confirmation::{ANSWER_WITHIN, Assignment, HEARTBEAT},
+        Assignment, Input,
+        confirmation::{ANSWER_WITHIN, HEARTBEAT},
     },
     codec,
     types::id::PeerId,

@@ -5,7 +5,7 @@ use crate::{
     net::{Contacts, JoinBinding},
 };
 use protocol::{
-    agent::confirmation::Assignment,
+    agent::Assignment,
     ledger::outcome::Outcome,
     record::{Entry, Position, ProbeResult, trust_document::TrustChain},
     types::{

@@ -20,6 +20,7 @@ use protocol::{
     anomaly::CheckModels,
     types::{
         id::PeerId,
+        peer_info::PeerInfo,
         time::{Now, Timestamp},
     },
 };
@@ -33,6 +34,15 @@ use std::{
 };
 use tokio::sync::{mpsc, watch as watch_channel};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+/// The proof that the data directory of this host is an old copy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outdated {
+    /// The newest start of this host.
+    pub(crate) newest: PeerInfo,
+    /// Whether another agent with the key of this host has started after this one.
+    pub(crate) is_copied: bool,
+}
 
 pub(crate) struct Daemon {
     pub(crate) data: PathBuf,
@@ -70,7 +80,7 @@ pub(crate) struct Daemon {
     pub(crate) raft_is_open: Arc<AtomicBool>,
     pub(crate) starts: crate::daemon::start_counter::Starts,
     /// Set when this host knows that its data directory is an old copy.
-    pub(crate) outdated: watch_channel::Sender<Option<crate::daemon::old_copy::Outdated>>,
+    pub(crate) outdated: watch_channel::Sender<Option<Outdated>>,
     /// The last unknown host that has answered. Locked while one is asked.
     pub(crate) stranger: Arc<tokio::sync::Mutex<Option<crate::net::Contact>>>,
     /// The index up to which the agent has applied the log.

@@ -14,7 +14,7 @@
 use super::{replica_cache, start_counter};
 use crate::{
     cluster::messages::{PeerRequest, PeerResponse},
-    daemon::context::Daemon,
+    daemon::context::{Daemon, Outdated},
     identity::peer_id,
     net::{Contact, NetError, StreamKind},
     setup::{departure_marker::DepartureMarker, init, known_hosts},
@@ -39,15 +39,6 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// The pause after a question.
 const PAUSE: Duration = Duration::from_millis(200);
-
-/// What this host has found out about its data directory.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Outdated {
-    /// The newest start of this host.
-    pub(crate) newest: PeerInfo,
-    /// Whether another agent with the key of this host has started after this one.
-    pub(crate) is_copied: bool,
-}
 
 /// Records the newest start of this host. The agent then ends.
 pub(super) fn is_outdated(daemon: &Daemon, newest: PeerInfo, is_copied: bool) {

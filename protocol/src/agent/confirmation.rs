@@ -9,7 +9,7 @@
 //! variables. A hash chain over the log would also cover entries that do not matter here. It would
 //! have to be in every snapshot, and one difference would block all repairs for good.
 
-use super::{Output, context::AgentContext, executor};
+use super::{Assignment, Output, context::AgentContext, executor};
 use crate::{
     codec,
     ledger::incident::{Attempt, Incident},
@@ -19,7 +19,6 @@ use crate::{
         time::Now,
     },
 };
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,17 +44,6 @@ const SEATS_MAX: usize = 5;
 
 /// How many hosts are asked at most. Some may be down.
 const ASKED_MAX: usize = 7;
-
-/// The attempt that a worker is about to start.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Assignment {
-    pub incident: IncidentId,
-    pub attempt: u32,
-    /// The index up to which the worker has applied the log.
-    pub index: u64,
-    /// SHA-256 of the attempt and its work order.
-    pub content: [u8; 32],
-}
 
 /// The answers of the voters about one attempt.
 #[derive(Debug, Clone, Default)]

@@ -37,7 +37,9 @@ pub mod voters;
 
 pub use delivery_error::{DeliveryError, RetryAfter};
 pub use input::{AgentConfig, Input, LocalPolicy, RaftStatus};
-pub use output::{Notification, OtherNotice, Output, PendingFact, Proposal, Work, WorkOrder};
+pub use output::{
+    Assignment, Notification, OtherNotice, Output, PendingFact, Proposal, Work, WorkOrder,
+};
 
 use crate::{
     ledger::Ledger,

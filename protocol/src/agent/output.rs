@@ -1,7 +1,7 @@
 //! The actions that an agent requests. The driver performs them and returns the results as inputs.
 
 use crate::{
-    agent::{confirmation::Assignment, voters::MemberChange},
+    agent::voters::MemberChange,
     document::{
         Argument, Check, CheckIn, EvidenceItem, HttpCall, Notifier, Power, Ssh, command::Command,
         template::Facts,
@@ -15,7 +15,7 @@ use crate::{
         peer_info::PeerInfo,
     },
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -173,4 +173,15 @@ pub enum Output {
     },
     /// Change the members of the Raft group. The result is `MembersChanged`.
     ChangeMembers(MemberChange),
+}
+
+/// The attempt that a worker is about to start.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Assignment {
+    pub incident: IncidentId,
+    pub attempt: u32,
+    /// The index up to which the worker has applied the log.
+    pub index: u64,
+    /// SHA-256 of the attempt and its work order.
+    pub content: [u8; 32],
 }

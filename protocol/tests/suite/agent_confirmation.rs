@@ -2,7 +2,7 @@
 
 use crate::common::{at, driver::Driver, failing, id, trust_of, without_evidence};
 use protocol::{
-    agent::{Input, Output, confirmation::Assignment},
+    agent::{Assignment, Input, Output},
     record::{Entry, Position, Record, trust_document::TrustChain},
     types::{
         id::IncidentId,

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{coverage::CoverageGoal, invariants::AttemptKey, scenario::Moment};
 use protocol::{
-    agent::{DeliveryError, Input, Output, PendingFact, Proposal, confirmation::Assignment},
+    agent::{Assignment, DeliveryError, Input, Output, PendingFact, Proposal},
     record::{AttemptReport, Entry},
     types::{
         id::{IncidentId, PeerId},

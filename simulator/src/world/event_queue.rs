@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{invariants::AttemptKey, scenario::ScenarioAction};
 use protocol::{
-    agent::{Input, PendingFact, Proposal, confirmation::Assignment},
+    agent::{Assignment, Input, PendingFact, Proposal},
     ledger::outcome::Outcome,
     record::{Entry, ProbeResult},
     types::{

@@ -7,8 +7,7 @@ mod world;
 use super::{DOCUMENTS, Mesh, card, id, sign_report, trust};
 use protocol::{
     agent::{
-        Agent, AgentConfig, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
-        confirmation::Assignment,
+        Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
     },
     ledger,
     record::{Entry, Position, ProbeResult, Record},
