@@ -150,7 +150,7 @@ fn permitted(
     }
     within_share(bounds, incident.next_target(), counted)?;
     well_enough(ledger, bounds, incident, counted)?;
-    within_zone(ledger, bounds, incident.peer, counted)
+    within_zone(ledger, bounds, incident.next_target(), counted)
 }
 
 /// Checks the share of peers that are under repair. Several repairs of one peer count once.
@@ -253,8 +253,9 @@ fn within_zone(
     let zone_of =
         |peer: PeerId| ledger.roster().current_or_former(peer).map_or("", |member| member.zone());
     let zone = zone_of(target);
-    let in_flight =
-        number(counted.others.iter().filter(|other| zone_of(other.peer) == zone).count());
+    let in_flight = number(
+        counted.others.iter().filter(|other| zone_of(other.latest_target()) == zone).count(),
+    );
     if in_flight >= limit {
         return Err(Refusal::Zone { zone: zone.to_owned(), limit, in_flight });
     }
