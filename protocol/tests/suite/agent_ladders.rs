@@ -256,6 +256,11 @@ fn invalid_ladder_is_refused_with_the_reason() {
             "host = \"unreachable\" belongs to levels 2 and 4",
         ),
         ("by      = \"leader\"\n", "", "a host that is unreachable cannot run a step itself"),
+        (
+            "on   = { ladder",
+            "where = { tier = \"web\" }\non   = { ladder",
+            "has no effect in a ladder",
+        ),
     ] {
         let error = read(&ESCALATOR.replacen(from, to, 1)).expect_err(says);
         assert!(error.contains(says), "{error}");

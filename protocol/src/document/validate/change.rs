@@ -126,6 +126,12 @@ impl Change<'_> {
         ladder: &Name,
         problems: &mut Vec<Problem>,
     ) {
+        if runbook.selector != crate::document::Selector::default() {
+            let message =
+                format!("runbook \"{}\": \"where\" has no effect in a ladder", runbook.name);
+            let hint = format!("select the hosts in ladder \"{ladder}\"");
+            problems.push(problem(one, None, Some("where"), message, Some(hint)));
+        }
         let key = DocumentKey { kind: DocumentKind::Ladder, name: ladder.clone() };
         let message = match self.after.get(&key) {
             Some(Document::Ladder(known))
