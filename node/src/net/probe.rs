@@ -60,7 +60,7 @@ pub enum Probed {
         /// The duration of the echo, without opening a connection.
         round_trip: Duration,
     },
-    /// The host's kernel reported that no process uses the port.
+    /// The host is alive, but no process uses the port, or the agent refuses connections.
     Refused,
     /// No valid answer arrived.
     NoAnswer,
@@ -75,13 +75,14 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
     let refused_once = AtomicBool::new(false);
     let started = Instant::now();
     let outcome = async {
-        let mut echoes = pin!(echoes(shared, peer, contact));
+        let mut echoes = pin!(echoes(shared, peer, contact, &refused_once));
         let mut pinged = pin!(pinged(shared, peer, started));
         let mut knock = pin!(knock(shared, contact.address, &refused_once));
         tokio::select! {
             biased;
             echo = &mut echoes => match echo {
                 Some(round_trip) => Probed::Reached { round_trip },
+                None if refused_once.load(Ordering::Relaxed) => Probed::Refused,
                 // Both echoes failed: this peer's agent is not there, or it cannot do its work.
                 None => Probed::NoAnswer,
             },
@@ -107,7 +108,12 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
 }
 
 /// Returns the first echo on either connection, or `None` if both fail.
-async fn echoes(shared: &Arc<Shared>, peer: PeerId, contact: Contact) -> Option<Duration> {
+async fn echoes(
+    shared: &Arc<Shared>,
+    peer: PeerId,
+    contact: Contact,
+    refused: &AtomicBool,
+) -> Option<Duration> {
     let open = shared.links.best(peer);
     let mut on_open = pin!(async {
         match &open {
@@ -119,7 +125,7 @@ async fn echoes(shared: &Arc<Shared>, peer: PeerId, contact: Contact) -> Option<
     let patience = if open.is_some() { OPEN_FIRST } else { Duration::ZERO };
     let mut on_new = pin!(async {
         sleep(patience).await;
-        on_new_connection(shared, peer, contact).await
+        on_new_connection(shared, peer, contact, refused).await
     });
     tokio::select! {
         Some(round_trip) = &mut on_open => Some(round_trip),
@@ -132,11 +138,15 @@ async fn on_new_connection(
     shared: &Arc<Shared>,
     peer: PeerId,
     contact: Contact,
+    refused: &AtomicBool,
 ) -> Option<Duration> {
     let connection = match shared.connect(contact, tls::PROBE).await {
         Ok(connection) => connection,
         Err(reason) => {
             tracing::debug!(host = %peer, address = %contact.address, reason, "a probe could not connect");
+            // The host of an agent that is shutting down is alive, and must not be fenced.
+            let refusal = quinn::TransportErrorCode::CONNECTION_REFUSED.to_string();
+            refused.fetch_or(reason.contains(&refusal), Ordering::Relaxed);
             return None;
         }
     };

@@ -54,7 +54,10 @@ fn worker_with_an_old_copy_returns_and_runs_no_step_twice() {
     copy(&backup, &data);
     mesh.hosts[1].start().unwrap();
 
-    let waits = mesh.incident(0, "a person has to decide", |i| i["state"] == "waiting").unwrap();
+    let waits = mesh.incident(0, "a person has to decide", |i| {
+        i["runbook"] == "mend" && i["state"] == "waiting"
+    });
+    let waits = waits.unwrap();
     assert_eq!(waits["attempts"].as_array().map(Vec::len), Some(1), "{waits:#}");
     assert_eq!(waits["attempts"][0]["outcome"], "unknown", "{waits:#}");
     log_has(&mesh[1], "is an old copy").expect("the agent says what it found");

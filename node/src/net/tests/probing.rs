@@ -39,6 +39,13 @@ async fn probe_of_a_stopped_agent_is_refused_by_the_kernel() {
 }
 
 #[tokio::test]
+async fn probe_of_a_stopping_agent_is_refused() {
+    let (a, b) = two();
+    b.net.shared.endpoint.close(quinn::VarInt::from_u32(0), b"");
+    assert_eq!(a.net.probe(b.id, SOON).await, Probed::Refused);
+}
+
+#[tokio::test]
 async fn probe_of_a_silent_host_gets_no_answer() {
     let (a, b) = two();
     let silent = std::net::UdpSocket::bind(LOOPBACK).unwrap();
