@@ -18,6 +18,7 @@ command = ["/bin/sh", "-c", "test $HEARTEN_HOST != ILL || test -e FOLDER/NAME.ok
 name       = "mend-NAME"
 on         = { check = "NAME" }
 cooldown   = "0s"
+repeat     = { times = 20, within = "10m" }
 on_unknown = "ON_UNKNOWN"
 
 [[runbook.step]]

@@ -43,7 +43,8 @@ fn ask_in_a_loop(port: u16) -> Result<Option<String>> {
     const TIMES: usize = 200;
     let mut stream = connect_from(LOUD, port)?;
     stream.set_read_timeout(Some(Duration::from_secs(45)))?;
-    let ask = "GET /v1/alerts HTTP/1.1\r\nhost: localhost\r\n";
+    // Valid requests would wait for their turn to read, and stay below the rate limit.
+    let ask = "GET /v1/alerts?wait=x HTTP/1.1\r\nhost: localhost\r\n";
     let asked = format!("{ask}\r\n").repeat(TIMES - 1) + ask + "connection: close\r\n\r\n";
     stream.write_all(asked.as_bytes())?;
     let mut answers = String::new();

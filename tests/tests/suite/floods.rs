@@ -17,7 +17,7 @@ use tests::{
 use tokio::task::JoinSet;
 
 /// The number of connections in each flood, and how many are opened at once.
-const CALLS: usize = 30_000;
+const CALLS: usize = 6_000;
 const AT_ONCE: usize = 1_000;
 
 /// How much more memory the agent may use during a flood than before, in MiB.

@@ -93,7 +93,7 @@ fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<(
         .lines()
         .next()
         .context("a link")??;
-    for answer in ["You are signed in as anna", "this link has expired or was used"] {
+    for answer in ["You are signed in as anna", "this link has expired"] {
         browser.open("about:blank")?;
         browser.open(&link)?;
         browser.enter("main > form button", "")?;
