@@ -171,7 +171,11 @@ fn take_over(mesh: &mut Mesh, impostor: &Impostor) -> Result<()> {
         let place = mesh.hosts.iter().position(is_it).context("the leader is a host")?;
         mesh.hosts[place].kill()?;
         until("another one leads", || impostor.leader().filter(|next| *next != leader))?;
+        let starts = || Some(impostor.ledger().ok()?.roster().member(leader)?.card.generation);
+        let before = starts();
         mesh.hosts[place].start()?;
+        // An agent refuses steps that were assigned before its start is in the log.
+        until("its start is in the log", || (starts() > before).then_some(()))?;
     }
 }
 

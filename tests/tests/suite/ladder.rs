@@ -68,6 +68,14 @@ fn resolved(cloud: &Cloud, what: &str, after: u64, kind: &str) -> Result<Vec<Str
     Ok(steps)
 }
 
+/// Waits until all checks pass. A check that still fails would choose the level of the next repair.
+fn all_pass(cloud: &Cloud) -> Result<()> {
+    cloud.lab.settled()?;
+    let passes =
+        |name: &&str| cloud.lab[0].peer(name).is_some_and(|row| row["health"] == "passing");
+    until("all checks pass", || ["h1", "h2", "h3"].iter().all(passes).then_some(()))
+}
+
 /// The number of the latest incident.
 fn latest(cloud: &Cloud) -> Result<u64> {
     let incidents = cloud.lab.incidents(0)?;
@@ -88,13 +96,13 @@ fn environment_is_built_from_nothing_repaired_and_rolled_back() -> Result<()> {
     let levels =
         ["account", "core network", "tier network and its machines", "one machine", "converge"];
     ensure!(steps[..5] == levels && steps[5] == "deploy", "{steps:?}");
-    cloud.lab.settled()?;
+    all_pass(&cloud)?;
 
     let before = latest(&cloud)?;
     cloud.cut_power(2)?;
     let steps = resolved(&cloud, "the dead machine is replaced", before, "silent")?;
     ensure!(steps == ["one machine", "converge", "deploy"], "{steps:?}");
-    cloud.lab.settled()?;
+    all_pass(&cloud)?;
     until("no incident is open", || {
         let incidents = cloud.lab.incidents(0).ok()?;
         incidents.iter().all(|incident| incident["state"] == "resolved").then_some(())
