@@ -355,8 +355,9 @@ fn holds<T: Serialize + DeserializeOwned + PartialEq + Debug>(name: &str, value:
     if line.is_none() && std::env::var_os("HEARTEN_WRITE_FIXTURES").is_some() {
         // Writes to the working tree. The next build includes the new line.
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/version-1.txt");
-        let known = std::fs::read_to_string(path).expect("the fixture");
-        std::fs::write(path, format!("{known}{name} {encoded}\n")).expect("written");
+        let mut file = std::fs::File::options().append(true).open(path).expect("the fixture");
+        std::io::Write::write_all(&mut file, format!("{name} {encoded}\n").as_bytes())
+            .expect("written");
         return;
     }
     let Some(line) = line else { panic!("the fixture lacks this line:\n{name} {encoded}") };
