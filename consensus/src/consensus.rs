@@ -8,7 +8,7 @@ use crate::{
     network::Lines,
     options::Options,
     raft_types::{Answer, Member, Raft, StoredMembership, position},
-    state_machine::State,
+    state_machine::{State, continued},
     status::{self, GroupStatus, Heard},
     store::{self, OpenError, Opening, log::Log},
     transport::{FRAME_BYTES_MAX, Wire},
@@ -102,8 +102,8 @@ impl Consensus {
     ) -> Result<(Self, Opening), OpenError> {
         let config = options.raft_config().map_err(OpenError::Options)?;
         let path = dir.to_owned();
-        let disk = options.disk.clone();
-        let opened = run_blocking(move || store::open(&path, me, disk)).await;
+        let settings = options.clone();
+        let opened = run_blocking(move || store::open(&path, me, &settings)).await;
         let store =
             opened.map_err(|error| OpenError::Raft(format!("opening the store: {error}")))??;
         let lines = Lines {
@@ -218,6 +218,18 @@ impl Consensus {
     /// applying the next entry copies the whole ledger.
     pub fn ledger(&self) -> Arc<Ledger> {
         Arc::clone(&self.inner.state.borrow().ledger)
+    }
+
+    /// Returns the ledger after all entries of the local log, also those that may not be committed.
+    /// A leader that is lost may have acknowledged them.
+    ///
+    /// # Errors
+    /// Returns [`ProposeError::Fatal`] if the log cannot be read.
+    pub async fn ledger_with_pending(&self) -> Result<Ledger, ProposeError> {
+        let ledger = Arc::unwrap_or_clone(self.ledger());
+        let pending = ledger.position().index + 1..u64::MAX;
+        let pending = self.inner.log.read_kept(pending, usize::MAX).await;
+        Ok(continued(ledger, pending.map_err(|fault| ProposeError::Fatal(fault.to_string()))?))
     }
 
     /// Subscribes to the committed log after the index `after`; 0 starts at the beginning. If the

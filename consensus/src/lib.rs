@@ -3,7 +3,7 @@
 //! This is the only crate that uses either library. It keeps four promises:
 //!
 //! - *Acknowledged data is never lost.* An entry or a vote is answered only after it has been synced
-//!   to disk and recorded in a checkpoint file outside sled.
+//!   to disk outside sled: to the write-ahead log, or to the checkpoint file.
 //! - *Unreadable data is never guessed.* Every record has a length and a checksum. The store is
 //!   verified when it is opened, and quarantined if in doubt. The host then returns with a new
 //!   [`RaftId`](protocol::types::id::RaftId), so Raft never sees a log that went backwards.
@@ -44,5 +44,8 @@ pub use membership_change::{ChangeError, MemberChange};
 pub use options::Options;
 pub use rpc_server::ServeError;
 pub use status::{GroupStatus, Lag};
-pub use store::{OpenError, Opening, quarantine};
+pub use store::{
+    OpenError, Opening, quarantine,
+    salvage::{Salvaged, bootstrap, salvage},
+};
 pub use transport::{FRAME_BYTES_MAX, Wire, WireError};

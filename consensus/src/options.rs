@@ -37,6 +37,9 @@ pub struct Options {
     pub snapshot_chunk_bytes: u64,
     /// A simulated disk between the log and the real disk. Default: none.
     pub disk: Option<Arc<dyn Disk>>,
+    /// Leaves a damaged store in place, so that the caller can [`salvage`](crate::salvage) it.
+    /// Default: `false`, which quarantines it.
+    pub keeps_damaged_store: bool,
 }
 
 impl Default for Options {
@@ -52,6 +55,7 @@ impl Default for Options {
             snapshot_timeout: Duration::from_secs(10),
             snapshot_chunk_bytes: 1 << 20,
             disk: None,
+            keeps_damaged_store: false,
         }
     }
 }

@@ -81,6 +81,18 @@ fn apply(state: &mut State, entry: LogEntry) -> Answer {
     answer
 }
 
+/// Applies the entries that follow the ledger's position, up to the first gap.
+pub(crate) fn continued(ledger: Ledger, entries: impl IntoIterator<Item = LogEntry>) -> Ledger {
+    let mut state = State { ledger: Arc::new(ledger), ..State::default() };
+    for entry in entries {
+        let (reached, next) = (state.ledger.position(), position(&entry.log_id));
+        if next.index == reached.index + 1 && next.term >= reached.term {
+            apply(&mut state, entry);
+        }
+    }
+    Arc::unwrap_or_clone(state.ledger)
+}
+
 impl RaftStateMachine<Group> for Machine {
     type SnapshotBuilder = Builder;
 

@@ -2,8 +2,8 @@
 //!
 //! sled can lose the end of its file without noticing. A store that lost a vote could vote twice. A
 //! store that lost an acknowledged entry could let a majority forget it. So each vote and the last
-//! durable entry are also written to this file, after sled's data is synced and before they are
-//! acknowledged. A store that is behind its checkpoint is quarantined.
+//! entry in sled are also written to this file, after sled's data is synced. Later entries are in
+//! the write-ahead log. A store that is behind its checkpoint is quarantined.
 //!
 //! The file has two slots, which are written in turn. Each slot has a sequence number and a
 //! checksum. A torn write damages only the slot with the older state, and the other slot stays
@@ -35,8 +35,10 @@ pub(crate) struct DurableState {
     pub(crate) raft_id: RaftId,
     pub(crate) peer: PeerId,
     pub(crate) vote: Option<Vote>,
-    /// The last durable entry of the log.
+    /// The last entry that is durable in sled.
     pub(crate) last: Option<LogId>,
+    /// The first block of the write-ahead log whose entries are not in sled.
+    pub(crate) wal_since: u64,
 }
 
 /// The open file and its current content.
@@ -134,6 +136,7 @@ mod tests {
             peer: PeerId::from_random(1),
             vote: Some(Vote::new(term, 7)),
             last: None,
+            wal_since: 0,
         }
     }
 

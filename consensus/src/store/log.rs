@@ -1,5 +1,5 @@
 //! Implements openraft's log storage. Writes go to the [writer](crate::store::writer), and reads go
-//! to sled on blocking threads.
+//! to sled on blocking threads. The newest entries are read from memory.
 
 use crate::{
     blocking::run_blocking,
@@ -7,15 +7,15 @@ use crate::{
     store::{
         encoding::Meta,
         error::{Fault, guarded},
+        extent::SharedExtent,
         sled_log::SledLog,
-        writer::{Done, Order, Orders, SharedExtent},
+        writer::{Change, Order, Orders},
     },
 };
 use openraft::{
     AnyError, LogState, OptionalSend, RaftLogReader,
     storage::{LogFlushed, RaftLogStorage},
 };
-use protocol::codec;
 use std::{
     fmt::Debug,
     ops::{Bound, Range, RangeBounds},
@@ -41,8 +41,17 @@ impl Log {
 
     /// Reads entries from `range` in order, and stops after about `bytes_max` bytes.
     async fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, Fault> {
-        let shelf = Arc::clone(&self.shelf);
-        blocking("reading the log", move || shelf.entries(range, bytes_max)).await
+        let (in_sled, tail) = self.extent.lock().split(range);
+        if in_sled.is_empty() {
+            return Ok(tail);
+        }
+        let (shelf, end) = (Arc::clone(&self.shelf), in_sled.end);
+        let mut entries =
+            blocking("reading the log", move || shelf.entries(in_sled, bytes_max)).await?;
+        if entries.last().is_none_or(|last| last.log_id.index + 1 == end) {
+            entries.extend(tail);
+        }
+        Ok(entries)
     }
 
     /// Like [`read`](Self::read), but for subscribers, for which the log does not keep entries.
@@ -55,7 +64,7 @@ impl Log {
     ) -> Result<Vec<LogEntry>, Fault> {
         let start = range.start;
         let read = self.read(range, bytes_max).await;
-        if self.extent.get().purged.is_some_and(|purged| start <= purged.index) {
+        if self.extent.lock().purged.is_some_and(|purged| start <= purged.index) {
             return Ok(Vec::new());
         }
         read
@@ -63,19 +72,17 @@ impl Log {
 
     /// Returns the last entry. It may not be durable yet.
     pub(crate) fn last(&self) -> Option<LogId> {
-        self.extent.get().last
+        self.extent.lock().last
     }
 
     /// Makes everything durable and stops the writer.
     pub(crate) async fn stop(&self) -> Result<(), Fault> {
-        self.order(|done| Order::Stop { done }).await
+        self.write(Change::Stop).await
     }
 
-    async fn order(&self, order: impl FnOnce(Done) -> Order) -> Result<(), Fault> {
+    async fn write(&self, change: Change) -> Result<(), Fault> {
         let (done, result) = oneshot::channel();
-        if !self.orders.give(order(done)) {
-            return Err(Fault::GivenUp("the log writer has stopped".to_owned()));
-        }
+        self.orders.give(Order::Write(change, done))?;
         result.await.unwrap_or_else(|error| Err(Fault::GivenUp(error.to_string())))
     }
 
@@ -141,7 +148,7 @@ impl RaftLogStorage<Group> for Log {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<Group>, StorageError> {
-        let extent = self.extent.get();
+        let extent = self.extent.lock();
         Ok(LogState { last_purged_log_id: extent.purged, last_log_id: extent.last })
     }
 
@@ -150,8 +157,7 @@ impl RaftLogStorage<Group> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        let vote = *vote;
-        let saved = self.order(|done| Order::Vote { vote, done }).await;
+        let saved = self.write(Change::Vote(*vote)).await;
         saved.map_err(|fault| StorageIoError::write_vote(any(&fault)).into())
     }
 
@@ -161,13 +167,17 @@ impl RaftLogStorage<Group> for Log {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
-        let saved = self.order(|done| Order::Committed { committed, done }).await;
+        let mut extent = self.extent.lock();
+        extent.committed = committed;
+        if std::mem::replace(&mut extent.is_checkpoint_due, true) {
+            return Ok(());
+        }
+        let saved = self.orders.give(Order::Committed);
         saved.map_err(|fault| StorageIoError::write(any(&fault)).into())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        let read = self.meta::<Option<LogId>>(Meta::Committed).await;
-        read.map(Option::flatten).map_err(|fault| StorageIoError::read(any(&fault)).into())
+        Ok(self.extent.lock().committed)
     }
 
     async fn append<I>(
@@ -179,20 +189,19 @@ impl RaftLogStorage<Group> for Log {
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let entries =
-            entries.into_iter().map(|entry| (entry.log_id, codec::encode(&entry))).collect();
-        let written = self.order(|readable| Order::Append { entries, readable, flushed }).await;
-        written.map_err(|fault| StorageIoError::write_logs(any(&fault)).into())
+        let written = self.write(Change::Append(entries.into_iter().collect())).await;
+        written.map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
+        flushed.log_io_completed(Ok(()));
+        Ok(())
     }
 
     async fn truncate(&mut self, since: LogId) -> Result<(), StorageError> {
-        let since = since.index;
-        let done = self.order(|done| Order::Truncate { since, done }).await;
+        let done = self.write(Change::Truncate(since.index)).await;
         done.map_err(|fault| StorageIoError::write_logs(any(&fault)).into())
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
-        let done = self.order(|done| Order::Purge { upto, done }).await;
+        let done = self.write(Change::Purge(upto)).await;
         done.map_err(|fault| StorageIoError::write_logs(any(&fault)).into())
     }
 }

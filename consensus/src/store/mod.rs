@@ -4,6 +4,7 @@
 //! <dir>.lock                  held while the store is open
 //! <dir>/FORMAT                the format version; a newer store is refused, never changed
 //! <dir>/witness               the checkpoint: what this member has acknowledged
+//! <dir>/wal                   the write-ahead log: entries since the checkpoint
 //! <dir>/log/                  sled: the log, the vote and the commit index
 //! <dir>/snapshots/            the last snapshot
 //! <dir>.quarantine-<n>        stores that could not be trusted
@@ -19,19 +20,27 @@
 pub(crate) mod durable_checkpoint;
 pub(crate) mod encoding;
 pub(crate) mod error;
+pub(crate) mod extent;
+pub(crate) mod files;
 pub(crate) mod format;
 pub(crate) mod log;
+pub(crate) mod salvage;
 pub(crate) mod sled_log;
 pub(crate) mod snapshot;
 pub(crate) mod verify;
+pub(crate) mod write_ahead;
 pub(crate) mod writer;
 
 #[cfg(test)]
+mod crash_tests;
+#[cfg(test)]
 mod tests;
 
-use crate::{disk_hook::Disk, state_machine::Machine};
+use crate::{disk_hook::Disk, options::Options, state_machine::Machine};
 use durable_checkpoint::{Checkpoint, DurableState};
 use error::{Fault, guarded};
+use extent::SharedExtent;
+use files::LogFiles;
 use log::Log;
 use protocol::types::id::{PeerId, RaftId};
 use std::{
@@ -42,7 +51,8 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use writer::{SharedExtent, Writer};
+use write_ahead::WriteAhead;
+use writer::Writer;
 
 /// How long to wait for another handle or process to release the store.
 const LOCK_WAIT: Duration = Duration::from_secs(5);
@@ -88,6 +98,9 @@ pub enum OpenError {
     /// try again later.
     #[error("the store in {} cannot be used: {doing}: {error}", dir.display())]
     Refused { dir: PathBuf, doing: String, error: String, kind: io::ErrorKind },
+    /// Only with [`Options::keeps_damaged_store`].
+    #[error("the store in {} is damaged: {why}", dir.display())]
+    Damaged { dir: PathBuf, why: String },
     #[error("invalid settings of the Raft group: {0}")]
     Options(String),
     /// Raft could not read the store or did not accept its content.
@@ -104,20 +117,11 @@ pub(crate) struct Store {
 }
 
 /// Opens the store in `dir`. This call blocks.
-pub(crate) fn open(
-    dir: &Path,
-    me: PeerId,
-    disk: Option<Arc<dyn Disk>>,
-) -> Result<Store, OpenError> {
-    open_with(dir, me, true, disk)
+pub(crate) fn open(dir: &Path, me: PeerId, options: &Options) -> Result<Store, OpenError> {
+    open_with(dir, me, true, options)
 }
 
-fn open_with(
-    dir: &Path,
-    me: PeerId,
-    strict: bool,
-    disk: Option<Arc<dyn Disk>>,
-) -> Result<Store, OpenError> {
+fn open_with(dir: &Path, me: PeerId, strict: bool, options: &Options) -> Result<Store, OpenError> {
     let told = |fault: Fault| open_error(dir, fault);
     if let Some(parent) = dir.parent() {
         fs::create_dir_all(parent)
@@ -135,11 +139,14 @@ fn open_with(
             let dir = dir.to_owned();
             return Err(OpenError::NewerFormat { dir, found, supported: format::VERSION });
         }
-        Ok(_) => load_waiting(dir, strict, &lock, disk.as_ref()),
+        Ok(_) => when_released(|| load(dir, strict, &lock, options.disk.as_ref())),
         Err(fault) => Err(fault),
     };
     let (promises, log, machine) = match first {
         Ok(loaded) => loaded,
+        Err(Fault::Damage(why)) if options.keeps_damaged_store => {
+            return Err(OpenError::Damaged { dir: dir.to_owned(), why });
+        }
         Err(Fault::Damage(why)) => {
             let moved_to = set_aside(dir).map_err(told)?;
             tracing::error!(
@@ -149,7 +156,7 @@ fn open_with(
             );
             create(dir, me).map_err(told)?;
             opening = Opening::Quarantined { why, moved_to };
-            load(dir, strict, &lock, disk.as_ref()).map_err(told)?
+            load(dir, strict, &lock, options.disk.as_ref()).map_err(told)?
         }
         Err(fault @ (Fault::Refused { .. } | Fault::Busy(_) | Fault::GivenUp(_))) => {
             return Err(told(fault));
@@ -178,15 +185,10 @@ fn open_error(dir: &Path, fault: Fault) -> OpenError {
 
 /// Retries while sled holds its own lock. sled's threads can hold it a little longer than we hold
 /// ours.
-fn load_waiting(
-    dir: &Path,
-    strict: bool,
-    lock: &Arc<File>,
-    disk: Option<&Arc<dyn Disk>>,
-) -> Result<(DurableState, Log, Machine), Fault> {
+fn when_released<T>(mut open: impl FnMut() -> Result<T, Fault>) -> Result<T, Fault> {
     let since = Instant::now();
     loop {
-        match load(dir, strict, lock, disk) {
+        match open() {
             Err(Fault::Busy(_)) if since.elapsed() < LOCK_WAIT => thread::sleep(LOCK_PAUSE),
             loaded => return loaded,
         }
@@ -199,26 +201,30 @@ fn load(
     lock: &Arc<File>,
     disk: Option<&Arc<dyn Disk>>,
 ) -> Result<(DurableState, Log, Machine), Fault> {
-    guarded("opening the store", || {
-        let witness = Checkpoint::open(dir)?;
-        let promises = witness.promises().clone();
-        let (snapshots, stored) = snapshot::Snapshots::open(&dir.join("snapshots"))?;
-        let shelf = sled_log::SledLog::open(&dir.join("log"), strict, Arc::clone(lock))?;
-        // sled creates its files only once, but a crash may have followed before their names were
-        // durable.
-        sled_log::sync_dir(&dir.join("log"))?;
-        sled_log::sync_dir(dir)?;
-        let snapshot_end = stored.as_ref().and_then(|stored| stored.meta.last_log_id);
-        let found = verify::examine(&shelf, &promises, snapshot_end)?;
-        let machine = Machine::new(Arc::new(snapshots), stored.as_ref())?;
-        let shelf = Arc::new(shelf);
-        let extent = SharedExtent::default();
-        *extent.lock() = found;
-        let writer =
-            Writer { shelf: Arc::clone(&shelf), witness, extent: extent.clone(), broken: None };
-        let orders = writer.start(disk.cloned())?;
-        Ok((promises, Log::new(shelf, extent, orders), machine))
-    })
+    let (files, machine) = guarded("opening the store", || load_files(dir, strict, lock))?;
+    let promises = files.witness.promises().clone();
+    let (shelf, extent) = (Arc::clone(&files.shelf), files.extent.clone());
+    let orders = Writer::start(files, disk.cloned())?;
+    Ok((promises, Log::new(shelf, extent, orders), machine))
+}
+
+fn load_files(dir: &Path, strict: bool, lock: &Arc<File>) -> Result<(LogFiles, Machine), Fault> {
+    let witness = Checkpoint::open(dir)?;
+    let promises = witness.promises();
+    let (wal, records) = WriteAhead::open(dir, promises.raft_id, promises.wal_since)?;
+    let (snapshots, stored) = snapshot::Snapshots::open(&dir.join("snapshots"))?;
+    let shelf = sled_log::SledLog::open(&dir.join("log"), strict, Arc::clone(lock))?;
+    // sled creates its files only once, but a crash may have followed before their names were
+    // durable.
+    sled_log::sync_dir(&dir.join("log"))?;
+    sled_log::sync_dir(dir)?;
+    let snapshot_end = stored.as_ref().and_then(|stored| stored.meta.last_log_id);
+    let extent = SharedExtent::default();
+    *extent.lock() = verify::examine(&shelf, promises, snapshot_end)?;
+    let machine = Machine::new(Arc::new(snapshots), stored.as_ref())?;
+    let mut files = LogFiles { shelf: Arc::new(shelf), witness, wal, extent };
+    files.replay(records)?;
+    Ok((files, machine))
 }
 
 fn is_absent(dir: &Path) -> Result<bool, Fault> {
@@ -241,7 +247,11 @@ fn create(dir: &Path, me: PeerId) -> Result<(), Fault> {
     fs::create_dir_all(aside.join("log")).map_err(|error| Fault::io(doing(), &error))?;
     format::write(&aside, format::VERSION)?;
     let raft_id = RaftId(rand::random());
-    Checkpoint::create(&aside, DurableState { raft_id, peer: me, vote: None, last: None })?;
+    let empty = DurableState { raft_id, peer: me, vote: None, last: None, wal_since: 0 };
+    Checkpoint::create(&aside, empty)?;
+    WriteAhead::create(&aside, raft_id)?;
+    // The write-ahead log may have taken the space that sled needs.
+    room(dir)?;
     sled_log::sync_dir(&aside)?;
     fs::rename(&aside, dir).map_err(|error| Fault::io(doing(), &error))?;
     sync_parent(dir)

@@ -186,7 +186,7 @@ fn decode_meta<T: DeserializeOwned>(meta: Meta, sealed: &[u8]) -> Result<T, Faul
     codec::decode(body).map_err(|error| Fault::damage(format!("reading {meta:?}: {error}")))
 }
 
-fn decode_entry(index: u64, bytes: &[u8]) -> Result<LogEntry, Fault> {
+pub(crate) fn decode_entry(index: u64, bytes: &[u8]) -> Result<LogEntry, Fault> {
     let entry: LogEntry = codec::decode(bytes)
         .map_err(|error| Fault::damage(format!("reading entry {index}: {error}")))?;
     if entry.log_id.index == index {

@@ -20,7 +20,7 @@ impl StoreBuilder<Group, Log, Machine, TempDir> for Builder {
     async fn build(&self) -> Result<(TempDir, Log, Machine), StorageError> {
         let dir = tempfile::tempdir().unwrap();
         // openraft's suite writes logs with gaps. Raft itself never does.
-        let store = open_with(&dir.path().join("raft"), me(), false, None).unwrap();
+        let store = open_with(&dir.path().join("raft"), me(), false, &Options::default()).unwrap();
         Ok((dir, store.log, store.machine))
     }
 }
@@ -31,15 +31,15 @@ fn openraft_storage_test_suite_passes() {
     Suite::test_all(Builder).unwrap();
 }
 
-fn me() -> PeerId {
+pub(super) fn me() -> PeerId {
     PeerId::from_random(42)
 }
 
-fn id(term: u64, index: u64) -> LogId {
+pub(super) fn id(term: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term, 1), index)
 }
 
-fn entry(term: u64, index: u64, bytes: usize) -> LogEntry {
+pub(super) fn entry(term: u64, index: u64, bytes: usize) -> LogEntry {
     let record = Record::HandedOver { incident: IncidentId(1), reason: "x".repeat(bytes) };
     let record = Entry { at: Timestamp::default(), by: me(), term, record };
     LogEntry { log_id: id(term, index), payload: EntryPayload::Normal(record) }
@@ -48,7 +48,7 @@ fn entry(term: u64, index: u64, bytes: usize) -> LogEntry {
 /// Creates a store with a vote, entries 0..=20, a commit index and a snapshot at 10. Entries 0..=5
 /// are purged. The store is dropped without `stop`.
 async fn used(dir: &Path) -> RaftId {
-    let Store { raft_id, mut log, mut machine, .. } = open(dir, me(), None).unwrap();
+    let Store { raft_id, mut log, mut machine, .. } = open(dir, me(), &Options::default()).unwrap();
     log.save_vote(&Vote::new_committed(3, 1)).await.unwrap();
     let entries: Vec<_> = (0..=20).map(|index| entry(3, index, 10_000)).collect();
     log.blocking_append(entries.clone()).await.unwrap();
@@ -60,8 +60,8 @@ async fn used(dir: &Path) -> RaftId {
     raft_id
 }
 
-fn reopen(dir: &Path) -> Store {
-    open(dir, me(), None).unwrap()
+pub(super) fn reopen(dir: &Path) -> Store {
+    open(dir, me(), &Options::default()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,7 +146,7 @@ async fn damaged(what: &str, damage: impl FnOnce(&Path)) -> Opening {
     store.opening.clone()
 }
 
-fn is_quarantined(opening: &Opening) -> bool {
+pub(super) fn is_quarantined(opening: &Opening) -> bool {
     matches!(opening, Opening::Quarantined { .. })
 }
 
@@ -255,10 +255,10 @@ async fn store_of_another_host_or_newer_format_is_refused_unchanged() {
     let dir = parent.path().join("raft");
     let raft_id = used(&dir).await;
     let other = PeerId::from_random(43);
-    let refused = open(&dir, other, None);
+    let refused = open(&dir, other, &Options::default());
     assert!(matches!(refused, Err(OpenError::OtherPeer { found, .. }) if found == me()));
     format::write(&dir, 2).unwrap();
-    let refused = open(&dir, me(), None);
+    let refused = open(&dir, me(), &Options::default());
     assert!(matches!(refused, Err(OpenError::NewerFormat { found: 2, supported: 1, .. })));
     format::write(&dir, 1).unwrap();
     assert_eq!(reopen(&dir).raft_id, raft_id);
@@ -272,7 +272,7 @@ async fn store_cannot_be_opened_twice_at_once() {
     let parent = TempDir::new().unwrap();
     let dir = parent.path().join("raft");
     let held = reopen(&dir);
-    assert!(matches!(open(&dir, me(), None), Err(OpenError::Busy { .. })));
+    assert!(matches!(open(&dir, me(), &Options::default()), Err(OpenError::Busy { .. })));
     drop(held);
     assert_eq!(reopen(&dir).opening, Opening::Resumed);
 }

@@ -6,8 +6,8 @@ use crate::{
         durable_checkpoint::DurableState,
         encoding::Meta,
         error::Fault,
+        extent::Extent,
         sled_log::{Changes, SledLog},
-        writer::LogRange,
     },
 };
 use protocol::types::id::{PeerId, RaftId};
@@ -18,7 +18,7 @@ pub(crate) fn examine(
     shelf: &SledLog,
     promises: &DurableState,
     snapshot_end: Option<LogId>,
-) -> Result<LogRange, Fault> {
+) -> Result<Extent, Fault> {
     let identity = (promises.raft_id, promises.peer);
     if shelf.is_empty() {
         // sled's data is created after the checkpoint. A crash in between leaves an empty log and
@@ -30,7 +30,7 @@ pub(crate) fn examine(
         changes.set(Meta::Identity, &identity)?;
         shelf.apply(changes)?;
         shelf.barrier()?;
-        return Ok(LogRange::default());
+        return Ok(Extent::default());
     }
     if shelf.meta::<(RaftId, PeerId)>(Meta::Identity)? != Some(identity) {
         return Err(Fault::damage("the log and its witness file belong to different stores"));
@@ -58,7 +58,7 @@ pub(crate) fn examine(
         shelf.remove(0..purged.index + 1, false, Changes::default())?;
         shelf.barrier()?;
     }
-    Ok(LogRange { purged, last })
+    Ok(Extent { purged, last, committed, ..Extent::default() })
 }
 
 fn behind<A: std::fmt::Debug, B: std::fmt::Debug>(
