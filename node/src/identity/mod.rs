@@ -8,6 +8,7 @@
 //! - [`token`]: the text that lets one host join.
 
 pub mod key;
+pub mod recovery_key;
 pub mod ssh_agent;
 pub mod token;
 
