@@ -59,6 +59,8 @@ impl Host {
 
     fn prepared(&self, mut command: Command, arguments: &[&str]) -> Command {
         command.arg("--data-dir").arg(&self.data).args(arguments);
+        // No test may touch the key in the home directory.
+        command.env("HEARTEN_OPERATOR_KEY", self.data.join("operator.key")).env_remove("SUDO_USER");
         command.env_remove("HEARTEN_DATA_DIR").env("NO_COLOR", "1").stdin(Stdio::null());
         command
     }

@@ -1,23 +1,14 @@
-//! Commands for the web interface: invite and remove browsers, and create a certificate.
+//! Commands for the web interface: invite browsers, and create a certificate.
 
-use super::{
-    arguments::common::{KeyOption, Shown},
-    format::{self, table},
-    session::Session,
-    voters::sign,
-};
+use super::{arguments::common::KeyOption, format, session::Session};
 use crate::{
-    control::{
-        Exit, Failure, Query, Request,
-        views::{MeshView, SCHEMA},
-    },
+    control::{Exit, Failure, Request},
     durable_file::{PRIVATE, write_durably},
     setup::config::{Config, Http},
 };
 use data_encoding::HEXLOWER;
 use protocol::types::{id::Name, time::format_span};
 use qrcode::{QrCode, render::unicode::Dense1x2};
-use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::time::{Duration, Instant};
 
@@ -28,22 +19,6 @@ fn failed(error: impl ToString) -> Failure {
     Failure::new(Exit::Failed, error.to_string())
 }
 
-pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
-    let mesh: MeshView = session.ask_for(Query::Mesh)?;
-    let row = |name: &str, kind, key: &str| json!({ "name": name, "kind": kind, "key": key });
-    let files =
-        mesh.trust.operators.iter().map(|key| row(key.get(..8).unwrap_or(key), "file", key));
-    let browsers = mesh
-        .chain
-        .newest()
-        .browsers
-        .iter()
-        .map(|(name, key)| row(name.as_str(), "browser", &HEXLOWER.encode(key)));
-    let answer =
-        json!({ "schema": SCHEMA, "operators": files.chain(browsers).collect::<Vec<_>>() });
-    format::show(shown, &answer, |answer| table::of(&answer["operators"], "name kind key", ""))
-}
-
 pub(super) fn invite(
     session: &Session,
     name: &Name,
@@ -51,8 +26,13 @@ pub(super) fn invite(
     ttl: Duration,
     key: KeyOption,
 ) -> Result<(), Failure> {
-    let url =
-        url.or(session.operator(key.clone())?.mesh.web_url).map_or_else(|| own_url(session), Ok)?;
+    let admin = session.operator(key.clone())?;
+    if admin.next_trust()?.trust.operators.contains_key(name) {
+        let message =
+            format!("{name} is an operator: give the browser its own name, such as {name}-phone");
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    let url = url.or(admin.mesh.web_url).map_or_else(|| own_url(session), Ok)?;
     let code = HEXLOWER.encode(&rand::random::<[u8; 16]>());
     let ask = || session.ask_for::<Option<[u8; 32]>>(Request::Invite { code: code.clone() });
     ask()?;
@@ -73,17 +53,13 @@ pub(super) fn invite(
             // The trust document may have changed while this command waited.
             let operator = session.operator(key)?;
             let mut next = operator.next_trust()?;
-            if next
-                .trust
-                .operators
-                .iter()
-                .chain(next.browsers.values())
-                .any(|known| *known == browser)
+            if next.trust.operator(&browser).is_some()
+                || next.browsers.values().any(|known| *known == browser)
             {
                 return Err(failed("the browser sent the key of someone else: nothing was signed"));
             }
             next.browsers.insert(name.clone(), browser);
-            sign(session, &operator, next)?;
+            session.change_trust(&operator, next)?;
             format::message(&format!(
                 "{name} can take actions now; `hearten operator remove {name}` ends this"
             ));
@@ -109,19 +85,6 @@ fn own_url(session: &Session) -> Result<String, Failure> {
     }
     let scheme = if config.http_certificate.is_some() { "https" } else { "http" };
     Ok(format!("{scheme}://{address}"))
-}
-
-pub(super) fn remove(session: &Session, name: &Name, key: KeyOption) -> Result<(), Failure> {
-    let operator = session.operator(key)?;
-    let mut next = operator.next_trust()?;
-    if next.browsers.remove(name).is_none() {
-        return Err(Failure::not_found(format!(
-            "there is no browser \"{name}\": see `hearten operator list`"
-        )));
-    }
-    sign(session, &operator, next)?;
-    format::message(&format!("{name} can no longer take actions"));
-    Ok(())
 }
 
 pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {

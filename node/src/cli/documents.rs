@@ -2,7 +2,7 @@
 //! documents with the operator's key and sends them to the agent.
 
 use super::{
-    arguments::ApplyOptions,
+    arguments::{ApplyOptions, ChangeOptions},
     format::{self, table},
     revisions,
     session::{self, Operator, Session},
@@ -11,19 +11,21 @@ use super::{
 use crate::{
     cli::arguments::common::Shown,
     control::{
-        Exit, Failure, Query, Request,
+        Exit, Failure, Query,
         views::{AppliedView, PreviewView, SCHEMA, TouchView},
     },
 };
 use protocol::{
     document::{
-        bundle::{BUNDLE_BYTES_MAX, Bundle, Source},
+        bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle, Source},
         parse::parse,
         problem::Problem,
+        signatures::Terms,
         source_text::removal,
         validate::read_bundle,
     },
-    types::{document_key::DocumentKey, refusal::Refusal},
+    record::proposal::Proposal,
+    types::{document_key::DocumentKey, operators::Role, refusal::Refusal},
 };
 use serde_json::{Value, json};
 use std::{
@@ -35,8 +37,8 @@ use std::{
 
 pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
-    let (shown, message) = (options.change.shown, options.change.message.clone());
-    let operator = session.operator_unless_dry(options.change)?;
+    let shown = options.change.shown;
+    let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {
         let current = session.ask(Query::Documents)?;
         sources.extend(removals(&sources, &current["documents"]));
@@ -54,14 +56,13 @@ pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Fail
         });
     };
     let base = preview.revision;
-    let applied = if changes.is_empty() {
+    if changes.is_empty() {
         format::message(&format!("nothing changes: the mesh is at revision {base} already"));
-        AppliedView { schema: SCHEMA, revision: base, changed: false }
-    } else {
-        format::message(changes.trim_end());
-        sign_and_send(session, &operator, &preview, (sources, message))?
-    };
-    revision(shown, applied)
+        return revision(shown, AppliedView { schema: SCHEMA, revision: base, changed: false });
+    }
+    format::message(changes.trim_end());
+    let bundle = Bundle::new(operator.mesh_id, base + 1, sources);
+    sign_and_send(session, &operator, &preview, bundle, options.change)
 }
 
 /// A file that removes the documents of the mesh that these files don't mention. `None` if there
@@ -85,17 +86,38 @@ pub(super) fn sign_and_send(
     session: &Session,
     operator: &Operator,
     preview: &PreviewView,
-    (sources, message): (Vec<Source>, String),
-) -> Result<AppliedView, Failure> {
-    let base = preview.revision;
-    let mut bundle = Bundle { message, ..Bundle::new(operator.mesh_id, base + 1, sources) };
+    mut bundle: Bundle,
+    options: ChangeOptions,
+) -> Result<(), Failure> {
+    let scope = operator.verified.operator(&operator.key.public)?.1.scope.clone();
+    operator.check_role(Role::Author, &scope)?;
+    let authors = operator.trust().operators.values().filter(|one| one.may(Role::Author, &scope));
+    if options.propose && authors.count() < 2 {
+        let message = format!(
+            "no other author of {scope} could review this: use `hearten operator add` first"
+        );
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    bundle.terms = Terms { scope, needs_review: options.propose };
+    bundle.message = options.message;
     bundle.valid = valid_documents::after(operator, preview, &bundle)?;
-    let bundle = bundle.sign(&operator.key);
-    session.ask_for(Request::Apply { bundle }).inspect_err(|failure: &Failure| {
-        if failure.exit_code == Exit::Conflict {
-            tell_what_came_first(session, base);
+    let signatures = vec![operator.key.sign(&bundle.signed_bytes())?];
+    let change = Proposal::Documents(SignedBundle { bundle, signatures });
+    let id = change.id();
+    match session.submit(operator, change) {
+        Ok(answer) => revision(options.shown, session::read(&answer)?),
+        Err(pending) if pending.exit_code == Exit::Pending && options.propose => {
+            format::message(&pending.message);
+            let answer = json!({ "schema": SCHEMA, "proposal": id });
+            format::show(options.shown, &answer, |_| format!("proposal {id}\n"))
         }
-    })
+        Err(failure) => {
+            if failure.exit_code == Exit::Conflict {
+                tell_what_came_first(session, preview.revision);
+            }
+            Err(failure)
+        }
+    }
 }
 
 /// The error when another operator changed the documents since `base`. Also shows these changes.
@@ -195,8 +217,7 @@ pub(super) fn document(document: &Value) -> String {
 
 pub(super) fn history(answer: &Value) -> String {
     let rows = table::list(&answer["revisions"]).map(|revision| {
-        let signers = table::list(&revision["signed_by"]).filter_map(Value::as_str);
-        let signers = signers.map(|key| key.get(..8).unwrap_or(key)).collect::<Vec<_>>().join(" ");
+        let signers = table::text(&revision["operators"]);
         let changes = table::list(&revision["changes"]).map(|change| {
             let [change, document] = ["change", "document"].map(|key| table::text(&change[key]));
             format!("{change} {document}")

@@ -6,6 +6,7 @@
 //!
 //! - [`arguments`]: every command and its options.
 //! - `session`: the data directory, the agent and the operator's key.
+//! - `signing`: signs a change, and sends or proposes it.
 //! - `format`: tables, YAML and ages. All other modules are commands.
 
 pub mod arguments;
@@ -26,11 +27,15 @@ mod manual;
 mod manual_tests;
 mod operator_commands;
 mod operator_keys;
+mod operators;
+mod proposal_text;
 mod reference;
+mod review;
 mod revisions;
 mod runbooks;
 mod session;
 mod setup;
+mod signing;
 mod status;
 mod streams;
 #[cfg(test)]
@@ -135,6 +140,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             }
         },
         Command::Apply(options) => documents::apply(session, options)?,
+        Command::Review(options) => review::review(session, options)?,
         Command::Document { command } => match command {
             DocumentCommand::List(shown) => {
                 let none = "no documents: add some with `hearten apply FILE`";
@@ -250,13 +256,21 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             AlertCommand::End(options) => alerts::end(session, options)?,
         },
         Command::Operator { command } => match command {
-            OperatorCommand::Key(key) => operator_keys::show(session, key)?,
-            OperatorCommand::List(shown) => browsers::list(session, shown)?,
+            OperatorCommand::Key { create, key } => operator_keys::show(session, create, key)?,
+            OperatorCommand::Add(new) => operators::add(session, new)?,
+            OperatorCommand::Require(options) => operators::require(session, options)?,
+            OperatorCommand::Recover { name, key } => operator_keys::recover(session, &name, key)?,
+            OperatorCommand::List(shown) => operators::list(session, shown)?,
             OperatorCommand::Invite { name, url, ttl, key } => {
                 browsers::invite(session, &name, url, ttl, key)?
             }
-            OperatorCommand::Remove { name, key } => browsers::remove(session, &name, key)?,
-            OperatorCommand::Rotate { new, key } => operator_keys::rotate(session, &new, key)?,
+            OperatorCommand::Remove { name, key } => operators::remove(session, &name, key)?,
+            OperatorCommand::Rotate { new: None, key, .. } => {
+                operator_keys::rotate_recovery_key(session, key)?
+            }
+            OperatorCommand::Rotate { new: Some(new), key, .. } => {
+                operator_keys::rotate(session, &new, key)?
+            }
         },
         Command::Certificate { names } => browsers::certificate(session, names)?,
         Command::Freeze { reason, key } => operator_commands::freeze(session, reason, key)?,

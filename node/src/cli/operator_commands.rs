@@ -56,7 +56,7 @@ pub(super) fn new_token(
     let own = status.hosts.iter().filter(is_own);
     let known = own.chain(status.hosts.iter().filter(|row| votes(row) && !is_own(row)));
     let seed: Zeroizing<[u8; 32]> = Zeroizing::new(rand::random());
-    let trust_version = operator.mesh.trust.version;
+    let trust_version = operator.trust().version;
     let token = Token::create(rand::random(), *seed, operator.mesh_id, trust_version)
         .with_addresses(known.filter_map(|row| row.address.parse().ok()));
     let grant = TokenGrant {
@@ -65,9 +65,15 @@ pub(super) fn new_token(
         expires: operator.mesh.now.plus(options.ttl),
         uses: options.uses,
         name: options.name,
-        votes_under: (!options.member).then_some(operator.mesh.trust.version),
+        votes_under: (!options.member).then_some(operator.trust().version),
     };
-    session.order(&operator, Action::CreateToken(grant))?;
+    if let Err(failure) = session.order(&operator, Action::CreateToken(grant)) {
+        if failure.exit_code == Exit::Pending {
+            // Only this process knows the token. It works after the review.
+            format::data(&token.text())?;
+        }
+        return Err(failure);
+    }
     Ok(token.text())
 }
 
@@ -91,7 +97,13 @@ pub(super) fn remove_peer(
         return Err(Failure::new(Exit::Conflict, message));
     }
     // Otherwise, hosts that are down now would still accept it as a voter when they return.
-    voters::withdraw(session, &operator, peer)?;
+    voters::withdraw(session, &operator, peer).inspect_err(|failure| {
+        if failure.exit_code == Exit::Pending {
+            format::message(&format!(
+                "{name} must lose its vote first: repeat this command after the review"
+            ));
+        }
+    })?;
     session.order(&operator, Action::RemovePeer { peer })?;
     format::message(&format!(
         "{name} ({peer}) is removed from the mesh; to come back, it has to join as a new host, with a new data directory"

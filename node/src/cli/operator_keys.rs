@@ -1,47 +1,117 @@
-//! `hearten operator`: shows and replaces the key of an operator.
+//! `hearten operator key`, `rotate` and `recover`: shows and replaces keys.
+//!
+//! A new key is on the disk or on the screen before the mesh learns of it. So an interrupted command
+//! locks no one out, and can be repeated.
 
-use super::{arguments::common::KeyOption, format, session::Session};
+use super::{
+    arguments::common::KeyOption,
+    format,
+    session::{Operator, Session},
+};
 use crate::{
-    control::{Exit, Failure, Query, Request},
-    setup::operator_key,
+    control::{Exit, Failure, Query},
+    identity::recovery_key::RecoveryKey,
+    setup::operator_key::{self, OperatorKey},
 };
 use data_encoding::HEXLOWER;
-use protocol::document::bundle::SignedRevision;
-use std::path::Path;
+use protocol::types::id::Name;
+use std::{io::IsTerminal, path::Path};
+use zeroize::Zeroizing;
 
-pub(super) fn show(session: &Session, key: KeyOption) -> Result<(), Failure> {
-    let public = session.operator(key)?.key.verifying_key();
-    format::data(&format!("{}\n", HEXLOWER.encode(public.as_bytes())))
-}
-
-/// Replaces the key in one log record. The new key is on disk before, so an interrupted command can
-/// be repeated.
-pub(super) fn rotate(session: &Session, file: &Path, key: KeyOption) -> Result<(), Failure> {
-    let operator = session.operator(key)?;
-    let mut next = operator.next_trust()?;
-    let in_use: Vec<SignedRevision> = session.ask_for(Query::RevisionsInUse)?;
-    if !in_use.iter().all(|revision| revision.is_authorised(&operator.mesh_id, &next.trust)) {
-        let message = "nothing was signed, because this host has documents that no operator has signed: run this command on another host";
+pub(super) fn show(session: &Session, create: bool, key: KeyOption) -> Result<(), Failure> {
+    let path = operator_key::path(key.key, session.data());
+    if !create && !path.exists() {
+        let message = format!(
+            "there is no key at {}: use --create, or name another file with --key",
+            path.display()
+        );
         return Err(Failure::new(Exit::NotAllowed, message));
     }
-    let new = operator_key::load_or_create(file)?;
-    let [old_public, new_public] = [&operator.key, &new].map(|key| key.verifying_key().to_bytes());
-    if next.trust.operators.contains(&new_public) {
-        let message = format!("{} is in use already: name a new file", file.display());
+    format::data(&HEXLOWER.encode(&OperatorKey::open_or_create(&path)?.public))
+}
+
+pub(super) fn rotate(session: &Session, file: &Path, key: KeyOption) -> Result<(), Failure> {
+    let operator = session.operator(key)?;
+    let (name, _) = operator.verified.operator(&operator.key.public)?;
+    let public = replace_key(session, &operator, name, file)?;
+    format::message(&format!("move it to {}", operator.key.path.display()));
+    format::data(&HEXLOWER.encode(&public))
+}
+
+pub(super) fn rotate_recovery_key(session: &Session, key: KeyOption) -> Result<(), Failure> {
+    let admin = session.operator(key)?;
+    let (mut next, new) = (admin.next_trust()?, RecoveryKey::generate());
+    next.trust.recovery_key = Some(new.public_key());
+    admin.key.prepare()?;
+    format::data(&announce(&new))?;
+    session.change_trust(&admin, next).inspect_err(|_| {
+        format::message("the mesh has not confirmed this key yet, so keep the old one too");
+    })
+}
+
+pub(super) fn announce(key: &RecoveryKey) -> String {
+    format!(
+        "Recovery key: {}\nWrite it down, and keep it away from your hosts. It is shown only once.\nIt replaces lost keys, so anyone who has it can take over the mesh.\n",
+        key.text().as_str()
+    )
+}
+
+pub(super) fn recover(session: &Session, name: &Name, key: KeyOption) -> Result<(), Failure> {
+    let refused =
+        |why: &str| Failure::new(Exit::NotAllowed, format!("nothing was changed, because {why}"));
+    let mesh = session.ask_for(Query::Mesh)?;
+    let typed =
+        read_recovery_key().map_err(|error| refused(&format!("the input failed: {error}")))?;
+    let recovery = RecoveryKey::parse(&typed).ok_or_else(|| {
+        refused("the recovery key is mistyped: check all eight groups of four characters, and try again")
+    })?;
+    let signer = OperatorKey::unlocked(Path::new("-"), recovery.signing_key());
+    let signer = Operator::new(signer.into(), mesh)?;
+    if signer.trust().recovery_key != Some(signer.key.public) {
+        return Err(refused(if signer.verified.trust.owner(&signer.key.public).is_some() {
+            "this recovery key was replaced: use the newest one"
+        } else {
+            "this recovery key belongs to another mesh: use the right one, or ask an admin to add your new key"
+        }));
+    }
+    replace_key(session, &signer, name, &operator_key::path(key.key, session.data())).map(drop)
+}
+
+fn read_recovery_key() -> std::io::Result<Zeroizing<String>> {
+    if std::io::stdin().is_terminal() {
+        return rpassword::prompt_password("Recovery key: ").map(Zeroizing::new);
+    }
+    let mut line = Zeroizing::new(String::new());
+    std::io::stdin().read_line(&mut line)?;
+    Ok(line)
+}
+
+/// Gives an operator the key in `file`, and returns its public key.
+fn replace_key(
+    session: &Session,
+    signer: &Operator,
+    name: &Name,
+    file: &Path,
+) -> Result<[u8; 32], Failure> {
+    let mut next = signer.draft_trust();
+    let operator = next.trust.operators.get_mut(name).ok_or_else(|| {
+        Failure::not_found(format!("there is no operator \"{name}\": see `hearten operator list`"))
+    })?;
+    let new = OperatorKey::open_or_create(file)?;
+    if let Some(owner) = signer.verified.trust.owner(&new.public) {
+        let message = format!(
+            "{} is or was the key of {owner}: name a new file, or move this one away",
+            file.display()
+        );
         return Err(Failure::new(Exit::Conflict, message));
     }
-    next.trust.operators.retain(|key| *key != old_public);
-    next.trust.operators.push(new_public);
-    // A thief of the old key may have invited browsers.
-    next.browsers.clear();
-    let mut trust = next.clone().sign(&operator.key);
-    trust.signatures.extend(next.sign(&new).signatures);
-    let countersign = |one: &SignedRevision| (one.number, one.countersign(&operator.mesh_id, &new));
-    session
-        .ask(Request::RotateKey { trust, revisions: in_use.iter().map(countersign).collect() })?;
+    // A key that can't sign would lock its owner out.
+    new.prepare()?;
+    operator.key = new.public;
+    session.change_trust(signer, next)?;
     format::message(&format!(
-        "the operator key is {} now: move it over the old file, and keep a copy in a safe place\nall browsers and join tokens were removed; update runbooks that name the old key as an approver",
+        "the old key and its join tokens no longer work; if it was stolen, check `hearten operator list`\nthe key of {name} is {} now",
         file.display()
     ));
-    format::data(&format!("{}\n", HEXLOWER.encode(&new_public)))
+    Ok(new.public)
 }

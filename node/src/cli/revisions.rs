@@ -11,6 +11,7 @@ use crate::control::{
     Exit, Failure, Query,
     views::{AppliedView, PreviewView, RollbackView, SCHEMA},
 };
+use protocol::document::bundle::Bundle;
 use serde_json::Value;
 
 pub(super) fn difference(answer: &Value) -> String {
@@ -22,8 +23,8 @@ pub(super) fn difference(answer: &Value) -> String {
 }
 
 pub(super) fn rollback(session: &Session, options: RollbackOptions) -> Result<(), Failure> {
-    let (shown, message) = (options.change.shown, options.change.message.clone());
-    let operator = session.operator_unless_dry(options.change)?;
+    let shown = options.change.shown;
+    let operator = session.operator_unless_dry(&options.change)?;
     let answer = session.ask(Query::Rollback { revision: options.revision })?;
     let view: RollbackView = session::read(&answer)?;
     let base = view.revision;
@@ -49,8 +50,8 @@ pub(super) fn rollback(session: &Session, options: RollbackOptions) -> Result<()
     }
     // Show the changes before they are signed.
     format::message((lines(&view.documents) + "\n" + &touched).trim_end());
-    let applied = documents::sign_and_send(session, &operator, &preview, (view.sources, message))?;
-    documents::revision(shown, applied)
+    let bundle = Bundle::new(operator.mesh_id, base + 1, view.sources);
+    documents::sign_and_send(session, &operator, &preview, bundle, options.change)
 }
 
 /// What another operator changed since `base`.

@@ -10,58 +10,87 @@ use crate::{
         Exit, Failure, Query, Request, client,
         views::{MeshView, SCHEMA},
     },
-    setup::operator_key,
+    setup::operator_key::{self, OperatorKey},
 };
-use ed25519_dalek::SigningKey;
-use protocol::record::{
-    operator_command::{Action, Order},
-    trust_document::TrustDocument,
+use protocol::{
+    ledger::Mesh,
+    record::trust_document::TrustDocument,
+    types::{
+        operators::{Role, Scope, Trust},
+        refusal::Refusal,
+    },
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::{
     path::{Path, PathBuf},
-    time::Duration,
+    sync::{Arc, OnceLock},
 };
 
-/// How long a signed order is valid. This is enough for an election, but too short to keep an order
-/// and use it later.
-const ORDER_HOLDS: Duration = Duration::from_secs(60);
-
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Session {
     data: PathBuf,
+    /// A command opens its key once, so it asks for the passphrase once.
+    key: OnceLock<Arc<OperatorKey>>,
 }
 
-/// An operator who may sign for this mesh.
+/// A key, and the mesh for which it signs.
 pub(super) struct Operator {
-    pub(super) key: SigningKey,
+    pub(super) key: Arc<OperatorKey>,
     pub(super) mesh: MeshView,
     pub(super) mesh_id: [u8; 32],
+    /// Its signatures are verified, back to the first trust document.
+    pub(super) verified: Mesh,
 }
 
 impl Operator {
-    /// The next version of the trust document. It continues a version that this operator has signed,
-    /// because a compromised agent could add its own key to the document that it sends.
+    /// A compromised agent can make up another mesh. But the real one refuses what is signed for it.
+    pub(super) fn new(key: Arc<OperatorKey>, mesh: MeshView) -> Result<Self, Failure> {
+        let id = mesh.chain.mesh_id();
+        let trust = mesh.chain.clone().verify(&id).map_err(|error| {
+            let message =
+                format!("nothing was signed, because {error}: run this command on another host");
+            Failure::new(Exit::NotAllowed, message)
+        })?;
+        let verified = Mesh { id, trust, endorsed: mesh.endorsed.clone() };
+        Ok(Self { key, mesh, mesh_id: id, verified })
+    }
+
+    pub(super) fn trust(&self) -> &Trust {
+        self.verified.operators()
+    }
+
+    /// Checks that this operator has a role for all of these hosts.
+    pub(super) fn check_role(&self, role: Role, scope: &Scope) -> Result<(), Failure> {
+        Ok(self.verified.check_role(&self.key.public, role, scope)?)
+    }
+
+    /// The next version of the trust document, for an admin.
     pub(super) fn next_trust(&self) -> Result<TrustDocument, Failure> {
-        let chain = self.mesh.chain.clone().verify(&self.mesh_id).ok();
-        let chain = chain.filter(|chain| chain.is_signed_by(self.key.verifying_key().to_bytes()));
-        let Some(mut next) = chain.map(|chain| chain.next()) else {
-            let message = "nothing was signed, because this host has a trust document that you have not signed: run this command on another host";
-            return Err(Failure::new(Exit::NotAllowed, message));
-        };
+        self.check_role(Role::Admin, &Scope::MESH)?;
+        Ok(self.draft_trust())
+    }
+
+    /// The next version of the trust document, whatever the role of this key is.
+    pub(super) fn draft_trust(&self) -> TrustDocument {
+        let mut next = self.verified.trust.next();
         // The agent could also claim that all other voters have left.
         for peer in self.mesh.departed.iter().take(next.voters.len() / 2) {
             next.voters.remove(peer);
             format::message(&format!("host {peer} has left the mesh, so it loses its vote"));
         }
-        Ok(next)
+        next
     }
 }
 
 impl Session {
     pub(super) const fn new(data: PathBuf) -> Self {
-        Self { data }
+        Self { data, key: OnceLock::new() }
+    }
+
+    /// Uses a key that this command has created.
+    pub(super) fn use_key(&self, key: OperatorKey) -> Arc<OperatorKey> {
+        Arc::clone(self.key.get_or_init(|| Arc::new(key)))
     }
 
     pub(super) fn data(&self) -> &Path {
@@ -108,55 +137,29 @@ impl Session {
     /// signature.
     pub(super) fn operator_unless_dry(
         &self,
-        change: ChangeOptions,
+        change: &ChangeOptions,
     ) -> Result<Option<Operator>, Failure> {
-        (!change.dry_run).then(|| self.operator(change.key)).transpose()
+        (!change.dry_run).then(|| self.operator(change.key.clone())).transpose()
     }
 
     /// Loads the operator's key and checks that it belongs to an operator of this mesh.
     ///
     /// The key is loaded first, because the agent doesn't have to be asked if there is none.
     pub(super) fn operator(&self, option: KeyOption) -> Result<Operator, Failure> {
-        let path = operator_key::path(option.key, &self.data);
-        let key = operator_key::load(&path)?;
-        let mesh: MeshView = self.ask_for(Query::Mesh)?;
-        let public = data_encoding::HEXLOWER.encode(key.verifying_key().as_bytes());
-        if !mesh.trust.operators.contains(&public) {
-            let message = format!(
-                "the key {} doesn't belong to an operator of mesh {}: name another one with --key FILE",
-                path.display(),
-                mesh.mesh
-            );
-            return Err(Failure::new(Exit::NotAllowed, message));
+        let key = self.use_key(OperatorKey::open(&operator_key::path(option.key, &self.data))?);
+        let operator = Operator::new(key, self.ask_for(Query::Mesh)?)?;
+        match operator.verified.operator(&operator.key.public) {
+            Ok(_) => Ok(operator),
+            Err(Refusal::OrderNotSigned) => Err(Failure::new(
+                Exit::NotAllowed,
+                format!(
+                    "the key {} doesn't belong to an operator of mesh {}: name another one with --key FILE, or ask an admin to run `hearten operator add`",
+                    operator.key.path.display(),
+                    operator.mesh.mesh
+                ),
+            )),
+            Err(revoked) => Err(revoked.into()),
         }
-        let mesh_id = data_encoding::HEXLOWER.decode(mesh.id.as_bytes()).ok();
-        let mesh_id = mesh_id.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| {
-            Failure::new(Exit::Failed, format!("{} is not the ID of a mesh", mesh.id))
-        })?;
-        Ok(Operator { key, mesh, mesh_id })
-    }
-
-    pub(super) fn order(&self, operator: &Operator, action: Action) -> Result<Value, Failure> {
-        let order = Order {
-            mesh: operator.mesh_id,
-            nonce: rand::random(),
-            // The log's time, so that this host's clock doesn't matter.
-            expires: operator.mesh.now.plus(ORDER_HOLDS),
-            action,
-        };
-        self.ask(Request::Order { order: order.sign(&operator.key) })
-    }
-
-    /// Gives an order and prints a message when it is done.
-    pub(super) fn order_and_say(
-        &self,
-        key: KeyOption,
-        action: Action,
-        said: &str,
-    ) -> Result<(), Failure> {
-        self.order(&self.operator(key)?, action)?;
-        format::message(said);
-        Ok(())
     }
 }
 

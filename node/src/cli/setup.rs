@@ -1,21 +1,26 @@
 //! `hearten up`, `init`, `join` and `leave`: creates a mesh, joins one, and leaves it.
 
 use super::{
-    arguments::{HostArguments, InitOptions, JoinOptions, TokenArguments, UpOptions},
-    format, operator_commands,
+    arguments::{HostArguments, InitOptions, JoinOptions, NewMesh, TokenArguments, UpOptions},
+    format, operator_commands, operator_keys,
     session::Session,
 };
 use crate::{
     control::{Exit, Failure, Query, Request, views::StatusView},
-    identity::Token,
+    identity::{Token, recovery_key::RecoveryKey},
     setup::{
         data_dir::DataDir,
         init::{self, Founded, HostOptions},
         join::{self, Member},
+        operator_key::{self, OperatorKey},
     },
 };
-use protocol::types::{id::Name, member::EPHEMERAL_LABEL};
-use std::{io::Read, path::PathBuf, time::Duration};
+use protocol::types::{id::Name, member::EPHEMERAL_LABEL, operators::Trust};
+use std::{
+    io::{IsTerminal, Read},
+    path::PathBuf,
+    time::Duration,
+};
 use zeroize::Zeroizing;
 
 /// How much of a token file is read. Every token is shorter.
@@ -34,11 +39,13 @@ pub(super) fn up(session: &Session, options: UpOptions) -> Result<(), Failure> {
         format::message(&format!("{} joined mesh {}", member.name, member.mesh));
         return Ok(());
     }
-    let founded = found(session, &options.mesh.mesh, options.host)?;
-    let data = session.data().to_owned();
+    // The output of a service ends up in logs, which must not contain a recovery key.
+    let recovery = std::io::stdout().is_terminal().then(RecoveryKey::generate);
+    let founded = found(session, options.mesh, options.host, recovery)?;
+    let session = session.clone();
     // The token can only be created when the agent runs, which the caller does next.
     std::thread::spawn(move || {
-        if let Err(failure) = invite(&Session::new(data), &founded) {
+        if let Err(failure) = invite(&session, &founded) {
             format::message(&format!("hearten: {failure}"));
         }
     });
@@ -50,12 +57,13 @@ fn invite(session: &Session, founded: &Founded) -> Result<(), Failure> {
     while !session.ask_for::<StatusView>(Query::Status).is_ok_and(|status| status.quorum) {
         std::thread::sleep(ASK_EVERY);
     }
-    let token = operator_commands::new_token(session, operator_commands::NEXT_HOSTS)?;
+    let mut options = operator_commands::NEXT_HOSTS;
+    options.key.key = Some(founded.operator_key.clone());
+    let token = operator_commands::new_token(session, options)?;
     format::data(&format!(
         "\nMesh {mesh} is running, and {name} is its first host.\n\n\
          Run this on two more hosts within an hour:\n\n  hearten up {token}\n\n\
-         The operator key is {key}. Anyone who has it can run commands on all hosts, so keep a \
-         copy in a safe place.\n",
+         Your operator key is {key}. It can run commands on all hosts.\n",
         mesh = founded.mesh,
         name = founded.name,
         token = token.as_str(),
@@ -64,12 +72,12 @@ fn invite(session: &Session, founded: &Founded) -> Result<(), Failure> {
 }
 
 pub(super) fn init(session: &Session, options: InitOptions) -> Result<(), Failure> {
-    let founded = found(session, &options.mesh.mesh, options.host)?;
+    let founded = found(session, options.mesh, options.host, Some(RecoveryKey::generate()))?;
     let data = session.data().display();
     format::data(&format!(
         "created mesh {mesh}; {name} ({id}) is its first host\n\
-         operator's key {key}: anyone who has it can run commands on all hosts; keep a copy \
-         elsewhere\n\nnext:\n  hearten run --data-dir {data}\n  \
+         your operator key is {key}; it can run commands on all hosts\
+         \n\nnext:\n  hearten run --data-dir {data}\n  \
          hearten token create --data-dir {data}\n  hearten up TOKEN     (on each other host)\n  \
          hearten apply FILE --data-dir {data}\n",
         mesh = founded.mesh,
@@ -79,8 +87,29 @@ pub(super) fn init(session: &Session, options: InitOptions) -> Result<(), Failur
     ))
 }
 
-fn found(session: &Session, mesh: &Name, host: HostArguments) -> Result<Founded, Failure> {
-    Ok(init::init(session.data(), mesh, &host_options(host)?)?)
+fn found(
+    session: &Session,
+    new: NewMesh,
+    host: HostArguments,
+    recovery: Option<RecoveryKey>,
+) -> Result<Founded, Failure> {
+    let name = Name::parse(&new.operator).map_err(|error| {
+        Failure::new(Exit::Usage, format!("{error}; choose your name with --operator"))
+    })?;
+    let founded = init::init_by(session.data(), &new.mesh, &host_options(host)?, || {
+        let key = OperatorKey::open_or_create(&operator_key::path(new.key.key, session.data()))?;
+        key.prepare()?;
+        session.use_key(key.clone());
+        let recovery_key = recovery.as_ref().map(RecoveryKey::public_key);
+        Ok((Trust { recovery_key, ..Trust::founded_by(name, key.public) }, key))
+    })?;
+    match recovery {
+        Some(key) => format::data(&(operator_keys::announce(&key) + "\n"))?,
+        None => {
+            format::message("create a recovery key with `hearten operator rotate --recovery-key`")
+        }
+    }
+    Ok(founded)
 }
 
 pub(super) fn join(session: &Session, options: JoinOptions) -> Result<(), Failure> {

@@ -17,7 +17,7 @@ use protocol::{
         parse::parse,
         valid_documents::SignedList,
     },
-    types::{document_key::DocumentKey, peer_info::Trust},
+    types::document_key::DocumentKey,
 };
 use std::collections::BTreeSet;
 
@@ -37,11 +37,10 @@ pub(super) fn after(
     };
     let list = HEXLOWER.decode(preview.signed_list.as_bytes()).ok();
     let list = list.and_then(|bytes| codec::decode::<SignedList>(&bytes).ok());
-    let trust = trusted(operator);
-    let (Some(mut list), Some(trust)) = (list, trust) else {
-        return Err(refused("the answer of this host cannot be read"));
-    };
-    if list.revision != preview.revision || !list.is_authorised(&operator.mesh_id, &trust) {
+    let mut list = list.ok_or_else(|| refused("the answer of this host cannot be read"))?;
+    let (mesh, number) = (&operator.verified, list.revision.as_ref().map_or(0, |one| one.number));
+    if number != preview.revision || !list.is_authorised(&mesh.id, mesh.operators(), &mesh.endorsed)
+    {
         return Err(refused("no operator signed the list of valid documents on this host"));
     }
     let parsed = bundle.sources.iter().filter_map(|source| parse(source).ok()).flatten();
@@ -56,14 +55,6 @@ pub(super) fn after(
     Ok(list.valid.hash())
 }
 
-/// The operators of the mesh, according to the agent. `None` if a key is malformed.
-fn trusted(operator: &Operator) -> Option<Trust> {
-    let trust = &operator.mesh.trust;
-    let key = |text: &String| HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok();
-    let operators = trust.operators.iter().map(key).collect::<Option<_>>()?;
-    Some(Trust { version: trust.version, threshold: trust.threshold, operators })
-}
-
 fn read(change: &TouchView) -> Option<Change> {
     let kinds = [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed];
     let kind = kinds.into_iter().find(|kind| kind.as_str() == change.change)?;
@@ -76,22 +67,8 @@ mod tests {
     use crate::control::views::{MeshView, test_fixtures::Sample};
     use protocol::{
         document::bundle::Source,
-        record::trust_document::TrustChain,
         types::time::{Now, Timestamp},
     };
-
-    #[test]
-    fn operator_does_not_sign_a_trust_document_that_the_agent_made_up() {
-        let sample = Sample::quiet();
-        let mesh = MeshView::of(&sample.agent, sample.now()).unwrap();
-        let [key, attacker] = [9, 7].map(|seed| ed25519_dalek::SigningKey::from_bytes(&[seed; 32]));
-        let mut operator = Operator { key, mesh_id: mesh.chain.mesh_id(), mesh };
-        let mut forged = operator.next_trust().unwrap();
-        forged.trust.operators.push(attacker.verifying_key().to_bytes());
-        operator.mesh_id = forged.mesh_id();
-        operator.mesh.chain = TrustChain::found(forged.sign(&attacker)).unwrap();
-        assert!(operator.next_trust().unwrap_err().message.contains("you have not signed"));
-    }
 
     #[test]
     fn operator_signs_only_changes_of_the_signed_list() {
@@ -100,7 +77,8 @@ mod tests {
         let mesh = MeshView::of(&sample.agent, now).unwrap();
         let mesh_id = sample.agent.ledger().mesh().unwrap().id;
         let key = ed25519_dalek::SigningKey::from_bytes(&[1; 32]);
-        let operator = Operator { key, mesh, mesh_id };
+        let key = crate::setup::operator_key::OperatorKey::unlocked("key".as_ref(), key);
+        let operator = Operator::new(key.into(), mesh).unwrap();
         let source = Source { file: "f.toml".into(), text: "[limits]\nat_once = 3\n".into() };
         let preview = PreviewView::of(&sample.agent, std::slice::from_ref(&source));
         let meant = sample.agent.ledger().library().next_bundle(mesh_id, vec![source]);

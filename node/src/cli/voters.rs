@@ -7,11 +7,11 @@ use super::{
 use crate::{
     cli::arguments::common::KeyOption,
     control::{
-        Exit, Failure, Query, Request,
+        Exit, Failure, Query,
         views::{Role, StatusView},
     },
 };
-use protocol::{record::trust_document::TrustDocument, types::id::PeerId};
+use protocol::types::id::PeerId;
 use serde::Deserialize;
 
 #[derive(Deserialize)]
@@ -31,7 +31,7 @@ pub(super) fn promote(session: &Session, name: String, key: KeyOption) -> Result
     })?;
     let mut next = operator.next_trust()?;
     if next.voters.insert(host.id, public_key).is_none() {
-        sign(session, &operator, next)?;
+        session.change_trust(&operator, next)?;
         format::message(&format!("{} may vote now", host.name));
     } else {
         format::message(&format!("{} may vote already", host.name));
@@ -59,17 +59,9 @@ pub(super) fn withdraw(
     let mut next = operator.next_trust()?;
     let may_vote = next.voters.remove(&peer).is_some();
     if may_vote {
-        sign(session, operator, next)?;
+        session.change_trust(operator, next)?;
     }
     Ok(may_vote)
-}
-
-pub(super) fn sign(
-    session: &Session,
-    operator: &Operator,
-    next: TrustDocument,
-) -> Result<(), Failure> {
-    session.ask(Request::ChangeTrust { trust: next.sign(&operator.key) }).map(drop)
 }
 
 /// Shows all hosts that may vote.

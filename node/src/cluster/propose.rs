@@ -50,7 +50,9 @@ fn check(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), Refusal> {
         if let Some(mesh) = mesh {
             mesh.check_signatures(&entry.record)?;
         }
-        if let Record::TrustChanged { trust } | Record::KeyRotated { trust, .. } = &entry.record {
+        if let Record::TrustChanged { trust } | Record::OperatorsChanged { trust, .. } =
+            &entry.record
+        {
             let voters = &trust.document.voters;
             daemon.agent().keeps_quorum(|peer| !voters.contains_key(&peer))?;
         }

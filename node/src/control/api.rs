@@ -5,9 +5,12 @@
 
 use super::exit_code::Exit;
 use protocol::{
-    document::bundle::{OperatorSignature, SignedBundle, Source},
+    document::{
+        bundle::{SignedBundle, Source},
+        signatures::Endorsed,
+    },
     ledger::statistics::Grouping,
-    record::{operator_command::SignedOrder, trust_document::SignedTrust},
+    record::{operator_command::SignedOrder, proposal::Proposal, trust_document::SignedTrust},
     types::{
         document_key::DocumentKey,
         id::{IncidentId, Name},
@@ -57,8 +60,10 @@ pub enum Query {
     History,
     /// What an operator needs for signing.
     Mesh,
-    /// The signatures that a new operator key has to repeat.
+    /// The revisions that admins endorse when they change the operators.
     RevisionsInUse,
+    /// The changes that wait for a review.
+    Proposals,
     /// What these documents would change.
     Preview {
         sources: Vec<Source>,
@@ -112,8 +117,10 @@ pub enum Request {
     Order { order: SignedOrder },
     /// Changes which hosts may vote.
     ChangeTrust { trust: SignedTrust },
-    /// Replaces the key of an operator.
-    RotateKey { trust: SignedTrust, revisions: Vec<(u64, OperatorSignature)> },
+    /// Changes the operators, their keys, or the number of signatures.
+    ChangeOperators { trust: SignedTrust, endorsed: Endorsed },
+    /// Stores a change until enough operators have signed it.
+    Propose { proposal: Box<Proposal> },
     /// Keeps an invitation open for a moment. Returns the key of the browser that has used it.
     Invite { code: String },
     /// Pauses or resumes a job.
@@ -195,11 +202,7 @@ mod tests {
     #[test]
     fn signed_order_is_still_valid_after_a_json_round_trip() {
         let key = ed25519_dalek::SigningKey::from_bytes(&[1; 32]);
-        let trust = protocol::types::peer_info::Trust {
-            version: 1,
-            threshold: 1,
-            operators: vec![key.verifying_key().to_bytes()],
-        };
+        let trust = protocol::types::operators::Trust::of_admin(&key);
         let expires = Timestamp::from_millis(1_795_226_400_123);
         let order = Order { mesh: [1; 32], nonce: u64::MAX, expires, action: Action::Unfreeze };
         let request = Request::Order { order: order.sign(&key) };

@@ -23,10 +23,12 @@ pub enum Exit {
     Unavailable,
     /// 7: done, but a check doesn't pass.
     Degraded,
+    /// 8: proposed, but not done until more operators sign.
+    Pending,
 }
 
 impl Exit {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Done,
         Self::Failed,
         Self::Usage,
@@ -35,6 +37,7 @@ impl Exit {
         Self::Conflict,
         Self::Unavailable,
         Self::Degraded,
+        Self::Pending,
     ];
 
     pub const fn code(self) -> u8 {
@@ -47,6 +50,7 @@ impl Exit {
             Self::Conflict => 5,
             Self::Unavailable => 6,
             Self::Degraded => 7,
+            Self::Pending => 8,
         }
     }
 }
@@ -101,6 +105,7 @@ impl From<&Refusal> for Exit {
             | Refusal::Shadow { .. }
             | Refusal::AwaitingApproval { .. }
             | Refusal::NotApprover
+            | Refusal::Forbidden { .. }
             | Refusal::Backoff { .. }
             | Refusal::OnceOnly { .. }
             | Refusal::Quiescing { .. }
@@ -117,6 +122,7 @@ impl From<&Refusal> for Exit {
             | Refusal::RevisionConflict { .. }
             | Refusal::OldDocuments { .. }
             | Refusal::TrustRefused(_)
+            | Refusal::ProposalRefused { .. }
             | Refusal::QuorumLost { .. }
             | Refusal::AlreadyOpen { .. }
             | Refusal::IncidentOver { .. }
@@ -165,7 +171,7 @@ mod tests {
     #[test]
     fn exit_codes_keep_their_numbers() {
         let codes: Vec<u8> = Exit::ALL.into_iter().map(Exit::code).collect();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7]);
+        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
         for exit in Exit::ALL {
             assert_eq!(Exit::from(exit.code()), exit);
         }

@@ -58,6 +58,11 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::History => views::history(agent),
         Query::Mesh => json(&MeshView::of(agent, now).ok_or(Refusal::NotFounded)?)?,
         Query::RevisionsInUse => json(&ledger.revisions_in_use())?,
+        Query::Proposals => {
+            let with_state =
+                ledger.proposals().map(|open| (open, ledger.check_open(open, at).err()));
+            json(&with_state.collect::<Vec<_>>())?
+        }
         Query::Preview { sources } => json(&PreviewView::of(agent, sources))?,
         Query::Difference { from, to } => {
             let to = to.unwrap_or(latest);

@@ -77,8 +77,14 @@ impl Service for Operators {
             Request::ChangeTrust { trust } => {
                 change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
             }
-            Request::RotateKey { trust, revisions } => {
-                change_trust(daemon, trust.clone(), Record::KeyRotated { trust, revisions }).await
+            Request::ChangeOperators { trust, endorsed } => {
+                change_trust(daemon, trust.clone(), Record::OperatorsChanged { trust, endorsed })
+                    .await
+            }
+            Request::Propose { proposal } => {
+                let (position, outcome) = commit(daemon, Record::Proposed { proposal }).await?;
+                wait_applied(daemon, position).await;
+                effect(&outcome)
             }
             Request::Invite { code } => {
                 Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))

@@ -71,6 +71,7 @@ impl Stage {
     pub(super) fn hearten(&self, host: usize, arguments: &[&str]) -> anyhow::Result<String> {
         let mut command = Command::new(&self.program);
         command.arg("--data-dir").arg(self.data(host)).args(arguments).stdin(Stdio::null());
+        command.env("HEARTEN_OPERATOR_KEY", self.data(0).join("operator.key"));
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let running = self.curtain.start(&mut command)?;
         let Output { status, stdout, stderr } = running.wait_with_output()?;

@@ -16,6 +16,7 @@ impl From<SetupError> for Failure {
             SetupError::NoAddress | SetupError::BadAddress { .. } => Exit::Usage,
             SetupError::NoOperatorKey { .. }
             | SetupError::NotAKey { .. }
+            | SetupError::KeyUnusable { .. }
             | SetupError::Unanswered(JoinError::AnotherMesh { .. }) => Exit::NotAllowed,
             SetupError::Refused(refusal) => Exit::from(refusal),
             SetupError::Unavailable(_)

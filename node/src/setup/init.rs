@@ -8,16 +8,21 @@ use super::{
     SetupError, address,
     config::{Config, Http},
     data_dir::{self, DataDir},
-    departure_marker, operator_key, peer_info, pinned_trust,
+    departure_marker,
+    operator_key::OperatorKey,
+    peer_info, pinned_trust,
 };
 use crate::{durable_file, identity::PeerKey};
 use protocol::{
     codec,
     record::{
         Founding,
-        trust_document::{TrustChain, TrustDocument},
+        trust_document::{SignedTrust, TrustChain, TrustDocument},
     },
-    types::id::{Labels, Name, PeerId},
+    types::{
+        id::{Labels, Name, PeerId},
+        operators::Trust,
+    },
 };
 use std::{
     collections::BTreeSet,
@@ -64,26 +69,40 @@ pub struct Founded {
     pub operator_key: PathBuf,
 }
 
-/// Founds a mesh on this host.
+/// Like [`init_by`], for a mesh that is thrown away: its only key is in the data directory.
+pub fn init(data: &Path, mesh: &Name, options: &HostOptions) -> Result<Founded, SetupError> {
+    init_by(data, mesh, options, || {
+        let key = OperatorKey::create(&data_dir::operator_key_path(data), None)?;
+        Ok((Trust::of_admin(&super::operator_key::load(&key.path)?), key))
+    })
+}
+
+/// Founds a mesh on this host. `founder` returns the first operator. It is called after all checks,
+/// because it may create a key.
 ///
 /// # Errors
 /// [`SetupError::AlreadyAPeer`] if the directory already belongs to a host, or why something could
 /// not be created.
-pub fn init(data: &Path, mesh: &Name, options: &HostOptions) -> Result<Founded, SetupError> {
+pub fn init_by(
+    data: &Path,
+    mesh: &Name,
+    options: &HostOptions,
+    founder: impl FnOnce() -> Result<(Trust, OperatorKey), SetupError>,
+) -> Result<Founded, SetupError> {
     let config = options.config(None)?;
     let directory = DataDir::create(data)?;
     if directory.is_a_peer() {
         departure_marker::is_none(data)?;
         return Err(SetupError::AlreadyAPeer { path: data.to_owned() });
     }
+    let (operators, operator) = founder()?;
     // An interrupted founding starts again with new keys, because no other host knows the old ones.
     let key = PeerKey::generate();
     key.store(&data_dir::host_key_path(data))?;
-    let operator_key = data_dir::operator_key_path(data);
-    operator_key::create(data)?;
-    let operator = operator_key::load(&operator_key)?;
     let card = peer_info::first_card(&config, key.public_key());
-    let trust = TrustDocument::first(mesh.clone(), rand::random(), &operator, &card);
+    let document = Box::new(TrustDocument::new(mesh.clone(), rand::random(), operators, &card));
+    let trust =
+        SignedTrust { signatures: vec![operator.sign(&document.signed_bytes())?], document };
     let Ok(chain) = TrustChain::found(trust.clone()) else {
         unreachable!("the only operator has signed it")
     };
@@ -95,7 +114,7 @@ pub fn init(data: &Path, mesh: &Name, options: &HostOptions) -> Result<Founded, 
         peer: key.peer(),
         name: config.name,
         advertise: config.advertise,
-        operator_key,
+        operator_key: operator.path,
     })
 }
 
@@ -164,7 +183,7 @@ pub(super) mod tests {
             assert_eq!(mode(&data.join(secret)), 0o600, "{secret}");
         }
         let pem = std::fs::read_to_string(data.join("operator.key")).unwrap();
-        assert!(pem.starts_with("-----BEGIN PRIVATE KEY-----"));
+        assert!(pem.starts_with("-----BEGIN OPENSSH PRIVATE KEY-----"));
 
         let founding = waiting_founding(&data).unwrap().unwrap();
         assert_eq!(founding.peer.id, made.peer);
@@ -172,8 +191,8 @@ pub(super) mod tests {
         let trust = &founding.trust.document;
         assert_eq!(**trust, *pinned_trust::load(&data).unwrap().newest());
         assert!(trust.voters.contains_key(&made.peer));
-        let signer = operator_key::load(&made.operator_key).unwrap();
-        assert_eq!(trust.trust.operators, [signer.verifying_key().to_bytes()]);
+        let signer = crate::setup::operator_key::load(&made.operator_key).unwrap();
+        assert_eq!(trust.trust, Trust::of_admin(&signer));
         let key = PeerKey::load(&data_dir::host_key_path(&data)).unwrap().unwrap();
         assert_eq!(key.peer(), made.peer);
         assert_eq!(Config::load(&data).unwrap().name.as_str(), "db-1");

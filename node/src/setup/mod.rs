@@ -35,7 +35,7 @@ pub enum SetupError {
     #[error("{} is damaged: {reason}", path.display())]
     Damaged { path: PathBuf, reason: String },
     #[error(
-        "{} is no key file: name the operator's key that `hearten init` made (operator.key in the data directory of the first host) with --key",
+        "{} is no key file: name your operator key, or another Ed25519 key of OpenSSH, with --key",
         path.display()
     )]
     NotAKey { path: PathBuf },
@@ -88,10 +88,12 @@ pub enum SetupError {
     #[error("\"{text}\" is not a host's address: {reason}; write HOST:PORT")]
     BadAddress { text: String, reason: String },
     #[error(
-        "there is no operator's key at {}: name it with --key FILE or HEARTEN_OPERATOR_KEY, or do this on the host that founded the mesh",
+        "there is no operator's key at {}: name it with --key FILE or HEARTEN_OPERATOR_KEY; if it is lost, ask another admin to add a new one, or run `hearten operator recover NAME`",
         path.display()
     )]
     NoOperatorKey { path: PathBuf },
+    #[error("the key {} can't be used, because {why}", path.display())]
+    KeyUnusable { path: PathBuf, why: String },
     #[error(transparent)]
     Identity(#[from] crate::identity::IdentityError),
     #[error(transparent)]

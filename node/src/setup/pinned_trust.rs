@@ -82,9 +82,7 @@ mod tests {
         let first = load(data).unwrap();
         let key = operator_key::load(&founded.operator_key).unwrap();
         let mut second = first.clone();
-        let mut document = first.newest().clone();
-        document.trust.version = 2;
-        second.accept(document.clone().sign(&key)).unwrap();
+        second.accept(first.next().sign(&key)).unwrap();
         let pinned = PinnedTrust::new(first.clone());
         pinned.learn(data, &second).unwrap();
         assert_eq!((&*pinned.chain(), load(data).unwrap()), (&second, second.clone()));

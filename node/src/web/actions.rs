@@ -121,7 +121,7 @@ pub(super) async fn submit(shared: State<Arc<Shared>>, caller: Caller, body: Bod
     let order =
         codec::decode(&bytes(&form, "order")?).map_err(|error| bad_request(error.to_string()))?;
     let signature = OperatorSignature { key: key(&form)?, signature: bytes(&form, "signature")? };
-    let order = SignedOrder { order, signature };
+    let order = SignedOrder { order, signature, reviews: Vec::new() };
     // A forged order must not use up the quota that this host has at the leader.
     if name_of(&shared, order.signature.key).is_none() || !order.is_intact() {
         let why = "this browser may not take actions: ask an operator to run `hearten operator invite NAME`";

@@ -121,7 +121,9 @@ pub(super) fn not_found(what: &str, name: &str) -> ApiError {
 impl From<Failure> for ApiError {
     fn from(failure: Failure) -> Self {
         let status = match failure.exit_code {
-            Exit::Usage | Exit::Failed | Exit::Done | Exit::Degraded => StatusCode::BAD_REQUEST,
+            Exit::Usage | Exit::Failed | Exit::Done | Exit::Degraded | Exit::Pending => {
+                StatusCode::BAD_REQUEST
+            }
             Exit::NotFound => StatusCode::NOT_FOUND,
             Exit::NotAllowed => StatusCode::FORBIDDEN,
             Exit::Conflict => StatusCode::CONFLICT,

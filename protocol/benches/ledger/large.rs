@@ -84,8 +84,7 @@ impl Large {
     }
 
     pub(crate) fn trust(&self) -> Trust {
-        let operators = vec![operator().verifying_key().to_bytes()];
-        Trust { version: 1, threshold: 1, operators }
+        Trust::of_admin(&operator())
     }
 
     /// What the roster says of a peer.

@@ -100,7 +100,7 @@ impl AgentContext {
         }
         let facts = self.ledger.facts(peer, false)?;
         if facts.document.is_some_and(|document| !self.is_authorised(document)) {
-            return Err(Refusal::NotSigned { valid: 0, needed: self.trust.threshold });
+            return Err(Refusal::NotSigned { valid: 0, needed: self.trust.thresholds.documents });
         }
         Ok(facts)
     }

@@ -6,11 +6,8 @@
 
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{Document, ladder::is_made_of, parse::parse},
-    ledger::{
-        documents::{DocumentStore, Revision},
-        incident::Incident,
-    },
+    document::{Document, ladder::is_made_of, parse::parse, signatures::Endorsed},
+    ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
     types::{peer_info::Trust, refusal::Refusal},
 };
@@ -47,7 +44,7 @@ impl AgentContext {
         self.authorised.retain(|revision, _| wanted.contains(revision));
         for number in wanted {
             if !self.authorised.contains_key(&number)
-                && let Some(documents) = valid_documents(ledger.library(), number, &self.trust)
+                && let Some(documents) = valid_documents(ledger, number, &self.trust)
             {
                 self.authorised.insert(number, documents);
             }
@@ -117,23 +114,29 @@ impl AgentContext {
 ///
 /// The revisions that contain the texts must be signed too. So whoever deceives an operator about the
 /// list still cannot add a command.
-fn valid_documents(library: &DocumentStore, number: u64, trust: &Trust) -> Option<Vec<Document>> {
+fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Document>> {
     if number == 0 {
         return Some(Vec::new());
     }
+    let (library, none) = (ledger.library(), Endorsed::default());
+    let endorsed = ledger.mesh().map_or(&none, |mesh| &mesh.endorsed);
     let valid = library.valid_at(number);
-    let revision = library.revision_numbered(number).filter(|one| is_signed(one, trust))?;
+    let revision =
+        library.revision_numbered(number).filter(|one| is_signed(one, trust, endorsed))?;
     if valid.hash() != revision.bundle.bundle.valid {
         return None;
     }
     let mut documents = Vec::new();
     for (number, keys) in valid.by_revision() {
-        let Some(revision) = library.revision_numbered(number).filter(|one| is_signed(one, trust))
+        let Some(revision) =
+            library.revision_numbered(number).filter(|one| is_signed(one, trust, endorsed))
         else {
             continue;
         };
         let parsed = revision.bundle.bundle.sources.iter().filter_map(|source| parse(source).ok());
         let parsed = parsed.flatten().map(|parsed| parsed.document);
+        let scope = &revision.bundle.bundle.terms.scope;
+        let parsed = parsed.filter(|document| document.check_scope(scope).is_ok());
         documents.extend(parsed.filter(|document| keys.contains(&document.key())));
     }
     Some(documents)
@@ -141,11 +144,11 @@ fn valid_documents(library: &DocumentStore, number: u64, trust: &Trust) -> Optio
 
 /// Whether enough operators signed this revision. They signed its number too, so an old revision
 /// cannot get a new number.
-fn is_signed(revision: &Revision, trust: &Trust) -> bool {
+fn is_signed(revision: &Revision, trust: &Trust, endorsed: &Endorsed) -> bool {
     let bundle = &revision.bundle;
     revision.number == bundle.bundle.revision
         && revision.files == bundle.bundle.files_hash()
-        && bundle.is_authorised(trust)
+        && bundle.without_texts().is_authorised(&bundle.bundle.mesh, trust, endorsed)
 }
 
 #[cfg(test)]
@@ -154,7 +157,6 @@ mod tests {
     use crate::{
         agent::{AgentConfig, LocalPolicy},
         document::{bundle::Bundle, valid_documents::ValidDocuments},
-        ledger::Ledger,
         types::{
             id::{Name, PeerId, RaftId},
             peer_info::{PeerInfo, Run},
@@ -203,8 +205,7 @@ mod tests {
             version: "0.1.0".to_owned(),
             cell: 0,
         };
-        let operators = vec![operator().verifying_key().to_bytes()];
-        let trust = Trust { version: 1, threshold: 1, operators };
+        let trust = Trust::of_admin(&operator());
         let (policy, started) = (LocalPolicy::default(), BTreeSet::new());
         Agent::new(AgentConfig { card, trust, policy, ledger, started })
     }

@@ -460,7 +460,7 @@ pub(super) fn as_signed(context: &AgentContext, incident: &Incident) -> Result<(
     }
     // The replica only names the runbook. The signatures decide whether it may run here.
     if !context.plan_is_authorised(incident) {
-        let needed = context.trust.threshold;
+        let needed = context.trust.thresholds.documents;
         return Err(Refusal::NotSigned { valid: 0, needed });
     }
     if !plan.selector.fits(&affected.labels) {

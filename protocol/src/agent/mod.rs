@@ -350,7 +350,7 @@ impl Agent {
             self.context.let_incidents_finish();
             self.context.authorise_new_revisions();
         }
-        if applied.is_ok() && matches!(entry.record, Record::KeyRotated { .. }) {
+        if applied.is_ok() && matches!(entry.record, Record::OperatorsChanged { .. }) {
             // This host may have learned the new key before the signatures arrived.
             self.context.authorise_new_revisions();
             self.checks_of = None;

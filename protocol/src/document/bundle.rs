@@ -3,11 +3,13 @@
 //! The signature covers the text as the operator wrote it, not a re-encoding. It includes the mesh
 //! and the revision. So a bundle cannot be replayed later or in another mesh.
 
-use crate::types::peer_info::Trust;
-use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
+pub use super::signatures::{OperatorSignature, SignedRevision};
+
+use super::signatures::{Endorsed, Terms, sign_bytes};
+use crate::types::operators::Trust;
+use ed25519_dalek::SigningKey;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::collections::BTreeSet;
 
 /// Maximum size of a bundle, in bytes of source text.
 pub const BUNDLE_BYTES_MAX: usize = 4 << 20;
@@ -34,6 +36,7 @@ pub struct Bundle {
     /// The hash of the list of all documents that are valid after this revision:
     /// [`ValidDocuments::hash`](super::valid_documents::ValidDocuments::hash).
     pub valid: [u8; 32],
+    pub terms: Terms,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,19 +45,18 @@ pub struct SignedBundle {
     pub signatures: Vec<OperatorSignature>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OperatorSignature {
-    /// The operator's Ed25519 public key.
-    pub key: [u8; 32],
-    /// 64 bytes.
-    pub signature: Vec<u8>,
-}
-
 impl Bundle {
     /// Creates a bundle without a message, and without the hash of the valid documents. It can be
     /// validated, but not applied.
-    pub const fn new(mesh: [u8; 32], revision: u64, sources: Vec<Source>) -> Self {
-        Self { mesh, revision, sources, message: String::new(), valid: [0; 32] }
+    pub fn new(mesh: [u8; 32], revision: u64, sources: Vec<Source>) -> Self {
+        Self {
+            mesh,
+            revision,
+            sources,
+            message: String::new(),
+            valid: [0; 32],
+            terms: Terms::default(),
+        }
     }
 
     /// A hash of the message and all files with their lengths.
@@ -70,7 +72,12 @@ impl Bundle {
     }
 
     pub fn signed_bytes(&self) -> Vec<u8> {
-        signed_bytes(&self.mesh, self.revision, &self.files_hash(), &self.valid)
+        self.without_texts(Vec::new()).signed_bytes(&self.mesh)
+    }
+
+    fn without_texts(&self, signatures: Vec<OperatorSignature>) -> SignedRevision {
+        let (number, files, terms) = (self.revision, self.files_hash(), self.terms.clone());
+        SignedRevision { number, files, valid: self.valid, terms, signatures }
     }
 
     pub fn sign(self, key: &SigningKey) -> SignedBundle {
@@ -79,74 +86,20 @@ impl Bundle {
     }
 }
 
-/// What operators sign: a context, the mesh, the revision, the hash of its files, and the hash of the
-/// valid documents.
-pub(super) fn signed_bytes(
-    mesh: &[u8; 32],
-    revision: u64,
-    files: &[u8; 32],
-    valid: &[u8; 32],
-) -> Vec<u8> {
-    [b"hearten documents 1\n".as_slice(), mesh, &revision.to_be_bytes(), files, valid].concat()
-}
-
 impl SignedBundle {
-    /// The number of different operators in `trust` whose signatures are valid.
+    pub fn without_texts(&self) -> SignedRevision {
+        self.bundle.without_texts(self.signatures.clone())
+    }
+
+    /// The number of different authors in `trust` whose signatures are valid.
     pub fn valid_signatures(&self, trust: &Trust) -> u32 {
-        count_signers(&self.signatures, trust, &self.bundle.signed_bytes())
+        self.without_texts().valid_signatures(&self.bundle.mesh, trust)
     }
 
-    /// Whether enough operators in `trust` signed the bundle.
+    /// Whether enough authors in `trust` signed the bundle.
     pub fn is_authorised(&self, trust: &Trust) -> bool {
-        trust.threshold > 0 && self.valid_signatures(trust) >= trust.threshold
+        self.without_texts().is_authorised(&self.bundle.mesh, trust, &Endorsed::default())
     }
-}
-
-/// What operators have signed for a revision, without its texts.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SignedRevision {
-    pub number: u64,
-    pub files: [u8; 32],
-    pub valid: [u8; 32],
-    pub signatures: Vec<OperatorSignature>,
-}
-
-impl SignedRevision {
-    pub fn is_authorised(&self, mesh: &[u8; 32], trust: &Trust) -> bool {
-        let bytes = signed_bytes(mesh, self.number, &self.files, &self.valid);
-        count_signers(&self.signatures, trust, &bytes) >= trust.threshold.max(1)
-    }
-
-    /// Signs the same revision with another key.
-    pub fn countersign(&self, mesh: &[u8; 32], key: &SigningKey) -> OperatorSignature {
-        sign_bytes(key, &signed_bytes(mesh, self.number, &self.files, &self.valid))
-    }
-}
-
-/// The number of different operators in `trust` whose signatures are valid for these bytes.
-pub(crate) fn count_signers(signatures: &[OperatorSignature], trust: &Trust, bytes: &[u8]) -> u32 {
-    let signers: BTreeSet<[u8; 32]> = signatures
-        .iter()
-        .filter(|signature| trust.operators.contains(&signature.key))
-        .filter(|signature| signature_holds(signature, bytes))
-        .map(|signature| signature.key)
-        .collect();
-    u32::try_from(signers.len()).unwrap_or(u32::MAX)
-}
-
-pub(crate) fn sign_bytes(key: &SigningKey, bytes: &[u8]) -> OperatorSignature {
-    OperatorSignature {
-        key: key.verifying_key().to_bytes(),
-        signature: key.sign(bytes).to_bytes().to_vec(),
-    }
-}
-
-/// Whether the signature is valid for these bytes. The caller has to check whose key it is.
-pub(crate) fn signature_holds(signature: &OperatorSignature, bytes: &[u8]) -> bool {
-    let Ok(key) = VerifyingKey::from_bytes(&signature.key) else { return false };
-    let Ok(signature) = Signature::from_slice(&signature.signature) else { return false };
-    // Strict verification accepts a signature only in one form and for one key.
-    key.verify_strict(bytes, &signature).is_ok()
 }
 
 #[cfg(test)]
@@ -160,7 +113,7 @@ mod tests {
     }
 
     fn trust(key: &SigningKey) -> Trust {
-        Trust { version: 1, threshold: 1, operators: vec![key.verifying_key().to_bytes()] }
+        Trust::of_admin(key)
     }
 
     #[test]
@@ -192,7 +145,7 @@ mod tests {
         let mut twice = bundle().sign(&key);
         twice.signatures.push(twice.signatures[0].clone());
         let mut two_needed = trust(&key);
-        two_needed.threshold = 2;
+        two_needed.thresholds.documents = 2;
         assert_eq!(twice.valid_signatures(&two_needed), 1);
         assert!(!twice.is_authorised(&two_needed));
     }

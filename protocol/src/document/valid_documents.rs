@@ -5,8 +5,8 @@
 //! signature is still valid. The list itself is not sent, because every host can compute it.
 
 use super::{
-    bundle::{OperatorSignature, count_signers, signed_bytes},
     diff::{Change, ChangeKind},
+    signatures::{Endorsed, SignedRevision},
 };
 use crate::types::{document_key::DocumentKey, peer_info::Trust};
 use serde::{Deserialize, Serialize};
@@ -66,21 +66,16 @@ impl ValidDocuments {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignedList {
     pub valid: ValidDocuments,
-    /// 0 if there are no documents yet. Then nobody has signed the list.
-    pub revision: u64,
-    /// SHA-256 of the files of this revision.
-    pub files: [u8; 32],
-    pub signatures: Vec<OperatorSignature>,
+    /// The newest revision. `None` if there is none yet.
+    pub revision: Option<SignedRevision>,
 }
 
 impl SignedList {
     /// Whether enough operators signed exactly this list.
-    pub fn is_authorised(&self, mesh: &[u8; 32], trust: &Trust) -> bool {
-        if self.revision == 0 {
-            return self.valid == ValidDocuments::default();
-        }
-        let bytes = signed_bytes(mesh, self.revision, &self.files, &self.valid.hash());
-        count_signers(&self.signatures, trust, &bytes) >= trust.threshold.max(1)
+    pub fn is_authorised(&self, mesh: &[u8; 32], trust: &Trust, endorsed: &Endorsed) -> bool {
+        self.revision.as_ref().map_or(self.valid == ValidDocuments::default(), |revision| {
+            revision.valid == self.valid.hash() && revision.is_authorised(mesh, trust, endorsed)
+        })
     }
 }
 

@@ -15,7 +15,7 @@ const CHANGES_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signer {
     pub key: [u8; 32],
-    /// The name of a browser, or the first digits of the key.
+    /// The name of the operator or the browser, or the first digits of the key.
     pub name: String,
     pub is_browser: bool,
 }
@@ -36,7 +36,9 @@ word_enum! {
         CreateToken = "create-token",
         RemoveHost = "remove-host",
         ChangeTrust = "change-trust",
-        RotateKey = "rotate-key",
+        ChangeOperators = "change-operators",
+        Propose = "propose",
+        Reject = "reject",
     }
 }
 
@@ -79,12 +81,12 @@ pub(super) fn describe<'a>(record: &'a Record, roster: &Roster) -> Option<Descri
         Some((ChangeKind::Apply, bundle.bundle.revision.to_string(), &bundle.bundle.message))
     } else if let Record::TrustChanged { trust } = record {
         Some((ChangeKind::ChangeTrust, trust.document.trust.version.to_string(), ""))
+    } else if let Record::OperatorsChanged { trust, .. } = record {
+        Some((ChangeKind::ChangeOperators, trust.document.trust.version.to_string(), ""))
+    } else if let Record::Proposed { proposal } = record {
+        Some((ChangeKind::Propose, proposal.id(), ""))
     } else {
-        matches!(record, Record::KeyRotated { .. }).then_some((
-            ChangeKind::RotateKey,
-            String::new(),
-            "",
-        ))
+        None
     }
 }
 
@@ -111,6 +113,9 @@ fn describe_action<'a>(action: &'a Action, roster: &Roster) -> Description<'a> {
         Action::EndMaintenance { name } => (ChangeKind::EndMaintenance, name.to_string(), ""),
         Action::RunRunbook { runbook, peer, reason } => {
             (ChangeKind::RunRunbook, format!("{runbook} on {}", roster.name(*peer)), reason)
+        }
+        Action::RejectProposal { proposal, reason } => {
+            (ChangeKind::Reject, proposal.clone(), reason)
         }
         Action::EndAlert { alert, reason } => (ChangeKind::EndAlert, alert.to_string(), reason),
     }

@@ -9,6 +9,7 @@
 //! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them.
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`]: whether a repair may start.
+//! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
 //! - [`apply`]: one file for each family of records.
 
@@ -25,6 +26,8 @@ pub mod incident_store;
 pub mod jobs;
 pub mod members;
 pub mod outcome;
+mod permissions;
+pub mod proposals;
 pub mod recent_repairs;
 pub mod record_limits;
 pub mod repair_rules;
@@ -36,15 +39,11 @@ pub mod stream_offsets;
 mod voting;
 
 use crate::{
-    document::{MeshSettings, Selector, bundle::SignedBundle},
+    document::{MeshSettings, Selector},
     ledger::incident_store::IncidentStore,
-    record::{
-        Author, Entry, Position, Record, TokenGrant, TokenId, operator_command::SignedOrder,
-        trust_document::TrustChain,
-    },
+    record::{Author, Entry, Position, TokenGrant, TokenId, operator_command::SignedOrder},
     types::{
         id::{IncidentId, Labels, Name, PeerId},
-        peer_info::Trust,
         refusal::Refusal,
         time::Timestamp,
     },
@@ -55,72 +54,7 @@ use members::Roster;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mesh {
-    /// The hash of the first trust document.
-    pub id: [u8; 32],
-    pub trust: TrustChain,
-}
-
-impl Mesh {
-    pub fn name(&self) -> &Name {
-        &self.trust.newest().mesh
-    }
-
-    pub fn operators(&self) -> &Trust {
-        &self.trust.newest().trust
-    }
-
-    /// Describes the owner of a key.
-    pub fn signer(&self, key: [u8; 32]) -> changes::Signer {
-        let browser = self.trust.newest().browsers.iter().find(|(_, known)| **known == key);
-        let name = browser.map_or_else(
-            || data_encoding::HEXLOWER.encode(&key[..4]),
-            |(name, _)| name.to_string(),
-        );
-        changes::Signer { key, name, is_browser: browser.is_some() }
-    }
-
-    /// Checks that operators of this mesh have signed a record that needs their signatures. The
-    /// leader asks before it appends the record, and [`Ledger::apply`] asks again.
-    ///
-    /// # Errors
-    /// [`Refusal::NotSigned`] for documents, [`Refusal::OrderNotSigned`] for an order.
-    pub fn check_signatures(&self, record: &Record) -> Result<(), Refusal> {
-        if let Record::DocumentsApplied { bundle } = record {
-            return self.check_documents(bundle);
-        }
-        if let Record::Ordered { order } = record {
-            return self.check_order(order);
-        }
-        if let Record::TrustChanged { trust } | Record::KeyRotated { trust, .. } = record {
-            return self.trust.clone().accept(trust.clone()).map_err(Refusal::TrustRefused);
-        }
-        Ok(())
-    }
-
-    fn check_documents(&self, signed: &SignedBundle) -> Result<(), Refusal> {
-        // A signature for another mesh is not valid here, even if this mesh trusts the key.
-        let ours = signed.bundle.mesh == self.id;
-        let valid = if ours { signed.valid_signatures(self.operators()) } else { 0 };
-        if !ours || !signed.is_authorised(self.operators()) {
-            return Err(Refusal::NotSigned { valid, needed: self.operators().threshold });
-        }
-        Ok(())
-    }
-
-    fn check_order(&self, signed: &SignedOrder) -> Result<(), Refusal> {
-        let is_from_browser = signed.order.action.is_for_browsers()
-            && self.signer(signed.signature.key).is_browser
-            && signed.is_intact();
-        if signed.order.mesh != self.id
-            || !(is_from_browser || signed.is_authorised(self.operators()))
-        {
-            return Err(Refusal::OrderNotSigned);
-        }
-        Ok(())
-    }
-}
+pub use permissions::Mesh;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
@@ -164,6 +98,7 @@ pub struct Ledger {
     pub(crate) library: DocumentStore,
     pub(crate) incidents: IncidentStore,
     frozen: Option<Freeze>,
+    proposals: BTreeMap<String, proposals::OpenProposal>,
     spent_orders: BTreeMap<u64, Timestamp>,
     windows: BTreeMap<Name, MaintenanceWindow>,
     /// Set while too many peers are silent at once. Neighbors then do not act on silent peers.

@@ -12,7 +12,7 @@ use crate::{
         incident::CANDIDATES_MAX,
         jobs,
     },
-    record::Record,
+    record::{Record, proposal::Proposal},
     types::{
         alert::{self, AlertEvent},
         id::{LABEL_BYTES_MAX, LABELS_MAX},
@@ -69,16 +69,22 @@ pub fn check_size(record: &Record) -> Result<(), String> {
             limit("the trust document", codec::encode(trust).len(), "bytes", TRUST_BYTES_MAX)?;
             limit("the trust document", trust.signatures.len(), "signatures", SIGNATURES_MAX)
         }
-        Record::KeyRotated { trust, revisions } => {
+        Record::OperatorsChanged { trust, endorsed } => {
             limit(
-                "the list of signatures",
-                codec::encode(revisions).len(),
+                "the list of revisions",
+                codec::encode(endorsed).len(),
                 "bytes",
                 BUNDLE_BYTES_MAX,
             )?;
             check_size(&Record::TrustChanged { trust: trust.clone() })
         }
+        Record::Proposed { proposal } => check_size(&match (**proposal).clone() {
+            Proposal::Documents(bundle) => Record::DocumentsApplied { bundle },
+            Proposal::Order(order) => Record::Ordered { order },
+            Proposal::Trust(trust) => Record::TrustChanged { trust },
+        }),
         Record::Ordered { order } => {
+            limit("the order", order.reviews.len(), "signatures", SIGNATURES_MAX)?;
             limit("the order", codec::encode(order).len(), "bytes", ORDER_BYTES_MAX)
         }
         // All their fields have a fixed size.
@@ -128,6 +134,7 @@ fn check_documents(signed: &SignedBundle) -> Result<(), String> {
     let sources = signed.bundle.sources.iter();
     let bytes: usize = sources.map(|source| source.file.len() + source.text.len()).sum();
     limit("the set of documents", bytes, "bytes", BUNDLE_BYTES_MAX)?;
+    limit("the scope", signed.bundle.terms.scope.to_string().len(), "bytes", MESSAGE_BYTES_MAX)?;
     limit("the message", signed.bundle.message.len(), "bytes", MESSAGE_BYTES_MAX)?;
     limit("the set of documents", signed.signatures.len(), "signatures", SIGNATURES_MAX)
 }

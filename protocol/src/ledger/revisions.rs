@@ -25,14 +25,7 @@ impl Ledger {
             numbers.extend(library.valid_at(number).by_revision().into_keys());
         }
         let in_use = library.revisions().iter().filter(|one| numbers.contains(&one.number));
-        in_use
-            .map(|one| SignedRevision {
-                number: one.number,
-                files: one.files,
-                valid: one.bundle.bundle.valid,
-                signatures: one.bundle.signatures.clone(),
-            })
-            .collect()
+        in_use.map(|one| one.bundle.without_texts()).collect()
     }
 }
 
@@ -48,13 +41,8 @@ impl DocumentStore {
 
     /// The current list of valid documents, with its signature.
     pub fn signed_list(&self) -> SignedList {
-        let newest = self.revisions().last();
-        SignedList {
-            valid: self.valid_at(self.revision()),
-            revision: self.revision(),
-            files: newest.map_or([0; 32], |newest| newest.files),
-            signatures: newest.map(|newest| newest.bundle.signatures.clone()).unwrap_or_default(),
-        }
+        let revision = self.revisions().last().map(|newest| newest.bundle.without_texts());
+        SignedList { valid: self.valid_at(self.revision()), revision }
     }
 
     /// Creates the next revision from valid files, ready to be signed.

@@ -1,6 +1,7 @@
 //! The records of the Raft log. Each one is a fact, with the time and the peer that proposed it.
 
 pub mod operator_command;
+pub mod proposal;
 mod proposer;
 mod trigger;
 pub mod trust_document;
@@ -13,7 +14,7 @@ pub use proposer::Author;
 pub use trigger::{Failing, ProbeResult, StormCause, Trigger, WitnessReport};
 
 use crate::{
-    document::bundle::{OperatorSignature, SignedBundle},
+    document::{bundle::SignedBundle, signatures::Endorsed},
     record::{operator_command::SignedOrder, trust_document::SignedTrust},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -216,15 +217,18 @@ pub enum Record {
     Forgotten {
         jobs: Vec<Silence>,
     },
-    /// Operators changed who may vote, or who the operators are.
+    /// Admins changed the voters or the browsers.
     TrustChanged {
         trust: SignedTrust,
     },
-    /// An operator has a new key.
-    KeyRotated {
+    /// Admins changed the operators, their keys, or the number of signatures.
+    OperatorsChanged {
         trust: SignedTrust,
-        /// The new key's signatures of the revisions that are still in use.
-        revisions: Vec<(u64, OperatorSignature)>,
+        endorsed: Endorsed,
+    },
+    /// An operator proposes a change, or adds a signature that is not the last one.
+    Proposed {
+        proposal: Box<proposal::Proposal>,
     },
 }
 

@@ -9,13 +9,13 @@ use crate::{
     codec,
     document::{
         Selector,
-        bundle::{OperatorSignature, sign_bytes, signature_holds},
+        signatures::{OperatorSignature, count_signers, sign_bytes, signature_holds},
     },
     record::TokenGrant,
     types::{
         alert::AlertId,
         id::{IncidentId, Name, PeerId},
-        peer_info::Trust,
+        operators::{Risk, Scope, Trust},
         time::Timestamp,
     },
 };
@@ -83,9 +83,31 @@ pub enum Action {
         step: u32,
         until: Timestamp,
     },
+    RejectProposal {
+        proposal: String,
+        reason: String,
+    },
 }
 
 impl Action {
+    pub const fn risk(&self) -> Risk {
+        match self {
+            Self::Freeze { .. }
+            | Self::Deny { .. }
+            | Self::Acknowledge { .. }
+            | Self::RejectProposal { .. } => Risk::Stop,
+            Self::Unfreeze
+            | Self::Close { .. }
+            | Self::Approve { .. }
+            | Self::ApproveRequest { .. }
+            | Self::StartMaintenance { .. }
+            | Self::EndMaintenance { .. }
+            | Self::RunRunbook { .. }
+            | Self::EndAlert { .. } => Risk::Action,
+            Self::CreateToken(_) | Self::RemovePeer { .. } => Risk::Trust,
+        }
+    }
+
     /// Whether the key of a browser may sign this. It may not change who is in the mesh.
     pub const fn is_for_browsers(&self) -> bool {
         match self {
@@ -101,6 +123,7 @@ impl Action {
             Self::CreateToken(_)
             | Self::RemovePeer { .. }
             | Self::Approve { .. }
+            | Self::RejectProposal { .. }
             | Self::EndAlert { .. } => false,
         }
     }
@@ -121,6 +144,8 @@ pub struct Order {
 pub struct SignedOrder {
     pub order: Order,
     pub signature: OperatorSignature,
+    /// The signatures of reviewers, if the mesh requires more than one.
+    pub reviews: Vec<OperatorSignature>,
 }
 
 impl Order {
@@ -132,17 +157,24 @@ impl Order {
 
     pub fn sign(self, key: &SigningKey) -> SignedOrder {
         let signature = sign_bytes(key, &self.signed_bytes());
-        SignedOrder { order: self, signature }
+        SignedOrder { order: self, signature, reviews: Vec::new() }
     }
 }
 
 impl SignedOrder {
-    /// Whether an operator signed exactly this command.
-    ///
-    /// One signature is enough, because such a command cannot add new code. Documents can, so they
-    /// need as many signatures as [`Trust::threshold`] says.
+    pub fn signatures(&self) -> impl Iterator<Item = &OperatorSignature> {
+        std::iter::once(&self.signature).chain(&self.reviews)
+    }
+
+    /// The number of different signers who may give this order for these hosts.
+    pub fn valid_signatures(&self, trust: &Trust, scope: &Scope) -> u32 {
+        let counts = |key: &_| trust.permits(key, self.order.action.risk().role(), scope);
+        count_signers(self.signatures(), counts, &self.order.signed_bytes())
+    }
+
+    /// Whether enough operators of the whole mesh have signed exactly this command.
     pub fn is_authorised(&self, trust: &Trust) -> bool {
-        trust.operators.contains(&self.signature.key) && self.is_intact()
+        self.valid_signatures(trust, &Scope::MESH) >= trust.thresholds.of(self.order.action.risk())
     }
 
     /// Whether the signature is valid. The caller has to check whose key it is.
@@ -158,11 +190,7 @@ mod tests {
     #[test]
     fn altered_or_unauthorized_operator_command_is_rejected() {
         let key = SigningKey::from_bytes(&[1; 32]);
-        let trust = |key: &SigningKey| Trust {
-            version: 1,
-            threshold: 1,
-            operators: vec![key.verifying_key().to_bytes()],
-        };
+        let trust = Trust::of_admin;
         let order = Order {
             mesh: [1; 32],
             nonce: 7,

@@ -2,6 +2,7 @@
 
 use super::Record;
 use crate::{
+    document::signatures::OperatorSignature,
     record::operator_command::Action,
     types::id::{IncidentId, PeerId},
 };
@@ -31,7 +32,8 @@ impl Record {
             Self::Ordered { .. }
             | Self::DocumentsApplied { .. }
             | Self::TrustChanged { .. }
-            | Self::KeyRotated { .. } => Author::Operators,
+            | Self::Proposed { .. }
+            | Self::OperatorsChanged { .. } => Author::Operators,
             Self::PeerStarted { peer } => Author::Peer(peer.id),
             Self::PeerStopped { peer }
             | Self::PeerLeft { peer }
@@ -60,6 +62,21 @@ impl Record {
             | Self::LogKeepalive
             | Self::Withdrawn { .. }
             | Self::NotRebooted { .. } => Author::Leader,
+        }
+    }
+
+    /// The signatures of the operators behind this record. They are not verified here.
+    pub fn signatures(&self) -> Vec<&OperatorSignature> {
+        if let Self::Ordered { order } = self {
+            order.signatures().collect()
+        } else if let Self::DocumentsApplied { bundle } = self {
+            bundle.signatures.iter().collect()
+        } else if let Self::TrustChanged { trust } | Self::OperatorsChanged { trust, .. } = self {
+            trust.signatures.iter().collect()
+        } else if let Self::Proposed { proposal } = self {
+            proposal.signatures()
+        } else {
+            Vec::new()
         }
     }
 
@@ -94,6 +111,7 @@ impl Record {
                 | Action::StartMaintenance { .. }
                 | Action::EndMaintenance { .. }
                 | Action::RunRunbook { .. }
+                | Action::RejectProposal { .. }
                 | Action::EndAlert { .. } => None,
             },
             // An operation has a number of its own.
@@ -105,7 +123,8 @@ impl Record {
             | Self::PeerLeft { .. }
             | Self::DocumentsApplied { .. }
             | Self::TrustChanged { .. }
-            | Self::KeyRotated { .. }
+            | Self::OperatorsChanged { .. }
+            | Self::Proposed { .. }
             | Self::HostRebooted { .. }
             | Self::AlertEventsReceived { .. }
             | Self::JobEventsReceived { .. }

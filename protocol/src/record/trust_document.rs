@@ -1,6 +1,6 @@
 //! The trust document: the operators of a mesh, and the hosts that may vote.
 //!
-//! Each version is signed by the operators of an earlier one. So a host that knows one version can
+//! Each version is signed by the admins of an earlier one. So a host that knows one version can
 //! verify every later one, whoever sends it. The hash of the first version identifies the mesh.
 //!
 //! The first hosts join while no operator is present. So a join token can also admit voters, until
@@ -8,11 +8,12 @@
 
 use crate::{
     codec,
-    document::bundle::{OperatorSignature, count_signers, sign_bytes, signature_holds},
+    document::signatures::{OperatorSignature, count_signers, sign_bytes, signature_holds},
     record::operator_command::{Action, SignedOrder},
     types::{
         id::{Name, PeerId},
-        peer_info::{PeerInfo, Trust},
+        operators::{Role, Scope, Trust},
+        peer_info::PeerInfo,
     },
 };
 use ed25519_dalek::SigningKey;
@@ -28,6 +29,9 @@ pub struct TrustDocument {
     pub mesh: Name,
     /// Random, so that two meshes of the same operator are different.
     pub nonce: [u8; 16],
+    /// The hash of the last version that changed the operators. So a host that shows an admin a forged
+    /// history gets a signature that the real mesh refuses.
+    pub continues: [u8; 32],
     /// The operators, and the version of this document. The first version is 1.
     pub trust: Trust,
     /// The hosts that may vote, with their public keys.
@@ -56,7 +60,7 @@ pub struct TokenVote {
 }
 
 /// Stored and sent as part of a refusal, so add new variants only at the end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum TrustError {
     #[error("the trust document belongs to another mesh")]
     OtherMesh,
@@ -70,6 +74,12 @@ pub enum TrustError {
     UnprovenVote,
     #[error("the trust document names no host that may vote")]
     NoVoters,
+    #[error("nothing was changed, because {0}")]
+    Invalid(String),
+    #[error(
+        "the trust document is based on other operators than the current ones: try again on another host"
+    )]
+    OtherHistory,
 }
 
 impl TrustDocument {
@@ -80,13 +90,24 @@ impl TrustDocument {
         operator: &SigningKey,
         founder: &PeerInfo,
     ) -> SignedTrust {
-        let operators = vec![operator.verifying_key().to_bytes()];
-        let trust = Trust { version: 1, threshold: 1, operators };
-        let voters = BTreeMap::from([(founder.id, founder.public_key)]);
-        Self { mesh, nonce, trust, voters, browsers: BTreeMap::new() }.sign(operator)
+        Self::new(mesh, nonce, Trust::of_admin(operator), founder).sign(operator)
     }
 
-    fn signed_bytes(&self) -> Vec<u8> {
+    /// Like [`TrustDocument::first`], but with any operators, and not signed yet.
+    pub fn new(mesh: Name, nonce: [u8; 16], trust: Trust, founder: &PeerInfo) -> Self {
+        let voters = BTreeMap::from([(founder.id, founder.public_key)]);
+        Self { mesh, nonce, continues: [0; 32], trust, voters, browsers: BTreeMap::new() }
+    }
+
+    /// Checks that a mesh can work with this document.
+    pub fn validate(&self) -> Result<(), TrustError> {
+        if self.voters.is_empty() {
+            return Err(TrustError::NoVoters);
+        }
+        self.trust.validate(&self.browsers).map_err(TrustError::Invalid)
+    }
+
+    pub fn signed_bytes(&self) -> Vec<u8> {
         let mut bytes = b"hearten trust 1\n".to_vec();
         bytes.extend(codec::encode(self));
         bytes
@@ -112,15 +133,13 @@ impl TokenVote {
         bytes
     }
 
-    /// Whether an operator in `trust` created the token for voters, and the token admits this host.
+    /// Whether the admins in `trust` created the token for voters, and the token admits this host.
     fn is_valid(&self, mesh: &[u8; 32], trust: &Trust) -> bool {
         let order = &self.order.order;
         let Action::CreateToken(grant) = &order.action else { return false };
         let signature =
             OperatorSignature { key: grant.verifying_key, signature: self.signature.clone() };
-        // One operator signs a token. This is not enough if several have to sign the document.
-        trust.threshold <= 1
-            && order.mesh == *mesh
+        order.mesh == *mesh
             && grant.votes_under == Some(trust.version)
             && self.order.is_authorised(trust)
             && signature_holds(&signature, &Self::signed_bytes(self.peer, &self.public_key))
@@ -128,10 +147,21 @@ impl TokenVote {
 }
 
 impl SignedTrust {
-    fn check_signatures(&self, trust: &Trust) -> Result<(), TrustError> {
-        let valid = count_signers(&self.signatures, trust, &self.document.signed_bytes());
-        let needed = trust.threshold.max(1);
-        if valid >= needed { Ok(()) } else { Err(TrustError::NotSigned { valid, needed }) }
+    pub(crate) fn check_signatures(&self, trust: &Trust) -> Result<(), TrustError> {
+        let bytes = self.document.signed_bytes();
+        let is_admin = |key: &_| trust.permits(key, Role::Admin, &Scope::MESH);
+        let recovers = |key: &[u8; 32]| trust.recovery_key == Some(*key);
+        let valid = count_signers(&self.signatures, is_admin, &bytes);
+        let needed = trust.thresholds.trust;
+        // The history names all signers, so none of them may be forged.
+        if !self.signatures.iter().all(|signature| signature_holds(signature, &bytes)) {
+            return Err(TrustError::NotSigned { valid: 0, needed });
+        }
+        if valid >= needed || self.signatures.iter().any(|one| recovers(&one.key)) {
+            Ok(())
+        } else {
+            Err(TrustError::NotSigned { valid, needed })
+        }
     }
 }
 
@@ -149,6 +179,7 @@ pub struct TrustChain {
 impl TrustChain {
     /// The operators of the first version sign it themselves.
     pub fn found(first: SignedTrust) -> Result<Self, TrustError> {
+        first.document.validate()?;
         first.check_signatures(&first.document.trust)?;
         Ok(Self { first, later: Vec::new(), by_token: Vec::new() })
     }
@@ -161,16 +192,31 @@ impl TrustChain {
         &self.later.last().unwrap_or(&self.first).document
     }
 
-    /// Whether this key has signed the newest version.
-    pub fn is_signed_by(&self, key: [u8; 32]) -> bool {
-        let alone = Trust { version: 0, threshold: 1, operators: vec![key] };
-        self.later.last().unwrap_or(&self.first).check_signatures(&alone).is_ok()
+    fn newest_first(&self) -> impl Iterator<Item = &TrustDocument> {
+        self.later.iter().rev().chain([&self.first]).map(|signed| &*signed.document)
+    }
+
+    /// The last version that changed the operators.
+    fn operators_since(&self) -> &TrustDocument {
+        let newest = self.newest();
+        let same =
+            self.newest_first().take_while(|one| one.trust.has_same_operators(&newest.trust));
+        same.last().unwrap_or(newest)
+    }
+
+    /// The name of the operator who has or had this key.
+    pub fn owner(&self, key: &[u8; 32]) -> Option<&str> {
+        self.newest_first().find_map(|TrustDocument { trust, .. }| {
+            let recovery = (trust.recovery_key == Some(*key)).then_some("recovery key");
+            trust.operator(key).map(|(name, _)| name.as_str()).or(recovery)
+        })
     }
 
     /// The next version, with the hosts that may vote now. An operator can change it, and has to sign it.
     pub fn next(&self) -> TrustDocument {
         let mut next = TrustDocument { voters: self.voters(), ..self.newest().clone() };
         next.trust.version += 1;
+        next.continues = self.operators_since().mesh_id();
         next
     }
 
@@ -214,12 +260,13 @@ impl TrustChain {
             return Err(TrustError::Old { found, known });
         }
         next.check_signatures(&newest.trust)?;
-        if document.voters.is_empty() {
-            return Err(TrustError::NoVoters);
+        document.validate()?;
+        let since = self.operators_since();
+        if document.continues != since.mesh_id() {
+            return Err(TrustError::OtherHistory);
         }
         // A version is only needed as a proof if it changed the operators.
-        let before = self.later.iter().rev().nth(1).unwrap_or(&self.first);
-        if !self.later.is_empty() && before.document.trust.has_same_operators(&newest.trust) {
+        if since.trust.version != known {
             self.later.pop();
         }
         self.later.push(next);
@@ -279,40 +326,55 @@ mod tests {
     }
 
     fn document(version: u64, operator: u8) -> TrustDocument {
-        let operators = vec![key(operator).verifying_key().to_bytes()];
         TrustDocument {
             mesh: Name::parse("prod").unwrap(),
             nonce: [1; 16],
-            trust: Trust { version, threshold: 1, operators },
+            continues: [0; 32],
+            trust: Trust { version, ..Trust::of_admin(&key(operator)) },
             voters: BTreeMap::from([(PeerId::from_random(version), [1; 32])]),
             browsers: BTreeMap::new(),
         }
+    }
+
+    fn after(chain: &TrustChain, version: u64, operator: u8) -> TrustDocument {
+        TrustDocument { continues: chain.next().continues, ..document(version, operator) }
+    }
+
+    #[test]
+    fn signature_for_a_forged_history_is_refused() {
+        let mut real = TrustChain::found(document(1, 1).sign(&key(1))).unwrap();
+        let forged = TrustChain::found(document(1, 7).sign(&key(7))).unwrap();
+        assert_eq!(real.accept(forged.next().sign(&key(1))), Err(TrustError::OtherHistory));
     }
 
     #[test]
     fn chain_accepts_only_newer_versions_of_its_operators() {
         let mut chain = TrustChain::found(document(1, 1).sign(&key(1))).unwrap();
         let unsigned = Err(TrustError::NotSigned { valid: 0, needed: 1 });
-        assert_eq!(chain.accept(document(2, 2).sign(&key(2))), unsigned);
-        chain.accept(document(2, 2).sign(&key(1))).unwrap();
-        assert_eq!(chain.accept(document(3, 1).sign(&key(1))), unsigned, "no longer an operator");
-        chain.accept(document(3, 2).sign(&key(2))).unwrap();
+        assert_eq!(chain.accept(after(&chain, 2, 2).sign(&key(2))), unsigned);
+        chain.accept(after(&chain, 2, 2).sign(&key(1))).unwrap();
+        assert_eq!(
+            chain.accept(after(&chain, 3, 1).sign(&key(1))),
+            unsigned,
+            "no longer an operator"
+        );
+        chain.accept(after(&chain, 3, 2).sign(&key(2))).unwrap();
         let old = Err(TrustError::Old { found: 2, known: 3 });
-        assert_eq!(chain.accept(document(2, 2).sign(&key(2))), old);
+        assert_eq!(chain.accept(after(&chain, 2, 2).sign(&key(2))), old);
         let other = TrustDocument { nonce: [2; 16], ..document(4, 2) };
         assert_eq!(chain.accept(other.sign(&key(2))), Err(TrustError::OtherMesh));
-        assert_eq!(*chain.newest(), document(3, 2));
+        assert_eq!(*chain.newest(), after(&chain, 3, 2));
     }
 
     #[test]
     fn chain_stays_short_and_can_be_verified_elsewhere() {
         let mut chain = TrustChain::found(document(1, 1).sign(&key(1))).unwrap();
         for version in 2..10 {
-            chain.accept(document(version, 1).sign(&key(1))).unwrap();
+            chain.accept(after(&chain, version, 1).sign(&key(1))).unwrap();
         }
         for version in 10..20 {
             chain
-                .accept(document(version, 2).sign(&key(if version == 10 { 1 } else { 2 })))
+                .accept(after(&chain, version, 2).sign(&key(if version == 10 { 1 } else { 2 })))
                 .unwrap();
         }
         assert_eq!(chain.later.len(), 2);
@@ -328,15 +390,15 @@ mod tests {
     fn chain_learns_newer_versions_but_not_from_removed_operators() {
         let first = TrustChain::found(document(1, 1).sign(&key(1))).unwrap();
         let mut newer = first.clone();
-        newer.accept(document(2, 2).sign(&key(1))).unwrap();
-        newer.accept(document(3, 2).sign(&key(2))).unwrap();
+        newer.accept(after(&newer, 2, 2).sign(&key(1))).unwrap();
+        newer.accept(after(&newer, 3, 2).sign(&key(2))).unwrap();
         let mut known = first.clone();
         assert_eq!(known.learn(&newer), Ok(true));
         assert_eq!(known, newer);
         assert_eq!((known.learn(&newer), known.learn(&first)), (Ok(false), Ok(false)));
         // The first operator was removed in version 2, and continues version 1.
         let mut fork = first;
-        fork.accept(document(4, 1).sign(&key(1))).unwrap();
+        fork.accept(after(&fork, 4, 1).sign(&key(1))).unwrap();
         assert!(matches!(known.learn(&fork), Err(TrustError::NotSigned { .. })));
         assert_eq!(known, newer);
     }

@@ -7,6 +7,7 @@ pub mod id;
 pub mod incident_state;
 pub mod job;
 pub mod member;
+pub mod operators;
 pub mod outcome;
 pub mod peer_info;
 pub mod perfdata;

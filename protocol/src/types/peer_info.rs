@@ -1,26 +1,10 @@
-//! What a host reports about itself when it joins or starts, and the operators that it trusts.
+//! What a host reports about itself when it joins or starts.
 
 use crate::types::id::{Labels, Name, PeerId, RaftId};
 use ed25519_dalek::{Signature, VerifyingKey};
 use serde::{Deserialize, Serialize};
 
-/// The operators whose signatures allow documents to take effect. Every host stores this when it
-/// joins.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Trust {
-    pub version: u64,
-    /// The number of different operators who must sign.
-    pub threshold: u32,
-    /// The operators' Ed25519 public keys.
-    pub operators: Vec<[u8; 32]>,
-}
-
-impl Trust {
-    /// Whether the same signatures are valid for both versions.
-    pub fn has_same_operators(&self, other: &Self) -> bool {
-        self.threshold == other.threshold && self.operators == other.operators
-    }
-}
+pub use super::operators::Trust;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerInfo {

@@ -259,7 +259,7 @@ fn surgeon_gets_no_repair_while_frozen_or_without_a_trusted_signature() {
     assigned(&mut driver, 1);
     let waiting = asks(&driver, 2).expect("it may").expect("it waits");
     let mut trust = crate::common::trust();
-    trust.operators = vec![[9; 32]];
+    trust.operators.clear();
     driver.configure(3, trust, protocol::agent::LocalPolicy::default());
     driver.settle();
     assert!(matches!(asks(&driver, 3), Err(Refusal::NotSigned { .. })), "{:?}", asks(&driver, 3));

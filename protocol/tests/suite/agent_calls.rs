@@ -182,7 +182,7 @@ const USUAL: &str = "web-2: check \"web\" fails";
 fn notifier_command_runs_only_if_the_leader_trusts_its_signature() {
     let program = "[[notifier]]\nname = \"ops\"\nkind = \"command\"\nrun = [\"page\"]\n";
     let mut driver = Driver::with(3, &documents("ops", program));
-    let other = Trust { operators: vec![key(99).verifying_key().to_bytes()], ..trust() };
+    let other = Trust::of_admin(&key(99));
     driver.configure(1, other, LocalPolicy::default());
     driver.elect(1);
     driver.fails(2);

@@ -3,7 +3,7 @@
 use crate::common::{
     Mesh,
     driver::{Driver, Effect},
-    failing, id, name, next_revision, ordered, stranger, trust, trust_in,
+    failing, id, name, next_revision, ordered, stranger, trust,
 };
 use protocol::{
     agent::{Input, LocalPolicy, Output},
@@ -54,7 +54,11 @@ fn recorded(driver: &mut Driver, incident: IncidentId) {
 #[test]
 fn documents_without_a_trusted_signature_are_not_executed() {
     let mut driver = Driver::of(3);
-    driver.configure(2, trust_in(&[stranger()]), LocalPolicy::default());
+    driver.configure(
+        2,
+        protocol::types::operators::Trust::of_admin(&stranger()),
+        LocalPolicy::default(),
+    );
     driver.fails(2);
     driver.pass(10_000);
     open(&mut driver, 2);

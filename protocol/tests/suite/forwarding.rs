@@ -47,7 +47,18 @@ fn table() -> Vec<(Record, bool, bool)> {
         (Record::PeerLeft { peer: id(2) }, true, false),
         (Record::DocumentsApplied { bundle: signed(1, "") }, true, false),
         (Record::TrustChanged { trust: founding().trust }, true, false),
-        (Record::KeyRotated { trust: founding().trust, revisions: Vec::new() }, true, false),
+        (
+            Record::OperatorsChanged { trust: founding().trust, endorsed: Default::default() },
+            true,
+            false,
+        ),
+        (
+            Record::Proposed {
+                proposal: Box::new(protocol::record::proposal::Proposal::Trust(founding().trust)),
+            },
+            true,
+            false,
+        ),
         (Record::Opened { peer: id(2), trigger: failing(1) }, false, true),
         (Record::EvidenceTaken { incident, evidence: evidence_by(2) }, true, false),
         (
@@ -128,7 +139,8 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::Operated { .. }
             | Record::Withdrawn { .. }
             | Record::TrustChanged { .. }
-            | Record::KeyRotated { .. }
+            | Record::OperatorsChanged { .. }
+            | Record::Proposed { .. }
             | Record::NotRebooted { .. } => {}
         }
     }

@@ -208,10 +208,13 @@ fn records() -> Vec<(&'static str, Record)> {
         ("withdrawn", Record::Withdrawn { incident, attempt: 3, reason: "late".to_owned() }),
         ("trust", Record::TrustChanged { trust: trust_of(2, &[1, 2]) }),
         (
-            "key-rotated",
-            Record::KeyRotated {
-                trust: trust_of(3, &[1]),
-                revisions: vec![(1, self::order().signature)],
+            "operators-changed",
+            Record::OperatorsChanged { trust: trust_of(3, &[1]), endorsed: Default::default() },
+        ),
+        (
+            "proposed",
+            Record::Proposed {
+                proposal: Box::new(protocol::record::proposal::Proposal::Order(self::order())),
             },
         ),
     ]

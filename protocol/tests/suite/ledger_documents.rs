@@ -36,8 +36,12 @@ fn bundle_without_a_valid_operator_signature_is_refused() {
 fn duplicate_signatures_of_one_operator_count_once() {
     let mut founding = crate::common::founding();
     let mut trust = founding.trust.document;
-    trust.trust.threshold = 2;
-    trust.trust.operators.push(stranger().verifying_key().to_bytes());
+    (trust.trust.thresholds.trust, trust.trust.thresholds.documents) = (2, 2);
+    let second = protocol::types::operators::Trust::founded_by(
+        name("bob"),
+        stranger().verifying_key().to_bytes(),
+    );
+    trust.trust.operators.extend(second.operators);
     founding.trust = trust.clone().sign(&operator());
     let mut mesh = Mesh::unfounded();
     let refusal = mesh.refused(1, Record::Founded(founding.clone())).to_string();

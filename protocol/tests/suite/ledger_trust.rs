@@ -51,7 +51,9 @@ fn token_admits_voters_until_three_hosts_may_vote() {
     assert_eq!(voters(&mesh), [1, 4]);
     let chain = &mesh.ledger.mesh().expect("founded").trust;
     let mut foreign = chain.clone();
-    assert_eq!(foreign.accept(trust_of(2, &[1])), Ok(()));
+    let mut next = chain.next();
+    next.voters.remove(&id(4));
+    assert_eq!(foreign.accept(next.sign(&operator())), Ok(()));
     assert!(!foreign.may_vote(id(4)), "the new version names all voters");
 }
 
@@ -61,7 +63,8 @@ fn token_for_members_or_for_an_older_version_admits_no_voter() {
     join(&mut mesh, 2, 77);
     assert_eq!(voters(&mesh), [1]);
     let mut mesh = with_token(Some(1));
-    mesh.done(1, Record::TrustChanged { trust: trust_of(2, &[1]) });
+    let trust = mesh.ledger.next_trust().expect("a mesh").sign(&operator());
+    mesh.done(1, Record::TrustChanged { trust });
     join(&mut mesh, 2, 77);
     assert_eq!(voters(&mesh), [1]);
 }

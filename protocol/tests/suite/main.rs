@@ -51,6 +51,7 @@ mod ledger_is_total;
 mod ledger_jobs;
 mod ledger_limits;
 mod ledger_membership;
+mod ledger_operators;
 mod ledger_retention;
 mod ledger_storm;
 mod ledger_streams;

@@ -28,8 +28,7 @@ pub(crate) fn operator() -> SigningKey {
 }
 
 pub(crate) fn trust() -> Trust {
-    let operators = vec![operator().verifying_key().to_bytes()];
-    Trust { version: 1, threshold: 1, operators }
+    Trust::of_admin(&operator())
 }
 
 pub(crate) fn order(mesh: [u8; 32], nonce: u64, action: Action) -> SignedOrder {

@@ -132,9 +132,8 @@ pub async fn commit(running: &Running, by: &Foundation, documents: Vec<Source>) 
     for place in &by.places[1..] {
         records.push(Record::PeerJoined { token: TOKEN, peer: place.card.clone(), vote: None });
     }
-    let first = running.look(|agent| agent.ledger().mesh().map(|mesh| mesh.trust.newest().clone()));
+    let first = running.look(|agent| agent.ledger().mesh().map(|mesh| mesh.trust.next()));
     let mut trust = first.context("the mesh is founded")?;
-    trust.trust.version += 1;
     trust.voters = by.places.iter().map(|place| (place.peer, place.card.public_key)).collect();
     records.push(Record::TrustChanged { trust: trust.sign(&by.operator) });
     let bundle = DocumentStore::default().next_bundle(by.mesh, documents).sign(&by.operator);

@@ -50,6 +50,7 @@ mod strangers;
 mod surgeons;
 mod taken;
 mod takeover;
+mod team;
 mod top;
 mod unusual;
 mod up;

@@ -90,7 +90,7 @@ fn rotated_key_replaces_the_old_one_and_repairs_continue() -> Result<()> {
     mesh[0].refused(&["operator", "rotate", &mesh.key()], 5, &["name a new file"])?;
     let public = mesh[0].ok(&["operator", "rotate", &new])?;
     ensure!(mesh[0].ok(&["operator", "key", "--key", &new])? == public);
-    mesh[0].refused(&["freeze", "--reason", "theft"], 4, &["doesn't belong to an operator"])?;
+    mesh[0].refused(&["freeze", "--reason", "theft"], 4, &["key of admin was revoked"])?;
     Host::new(&mesh.folder(), "h5")?.refused(
         &["join", token.trim(), "--name", "h5"],
         4,

@@ -30,7 +30,7 @@ impl Shown {
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct KeyOption {
-    /// The operator's key. Default: operator.key in the data directory.
+    /// Your key, or its public key if ssh-agent has it. Default: ~/.config/hearten/operator.key.
     #[arg(long, value_name = "FILE", env = "HEARTEN_OPERATOR_KEY")]
     pub key: Option<PathBuf>,
 }

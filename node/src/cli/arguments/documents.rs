@@ -24,6 +24,9 @@ pub struct ChangeOptions {
     /// Show what would change, and change nothing.
     #[arg(long)]
     pub dry_run: bool,
+    /// Change nothing until another author approves it with `hearten review`.
+    #[arg(long, conflicts_with = "dry_run")]
+    pub propose: bool,
     /// The reason for the change, shown by `hearten document history`.
     #[arg(short, long, value_parser = parse_message, default_value = "", hide_default_value = true)]
     pub message: String,

@@ -40,10 +40,15 @@ pub struct HostArguments {
 }
 
 #[derive(Debug, Clone, Args)]
-pub struct MeshName {
+pub struct NewMesh {
     /// The name of a new mesh.
     #[arg(long, env = "HEARTEN_MESH", default_value = "mesh", value_parser = parse_name)]
     pub mesh: Name,
+    /// Your name as the first operator of a new mesh.
+    #[arg(long, env = "SUDO_USER", hide_env_values = true, default_value = "admin")]
+    pub operator: String,
+    #[command(flatten)]
+    pub key: KeyOption,
 }
 
 #[derive(Debug, Clone, Args)]
@@ -51,7 +56,7 @@ pub struct InitOptions {
     #[command(flatten)]
     pub host: HostArguments,
     #[command(flatten)]
-    pub mesh: MeshName,
+    pub mesh: NewMesh,
 }
 
 /// Where the join token is.
@@ -83,7 +88,7 @@ pub struct UpOptions {
     #[command(flatten)]
     pub host: HostArguments,
     #[command(flatten)]
-    pub mesh: MeshName,
+    pub mesh: NewMesh,
 }
 
 #[derive(Debug, Subcommand)]

@@ -15,14 +15,15 @@ pub use documents::{
 };
 pub use host::{
     DebugCommand, DemoOptions, DemoServiceOptions, GuardOptions, HostArguments, HostCommand,
-    InitOptions, JoinOptions, StatusOptions, TokenArguments, TokenCommand, TokenOptions, UpOptions,
+    InitOptions, JoinOptions, NewMesh, StatusOptions, TokenArguments, TokenCommand, TokenOptions,
+    UpOptions,
 };
 pub use incidents::{ExplainOptions, IncidentCommand, IncidentListOptions, Since};
 pub use integrations::{
     AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,
 };
-pub use operators::OperatorCommand;
+pub use operators::{NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions};
 
 use crate::setup::data_dir;
 use clap::{Parser, Subcommand};
@@ -93,6 +94,8 @@ pub enum Command {
     },
     /// Check documents, sign them, and make them the next revision.
     Apply(ApplyOptions),
+    /// List, read, approve or reject changes that wait for more signatures.
+    Review(ReviewOptions),
     /// List, compare, check and restore documents.
     Document {
         #[command(subcommand)]
@@ -199,7 +202,7 @@ pub enum Command {
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Replace the operator key, and let browsers take actions.
+    /// Manage operators, their keys and their browsers.
     Operator {
         #[command(subcommand)]
         command: OperatorCommand,

@@ -1,16 +1,30 @@
-//! The commands for the keys of operators.
+//! The commands for operators and reviews.
 
-use super::common::{KeyOption, Shown};
-use clap::Subcommand;
-use protocol::types::{id::Name, time::parse_span};
+use super::{
+    common::{KeyOption, Shown},
+    values::{parse_message, parse_one_label},
+};
+use crate::setup::operator_key::parse_public;
+use clap::{Args, Subcommand};
+use protocol::types::{id::Name, operators::Role, time::parse_span};
 use std::{path::PathBuf, time::Duration};
 
 #[derive(Debug, Subcommand)]
 pub enum OperatorCommand {
-    /// Print your public key, which runbooks use to name approvers.
-    Key(KeyOption),
-    /// List the operator key and the browsers that may take actions.
+    /// Print your public key. An admin needs it to add you.
+    Key {
+        /// Create the key if it doesn't exist.
+        #[arg(long)]
+        create: bool,
+        #[command(flatten)]
+        key: KeyOption,
+    },
+    /// List the operators and browsers, and how many signatures a change needs.
     List(Shown),
+    /// Add an operator.
+    Add(NewOperator),
+    /// Set how many operators must sign a change.
+    Require(ThresholdOptions),
     /// Print a link and a QR code that let one browser take actions, and wait until it is used.
     Invite {
         /// The name of the person or the device. An earlier browser with this name is replaced.
@@ -26,19 +40,94 @@ pub enum OperatorCommand {
         #[command(flatten)]
         key: KeyOption,
     },
-    /// Take away the rights of a browser.
+    /// Remove an operator or a browser. Their documents stay valid.
     Remove {
         #[arg(value_parser = Name::parse)]
         name: Name,
         #[command(flatten)]
         key: KeyOption,
     },
-    /// Replace your key. The old one, its join tokens and all browsers stop working at once.
+    /// Replace your key. The old one and its join tokens stop working at once.
     Rotate {
         /// The file for the new key. It is created if it doesn't exist.
-        #[arg(value_name = "NEW_FILE")]
-        new: PathBuf,
+        #[arg(value_name = "NEW_FILE", required_unless_present = "recovery_key")]
+        new: Option<PathBuf>,
+        /// Replace the recovery key instead, and print the new one.
+        #[arg(long, conflicts_with = "new")]
+        recovery_key: bool,
         #[command(flatten)]
         key: KeyOption,
     },
+    /// Replace a lost key with the one in --key, which is created if it doesn't exist. Reads the
+    /// recovery key from the terminal or from standard input.
+    Recover {
+        /// The operator whose key is lost.
+        #[arg(value_parser = Name::parse)]
+        name: Name,
+        #[command(flatten)]
+        key: KeyOption,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct NewOperator {
+    /// The name of the person.
+    #[arg(value_parser = Name::parse)]
+    pub name: Name,
+    /// The output of their `hearten operator key`, their public SSH key, or a file with one of them.
+    #[arg(value_parser = parse_key)]
+    pub public_key: [u8; 32],
+    /// One of viewer, approver, author and admin. Each role includes the ones before it.
+    #[arg(long, value_parser = parse_role)]
+    pub role: Role,
+    /// The role applies only to hosts with this label. Can be repeated for different labels.
+    #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
+    pub scope: Vec<(String, String)>,
+    /// Replace the key, the role and the scope of an existing operator.
+    #[arg(long)]
+    pub replace: bool,
+    #[command(flatten)]
+    pub key: KeyOption,
+}
+
+#[derive(Debug, Args)]
+pub struct ThresholdOptions {
+    /// Approvers, to approve a step, run a runbook, close an incident, unfreeze, or change maintenance.
+    #[arg(long, value_name = "COUNT", required_unless_present_any = ["documents", "trust"])]
+    pub actions: Option<u32>,
+    /// Authors, to change documents.
+    #[arg(long, value_name = "COUNT")]
+    pub documents: Option<u32>,
+    /// Admins, to change operators, voters and hosts.
+    #[arg(long, value_name = "COUNT")]
+    pub trust: Option<u32>,
+    #[command(flatten)]
+    pub key: KeyOption,
+}
+
+#[derive(Debug, Args)]
+pub struct ReviewOptions {
+    /// The proposal to show. Default: list all.
+    pub id: Option<String>,
+    /// Sign it. With the last signature, the change takes effect.
+    #[arg(long, requires = "id")]
+    pub approve: bool,
+    /// Reject it, or withdraw your own.
+    #[arg(long, value_name = "REASON", requires = "id", conflicts_with = "approve", value_parser = parse_message)]
+    pub reject: Option<String>,
+    #[command(flatten)]
+    pub key: KeyOption,
+    #[command(flatten)]
+    pub shown: Shown,
+}
+
+fn parse_role(text: &str) -> Result<Role, &'static str> {
+    let found = Role::WORDS.into_iter().find(|(word, _)| *word == text);
+    found.map(|(_, role)| role).ok_or("the roles are viewer, approver, author and admin")
+}
+
+fn parse_key(text: &str) -> Result<[u8; 32], &'static str> {
+    parse_public(text).or_else(|| parse_public(&std::fs::read_to_string(text).ok()?)).ok_or(
+        "this is neither a public Ed25519 key nor a file with one: `hearten operator key --create` prints one",
+    )
 }

@@ -27,7 +27,8 @@ const KEYS: &str = "↑↓ Enter details  a approve  d deny  k ack  c close  f (
 
 struct Top<'a> {
     session: &'a Session,
-    key: KeyOption,
+    /// Why no actions are possible, if there is no key.
+    key: Result<KeyOption, Failure>,
     /// The state of the mesh in one line, or why it is unknown.
     headline: String,
     is_frozen: bool,
@@ -49,6 +50,8 @@ pub(super) fn run(session: &Session, key: KeyOption) -> Result<(), Failure> {
             "this command needs a terminal: use `hearten status` in scripts",
         ));
     }
+    // A passphrase can't be typed in full-screen mode.
+    let key = session.operator(key.clone()).and_then(|one| Ok(one.key.prepare()?)).map(|()| key);
     let mut top = Top {
         session,
         key,
@@ -178,7 +181,7 @@ impl Top<'_> {
                 (KeyCode::Char(letter), Some(typed)) => typed.push(letter),
                 (KeyCode::Backspace, Some(typed)) => drop(typed.pop()),
                 (KeyCode::Enter, typed) if typed.as_ref().is_none_or(|typed| !typed.is_empty()) => {
-                    self.session.order(&self.session.operator(self.key.clone())?, action)?;
+                    self.session.order(&self.session.operator(self.key.clone()?)?, action)?;
                     self.message = "Done.".to_owned();
                     return Ok(());
                 }

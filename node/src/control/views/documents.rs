@@ -75,6 +75,10 @@ pub(crate) fn history(agent: &Agent) -> Value {
     let row = |revision: &Revision| {
         let bundle = &revision.bundle;
         let keys = bundle.signatures.iter().map(|one| data_encoding::HEXLOWER.encode(&one.key));
+        let names = bundle
+            .signatures
+            .iter()
+            .filter_map(|one| Some(agent.ledger().mesh()?.signer(one.key).name));
         let changes = revision.changes.iter().map(
             |change| json!({ "change": change.kind.as_str(), "document": change.key.to_string() }),
         );
@@ -84,6 +88,7 @@ pub(crate) fn history(agent: &Agent) -> Value {
             // The host where the operator ran the command.
             "by": agent.ledger().roster().name(revision.by),
             "signed_by": keys.collect::<Vec<_>>(),
+            "operators": names.collect::<Vec<_>>(),
             // What the operator says about the change. It can be empty.
             "message": bundle.bundle.message,
             "files": bundle.bundle.sources.iter().map(|source| &source.file).collect::<Vec<_>>(),

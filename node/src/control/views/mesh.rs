@@ -4,6 +4,7 @@ use super::{SCHEMA, list, peer::Role};
 use crate::control::api::Failure;
 use protocol::{
     agent::Agent,
+    document::signatures::Endorsed,
     ledger::outcome::{Effect, Outcome},
     record::trust_document::TrustChain,
     types::{
@@ -13,15 +14,6 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TrustView {
-    pub version: u64,
-    /// How many operators must sign documents.
-    pub threshold: u32,
-    /// The operators' public keys, in hexadecimal.
-    pub operators: Vec<String>,
-}
 
 /// What an operator needs for signing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +25,7 @@ pub struct MeshView {
     pub revision: u64,
     /// The log's time, which decides when orders expire.
     pub now: Timestamp,
-    pub trust: TrustView,
+    pub endorsed: Endorsed,
     /// The trust document with its signatures.
     pub chain: TrustChain,
     /// The hosts in it that are no longer members.
@@ -44,18 +36,14 @@ pub struct MeshView {
 impl MeshView {
     pub fn of(agent: &Agent, now: Now) -> Option<Self> {
         let mesh = agent.ledger().mesh()?;
-        let (trust, hex) = (mesh.operators(), &data_encoding::HEXLOWER);
+
         Some(Self {
             schema: SCHEMA,
             mesh: mesh.name().to_string(),
-            id: hex.encode(&mesh.id),
+            id: data_encoding::HEXLOWER.encode(&mesh.id),
             revision: agent.ledger().library().revision(),
             now: agent.log_now(now),
-            trust: TrustView {
-                version: trust.version,
-                threshold: trust.threshold,
-                operators: trust.operators.iter().map(|key| hex.encode(key)).collect(),
-            },
+            endorsed: mesh.endorsed.clone(),
             chain: mesh.trust.clone(),
             web_url: agent.ledger().settings().web_url,
             departed: mesh

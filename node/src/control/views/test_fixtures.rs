@@ -112,11 +112,7 @@ impl Sample {
     /// Three hosts without a problem. This agent has not heard from web-2 yet.
     pub(crate) fn quiet() -> Self {
         let operator = SigningKey::from_bytes(&[9; 32]);
-        let trust = Trust {
-            version: 1,
-            threshold: 1,
-            operators: vec![operator.verifying_key().to_bytes()],
-        };
+        let trust = Trust::of_admin(&operator);
         let first = card(1, "db-1", "db", "a");
         let agent = Agent::new(AgentConfig {
             card: first.clone(),

@@ -130,6 +130,8 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::CreateToken => "created a join token",
         ChangeKind::RemoveHost => "removed host",
         ChangeKind::ChangeTrust => "changed voters or browsers, version",
-        ChangeKind::RotateKey => "replaced the previous operator key",
+        ChangeKind::ChangeOperators => "changed the operators, version",
+        ChangeKind::Propose => "signed proposal",
+        ChangeKind::Reject => "rejected proposal",
     }
 }

@@ -84,17 +84,19 @@ table! {
     APPROVE = "approve";
     /// After this time, the incident is handed over to a person.
     within: DURATION, default = "1h";
-    /// The operators that can approve it: the first 8 or more digits of their keys, as shown by
-    /// `hearten operator key`. Default: all operators.
-    by: Value::List(&OPERATOR, 32), example = "[\"3f9a01c2\"]";
+    /// Who can approve it: names as in `hearten operator list`, or the first 8 or more digits of keys.
+    /// Default: all approvers.
+    by: Value::List(&OPERATOR, 32), example = "[\"anna\"]";
     /// An approval from a browser is not enough. The step also needs `hearten approve`.
     command_line: Value::Boolean, default = "false";
 }
 
-const OPERATOR: Value =
-    Value::Text(&Form::new("8 or more hexadecimal digits of an operator's key", |text| {
-        no_reason(text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
-    }));
+const OPERATOR: Value = Value::Text(&Form::new("the name or the key of an operator", |text| {
+    no_reason(
+        crate::types::id::Name::parse(text).is_ok()
+            || (text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())),
+    )
+}));
 
 table! {
     /// An HTTP request. It carries the incident and the attempt as its `Idempotency-Key`.

@@ -5,7 +5,6 @@ use crate::{
     ledger::{
         Ledger,
         alerts::{Alerts, Firing, TOLD_WITHIN},
-        apply::approvals::short,
         incident::{Fact, Incident},
         outcome::{Context, Effect, Outcome},
     },
@@ -27,7 +26,7 @@ impl Ledger {
         &mut self,
         context: &Context,
         id: AlertId,
-        operator: [u8; 32],
+        operator: &str,
         reason: &str,
     ) -> Outcome {
         let fires = |firing: &Firing| firing.fires_at(context.at);
@@ -44,7 +43,7 @@ impl Ledger {
             .map(|incident| incident.id)
             .collect();
         for one in by_it {
-            let fact = Fact::AlertEnded(id, short(operator), reason.to_owned());
+            let fact = Fact::AlertEnded(id, operator.to_owned(), reason.to_owned());
             self.incidents.still_open(one)?.note(context.at, context.by, fact);
         }
         Ok(Effect::Done)

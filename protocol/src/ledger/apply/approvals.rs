@@ -95,7 +95,10 @@ impl IncidentStore {
             return Err(nothing);
         }
         let key = HEXLOWER.encode(&operator.key);
-        if !approve.by.is_empty() && !approve.by.iter().any(|by| key.starts_with(by.as_str())) {
+        let is_named = |by: &String| {
+            by.eq_ignore_ascii_case(&operator.name) || (by.len() >= 8 && key.starts_with(by))
+        };
+        if !approve.by.is_empty() && !approve.by.iter().any(is_named) {
             return Err(Refusal::NotApprover);
         }
         Ok(question.step)
@@ -193,9 +196,4 @@ impl DocumentStore {
         let (runbook, reason) = (runbook.clone(), reason.to_owned());
         Ok(Trigger::Operator { runbook, check, reason, since })
     }
-}
-
-/// The beginning of an operator's key, which identifies the operator in the timeline.
-pub(in crate::ledger) fn short(operator: [u8; 32]) -> String {
-    HEXLOWER.encode(&operator[..4])
 }

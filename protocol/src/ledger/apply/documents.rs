@@ -4,7 +4,7 @@ use crate::{
     document::{
         Document, JobProbe, Jobs, Probe,
         bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle},
-        diff::difference,
+        diff::{Change, difference},
         parse::part::Parsed,
         problem::{Problem, Problems, quoted},
         validate::{parse_bundle, validate},
@@ -59,6 +59,39 @@ impl Ledger {
         })
     }
 
+    /// Checks everything about the next revision but its signatures. Returns the documents after it.
+    pub(super) fn check_revision(
+        &self,
+        bundle: &Bundle,
+    ) -> Result<(BTreeMap<DocumentKey, Document>, Vec<Change>), Refusal> {
+        let (current, number) = (self.library.revision(), bundle.revision);
+        if number != current + 1 {
+            return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
+        }
+        let documents = self
+            .read_documents(bundle)
+            .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
+        self.roster.agentless_hosts_are_free(&documents)?;
+        let changes = difference(&self.library.documents, &documents);
+        let scope = &bundle.terms.scope;
+        for Change { key, .. } in &changes {
+            for document in self.library.documents.get(key).into_iter().chain(documents.get(key)) {
+                document.check_scope(scope).map_err(|why| Refusal::Forbidden {
+                    why: format!(
+                        "{key} is not limited to {scope}, because {why}: ask an author of the whole mesh to apply it"
+                    ),
+                })?;
+            }
+        }
+        let mut valid = self.library.valid_at(current);
+        valid.change(number, &changes, bundle.files_hash());
+        if valid.hash() != bundle.valid {
+            let problem = "the signed list of valid documents is not that of this mesh: apply the documents from another host, because this one may be compromised";
+            return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
+        }
+        Ok((documents, changes))
+    }
+
     pub(super) fn apply_documents(&mut self, context: &Context, bundle: &SignedBundle) -> Outcome {
         let mesh = self.mesh.as_ref().ok_or(Refusal::NotFounded)?;
         let size: usize = bundle.bundle.sources.iter().map(|source| source.text.len()).sum();
@@ -66,23 +99,9 @@ impl Ledger {
             return Err(Refusal::too_large("the documents' text", BUNDLE_BYTES_MAX));
         }
         mesh.check_documents(bundle)?;
-        let current = self.library.revision();
-        let number = bundle.bundle.revision;
-        if number != current + 1 {
-            return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
-        }
-        let documents = self
-            .read_documents(&bundle.bundle)
-            .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
-        self.roster.agentless_hosts_are_free(&documents)?;
-        let changes = difference(&self.library.documents, &documents);
-        let files = bundle.bundle.files_hash();
-        let mut valid = self.library.valid_at(current);
-        valid.change(number, &changes, files);
-        if valid.hash() != bundle.bundle.valid {
-            let problem = "the signed list of valid documents is not that of this mesh: apply the documents from another host, because this one may be compromised";
-            return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
-        }
+        let (documents, changes) = self.check_revision(&bundle.bundle)?;
+        let (number, files) = (bundle.bundle.revision, bundle.bundle.files_hash());
+        self.complete_proposal(&bundle.bundle.signed_bytes());
         let library = &mut self.library;
         for change in &changes {
             if documents.contains_key(&change.key) {

@@ -16,6 +16,7 @@ pub mod notification_routing;
 pub(crate) mod notifier_failures;
 pub mod operator_commands;
 pub mod reboots;
+mod reviews;
 pub(crate) mod severity;
 pub mod silent_peers;
 mod storm_brake;
@@ -152,8 +153,11 @@ impl Ledger {
             Record::Withdrawn { incident, attempt, reason } => {
                 self.withdraw(context, (*incident, *attempt), reason)
             }
-            Record::TrustChanged { trust } => self.change_trust(trust, &[]),
-            Record::KeyRotated { trust, revisions } => self.change_trust(trust, revisions),
+            Record::TrustChanged { trust } => self.change_trust(trust, None),
+            Record::OperatorsChanged { trust, endorsed } => {
+                self.change_trust(trust, Some(endorsed))
+            }
+            Record::Proposed { proposal } => self.propose(context, proposal),
         }
     }
 

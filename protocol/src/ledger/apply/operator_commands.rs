@@ -1,6 +1,7 @@
 //! Applies the signed orders of operators, such as freeze, approve and close.
 
 use crate::{
+    document::Selector,
     ledger::{
         Freeze, Ledger, MaintenanceWindow, Token,
         changes::{Change, Signer, describe},
@@ -8,10 +9,10 @@ use crate::{
         outcome::{Context, Effect, Outcome},
     },
     record::{
-        Record,
+        Record, Trigger,
         operator_command::{Action, SignedOrder},
     },
-    types::refusal::Refusal,
+    types::{id::PeerId, operators::Scope, refusal::Refusal},
 };
 
 pub const REASON_BYTES_MAX: usize = 1_000;
@@ -22,7 +23,7 @@ const BROWSER_ORDER_LIFETIME: std::time::Duration = std::time::Duration::from_se
 impl Ledger {
     pub(in crate::ledger) fn order(&mut self, context: &Context, signed: &SignedOrder) -> Outcome {
         let mesh = self.mesh.as_ref().ok_or(Refusal::NotFounded)?;
-        mesh.check_order(signed)?;
+        mesh.check_order(signed, &self.scope_of(&signed.order.action))?;
         let order = &signed.order;
         if context.at > order.expires {
             return Err(Refusal::OrderExpired { expired: order.expires });
@@ -36,10 +37,56 @@ impl Ledger {
             return Err(Refusal::NotAllowed { by: context.by, why });
         }
         let effect = self.carry_out(context, signed, &signer)?;
+        self.complete_proposal(&order.signed_bytes());
         // An expired order is refused anyway, so its nonce can be dropped.
         self.spent_orders.retain(|_, expires| *expires >= context.at);
         self.spent_orders.insert(order.nonce, order.expires);
         Ok(effect)
+    }
+
+    /// The hosts that an order affects.
+    pub(super) fn scope_of(&self, action: &Action) -> Scope {
+        let host = |peer: &PeerId| {
+            self.roster.member(*peer).map_or(Scope::MESH, |member| Scope(member.labels.clone()))
+        };
+        let hosts = |peers: &[PeerId], selector: &Selector| {
+            peers.iter().map(host).reduce(Scope::union).unwrap_or_else(|| selector.scope())
+        };
+        let window = |name| self.windows.get(name).map(|one| hosts(&one.peers, &one.selector));
+        let scope = match action {
+            Action::Close { incident, .. }
+            | Action::Approve { incident }
+            | Action::ApproveRequest { incident, .. }
+            | Action::Deny { incident, .. }
+            | Action::Acknowledge { incident } => {
+                // Ladders, storms, notifiers and votes concern more than one host.
+                let about_host = self.incidents.all.get(incident).filter(|one| {
+                    one.ladder().is_none()
+                        && (one.plan.is_some()
+                            || matches!(
+                                one.trigger,
+                                Trigger::Check { .. }
+                                    | Trigger::Job { .. }
+                                    | Trigger::Silent { .. }
+                            ))
+                });
+                about_host.map(|one| host(&one.peer))
+            }
+            Action::RunRunbook { peer, .. } => Some(host(peer)),
+            Action::StartMaintenance { name, peers, selector, .. } => {
+                Some(window(name).into_iter().fold(hosts(peers, selector), Scope::union))
+            }
+            Action::EndMaintenance { name } => window(name),
+            Action::RejectProposal { proposal, .. } => {
+                self.proposals.get(proposal).map(|open| self.scope_of_proposal(&open.proposal))
+            }
+            Action::CreateToken(_)
+            | Action::RemovePeer { .. }
+            | Action::Freeze { .. }
+            | Action::Unfreeze
+            | Action::EndAlert { .. } => None,
+        };
+        scope.unwrap_or(Scope::MESH)
     }
 
     /// Whether the order with this nonce was carried out. Nonces are kept until the order has
@@ -55,13 +102,8 @@ impl Ledger {
         else {
             return;
         };
-        // Everything but orders is signed with the operator key, of which there is only one.
-        let key = if let Record::Ordered { order } = record {
-            Some(&order.signature.key)
-        } else {
-            mesh.operators().operators.first()
-        };
-        let operator = key.map(|key| mesh.signer(*key).name).unwrap_or_default();
+        let names = record.signatures().into_iter().map(|one| mesh.signer(one.key).name);
+        let operator = names.collect::<Vec<_>>().join(", ");
         let (at, host, reason) = (context.at, context.by, reason.to_owned());
         self.changes.add(Change { at, operator, host, kind, subject, reason });
     }
@@ -130,7 +172,10 @@ impl Ledger {
             }
             Action::EndAlert { alert, reason } => {
                 let reason = bounded(reason)?;
-                self.end_alert(context, *alert, operator.key, &reason)
+                self.end_alert(context, *alert, &operator.name, &reason)
+            }
+            Action::RejectProposal { proposal, reason } => {
+                self.reject(proposal, operator, bounded(reason)?)
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Founding, joining, and changes of the trust document: who belongs to the mesh, and who may vote.
 
 use crate::{
-    document::bundle::OperatorSignature,
+    document::signatures::Endorsed,
     ledger::{
         Ledger, Mesh,
         incident::Subject,
@@ -9,7 +9,7 @@ use crate::{
     },
     record::{
         Founding, TokenId, Trigger,
-        trust_document::{SignedTrust, TokenVote, TrustChain},
+        trust_document::{SignedTrust, TokenVote, TrustChain, TrustError},
     },
     types::{peer_info::PeerInfo, refusal::Refusal},
 };
@@ -24,7 +24,7 @@ impl Ledger {
         }
         let trust = TrustChain::found(founding.trust.clone()).map_err(Refusal::TrustRefused)?;
         self.roster.admit(&self.library, context.at, &founding.peer)?;
-        self.mesh = Some(Mesh { id: trust.mesh_id(), trust });
+        self.mesh = Some(Mesh { id: trust.mesh_id(), trust, endorsed: Endorsed::default() });
         Ok(Effect::Done)
     }
 
@@ -78,12 +78,12 @@ impl Ledger {
         Ok(done)
     }
 
-    /// Accepts a new version of the trust document. If it replaces a key, `signatures` must keep all
+    /// Accepts a new version of the trust document. If the operators change, `endorsed` must keep all
     /// documents valid that are in use.
     pub(super) fn change_trust(
         &mut self,
         trust: &SignedTrust,
-        signatures: &[(u64, OperatorSignature)],
+        endorsed: Option<&Endorsed>,
     ) -> Outcome {
         for (peer, key) in &trust.document.voters {
             // Otherwise, a version could give a vote to a host that never joined.
@@ -97,27 +97,20 @@ impl Ledger {
         let is_rotation = !mesh.operators().has_same_operators(operators);
         mesh.trust.accept(trust.clone()).map_err(Refusal::TrustRefused)?;
         if is_rotation {
-            let mut in_use = self.revisions_in_use();
-            for revision in &mut in_use {
-                let new = signatures.iter().find(|(number, _)| *number == revision.number);
-                revision.signatures.extend(new.map(|(_, signature)| signature.clone()));
-                if !revision.is_authorised(&mesh.id, operators) {
-                    let base = signatures.last().map_or(0, |(number, _)| *number);
-                    return Err(Refusal::RevisionConflict {
-                        base,
-                        current: self.library.revision(),
-                    });
-                }
+            if let Some(endorsed) = endorsed {
+                mesh.endorsed.clone_from(endorsed);
             }
-            for revision in &mut self.library.revisions {
-                if let Some(signed) = in_use.iter().find(|signed| signed.number == revision.number)
-                {
-                    revision.bundle.signatures.clone_from(&signed.signatures);
-                }
+            let mut in_use = self.revisions_in_use().into_iter();
+            if mesh.endorsed.hash() != operators.endorsed
+                || !in_use.all(|one| one.is_authorised(&mesh.id, operators, &mesh.endorsed))
+            {
+                let why = "documents were applied meanwhile: run the command again".to_owned();
+                return Err(Refusal::TrustRefused(TrustError::Invalid(why)));
             }
             // A thief of the old key may have created tokens.
             self.tokens.retain(|_, token| token.order.is_authorised(operators));
         }
+        self.complete_proposal(&trust.document.signed_bytes());
         self.mesh = Some(mesh);
         Ok(Effect::Done)
     }

@@ -102,6 +102,8 @@ words! {
     QuorumLost => "quorum-lost",
     NotConfirmed => "not-confirmed",
     NameDescribed => "name-described",
+    Forbidden => "forbidden",
+    ProposalRefused => "proposal-refused",
 }
 
 #[cfg(test)]

@@ -287,6 +287,11 @@ pub enum Refusal {
         "a [[host]] document describes {name}, so its token must be for this name: create one with `hearten token create --name {name}`"
     )]
     NameDescribed { name: Name },
+    /// The signer is known, but doesn't have the role or the scope, or was removed.
+    #[error("{why}")]
+    Forbidden { why: String },
+    #[error("this proposal can't be used, because {why}")]
+    ProposalRefused { why: String },
 }
 
 impl Refusal {

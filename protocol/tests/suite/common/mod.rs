@@ -145,13 +145,8 @@ pub(crate) fn stranger() -> SigningKey {
     key(201)
 }
 
-pub(crate) fn trust_in(operators: &[SigningKey]) -> Trust {
-    let operators = operators.iter().map(|key| key.verifying_key().to_bytes()).collect();
-    Trust { version: 1, threshold: 1, operators }
-}
-
 pub(crate) fn trust() -> Trust {
-    trust_in(&[operator()])
+    Trust::of_admin(&operator())
 }
 
 pub(crate) fn peer_key(n: u64) -> SigningKey {
@@ -194,6 +189,9 @@ pub(crate) fn founding() -> Founding {
 pub(crate) fn trust_of(version: u64, voters: &[u64]) -> SignedTrust {
     let mut trust = TrustDocument::first(name("test"), [9; 16], &operator(), &card(1)).document;
     trust.trust.version = version;
+    if version > 1 {
+        trust.continues = *MESH;
+    }
     trust.voters = voters.iter().map(|n| (id(*n), card(*n).public_key)).collect();
     trust.sign(&operator())
 }

@@ -1,0 +1,129 @@
+//! Describes a proposal for its reviewer.
+//!
+//! The text shows everything that a signature would cover. The agent only supplies the old state and
+//! the names of hosts, so it can't hide a line.
+
+use super::{documents, format::table, session::Session};
+use crate::control::{
+    Exit, Failure, Query,
+    views::{MeshView, PreviewView, StatusView},
+};
+use data_encoding::HEXLOWER;
+use protocol::{
+    document::{bundle::Bundle, parse::parse, source_text::written},
+    record::{
+        TokenGrant, operator_command::Action, proposal::Proposal, trust_document::TrustDocument,
+    },
+    types::{document_key::DocumentKey, id::PeerId, operators::Operator},
+};
+use similar::TextDiff;
+
+pub(super) fn describe(
+    session: &Session,
+    mesh: &MeshView,
+    proposal: &Proposal,
+) -> Result<String, Failure> {
+    let status: StatusView = session.ask_for(Query::Status)?;
+    let host = |id: &PeerId| {
+        let row = status.hosts.iter().find(|row| row.id == *id);
+        row.map_or_else(|| id.to_string(), |row| format!("{} ({id})", row.name))
+    };
+    Ok(match proposal {
+        Proposal::Documents(signed) => revision(session, &signed.bundle)?,
+        Proposal::Trust(signed) => {
+            compare(&trust(&mesh.chain.next(), host), &trust(&signed.document, host))
+        }
+        Proposal::Order(signed) => {
+            let action = table::one_line(&action(&signed.order.action, host));
+            format!("{action}\nthis order expires at {}\n", signed.order.expires)
+        }
+    })
+}
+
+/// All lines of both texts, with `-` before removed lines and `+` before new ones.
+fn compare(old: &str, new: &str) -> String {
+    let diff = TextDiff::from_lines(old, new);
+    diff.iter_all_changes().map(|line| format!("{} {line}", line.tag())).collect()
+}
+
+fn revision(session: &Session, bundle: &Bundle) -> Result<String, Failure> {
+    let preview: PreviewView =
+        session.ask_for(Query::Preview { sources: bundle.sources.clone() })?;
+    let current = |key: DocumentKey| match session.ask(Query::Document { key }) {
+        Ok(document) => Ok(document["text"].as_str().unwrap_or_default().to_owned()),
+        Err(failure) if failure.exit_code == Exit::NotFound => Ok(String::new()),
+        Err(failure) => Err(failure),
+    };
+    let mut text = format!("revision {}:\n", bundle.revision);
+    text.extend(preview.changes.iter().map(documents::touch));
+    text.extend(preview.warnings.iter().map(|warning| format!("warning: {warning}\n")));
+    for source in &bundle.sources {
+        let texts = written(source);
+        if parse(source).is_ok_and(|parsed| parsed.len() == texts.len()) {
+            for (key, new) in texts {
+                text += &format!("\n{}", compare(&current(key)?, &new.text));
+            }
+        } else {
+            // The file can't be split into its documents.
+            text += &format!("\n{}", compare("", &source.text));
+        }
+    }
+    Ok(text)
+}
+
+fn trust(document: &TrustDocument, host: impl Fn(&PeerId) -> String) -> String {
+    let TrustDocument { mesh, nonce: _, continues: _, trust, voters, browsers } = document;
+    let id = |key: &[u8; 32]| HEXLOWER.encode(&key[..8]);
+    let mut lines = vec![
+        format!("mesh {mesh}, version {}", trust.version),
+        format!("signatures needed: {}", trust.thresholds),
+    ];
+    lines.extend(trust.operators.iter().map(|(name, Operator { key, role, scope })| {
+        format!("operator {name}, key {}: {} for {scope}", id(key), role.as_str())
+    }));
+    lines.extend(
+        trust
+            .recovery_key
+            .map(|key| format!("recovery key {}, which can do anything alone", id(&key))),
+    );
+    lines.extend(browsers.iter().map(|(name, key)| format!("browser {name}, key {}", id(key))));
+    lines.extend(voters.iter().map(|(peer, key)| format!("voter {}, key {}", host(peer), id(key))));
+    lines.iter().map(|line| table::one_line(line) + "\n").collect()
+}
+
+fn action(action: &Action, host: impl Fn(&PeerId) -> String) -> String {
+    match action {
+        Action::CreateToken(TokenGrant { uses, expires, name, votes_under, .. }) => {
+            let name = name.as_ref().map_or("any", |name| name.as_str());
+            let votes = if votes_under.is_some() { "yes, until three hosts may" } else { "no" };
+            format!(
+                "create a join token until {expires}; hosts: {uses}; name: {name}; may vote: {votes}"
+            )
+        }
+        Action::RemovePeer { peer } => format!("remove host {}", host(peer)),
+        Action::Freeze { reason } => format!("freeze all repairs: {reason}"),
+        Action::Unfreeze => "allow repairs again, and release the storm brake".to_owned(),
+        Action::Close { incident, reason } => format!("close {incident}: {reason}"),
+        Action::Approve { incident } => format!("approve any step of {incident}"),
+        Action::ApproveRequest { incident, step, .. } => format!(
+            "approve step {} of {incident}; see `hearten incident explain {incident}`",
+            step.saturating_add(1)
+        ),
+        Action::Deny { incident, reason } => format!("deny the step of {incident}: {reason}"),
+        Action::Acknowledge { incident } => format!("acknowledge {incident}"),
+        Action::StartMaintenance { name, peers, selector, until, reason } => {
+            let hosts = match (&peers[..], selector.0.is_empty()) {
+                ([], true) => "all hosts".to_owned(),
+                ([], false) => selector.to_string(),
+                _ => peers.iter().map(host).collect::<Vec<_>>().join(", "),
+            };
+            format!("start maintenance \"{name}\" on {hosts} until {until}: {reason}")
+        }
+        Action::EndMaintenance { name } => format!("end maintenance \"{name}\""),
+        Action::RunRunbook { runbook, peer, reason } => {
+            format!("run runbook \"{runbook}\" on {}: {reason}", host(peer))
+        }
+        Action::EndAlert { alert, reason } => format!("end alert {alert}: {reason}"),
+        Action::RejectProposal { proposal, reason } => format!("reject {proposal}: {reason}"),
+    }
+}
