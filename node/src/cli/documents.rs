@@ -17,7 +17,7 @@ use crate::{
 };
 use protocol::{
     document::{
-        bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle, Source},
+        bundle::{BUNDLE_BYTES_MAX, Bundle, Canary, SignedBundle, Source},
         parse::parse,
         problem::Problem,
         signatures::Terms,
@@ -56,13 +56,26 @@ pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Fail
         });
     };
     let base = preview.revision;
-    if changes.is_empty() {
+    let running = &operator.mesh.canary;
+    let stable = running.as_ref().map_or(base, |canary| canary.stable);
+    let canary = Some(Canary { hosts: options.canary.into_iter().collect(), stable });
+    let canary = canary.filter(|canary| !canary.hosts.is_empty());
+    if changes.is_empty() && (running.is_none() || canary == *running) {
         format::message(&format!("nothing changes: the mesh is at revision {base} already"));
         return revision(shown, AppliedView { schema: SCHEMA, revision: base, changed: false });
     }
-    format::message(changes.trim_end());
-    let bundle = Bundle::new(operator.mesh_id, base + 1, sources);
+    let bundle = Bundle { canary, ..Bundle::new(operator.mesh_id, base + 1, sources) };
+    format::message((changes + &reach(&bundle, running.as_ref())).trim_end());
     sign_and_send(session, &operator, &preview, bundle, options.change)
+}
+
+/// Says which hosts get a revision, if it starts or ends a canary.
+pub(super) fn reach(bundle: &Bundle, running: Option<&Canary>) -> String {
+    match (&bundle.canary, running) {
+        (Some(canary), _) => format!("canary: {canary}\n"),
+        (None, Some(_)) => "this revision is for all hosts, so it ends the canary\n".to_owned(),
+        (None, None) => String::new(),
+    }
 }
 
 /// A file that removes the documents of the mesh that these files don't mention. `None` if there

@@ -29,7 +29,10 @@ pub(super) fn describe(
         row.map_or_else(|| id.to_string(), |row| format!("{} ({id})", row.name))
     };
     Ok(match proposal {
-        Proposal::Documents(signed) => revision(session, &signed.bundle)?,
+        Proposal::Documents(signed) => {
+            documents::reach(&signed.bundle, mesh.canary.as_ref())
+                + &revision(session, &signed.bundle)?
+        }
         Proposal::Trust(signed) => {
             compare(&trust(&mesh.chain.next(), host), &trust(&signed.document, host))
         }

@@ -37,6 +37,16 @@ fn summary(status: &StatusView) -> String {
     if let Some(problem) = &status.notifier_problem {
         text.push_str(&wrapped(problem));
     }
+    if !status.canary.is_empty() {
+        let hosts = status.canary.join(", ");
+        text.push_str(&wrapped(&format!(
+            "canary: revision {} is only on {hosts}",
+            status.revision
+        )));
+    }
+    if status.proposals > 0 {
+        text.push_str(&format!("changes that wait for `hearten review`: {}\n", status.proposals));
+    }
     text.push_str(&wrapped(&format!("limits for repairs: {}", status.limits)));
     for MaintenanceRow { name, covers, until, reason, .. } in &status.maintenances {
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));

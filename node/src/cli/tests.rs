@@ -156,6 +156,7 @@ async fn changes_without_a_trusted_operator_key_are_refused() {
     let options = ApplyOptions {
         files: vec![host.data().join("none.toml")],
         prune: false,
+        canary: Vec::new(),
         change: ChangeOptions::default(),
     };
     let session = Session::new(host.data().to_owned());

@@ -39,8 +39,12 @@ impl AgentContext {
     pub(super) fn authorise_new_revisions(&mut self) {
         let ledger = &self.ledger;
         let latest = ledger.library().revision();
-        let wanted: BTreeSet<u64> =
-            ledger.open_incidents().map(|incident| incident.revision).chain([latest]).collect();
+        let stable = ledger.library().stable_revision();
+        let wanted: BTreeSet<u64> = ledger
+            .open_incidents()
+            .map(|incident| incident.revision)
+            .chain([latest, stable])
+            .collect();
         self.authorised.retain(|revision, _| wanted.contains(revision));
         for number in wanted {
             if !self.authorised.contains_key(&number)
@@ -62,7 +66,7 @@ impl AgentContext {
 
     /// Whether the runbook of this incident is current, or was when the incident began.
     pub(crate) fn may_finish(&self, incident: &Incident) -> bool {
-        incident.revision == self.ledger.library().revision()
+        incident.revision == self.ledger.revision_for(incident.peer)
             || self.finishing.contains(&incident.id)
     }
 
@@ -85,7 +89,7 @@ impl AgentContext {
     /// Whether exactly this document is valid now. This host has verified that enough operators
     /// signed it, and that they did not remove or replace it later.
     pub(crate) fn is_authorised(&self, document: &Document) -> bool {
-        let current = self.authorised.get(&self.ledger.library().revision());
+        let current = self.authorised.get(&self.ledger.revision_for(self.card.id));
         current.is_some_and(|documents| documents.contains(document))
     }
 

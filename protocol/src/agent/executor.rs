@@ -337,7 +337,8 @@ impl AgentContext {
             (Part::Act, Action::Http(call)) => Ok(Work::Http(call.clone())),
             (Part::Act, Action::Heal) => {
                 let check = incident.trigger.check();
-                let check = check.and_then(|check| self.ledger.library().check(check));
+                let check =
+                    check.and_then(|check| self.ledger.documents_for(self.card.id).check(check));
                 let Some(check) = check else { return Err(nothing) };
                 // The `heal` phase of a plugin is a command too, so it runs only if enough
                 // operators signed the check.

@@ -6,10 +6,14 @@
 pub use super::signatures::{OperatorSignature, SignedRevision};
 
 use super::signatures::{Endorsed, Terms, sign_bytes};
-use crate::types::operators::Trust;
+use crate::{
+    codec,
+    types::{id::Name, operators::Trust},
+};
 use ed25519_dalek::SigningKey;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use std::{collections::BTreeSet, fmt};
 
 /// Maximum size of a bundle, in bytes of source text.
 pub const BUNDLE_BYTES_MAX: usize = 4 << 20;
@@ -37,6 +41,23 @@ pub struct Bundle {
     /// [`ValidDocuments::hash`](super::valid_documents::ValidDocuments::hash).
     pub valid: [u8; 32],
     pub terms: Terms,
+    /// Only set if the revision starts on a few hosts.
+    pub canary: Option<Canary>,
+}
+
+/// The hosts that try a revision first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Canary {
+    pub hosts: BTreeSet<Name>,
+    /// The revision that all other hosts keep.
+    pub stable: u64,
+}
+
+impl fmt::Display for Canary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hosts: Vec<&str> = self.hosts.iter().map(Name::as_str).collect();
+        write!(f, "only on {}; the other hosts keep revision {}", hosts.join(", "), self.stable)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,12 +77,14 @@ impl Bundle {
             message: String::new(),
             valid: [0; 32],
             terms: Terms::default(),
+            canary: None,
         }
     }
 
-    /// A hash of the message and all files with their lengths.
+    /// A hash of the canary, the message and all files with their lengths.
     pub fn files_hash(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
+        hash.update(codec::encode(&self.canary));
         let files = self.sources.iter().flat_map(|source| [&source.file, &source.text]);
         for part in files.chain([&self.message]) {
             hash.update(part.len().to_string().as_bytes());

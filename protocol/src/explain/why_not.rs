@@ -98,6 +98,14 @@ impl Agent {
             let text = format!("check \"{name}\" is not for {called}: it is for {misfit}");
             return WhyNot::trigger(Reason::NotForThisPeer, text);
         }
+        if let Some(canary) = self.context.ledger.library().canary()
+            && self.context.ledger.documents_for(peer).check(name).is_none()
+        {
+            return WhyNot::trigger(
+                Reason::NotForThisPeer,
+                format!("check \"{name}\" is {canary}"),
+            );
+        }
         let about = self.context.ledger.incidents.latest_about(peer, Subject::Check(name.clone()));
         // A check over a group opens one incident for the whole group, on one of its peers.
         let is_counted = matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_));
@@ -297,8 +305,9 @@ impl Agent {
             );
             return WhyNot::trigger(Reason::Quiescing, text);
         }
-        let answered = labels
-            .is_some_and(|of| self.context.ledger.library().runbook_for(&trigger, of).is_some());
+        let answered = labels.is_some_and(|of| {
+            self.context.ledger.documents_for(peer).runbook_for(&trigger, of).is_some()
+        });
         if state.verdict == Verdict::Warn && !answered {
             return self.unanswered(&trigger, labels.unwrap_or(&Labels::new()));
         }

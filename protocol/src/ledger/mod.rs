@@ -5,7 +5,7 @@
 //! are checked here, so no leader can exceed them, even if it is outdated or faulty.
 //!
 //! - [`members`], [`documents`], [`revisions`]: the hosts, and the configuration that operators
-//!   wrote. `voting` tells which hosts may vote.
+//!   wrote. `canary` tries a revision on a few hosts. `voting` tells which hosts may vote.
 //! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them.
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`]: whether a repair may start.
@@ -17,6 +17,7 @@ pub mod agentless_hosts;
 pub mod alerts;
 pub mod apply;
 mod blast_radius;
+mod canary;
 pub mod change_impact;
 pub mod changes;
 pub mod documents;
@@ -96,6 +97,8 @@ pub struct Ledger {
     roster: Roster,
     tokens: BTreeMap<TokenId, Token>,
     pub(crate) library: DocumentStore,
+    /// During a canary: the documents of all other hosts, without their history.
+    stable: Option<DocumentStore>,
     pub(crate) incidents: IncidentStore,
     frozen: Option<Freeze>,
     proposals: BTreeMap<String, proposals::OpenProposal>,

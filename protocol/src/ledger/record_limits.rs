@@ -135,6 +135,12 @@ fn check_documents(signed: &SignedBundle) -> Result<(), String> {
     let bytes: usize = sources.map(|source| source.file.len() + source.text.len()).sum();
     limit("the set of documents", bytes, "bytes", BUNDLE_BYTES_MAX)?;
     limit("the scope", signed.bundle.terms.scope.to_string().len(), "bytes", MESSAGE_BYTES_MAX)?;
+    limit(
+        "the list of canary hosts",
+        codec::encode(&signed.bundle.canary).len(),
+        "bytes",
+        ORDER_BYTES_MAX,
+    )?;
     limit("the message", signed.bundle.message.len(), "bytes", MESSAGE_BYTES_MAX)?;
     limit("the set of documents", signed.signatures.len(), "signatures", SIGNATURES_MAX)
 }

@@ -20,7 +20,7 @@ impl Ledger {
         let library = &self.library;
         let mut numbers: BTreeSet<u64> =
             self.open_incidents().map(|incident| incident.revision).collect();
-        numbers.insert(library.revision());
+        numbers.extend([library.revision(), library.stable_revision()]);
         for number in numbers.clone() {
             numbers.extend(library.valid_at(number).by_revision().into_keys());
         }

@@ -12,6 +12,7 @@ mod bad_leader;
 mod bad_network;
 mod bad_removed;
 mod bad_voter;
+mod canary;
 mod crontabs;
 mod crowds;
 mod demo;

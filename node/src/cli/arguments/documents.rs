@@ -14,6 +14,10 @@ pub struct ApplyOptions {
     /// Also remove all documents of the mesh that are not in these files.
     #[arg(long)]
     pub prune: bool,
+    /// Start the changed checks and runbooks only on these hosts. To reach all hosts, apply the files
+    /// again without this option.
+    #[arg(long, value_name = "HOST,HOST", value_delimiter = ',', value_parser = parse_name, conflicts_with = "dry_run")]
+    pub canary: Vec<Name>,
     #[command(flatten)]
     pub change: ChangeOptions,
 }

@@ -4,7 +4,7 @@ use super::{SCHEMA, list, peer::Role};
 use crate::control::api::Failure;
 use protocol::{
     agent::Agent,
-    document::signatures::Endorsed,
+    document::{bundle::Canary, signatures::Endorsed},
     ledger::outcome::{Effect, Outcome},
     record::trust_document::TrustChain,
     types::{
@@ -23,6 +23,7 @@ pub struct MeshView {
     /// The ID of the mesh, in hexadecimal.
     pub id: String,
     pub revision: u64,
+    pub canary: Option<Canary>,
     /// The log's time, which decides when orders expire.
     pub now: Timestamp,
     pub endorsed: Endorsed,
@@ -42,6 +43,7 @@ impl MeshView {
             mesh: mesh.name().to_string(),
             id: data_encoding::HEXLOWER.encode(&mesh.id),
             revision: agent.ledger().library().revision(),
+            canary: agent.ledger().library().canary().cloned(),
             now: agent.log_now(now),
             endorsed: mesh.endorsed.clone(),
             chain: mesh.trust.clone(),

@@ -67,6 +67,10 @@ pub struct StatusView {
     /// Whether there is a leader with a majority, as far as this host knows.
     pub quorum: bool,
     pub revision: u64,
+    /// If not empty, only these hosts have the newest revision.
+    pub canary: Vec<String>,
+    /// How many changes wait for `hearten review`.
+    pub proposals: usize,
     /// Only set while the mesh is frozen.
     pub frozen: Option<FrozenView>,
     pub maintenances: Vec<MaintenanceRow>,
@@ -101,6 +105,17 @@ impl StatusView {
             term: standing.term.max(ledger.position().term),
             quorum: agent.context().has_quorum(),
             revision: ledger.library().revision(),
+            canary: ledger
+                .library()
+                .canary()
+                .iter()
+                .flat_map(|one| &one.hosts)
+                .map(ToString::to_string)
+                .collect(),
+            proposals: ledger
+                .proposals()
+                .filter(|open| ledger.check_open(open, at).is_ok())
+                .count(),
             frozen: ledger
                 .frozen()
                 .map(|freeze| FrozenView { since: freeze.since, reason: freeze.reason.clone() }),

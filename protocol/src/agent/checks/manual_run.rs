@@ -25,7 +25,7 @@ impl Agent {
     /// # Errors
     /// Returns a [`ManualRunError`] if the check does not exist or must not run here.
     pub fn trial(&self, name: &Name) -> Result<(Check, Variables), ManualRunError> {
-        let library = self.context.ledger.library();
+        let library = self.context.ledger.documents_for(self.context.card.id);
         let unknown = || ManualRunError::Unknown { check: name.clone() };
         let check = library.check(name).ok_or_else(unknown)?;
         if !check.selector.fits(&self.context.labels()) {

@@ -75,7 +75,7 @@ impl AgentContext {
     /// The checks that this host runs: their selector matches its labels, and enough operators
     /// signed them.
     fn own_checks(&self) -> Vec<Check> {
-        let (library, labels) = (self.ledger.library(), self.labels());
+        let (library, labels) = (self.ledger.documents_for(self.card.id), self.labels());
         library
             .checks()
             .filter(|check| check.selector.fits(&labels))

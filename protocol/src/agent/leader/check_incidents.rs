@@ -107,7 +107,11 @@ impl AgentContext {
             Verdict::Fail => Some(failure(name, state)),
             Verdict::Warn => {
                 let trigger = failure(name, state);
-                let is_repaired = self.ledger.library().runbook_for(&trigger, labels).is_some();
+                let is_repaired = self
+                    .ledger
+                    .documents_for(member.card.id)
+                    .runbook_for(&trigger, labels)
+                    .is_some();
                 (is_repaired || lasts(state.since)).then_some(trigger)
             }
             Verdict::Unknown => {

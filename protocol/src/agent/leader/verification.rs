@@ -50,7 +50,7 @@ impl Leader {
         }
         match &incident.trigger {
             Trigger::Check { check, verdict, since, .. } => {
-                let known = context.ledger.library().check(check);
+                let known = context.ledger.documents_for(incident.peer).check(check);
                 if known.is_none_or(|check| !check.selector.fits(&member.labels)) {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }

@@ -148,7 +148,7 @@ impl Ledger {
         peer: PeerId,
         reason: &str,
     ) -> Outcome {
-        let trigger = self.library.wanted(runbook, reason, context.at)?;
+        let trigger = self.documents_for(peer).wanted(runbook, reason, context.at)?;
         // An incident that already runs this runbook would repeat the same steps on the same host.
         // An incident that only waits, for a person or for the end of a storm, does not block the
         // order. The same rules apply to the order.

@@ -73,9 +73,13 @@ impl Ledger {
             .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
         self.roster.agentless_hosts_are_free(&documents)?;
         let changes = difference(&self.library.documents, &documents);
+        self.check_canary(bundle, &documents)?;
         let scope = &bundle.terms.scope;
-        for Change { key, .. } in &changes {
-            for document in self.library.documents.get(key).into_iter().chain(documents.get(key)) {
+        let stable = self.stable_documents().documents();
+        for Change { key, .. } in changes.iter().chain(&difference(stable, &documents)) {
+            for document in
+                [stable, &self.library.documents, &documents].iter().filter_map(|all| all.get(key))
+            {
                 document.check_scope(scope).map_err(|why| Refusal::Forbidden {
                     why: format!(
                         "{key} is not limited to {scope}, because {why}: ask an author of the whole mesh to apply it"
@@ -102,6 +106,7 @@ impl Ledger {
         let (documents, changes) = self.check_revision(&bundle.bundle)?;
         let (number, files) = (bundle.bundle.revision, bundle.bundle.files_hash());
         self.complete_proposal(&bundle.bundle.signed_bytes());
+        self.follow_canary(&bundle.bundle);
         let library = &mut self.library;
         for change in &changes {
             if documents.contains_key(&change.key) {

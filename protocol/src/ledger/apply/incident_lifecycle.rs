@@ -120,7 +120,7 @@ impl Ledger {
         match trigger {
             Trigger::Job { .. } if has_no_host => self.job_is_due(trigger)?,
             Trigger::Check { check, .. } | Trigger::Job { check, .. } => {
-                let known = self.library.check(check);
+                let known = self.documents_for(peer).check(check);
                 if known.is_none_or(|check| !check.selector.fits(&member.labels)) {
                     return Err(Refusal::Misassigned {
                         why: format!("check \"{check}\" is not for this host"),
@@ -155,14 +155,14 @@ impl Ledger {
             Trigger::Job { .. } if has_no_host => None,
             Trigger::Check { .. } | Trigger::Silent { .. } | Trigger::Job { .. } => self
                 .way_down_for_silence(peer, trigger)
-                .or_else(|| self.library.runbook_for(trigger, &member.labels).cloned()),
+                .or_else(|| self.documents_for(peer).runbook_for(trigger, &member.labels).cloned()),
             Trigger::Ladder { .. } => Some(self.way_down(trigger)?),
             // The problem is not a single host. People have to look, and neighbors wait.
             Trigger::Storm { .. } | Trigger::NotifierFailed { .. } | Trigger::VoterLost { .. } => {
                 None
             }
             Trigger::Operator { runbook, .. } => {
-                let known = self.library.runbook(runbook);
+                let known = self.documents_for(peer).runbook(runbook);
                 let fits = known.filter(|known| known.selector.fits(&member.labels));
                 let why = format!("runbook \"{runbook}\" is not for this host");
                 Some(fits.cloned().ok_or(Refusal::Misassigned { why })?)
@@ -186,7 +186,7 @@ impl Ledger {
             closed_at: None,
             state: IncidentState::Open,
             plan,
-            revision: self.library.revision(),
+            revision: self.revision_for(peer),
             evidence: None,
             evidence_until: if self.roster.is_agentless(peer) {
                 // A surgeon does not collect evidence.
