@@ -17,7 +17,7 @@ macro_rules! pages {
     };
 }
 
-pub(super) static PAGES: [Page; 35] = pages![
+pub(super) static PAGES: [Page; 37] = pages![
     "README.md"
     "tutorials/first-mesh.md"
     "tutorials/first-runbook.md"
@@ -26,6 +26,8 @@ pub(super) static PAGES: [Page; 35] = pages![
     "guides/checks.md"
     "guides/notifications.md"
     "guides/approvals.md"
+    "guides/operators.md"
+    "guides/reviews.md"
     "guides/web-interface.md"
     "guides/metrics.md"
     "guides/limits-and-maintenance.md"

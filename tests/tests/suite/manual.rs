@@ -213,7 +213,8 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
             let is_ours = command != line || line.contains("curl ");
             let is_elsewhere =
                 ELSEWHERE.iter().any(|it| format!("{command} ").starts_with(&format!("{it} ")));
-            if !is_ours || prompt == "laptop" || is_elsewhere {
+            // `team.rs` and `canary.rs` run the commands of Anna and Bob.
+            if !is_ours || ["laptop", "anna", "bob"].contains(&prompt.as_str()) || is_elsewhere {
                 continue;
             }
             for name in line.split(' ').filter(|word| word.ends_with(".toml")) {
