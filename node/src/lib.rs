@@ -8,8 +8,10 @@
 //! - [`host`]: information about this host from `/proc` and systemd.
 //! - [`net`], [`identity`], [`setup`]: QUIC, keys, creating and joining a mesh.
 //! - [`control`], [`cli`]: the local API on a Unix socket, and the commands that use it.
+//! - [`audit`]: the files with all signed actions and rejected connections.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
+pub mod audit;
 pub mod cli;
 pub(crate) mod cluster;
 pub mod control;

@@ -12,6 +12,7 @@
 //! - [`trigger`]: what follows from the trigger of an incident.
 //! - [`anomaly`]: statistical models, for learned deadlines and unusual values.
 //! - [`ledger`]: the replicated state, which changes only by applying log records.
+//! - [`audit`]: proves that the history of signed actions is complete and unchanged.
 //! - [`agent`]: the decisions of one host.
 //! - [`explain`]: why something was done, or was not.
 
@@ -20,6 +21,7 @@ mod word_enum;
 
 pub mod agent;
 pub mod anomaly;
+pub mod audit;
 pub mod codec;
 pub mod document;
 pub mod explain;

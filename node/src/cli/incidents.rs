@@ -2,7 +2,7 @@
 //! is being done now.
 
 use super::{
-    arguments::{ExplainOptions, IncidentListOptions, Since},
+    arguments::{ExplainOptions, IncidentListOptions},
     format::{self, age, table},
     session::{self, Session},
 };
@@ -10,19 +10,12 @@ use crate::{
     control::{Exit, Failure, Query, Request, views::EvidenceTextView},
     durable_file::{PRIVATE, write_durably},
 };
-use protocol::types::{id::IncidentId, time::Timestamp};
+use protocol::types::id::IncidentId;
 use serde_json::Value;
 use std::path::Path;
 
 pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<(), Failure> {
-    let now = age::now();
-    let since = options.since.map(|since| match since {
-        Since::Moment(moment) => moment,
-        Since::Ago(span) => {
-            let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-            Timestamp::from_millis(now.millis().saturating_sub(millis))
-        }
-    });
+    let since = options.since.map(|since| since.at(age::now()));
     let query = Query::Incidents { open: options.open, peer: options.host, since };
     session.show(query, options.shown, |answer| {
         let table = rows(&answer["incidents"]);

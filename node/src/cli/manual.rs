@@ -17,7 +17,7 @@ macro_rules! pages {
     };
 }
 
-pub(super) static PAGES: [Page; 37] = pages![
+pub(super) static PAGES: &[Page] = &pages![
     "README.md"
     "tutorials/first-mesh.md"
     "tutorials/first-runbook.md"
@@ -28,6 +28,7 @@ pub(super) static PAGES: [Page; 37] = pages![
     "guides/approvals.md"
     "guides/operators.md"
     "guides/reviews.md"
+    "guides/audit.md"
     "guides/web-interface.md"
     "guides/metrics.md"
     "guides/limits-and-maintenance.md"

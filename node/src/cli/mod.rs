@@ -13,6 +13,7 @@ pub mod arguments;
 
 mod agentless_hosts;
 mod alerts;
+mod audit;
 mod browsers;
 mod checks;
 mod documents;
@@ -189,6 +190,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             let columns = "name count helped notified mean last";
             session.list(Query::Stats { by, days }, shown, columns, "no incidents in this time")?;
         }
+        Command::Audit(options) => audit::run(session, options)?,
         Command::Explain(options) => incidents::why_not(session, options)?,
         Command::Runbook { command } => match command {
             RunbookCommand::List(shown) => {

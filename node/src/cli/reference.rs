@@ -91,7 +91,7 @@ mod tests {
     fn add_command(text: &mut String, command: &Command, parent: &str) {
         let name = format!("{parent} {}", command.get_name());
         let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-        if command.has_subcommands() {
+        if command.is_subcommand_required_set() {
             return command.get_subcommands().for_each(|inner| add_command(text, inner, &name));
         }
         let arguments: Vec<_> =
@@ -123,6 +123,7 @@ mod tests {
         if !rows.is_empty() {
             add(text, format_args!("| option | meaning |\n| --- | --- |\n{}\n", rows.join("\n")));
         }
+        command.get_subcommands().for_each(|inner| add_command(text, inner, &name));
     }
 
     /// Whether an option belongs to one command, and not to all.

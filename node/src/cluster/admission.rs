@@ -36,7 +36,12 @@ pub(crate) async fn answer_applicant(
     remote: SocketAddr,
 ) -> Vec<u8> {
     match ask_leader(daemon, &PeerRequest::join(request, binding), JOIN_WITHIN).await {
-        Ok(PeerResponse::Joined(answer)) => answer,
+        Ok(PeerResponse::Joined(answer)) => {
+            if let Ok(JoinAnswer::Refused(refusal)) = codec::decode(&answer) {
+                daemon.reject("join", &remote.ip().to_string(), &refusal.to_string());
+            }
+            answer
+        }
         Ok(other) => unavailable(&format!("unexpected answer from the leader: {other:?}")),
         Err(error) => {
             tracing::warn!(%remote, %error, "could not forward a join request to the leader");

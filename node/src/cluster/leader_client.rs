@@ -51,6 +51,9 @@ pub(crate) async fn to_leader(
         | PeerResponse::Saw(_)
         | PeerResponse::Joined(_)
         | PeerResponse::Kept
+        | PeerResponse::AuditCheckpoint(_)
+        | PeerResponse::AuditActions { .. }
+        | PeerResponse::AuditRejections(_)
         | PeerResponse::Evidence(_)
         | PeerResponse::Time(..)
         | PeerResponse::Troubles(_)

@@ -6,9 +6,11 @@ use crate::{
 };
 use protocol::{
     agent::Assignment,
-    ledger::outcome::Outcome,
+    audit::{checkpoint::Checkpoint, rejections::Rejection},
+    ledger::{changes::Change, outcome::Outcome},
     record::{Entry, Position, ProbeResult, trust_document::TrustChain},
     types::{
+        hash_chain::Link,
         health_report::SignedReport,
         id::{IncidentId, PeerId},
         peer_info::PeerInfo,
@@ -54,6 +56,12 @@ pub enum PeerRequest {
     Confirm(Assignment),
     /// Send the newest start of the sender that the receiver knows.
     NewestStart,
+    /// Sign the audit log as it was at this index of the Raft log.
+    AuditCheckpoint { index: u64 },
+    /// Send the signed actions that start at this byte of the audit log.
+    AuditActions { offset: u64 },
+    /// List the connections that the receiver has rejected.
+    AuditRejections(crate::audit::listing::Filter),
 }
 
 /// The response to a [`PeerRequest`].
@@ -94,6 +102,13 @@ pub enum PeerResponse {
         acknowledged: Option<u64>,
         trust: Box<TrustChain>,
     },
+    AuditCheckpoint(Checkpoint),
+    AuditActions {
+        links: Vec<Link<Change>>,
+        /// The offset for the next request.
+        next: u64,
+    },
+    AuditRejections(Vec<Rejection>),
 }
 
 impl PeerRequest {

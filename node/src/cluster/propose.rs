@@ -20,6 +20,8 @@ pub(crate) async fn propose_for(
         return Ok(PeerResponse::Later { after: error.after, reason: error.to_string() });
     }
     if let Err(refusal) = check(daemon, from, &entry) {
+        let name = daemon.agent().ledger().roster().name(from);
+        daemon.reject("record", &name, &refusal.to_string());
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
     // The leader sets the time, so that no other host's clock affects the log.

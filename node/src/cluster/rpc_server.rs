@@ -3,6 +3,7 @@
 
 use super::{admission, confirmation, evidence_replication, log_follower, voter_search};
 use crate::{
+    audit,
     cluster::messages::{PeerRequest, PeerResponse},
     daemon::{context::Daemon, old_copy},
     net::{Contact, FrameSink, Handler, JoinBinding, StreamKind},
@@ -43,6 +44,7 @@ impl Handler for PeerRequestHandler {
         match kind {
             StreamKind::Raft if !daemon.trust.chain().may_vote(from) => {
                 let name = daemon.agent().ledger().roster().name(from);
+                daemon.reject("quic", &name, "raft: this host may not vote");
                 Err(format!(
                     "{name} may not vote: an operator can allow it with `hearten host promote {name}`"
                 ))
@@ -86,6 +88,12 @@ impl Handler for PeerRequestHandler {
     fn refused(&self, stranger: Contact) {
         if let Some(daemon) = self.daemon() {
             old_copy::ask_stranger(&daemon, stranger);
+        }
+    }
+
+    fn rejected(&self, kind: &'static str, caller: &str, reason: &str) {
+        if let Some(daemon) = self.daemon() {
+            daemon.reject(kind, caller, reason);
         }
     }
 
@@ -137,6 +145,15 @@ pub(crate) async fn answer_ask(
             Ok(PeerResponse::NotLeader(daemon.standing().leader))
         }
         PeerRequest::Troubles => Ok(PeerResponse::Troubles(daemon.troubles.all())),
+        PeerRequest::AuditCheckpoint { index } => {
+            Ok(PeerResponse::AuditCheckpoint(audit::checkpoints::sign(daemon, index).await))
+        }
+        PeerRequest::AuditActions { offset } => {
+            audit::repair::page(daemon, offset).await.map_err(|failure| failure.message)
+        }
+        PeerRequest::AuditRejections(filter) => {
+            audit::listing::rejections(daemon, filter).await.map_err(|failure| failure.message)
+        }
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
         PeerRequest::Evidence { hash } => Ok(evidence_replication::hand_out(daemon, hash).await),

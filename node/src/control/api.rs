@@ -123,6 +123,12 @@ pub enum Request {
     Propose { proposal: Box<Proposal> },
     /// Keeps an invitation open for a moment. Returns the key of the browser that has used it.
     Invite { code: String },
+    /// Lists signed actions and rejected connections.
+    Audit { filter: crate::audit::listing::Filter },
+    /// Verifies the audit log of this host.
+    VerifyAudit,
+    /// Replaces the audit log of this host with the one that most voters sign.
+    RepairAudit,
     /// Pauses or resumes a job.
     PauseJob { name: String, pauses: bool },
     /// Raises or clears an alert from this host.
@@ -143,7 +149,14 @@ impl Request {
     /// How long the agent may take to answer. It may have to wait for a leader, or for a slow check
     /// or notifier.
     pub const fn patience(&self) -> Duration {
-        let is_slow = matches!(self, Self::RunCheck { .. } | Self::TestNotifier { .. });
+        let is_slow = matches!(
+            self,
+            Self::RunCheck { .. }
+                | Self::TestNotifier { .. }
+                | Self::Audit { .. }
+                | Self::VerifyAudit
+                | Self::RepairAudit
+        );
         Duration::from_secs(if is_slow { 15 * 60 } else { 60 })
     }
 }

@@ -44,6 +44,9 @@ const MODE: u32 = 0o660;
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
     async fn call(&self, request: Request) -> Result<Value, Failure>;
+
+    /// Reports a caller that may not use the socket.
+    fn rejected(&self, _caller: &str, _reason: &str) {}
 }
 
 /// The listening socket. Its file is removed when this is dropped.
@@ -117,6 +120,7 @@ async fn attend(mut stream: UnixStream, service: &dyn Service) {
         Ok(caller) => {
             tracing::warn!(uid = caller.uid(), "rejected a user at the control socket");
             let message = "only root and the agent's own user may control it: use sudo";
+            service.rejected(&format!("user {}", caller.uid()), message);
             Err(Failure::new(Exit::NotAllowed, message))
         }
         Err(error) => Err(Failure::new(Exit::NotAllowed, error.to_string())),

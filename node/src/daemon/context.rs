@@ -50,6 +50,7 @@ pub(crate) struct Daemon {
     pub(crate) key: PeerKey,
     /// The trust document that this host has pinned.
     pub(crate) trust: PinnedTrust,
+    pub(crate) audit: Arc<crate::audit::recorder::Recorder>,
     pub(crate) book: Arc<crate::net::Book>,
     pub(crate) consensus: Consensus,
     pub(crate) clock: Clock,
@@ -109,6 +110,11 @@ impl Daemon {
 
     pub(crate) fn http_problem(&self) -> MutexGuard<'_, Option<String>> {
         self.http_problem.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a rejected connection or request to the audit log.
+    pub(crate) fn reject(&self, kind: &'static str, caller: &str, reason: &str) {
+        self.audit.reject(self.clock.wall(), kind, caller, reason);
     }
 
     /// The current time of the log, as the agent estimates it.

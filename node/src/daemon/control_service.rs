@@ -5,6 +5,7 @@
 
 use super::{effects, local_alerts};
 use crate::{
+    audit,
     cluster::{
         evidence_replication, leader_client,
         messages::{PeerRequest, PeerResponse},
@@ -68,6 +69,10 @@ struct Operators(Arc<Daemon>);
 
 #[async_trait]
 impl Service for Operators {
+    fn rejected(&self, caller: &str, reason: &str) {
+        self.0.reject("control", caller, reason);
+    }
+
     async fn call(&self, request: Request) -> Result<Value, Failure> {
         let daemon = &self.0;
         match request {
@@ -89,6 +94,9 @@ impl Service for Operators {
             Request::Invite { code } => {
                 Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
             }
+            Request::Audit { filter } => audit::listing::list(daemon, filter).await,
+            Request::VerifyAudit => audit::verification::verify(daemon).await,
+            Request::RepairAudit => audit::repair::repair(daemon).await,
             Request::Leave => leave(daemon).await,
             Request::Evidence { id } => {
                 queries::json(&evidence_replication::read(daemon, id).await?)
@@ -114,6 +122,7 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
     if is_status {
         // This problem is local to the host, and the agent does not know it.
         answer["http_problem"] = json!(*daemon.http_problem());
+        answer["audit_problem"] = json!(daemon.audit.problem());
     }
     Ok(answer)
 }

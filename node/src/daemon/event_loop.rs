@@ -35,6 +35,7 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
             let position = agent.ledger().position();
             if position != before {
                 daemon.applied.send_replace(position.index);
+                daemon.audit.observe(agent.ledger().changes());
             }
             let changed = (position != before).then(|| {
                 let trust = agent.ledger().mesh().map(|mesh| &mesh.trust);

@@ -156,6 +156,7 @@ impl Running {
         if let Some(url) = crate::web::traces::endpoint()? {
             self.parts.spawn(crate::web::traces::export(Arc::clone(daemon), url));
         }
+        daemon.work.spawn(crate::audit::writer::run(Arc::clone(daemon)));
         self.parts.spawn(kafka::run(Arc::clone(daemon)));
         for mapping in self.config.intake.iter().filter(|mapping| !mapping.run.is_empty()) {
             self.parts.spawn(event_programs::keep(Arc::clone(daemon), mapping.clone()));
@@ -293,6 +294,7 @@ async fn assemble(
         me,
         key,
         trust: PinnedTrust::new(trust),
+        audit: crate::audit::recorder::Recorder::new(data),
         book,
         consensus,
         clock: Clock::start(),

@@ -61,7 +61,11 @@ fn admit(shared: &Arc<Shared>, incoming: Incoming) {
     match permit.filter(|_| has_room) {
         Some(permit) => drop(tokio::spawn(handshake(Arc::clone(shared), incoming, permit))),
         None => {
-            shared.counters.too_many_handshakes.refused(remote, under_way);
+            shared.reject(
+                &shared.counters.too_many_handshakes,
+                remote.ip(),
+                "too many handshakes are in progress",
+            );
             // Sends no answer, because even that would cost work.
             incoming.ignore();
         }
@@ -72,13 +76,19 @@ async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemapho
     let remote = incoming.remote_address();
     let connecting = match incoming.accept() {
         Ok(connecting) => connecting,
-        Err(error) => return shared.counters.handshake_failed.refused(remote, error),
+        Err(error) => return shared.reject(&shared.counters.handshake_failed, remote.ip(), error),
     };
     let connection = match timeout(HANDSHAKE_TIME, connecting).await {
         Ok(Ok(connection)) => connection,
-        Ok(Err(error)) => return shared.counters.handshake_failed.refused(remote, error),
+        Ok(Err(error)) => {
+            return shared.reject(&shared.counters.handshake_failed, remote.ip(), error);
+        }
         Err(_elapsed) => {
-            return shared.counters.handshake_timeout.refused(remote, "it was not finished");
+            return shared.reject(
+                &shared.counters.handshake_timeout,
+                remote.ip(),
+                "it was not finished",
+            );
         }
     };
     drop(permit);
@@ -113,12 +123,16 @@ fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
     }
     let (peer, remote) = (peer_id(&public_key), connection.remote_address());
     if peer == shared.own {
-        shared.counters.own_name.refused(remote, "was this host cloned?");
+        shared.reject(&shared.counters.own_name, remote.ip(), "was this host cloned?");
         Close::OwnName.close(connection);
         return None;
     }
     if shared.book.contact(peer).is_none_or(|known| known.public_key != public_key) {
-        shared.counters.not_in_roster.refused(peer, remote);
+        shared.reject(
+            &shared.counters.not_in_roster,
+            remote.ip(),
+            format_args!("host {peer} is not in the mesh"),
+        );
         Close::close_not_in_roster(connection, shared.handler.removed_at(peer));
         shared.handler.refused(Contact { address: remote, public_key });
         return None;

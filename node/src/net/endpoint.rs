@@ -328,7 +328,7 @@ async fn keep(shared: Arc<Shared>) {
                 book_lives = changed.is_ok();
                 shared.pulses.retain(|peer| shared.book.contains(peer));
                 for peer in shared.links.cut_off(|peer| shared.book.contains(peer)) {
-                    shared.counters.cut_off.refused(peer, "it is no longer in the roster");
+                    shared.reject(&shared.counters.cut_off, peer, "it is no longer in the roster");
                 }
             }
             _ = tidy.tick() => shared.links.tidy(Instant::now()),

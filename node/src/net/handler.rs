@@ -62,6 +62,9 @@ pub trait Handler: Send + Sync + 'static {
     /// A host has called that is not in the address book. Its connection was refused.
     fn refused(&self, _stranger: Contact) {}
 
+    /// A connection or a stream was rejected. `kind` is the name of its counter.
+    fn rejected(&self, _kind: &'static str, _caller: &str, _reason: &str) {}
+
     /// When this host was removed from the mesh. `None` if it was not, or if that is unknown.
     fn removed_at(&self, peer: PeerId) -> Option<Timestamp>;
 }

@@ -23,7 +23,7 @@ const TAKE_TIME: Duration = Duration::from_secs(3);
 pub(crate) async fn serve(shared: &Arc<Shared>, connection: Connection, public_key: [u8; 32]) {
     let remote = connection.remote_address();
     let Ok(_turn) = shared.joins.try_acquire() else {
-        shared.counters.too_many_joins.refused(remote, JOINS_MAX);
+        shared.reject(&shared.counters.too_many_joins, remote.ip(), "too many hosts are joining");
         return Close::TooMany.close(&connection);
     };
     let (mut send, receive) = match timeout(ASK_TIME, connection.accept_bi()).await {
@@ -78,6 +78,6 @@ async fn anything_else(connection: &Connection) {
 }
 
 fn misused(shared: &Shared, connection: &Connection, detail: &str) {
-    shared.counters.join_misused.refused(connection.remote_address(), detail);
+    shared.reject(&shared.counters.join_misused, connection.remote_address().ip(), detail);
     Close::Misused.close(connection);
 }

@@ -3,7 +3,7 @@
 use crate::net::{
     address_book::Book,
     connection_pool::{Links, PooledConnection},
-    counters::Counters,
+    counters::{Counter, Counters},
     error::{Close, NetError},
     framing::{self, Reader},
     handler::Handler,
@@ -16,6 +16,7 @@ use protocol::types::id::PeerId;
 use quinn::Endpoint;
 use std::{
     collections::BTreeMap,
+    fmt::Display,
     sync::{Arc, Mutex},
 };
 use tokio::sync::Semaphore;
@@ -47,6 +48,12 @@ pub(crate) enum Interrupted {
 }
 
 impl Shared {
+    /// Counts a rejected caller, and reports it for the audit log.
+    pub(crate) fn reject(&self, counter: &Counter, caller: impl Display, reason: impl Display) {
+        counter.refused(&caller, &reason);
+        self.handler.rejected(counter.name, &caller.to_string(), &reason.to_string());
+    }
+
     pub(crate) async fn open(
         &self,
         link: &Arc<PooledConnection>,

@@ -22,14 +22,18 @@ use tokio::{
 pub(crate) fn begin(shared: &Arc<Shared>, link: &Arc<PooledConnection>) -> bool {
     let (budget, closed) = shared.links.add(link);
     if closed > 0 {
-        shared.counters.too_many_connections.refused(link.peer, closed);
+        shared.reject(
+            &shared.counters.too_many_connections,
+            link.peer,
+            "it has too many connections",
+        );
     }
     // The address book must be checked after the connection is added. If the peer is removed at
     // this moment, either this check notices it, or the cleanup after the removal finds the
     // connection.
     if !shared.book.contains(link.peer) {
         shared.links.remove(link);
-        shared.counters.not_in_roster.refused(link.peer, link.connection.remote_address());
+        shared.reject(&shared.counters.not_in_roster, link.peer, "it is no longer in the roster");
         Close::NotInRoster.close(&link.connection);
         return false;
     }
@@ -80,9 +84,11 @@ fn beat(shared: &Shared, link: &PooledConnection, datagram: &[u8]) {
             }
         }
         Some(Beat::Pong(number)) => shared.pulses.pong(link.peer, number),
-        None => {
-            shared.counters.misplaced_stream.refused(link.peer, "a datagram that is not a ping")
-        }
+        None => shared.reject(
+            &shared.counters.misplaced_stream,
+            link.peer,
+            "a datagram that is not a ping",
+        ),
     }
 }
 
@@ -105,7 +111,11 @@ impl Call {
             Ok(Ok(message)) => message,
             Ok(Err(fault)) => return self.refuse(&fault, &mut reader, send.as_mut()),
             Err(_elapsed) => {
-                self.shared.counters.slow_stream.refused(self.link.peer, "its message is late");
+                self.shared.reject(
+                    &self.shared.counters.slow_stream,
+                    self.link.peer,
+                    "its message is late",
+                );
                 return;
             }
         };
@@ -184,7 +194,7 @@ impl Call {
             Refusal::Misplaced => &counters.misplaced_stream,
             Refusal::Unwilling => &counters.probe_unanswered,
         };
-        counter.refused(self.link.peer, fault);
+        self.shared.reject(counter, self.link.peer, fault);
         reader.refuse(refusal);
         if let Some(send) = send {
             drop(send.reset(refusal.code()));

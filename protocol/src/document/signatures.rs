@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
+/// The start of the signed bytes.
+pub(crate) const CONTEXT: &[u8] = b"hearten documents 2\n";
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorSignature {
     /// The operator's Ed25519 public key.
@@ -47,7 +50,7 @@ pub struct SignedRevision {
 impl SignedRevision {
     pub(super) fn signed_bytes(&self, mesh: &[u8; 32]) -> Vec<u8> {
         let fields = codec::encode(&(mesh, self.number, self.files, self.valid, &self.terms));
-        [b"hearten documents 2\n".as_slice(), &fields].concat()
+        [CONTEXT, &fields].concat()
     }
 
     fn hash(&self, mesh: &[u8; 32]) -> [u8; 32] {

@@ -1,15 +1,22 @@
-//! The latest changes by operators: who did what, when, and why.
+//! The signed actions of operators as a hash chain: who did what, when, and why.
+//!
+//! The ledger only has the newest entries. Each host appends them to its audit log on disk.
 
-use super::members::Roster;
 use crate::{
-    record::{Record, operator_command::Action},
-    types::{id::PeerId, time::Timestamp},
+    document::bundle::OperatorSignature,
+    types::{
+        hash_chain::{Head, Hex, Link},
+        time::Timestamp,
+    },
 };
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
-/// How many changes are kept. A reason has at most 1,000 bytes, so they need at most about 1 MB.
+/// How many changes the ledger keeps.
 const CHANGES_MAX: usize = 1_000;
+
+/// It keeps fewer if they are large.
+const BYTES_MAX: usize = 1 << 20;
 
 /// The person behind a signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,84 +46,102 @@ word_enum! {
         ChangeOperators = "change-operators",
         Propose = "propose",
         Reject = "reject",
+        Found = "found",
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct NamedSignature {
+    /// The owner of the key at that time.
+    pub name: String,
+    pub key: Hex<[u8; 32]>,
+    pub signature: Hex<Vec<u8>>,
+}
+
+impl From<&NamedSignature> for OperatorSignature {
+    fn from(named: &NamedSignature) -> Self {
+        Self { key: named.key.0, signature: named.signature.0.clone() }
+    }
+}
+
+/// Hosts keep these for good, and their hashes cover all fields. So the fields must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Change {
     pub at: Timestamp,
-    pub operator: String,
-    /// The host that received the command.
-    pub host: PeerId,
+    /// The name of the host that received the command.
+    pub host: String,
     pub kind: ChangeKind,
     /// The incident, host, runbook, maintenance, revision or version. It can be empty.
     pub subject: String,
+    /// What the subject meant at that time, such as the step that was approved.
+    pub detail: String,
     pub reason: String,
+    /// The exact bytes that were signed.
+    pub signed: Hex<Vec<u8>>,
+    pub signatures: Vec<NamedSignature>,
 }
 
+impl Change {
+    /// The names of all who have signed.
+    pub fn operators(&self) -> String {
+        self.signatures.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Roughly how much memory it needs.
+    pub fn size_bytes(&self) -> usize {
+        let texts = self.subject.len() + self.detail.len() + self.reason.len();
+        texts + self.signed.0.len() + 200 * (self.signatures.len() + 1)
+    }
+}
+
+/// The end of the chain. Copies of a ledger share the entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Changes(VecDeque<Change>);
+pub struct Changes {
+    links: VecDeque<Arc<Link<Change>>>,
+    bytes: usize,
+}
 
 impl Changes {
     pub fn newest_first(&self) -> impl Iterator<Item = &Change> {
-        self.0.iter().rev()
+        self.links.iter().rev().map(|link| &link.entry)
     }
 
-    pub(super) fn add(&mut self, change: Change) {
-        if self.0.len() >= CHANGES_MAX {
-            self.0.pop_front();
-        }
-        self.0.push_back(change);
+    /// The entries with a higher number, oldest first.
+    pub fn after(&self, number: u64) -> impl Iterator<Item = &Arc<Link<Change>>> {
+        self.links.range(self.links.partition_point(|link| link.number <= number)..)
     }
-}
 
-/// The kind, the subject and the reason of a change.
-type Description<'a> = (ChangeKind, String, &'a str);
-
-/// Describes a record of an operator. `None` for all other records.
-pub(super) fn describe<'a>(record: &'a Record, roster: &Roster) -> Option<Description<'a>> {
-    if let Record::Ordered { order } = record {
-        Some(describe_action(&order.order.action, roster))
-    } else if let Record::DocumentsApplied { bundle } = record {
-        Some((ChangeKind::Apply, bundle.bundle.revision.to_string(), &bundle.bundle.message))
-    } else if let Record::TrustChanged { trust } = record {
-        Some((ChangeKind::ChangeTrust, trust.document.trust.version.to_string(), ""))
-    } else if let Record::OperatorsChanged { trust, .. } = record {
-        Some((ChangeKind::ChangeOperators, trust.document.trust.version.to_string(), ""))
-    } else if let Record::Proposed { proposal } = record {
-        Some((ChangeKind::Propose, proposal.id(), ""))
-    } else {
-        None
+    pub fn head(&self) -> Head {
+        self.head_at(u64::MAX)
     }
-}
 
-fn describe_action<'a>(action: &'a Action, roster: &Roster) -> Description<'a> {
-    match action {
-        Action::CreateToken(_) => (ChangeKind::CreateToken, String::new(), ""),
-        Action::RemovePeer { peer } => (ChangeKind::RemoveHost, roster.name(*peer), ""),
-        Action::Freeze { reason } => (ChangeKind::Freeze, String::new(), reason),
-        Action::Unfreeze => (ChangeKind::Unfreeze, String::new(), ""),
-        Action::Close { incident, reason } => (ChangeKind::Close, incident.to_string(), reason),
-        Action::Approve { incident } | Action::ApproveRequest { incident, .. } => {
-            (ChangeKind::Approve, incident.to_string(), "")
+    /// The chain as it was at this index of the Raft log. It is empty if that is too long ago.
+    pub fn head_at(&self, index: u64) -> Head {
+        self.links
+            .iter()
+            .rfind(|link| link.index <= index)
+            .map(|link| link.head())
+            .unwrap_or_default()
+    }
+
+    /// Whether another chain cannot come from the same Raft log, which is applied up to `index`.
+    pub fn contradicts(&self, other: Head, index: u64) -> bool {
+        match self.after(other.number.saturating_sub(1)).next() {
+            Some(link) => link.number == other.number && link.head() != other,
+            None => other.number > 0 && other.index <= index,
         }
-        Action::Deny { incident, reason } => (ChangeKind::Deny, incident.to_string(), reason),
-        Action::Acknowledge { incident } => (ChangeKind::Acknowledge, incident.to_string(), ""),
-        Action::StartMaintenance { name, peers, selector, reason, .. } => {
-            let hosts = match peers[..] {
-                [] => selector.to_string(),
-                [peer] => roster.name(peer),
-                _ => format!("{} hosts", peers.len()),
-            };
-            (ChangeKind::StartMaintenance, format!("{name} on {hosts}"), reason)
+    }
+
+    pub(super) fn add(&mut self, index: u64, change: Change) {
+        self.bytes = self.bytes.saturating_add(change.size_bytes());
+        let link = Link::after(self.head(), index, change);
+        while (self.links.len() >= CHANGES_MAX || self.bytes > BYTES_MAX)
+            && let Some(oldest) = self.links.pop_front()
+        {
+            self.bytes = self.bytes.saturating_sub(oldest.entry.size_bytes());
         }
-        Action::EndMaintenance { name } => (ChangeKind::EndMaintenance, name.to_string(), ""),
-        Action::RunRunbook { runbook, peer, reason } => {
-            (ChangeKind::RunRunbook, format!("{runbook} on {}", roster.name(*peer)), reason)
-        }
-        Action::RejectProposal { proposal, reason } => {
-            (ChangeKind::Reject, proposal.clone(), reason)
-        }
-        Action::EndAlert { alert, reason } => (ChangeKind::EndAlert, alert.to_string(), reason),
+        self.links.push_back(Arc::new(link));
     }
 }

@@ -18,6 +18,7 @@ pub mod alerts;
 pub mod apply;
 mod blast_radius;
 mod canary;
+pub(crate) mod change_description;
 pub mod change_impact;
 pub mod changes;
 pub mod documents;

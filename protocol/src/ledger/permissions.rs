@@ -35,6 +35,14 @@ impl Mesh {
         &self.trust.newest().trust
     }
 
+    /// Whether the newest trust document has this key for an operator, a browser or the recovery.
+    pub fn knows(&self, key: [u8; 32]) -> bool {
+        let trust = self.operators();
+        trust.operator(&key).is_some()
+            || trust.recovery_key == Some(key)
+            || self.signer(key).is_browser
+    }
+
     /// Describes the owner of a key. Operators keep their names after they are removed.
     pub fn signer(&self, key: [u8; 32]) -> Signer {
         let browser = self.trust.newest().browsers.iter().find(|(_, known)| **known == key);

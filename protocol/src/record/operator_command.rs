@@ -22,6 +22,9 @@ use crate::{
 use ed25519_dalek::SigningKey;
 use serde::{Deserialize, Serialize};
 
+/// The start of the signed bytes.
+pub(crate) const CONTEXT: &[u8] = b"hearten order 1\n";
+
 /// What an operator wants to do.
 ///
 /// Actions are stored and sent, so add new variants only at the end.
@@ -150,7 +153,7 @@ pub struct SignedOrder {
 
 impl Order {
     pub fn signed_bytes(&self) -> Vec<u8> {
-        let mut bytes = b"hearten order 1\n".to_vec();
+        let mut bytes = CONTEXT.to_vec();
         bytes.extend(codec::encode(self));
         bytes
     }

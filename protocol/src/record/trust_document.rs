@@ -21,6 +21,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
+/// The start of the signed bytes.
+pub(crate) const CONTEXT: &[u8] = b"hearten trust 1\n";
+
 /// As long as fewer hosts may vote, a join token can admit another voter.
 pub const VOTERS_BY_TOKEN: usize = 3;
 
@@ -108,7 +111,7 @@ impl TrustDocument {
     }
 
     pub fn signed_bytes(&self) -> Vec<u8> {
-        let mut bytes = b"hearten trust 1\n".to_vec();
+        let mut bytes = CONTEXT.to_vec();
         bytes.extend(codec::encode(self));
         bytes
     }

@@ -126,7 +126,7 @@ fn browser_key_gives_everyday_orders_but_signs_no_documents_and_admits_no_hosts(
     };
     mesh.done(1, order(901, Action::Freeze { reason: "storm".to_owned() }));
     let change = mesh.ledger.changes().newest_first().next().expect("a change");
-    assert_eq!((change.operator.as_str(), change.reason.as_str()), ("anna", "storm"));
+    assert_eq!((change.operators().as_str(), change.reason.as_str()), ("anna", "storm"));
     for action in [Action::RemovePeer { peer: id(2) }, Action::CreateToken(token(9, 1))] {
         assert_eq!(mesh.refused(1, order(902, action)), Refusal::OrderNotSigned);
     }

@@ -44,6 +44,7 @@ mod golden_bytes;
 mod hostile_documents;
 mod keepers;
 mod ledger_alerts;
+mod ledger_audit;
 mod ledger_bounds;
 mod ledger_documents;
 mod ledger_incidents;

@@ -5,6 +5,7 @@
 
 mod alerts;
 mod at_most_once;
+mod audit;
 mod bad_commands;
 mod bad_documents;
 mod bad_forwarding;

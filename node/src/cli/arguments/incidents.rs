@@ -93,3 +93,15 @@ pub enum Since {
     Moment(Timestamp),
     Ago(Duration),
 }
+
+impl Since {
+    pub fn at(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::Moment(moment) => moment,
+            Self::Ago(span) => {
+                let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+                Timestamp::from_millis(now.millis().saturating_sub(millis))
+            }
+        }
+    }
+}

@@ -1,5 +1,6 @@
 //! Every command and its options.
 
+mod audit;
 pub(crate) mod common;
 mod documents;
 mod host;
@@ -9,6 +10,7 @@ mod operators;
 mod values;
 
 use crate::cli::arguments::common::KeyOption;
+pub use audit::{AuditCommand, AuditOptions};
 pub use documents::{
     ApplyOptions, ChangeOptions, CheckCommand, DocumentCommand, MaintenanceCommand,
     MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions, RunbookCommand,
@@ -136,6 +138,9 @@ pub enum Command {
         #[command(flatten)]
         shown: common::Shown,
     },
+    /// Show who signed which action, and which connections were rejected.
+    #[command(args_conflicts_with_subcommands = true)]
+    Audit(AuditOptions),
     /// Explain why a check on a host doesn't lead to a repair.
     Explain(ExplainOptions),
     /// Approve the step that an incident is waiting for.

@@ -71,8 +71,8 @@ pub(crate) fn stats(agent: &Agent, by: Grouping, at: Timestamp, days: u32) -> Va
 pub(crate) fn changes(agent: &Agent) -> Value {
     let rows = agent.ledger().changes().newest_first().map(|change| ChangeRow {
         at: change.at,
-        operator: change.operator.clone(),
-        host: agent.ledger().roster().name(change.host),
+        operator: change.operators(),
+        host: change.host.clone(),
         kind: change.kind.as_str(),
         subject: change.subject.clone(),
         reason: change.reason.clone(),

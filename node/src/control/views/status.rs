@@ -80,6 +80,8 @@ pub struct StatusView {
     pub check_in_problem: Option<String>,
     /// Why the HTTP server of this host isn't running, if it should be.
     pub http_problem: Option<String>,
+    /// A conflict in the audit log of this host, or why it cannot be written.
+    pub audit_problem: Option<String>,
     /// Only set if there is no notifier.
     pub notifier_problem: Option<String>,
     /// The limits for repairs in the whole mesh, in words.
@@ -126,6 +128,7 @@ impl StatusView {
             brake: BrakeView::of(ledger),
             check_in_problem: agent.context().check_in_problem().map(str::to_owned),
             http_problem: None,
+            audit_problem: None,
             notifier_problem: (!ledger.library().has_notifiers()).then(|| NO_NOTIFIER.to_owned()),
             limits: limits(ledger),
             failed_notifications: ledger
@@ -175,6 +178,9 @@ impl StatusView {
         if let Some(problem) = &self.http_problem {
             parts.push(format!("NO HTTP on {}: {problem}", self.own));
         }
+        if let Some(problem) = &self.audit_problem {
+            parts.push(format!("AUDIT LOG on {}: {problem}", self.own));
+        }
         parts.extend(self.failed_notifications.iter().cloned());
         parts.join(" · ")
     }
@@ -192,6 +198,7 @@ impl StatusView {
             || self.brake.is_some()
             || self.check_in_problem.is_some()
             || self.http_problem.is_some()
+            || self.audit_problem.is_some()
             || !self.failed_notifications.is_empty()
             || self.incidents.open > 0
             || any_state(PeerState::Suspect)

@@ -107,7 +107,7 @@ fn changes(view: &View<'_>) -> Markup {
         ol.audit { @for change in view.ledger.changes().newest_first().take(20) { li {
             (date(change.at))
             span {
-                b { (change.operator) } " " (verb(change.kind)) " " (change.subject)
+                b { (change.operators()) } " " (verb(change.kind)) " " (change.subject)
                 em { (change.reason) }
             }
         } } }
@@ -116,6 +116,7 @@ fn changes(view: &View<'_>) -> Markup {
 
 const fn verb(kind: ChangeKind) -> &'static str {
     match kind {
+        ChangeKind::Found => "founded the mesh",
         ChangeKind::Apply => "applied revision",
         ChangeKind::Approve => "approved a step of",
         ChangeKind::Deny => "denied a step of",

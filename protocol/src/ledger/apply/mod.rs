@@ -65,9 +65,10 @@ impl Ledger {
             return Err(Refusal::StaleTerm { decided: entry.term, appended: position.term });
         }
         let context = Context { position, at, by: entry.by };
+        let change = self.describe_change(&context, &entry.record);
         let outcome = self.apply_record(&context, entry);
-        if outcome.is_ok() {
-            self.remember_change(&context, &entry.record);
+        if let Some(change) = change.filter(|_| outcome.is_ok()) {
+            self.changes.add(position.index, change);
         }
         if let Some(id) = entry.record.incident() {
             self.incidents.index_incident(id);

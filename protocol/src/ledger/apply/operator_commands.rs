@@ -4,12 +4,12 @@ use crate::{
     document::Selector,
     ledger::{
         Freeze, Ledger, MaintenanceWindow, Token,
-        changes::{Change, Signer, describe},
+        changes::Signer,
         incident::ApprovalRequest,
         outcome::{Context, Effect, Outcome},
     },
     record::{
-        Record, Trigger,
+        Trigger,
         operator_command::{Action, SignedOrder},
     },
     types::{id::PeerId, operators::Scope, refusal::Refusal},
@@ -93,19 +93,6 @@ impl Ledger {
     /// expired.
     pub fn has_carried_out(&self, nonce: u64) -> bool {
         self.spent_orders.contains_key(&nonce)
-    }
-
-    /// Adds an accepted record of an operator to the list of changes.
-    pub(super) fn remember_change(&mut self, context: &Context, record: &Record) {
-        let Some(((kind, subject, reason), mesh)) =
-            describe(record, &self.roster).zip(self.mesh.as_ref())
-        else {
-            return;
-        };
-        let names = record.signatures().into_iter().map(|one| mesh.signer(one.key).name);
-        let operator = names.collect::<Vec<_>>().join(", ");
-        let (at, host, reason) = (context.at, context.by, reason.to_owned());
-        self.changes.add(Change { at, operator, host, kind, subject, reason });
     }
 
     fn carry_out(&mut self, context: &Context, signed: &SignedOrder, operator: &Signer) -> Outcome {
