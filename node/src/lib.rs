@@ -8,9 +8,11 @@
 //! - [`host`]: information about this host from `/proc` and systemd.
 //! - [`net`], [`identity`], [`setup`]: QUIC, keys, creating and joining a mesh.
 //! - [`control`], [`cli`]: the local API on a Unix socket, and the commands that use it.
+//! - [`access`]: the table of all calls, and who may make them.
 //! - [`audit`]: the files with all signed actions and rejected connections.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
+pub mod access;
 pub mod audit;
 pub mod cli;
 pub(crate) mod cluster;

@@ -47,6 +47,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "reference/commands.md"
     "reference/exit-codes.md"
     "reference/http-api.md"
+    "reference/access.md"
     "reference/variables.md"
     "explanation/architecture.md"
     "explanation/incidents.md"

@@ -19,15 +19,24 @@ pub(crate) async fn propose_for(
     if let Err(error) = take_quota(daemon, from, &entry) {
         return Ok(PeerResponse::Later { after: error.after, reason: error.to_string() });
     }
-    if let Err(refusal) = check(daemon, from, &entry) {
+    let reject = |refusal: &Refusal| {
         let name = daemon.agent().ledger().roster().name(from);
         daemon.reject("record", &name, &refusal.to_string());
+    };
+    if let Err(refusal) = check(daemon, from, &entry) {
+        reject(&refusal);
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
     // The leader sets the time, so that no other host's clock affects the log.
     let entry = Entry { at: daemon.log_now(), ..entry };
     match daemon.consensus.propose(entry).await {
-        Ok((position, outcome)) => Ok(PeerResponse::Proposed(Some(position), outcome)),
+        Ok((position, outcome)) => {
+            if let Err(refusal @ (Refusal::Forbidden { .. } | Refusal::NotSigned { .. })) = &outcome
+            {
+                reject(refusal);
+            }
+            Ok(PeerResponse::Proposed(Some(position), outcome))
+        }
         Err(consensus::ProposeError::NotLeader { leader }) => Ok(PeerResponse::NotLeader(leader)),
         Err(error) => Err(error.to_string()),
     }

@@ -3,6 +3,7 @@
 
 use super::{admission, confirmation, evidence_replication, log_follower, voter_search};
 use crate::{
+    access::{Listed, Who},
     audit,
     cluster::messages::{PeerRequest, PeerResponse},
     daemon::{context::Daemon, old_copy},
@@ -41,14 +42,8 @@ impl Handler for PeerRequestHandler {
         request: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
         let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
+        authorize(&daemon, from, &kind)?;
         match kind {
-            StreamKind::Raft if !daemon.trust.chain().may_vote(from) => {
-                let name = daemon.agent().ledger().roster().name(from);
-                daemon.reject("quic", &name, "raft: this host may not vote");
-                Err(format!(
-                    "{name} may not vote: an operator can allow it with `hearten host promote {name}`"
-                ))
-            }
             StreamKind::Raft if !daemon.raft_is_open.load(Ordering::Relaxed) => {
                 Err("this host is still checking whether its data is current".to_owned())
             }
@@ -58,6 +53,7 @@ impl Handler for PeerRequestHandler {
             StreamKind::Forward => {
                 let ask =
                     codec::decode::<PeerRequest>(&request).map_err(|error| error.to_string())?;
+                authorize(&daemon, from, &ask)?;
                 Ok(codec::encode(&answer_ask(&daemon, from, ask).await?))
             }
             StreamKind::Gossip | StreamKind::Follow | StreamKind::Probe | StreamKind::Join => {
@@ -67,13 +63,17 @@ impl Handler for PeerRequestHandler {
     }
 
     async fn gossip(&self, from: PeerId, message: Vec<u8>) {
-        if let Some(daemon) = self.daemon() {
+        if let Some(daemon) = self.daemon()
+            && authorize(&daemon, from, &StreamKind::Gossip).is_ok()
+        {
             daemon.gossip.receive(from, message);
         }
     }
 
     async fn follow(&self, from: PeerId, request: Vec<u8>, sink: FrameSink) {
-        if let Some(daemon) = self.daemon() {
+        if let Some(daemon) = self.daemon()
+            && authorize(&daemon, from, &StreamKind::Follow).is_ok()
+        {
             log_follower::serve(&daemon, from, &request, sink).await;
         }
     }
@@ -110,6 +110,17 @@ impl Handler for PeerRequestHandler {
         let member = agent.ledger().roster().current_or_former(peer)?;
         (member.standing == MemberStatus::Left).then_some(member.since)
     }
+}
+
+/// Enforces the table of calls. The endpoint has already checked that `from` is a member.
+fn authorize(daemon: &Daemon, from: PeerId, request: &impl Listed) -> Result<(), String> {
+    let call = request.call();
+    if call.who == Who::Member || (call.who == Who::Voter && daemon.trust.chain().may_vote(from)) {
+        return Ok(());
+    }
+    let name = daemon.agent().ledger().roster().name(from);
+    daemon.reject("quic", &name, &call.denial("it"));
+    Err(format!("{name} may not vote: an operator can allow it with `hearten host promote {name}`"))
 }
 
 /// Answers one request of a `Forward` stream. The leader also uses it for its own requests.

@@ -51,11 +51,11 @@ fn exchange(stream: &mut UnixStream, request: &[u8], within: Duration) -> io::Re
     stream.set_write_timeout(Some(within))?;
     let written = stream.write_all(request).and_then(|()| stream.shutdown(Shutdown::Write));
     let mut reply = Vec::new();
-    // An agent that refuses a request early doesn't read all of it. So a write error only counts if
-    // there is no answer.
-    stream.read_to_end(&mut reply)?;
+    // An agent that refuses a request early doesn't read all of it. The kernel then resets the
+    // connection. So errors only count if there is no answer.
+    let read = stream.read_to_end(&mut reply);
     if reply.is_empty() {
-        written?;
+        read.and(written)?;
     }
     Ok(reply)
 }

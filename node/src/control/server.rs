@@ -9,6 +9,7 @@ use super::{
     exit_code::Exit,
     socket_path::Place,
 };
+use crate::access::{Listed, Who};
 use async_trait::async_trait;
 use serde_json::Value;
 use std::{
@@ -21,7 +22,7 @@ use std::{
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{UnixListener, UnixStream, unix::UCred},
-    sync::Semaphore,
+    sync::{Semaphore, SemaphorePermit},
     time::timeout,
 };
 
@@ -34,8 +35,15 @@ const ASK_TIME: Duration = Duration::from_secs(5);
 /// How long a caller may take to read the answer.
 const TAKE_TIME: Duration = Duration::from_secs(10);
 
-/// How many callers are served at once. Others have to wait.
-const CALLERS_MAX: usize = 32;
+/// How many connections one class of users can have. Further ones are refused.
+const CONNECTIONS_MAX: usize = 128;
+
+/// How many complete requests of one class are handled at once. Others have to wait.
+const CALLS_MAX: usize = 32;
+
+/// Only a few larger requests are read at once, because they need memory.
+const SMALL_BYTES_MAX: u64 = 64 << 10;
+const LARGE_MAX: usize = 8;
 
 /// The owner and the group can use the socket.
 const MODE: u32 = 0o660;
@@ -83,16 +91,12 @@ impl Listener {
     }
 
     pub async fn serve(self, service: Arc<dyn Service>) {
-        let turns = Arc::new(Semaphore::new(CALLERS_MAX));
+        let shares = Arc::new([Share::new(), Share::new()]);
         loop {
-            let Ok(turn) = Arc::clone(&turns).acquire_owned().await else { return };
             match self.listener.accept().await {
                 Ok((stream, _)) => {
-                    let service = Arc::clone(&service);
-                    tokio::spawn(async move {
-                        attend(stream, service.as_ref()).await;
-                        drop(turn);
-                    });
+                    let (service, shares) = (Arc::clone(&service), Arc::clone(&shares));
+                    tokio::spawn(async move { attend(stream, service.as_ref(), &shares).await });
                 }
                 Err(error) => {
                     // The process probably has too many open files. Wait until some are closed.
@@ -111,35 +115,81 @@ impl Drop for Listener {
     }
 }
 
-async fn attend(mut stream: UnixStream, service: &dyn Service) {
-    let answer = match stream.peer_cred() {
-        Ok(caller) if may_call(&caller) => match read(&mut stream).await {
-            Ok(request) => service.call(request).await,
-            Err(failure) => Err(failure),
-        },
-        Ok(caller) => {
-            tracing::warn!(uid = caller.uid(), "rejected a user at the control socket");
-            let message = "only root and the agent's own user may control it: use sudo";
+/// What one class of users can use. The group has its own share, so it cannot lock out root.
+struct Share {
+    connections: Semaphore,
+    calls: Semaphore,
+    large: Semaphore,
+}
+
+impl Share {
+    fn new() -> Self {
+        let [connections, calls, large] =
+            [CONNECTIONS_MAX, CALLS_MAX, LARGE_MAX].map(Semaphore::new);
+        Self { connections, calls, large }
+    }
+}
+
+async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: &[Share; 2]) {
+    // Held until the answer is written.
+    let mut permits = Vec::new();
+    let answering = async {
+        let caller = stream
+            .peer_cred()
+            .map_err(|error| Failure::new(Exit::NotAllowed, error.to_string()))?;
+        let reject = |exit, message: &str| {
             service.rejected(&format!("user {}", caller.uid()), message);
-            Err(Failure::new(Exit::NotAllowed, message))
+            Failure::new(exit, message)
+        };
+        let outsider = "only root and the agent's own user may control it: use sudo";
+        let class = class_of(&caller).ok_or_else(|| reject(Exit::NotAllowed, outsider))?;
+        let share = if class == Who::Owner { owners } else { group };
+        let busy = "too many commands are connected to the agent: try again";
+        permits.push(
+            share.connections.try_acquire().map_err(|_full| reject(Exit::Unavailable, busy))?,
+        );
+        let request = read(&mut stream, share, &mut permits).await?;
+        let call = request.call();
+        // The handler verifies the signatures of operators.
+        if call.who != class && !matches!(call.who, Who::Group | Who::Operator(_)) {
+            return Err(reject(
+                Exit::NotAllowed,
+                &format!("{}: use sudo", call.denial("this user")),
+            ));
         }
-        Err(error) => Err(Failure::new(Exit::NotAllowed, error.to_string())),
+        let _turn = share.calls.acquire().await;
+        service.call(request).await
     };
+    let answer = answering.await;
     if let Ok(Err(error)) = timeout(TAKE_TIME, write(&mut stream, answer)).await {
         tracing::debug!(%error, "a caller did not wait for its answer");
     }
 }
 
-fn may_call(caller: &UCred) -> bool {
-    let (uid, gid) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
-    caller.uid() == 0 || caller.uid() == uid || caller.gid() == gid
+fn class_of(caller: &UCred) -> Option<Who> {
+    if caller.uid() == 0 || caller.uid() == rustix::process::geteuid().as_raw() {
+        return Some(Who::Owner);
+    }
+    (caller.gid() == rustix::process::getegid().as_raw()).then_some(Who::Group)
 }
 
-async fn read(stream: &mut UnixStream) -> Result<Request, Failure> {
+async fn read<'a>(
+    stream: &mut UnixStream,
+    share: &'a Share,
+    permits: &mut Vec<SemaphorePermit<'a>>,
+) -> Result<Request, Failure> {
     let mut bytes = Vec::new();
     let limit = u64::try_from(REQUEST_BYTES_MAX).unwrap_or(u64::MAX).saturating_add(1);
-    let mut bounded = stream.take(limit);
-    match timeout(ASK_TIME, bounded.read_to_end(&mut bytes)).await {
+    let reading = async {
+        let mut bounded = stream.take(SMALL_BYTES_MAX);
+        bounded.read_to_end(&mut bytes).await?;
+        if bounded.limit() == 0 {
+            permits.extend(share.large.acquire().await);
+            bounded.set_limit(limit - SMALL_BYTES_MAX);
+        }
+        bounded.read_to_end(&mut bytes).await
+    };
+    match timeout(ASK_TIME, reading).await {
         Ok(Ok(_)) if bytes.len() > REQUEST_BYTES_MAX => {
             let message = format!("the request is larger than {REQUEST_BYTES_MAX} bytes");
             Err(Failure::new(Exit::Failed, message))
@@ -235,6 +285,27 @@ mod tests {
             let answer = raw(b"{\"reboot\":{}}");
             assert!(answer.contains("another version"), "{answer}");
             assert!(client::call(&data, &Request::Leave).is_ok(), "it still serves");
+        })
+        .await;
+        server.abort();
+    }
+
+    #[tokio::test]
+    async fn silent_connections_do_not_delay_another_caller() {
+        let folder = tempfile::tempdir().unwrap();
+        let server = begin(folder.path());
+        blocking(move || {
+            let connect = |_| {
+                std::os::unix::net::UnixStream::connect(data_dir::control_path(folder.path()))
+                    .unwrap()
+            };
+            let mut silent: Vec<_> = (1..CONNECTIONS_MAX).map(connect).collect();
+            client::call(folder.path(), &Request::Leave).unwrap();
+            silent[0].set_nonblocking(true).unwrap();
+            assert!(silent[0].read(&mut [0]).is_err(), "the call waited for a timeout");
+            silent.push(connect(0));
+            let failure = client::call(folder.path(), &Request::Leave).unwrap_err();
+            assert!(failure.message.contains("too many commands"), "{failure}");
         })
         .await;
         server.abort();

@@ -143,11 +143,13 @@ impl Running {
                 }
                 (Some(_) | None, None) | (None, Some(_)) => None,
             };
-            let address = http::Address { at: address, tls, tokens, mappings };
+            let users = self.config.http_users.clone();
+            let address = http::Address { at: address, tls, tokens, users, mappings };
             self.parts.spawn(http::serve(
                 Arc::clone(daemon),
                 address,
                 crate::integrations::routes::routes().merge(crate::web::routes::routes(daemon)),
+                crate::web::routes::error_page,
             ));
         }
         let listener =

@@ -1,6 +1,7 @@
 //! Identifies the client of an HTTP request. Limits apply to each client, so that a busy one leaves
 //! room for the others.
 
+use super::local_user::is_privileged;
 use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, request::Parts},
@@ -8,7 +9,7 @@ use axum::{
 use std::{
     convert::Infallible,
     fmt,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
 /// The network part of an IPv6 address. A single host can use all addresses of its network.
@@ -20,6 +21,9 @@ pub(crate) enum Sender {
     Token(String),
     /// The job with this name, which called its own URL.
     Job(String),
+    /// An unprivileged local user, who can connect from millions of loopback addresses. `None` if the
+    /// user is unknown.
+    User(Option<u32>),
     /// Any other client. For IPv6, this is the network.
     Address(IpAddr),
 }
@@ -42,6 +46,8 @@ impl fmt::Display for Sender {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Token(name) => write!(f, "the client with token {name:?}"),
+            Self::User(Some(user)) => write!(f, "user {user}"),
+            Self::User(None) => f.write_str("an unknown local user"),
             Self::Job(name) => write!(f, "job {name:?}"),
             Self::Address(address @ IpAddr::V4(_)) => write!(f, "{address}"),
             Self::Address(address @ IpAddr::V6(_)) => write!(f, "{address}/{NETWORK_BITS}"),
@@ -50,19 +56,34 @@ impl fmt::Display for Sender {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct From(pub(super) SocketAddr);
+pub(super) struct Origin {
+    pub(super) address: IpAddr,
+    /// The owner of the client's socket, if it is on this host.
+    pub(super) user: Option<u32>,
+}
+
+impl Origin {
+    pub(super) fn sender(self) -> Sender {
+        let is_local = self.user.is_some() || self.address.to_canonical().is_loopback();
+        if is_local && !self.user.is_some_and(is_privileged) {
+            Sender::User(self.user)
+        } else {
+            Sender::at(self.address)
+        }
+    }
+}
 
 /// The headers of a request and the address that it comes from.
 #[derive(Debug, Clone)]
 pub(crate) struct Caller {
     pub(crate) headers: HeaderMap,
-    pub(super) from: SocketAddr,
+    pub(super) from: Origin,
 }
 
 impl Caller {
     /// The client, before a token identifies it.
     pub(super) fn sender(&self) -> Sender {
-        Sender::at(self.from.ip())
+        self.from.sender()
     }
 }
 
@@ -71,8 +92,8 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 
     async fn from_request_parts(parts: &mut Parts, _shared: &S) -> Result<Self, Infallible> {
         // The listener sets the address. Connections without one would count as a single client.
-        let from = parts.extensions.get::<From>();
-        let from = from.map_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into(), |from| from.0);
+        let from = parts.extensions.get::<Origin>().copied();
+        let from = from.unwrap_or(Origin { address: Ipv4Addr::UNSPECIFIED.into(), user: None });
         Ok(Self { headers: parts.headers.clone(), from })
     }
 }

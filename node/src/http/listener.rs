@@ -4,11 +4,13 @@
 //! the others. hyper itself answers invalid requests and too long headers, with status 400 or 431.
 
 use super::{
-    client::{From, Sender},
+    client::Origin,
     client_quota::{ClientQuota, QuotaExceeded},
     error::ApiError,
+    local_user::UserLookup,
     tls::Tls,
 };
+use crate::daemon::context::Daemon;
 use axum::{
     Extension, Router,
     http::{StatusCode, header},
@@ -25,7 +27,6 @@ use tokio::{
     sync::Semaphore,
 };
 use tokio_rustls::TlsAcceptor;
-use tokio_util::sync::CancellationToken;
 
 const CONNECTIONS_MAX: usize = 512;
 
@@ -43,8 +44,10 @@ pub(super) async fn serve(
     listener: TcpListener,
     mut tls: Option<Tls>,
     router: Router,
-    stop: CancellationToken,
+    daemon: &Daemon,
 ) {
+    let stop = &daemon.stop;
+    let lookup = listener.local_addr().map_or(UserLookup::Proc, UserLookup::for_listener);
     let connections = ClientQuota::new(CONNECTIONS_MAX);
     let refused = Arc::new(Semaphore::new(REFUSED_MAX));
     loop {
@@ -61,9 +64,10 @@ pub(super) async fn serve(
             }
         };
         let tls = tls.as_mut().map(Tls::acceptor);
-        match connections.take(&Sender::at(from.ip()), 1) {
+        let from = Origin { address: from.ip(), user: lookup.user(&stream).await };
+        match connections.take(&from.sender(), 1) {
             Ok(share) => {
-                let router = router.clone().layer(Extension(From(from)));
+                let router = router.clone().layer(Extension(from));
                 let stop = stop.clone();
                 drop(tokio::spawn(async move {
                     stop.run_until_cancelled(serve_connection(stream, tls, router)).await;
@@ -71,6 +75,7 @@ pub(super) async fn serve(
                 }));
             }
             Err(why) => {
+                daemon.reject("http", &why.client.to_string(), "too many connections");
                 let Ok(permit) = Arc::clone(&refused).try_acquire_owned() else { continue };
                 let serving = serve_connection(stream, tls, refusal(&why));
                 drop(tokio::spawn(async move {

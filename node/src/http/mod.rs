@@ -4,6 +4,7 @@
 //! or slow client cannot block the others, because each has a share of the connections, the requests
 //! (`rate_limit`), the large bodies (`body_limit`) and the active alerts (`alert_quota`).
 //!
+//! - `guard` enforces the table of calls, and `local_user` finds the user of a connection.
 //! - `auth` checks tokens, and `request` reads and authorizes a request.
 //! - `commit_batcher` commits the events of many requests in one log entry.
 
@@ -14,8 +15,10 @@ pub(crate) mod client;
 pub(crate) mod client_quota;
 pub(crate) mod commit_batcher;
 pub(crate) mod error;
+pub(crate) mod guard;
 pub(crate) mod known_alerts;
 pub(crate) mod listener;
+pub(crate) mod local_user;
 pub(crate) mod namespace;
 pub(crate) mod request;
 pub(crate) mod state;
@@ -26,7 +29,7 @@ use crate::{
     http::state::Shared,
     integrations::{json_mapping::Mapping, pacehb::anomaly_models::AnomalyModels},
 };
-use axum::{Json, Router, extract::State, routing::get};
+use axum::{Json, Router, extract::State, middleware, routing::get};
 pub(crate) use tls::Files;
 
 use auth::Authenticator;
@@ -48,6 +51,8 @@ pub(crate) struct Address {
     pub(crate) tls: Option<Files>,
     /// The token file.
     pub(crate) tokens: Option<PathBuf>,
+    /// The local users that need no token.
+    pub(crate) users: Vec<String>,
     /// Mappings for the JSON of other systems.
     pub(crate) mappings: Vec<Mapping>,
 }
@@ -59,7 +64,12 @@ const SURGEONS_MAX: usize = 64;
 const BIND_AGAIN: Duration = Duration::from_secs(10);
 
 /// Serves the routes of the integrations until the agent stops.
-pub(crate) async fn serve(daemon: Arc<Daemon>, address: Address, routes: Router<Arc<Shared>>) {
+pub(crate) async fn serve(
+    daemon: Arc<Daemon>,
+    address: Address,
+    routes: Router<Arc<Shared>>,
+    error_page: guard::ErrorPage,
+) {
     let at = address.at;
     let stop = daemon.stop.clone();
     let (listener, tls) = loop {
@@ -86,30 +96,35 @@ pub(crate) async fn serve(daemon: Arc<Daemon>, address: Address, routes: Router<
         }
     };
     *daemon.http_problem() = None;
-    let door = Authenticator::new(at, address.tokens);
+    let door = Authenticator::new(at, address.tokens, &address.users);
     for complaint in door.complaints() {
-        tracing::warn!(%complaint, "the file `intake_tokens` of hearten.toml has a mistake");
+        tracing::warn!(%complaint, "some HTTP clients will be rejected because of a mistake");
     }
     let gatherer = Arc::new(CommitBatcher::default());
     drop(tokio::spawn(Arc::clone(&gatherer).carry(Arc::clone(&daemon))));
     let jobs = Arc::new(CommitBatcher::default());
     drop(tokio::spawn(Arc::clone(&jobs).carry(Arc::clone(&daemon))));
+    let shared = Arc::new(Shared {
+        daemon,
+        door,
+        gatherer,
+        jobs,
+        fresh: tokio::sync::Mutex::default(),
+        metrics: AnomalyModels::default(),
+        surgeons: Semaphore::new(SURGEONS_MAX),
+        bodies: body_limit::Bodies::default(),
+        alert_quota: Mutex::default(),
+        mappings: address.mappings,
+    });
     let router = routes
         .route("/counters", get(counters))
+        .route_layer(middleware::from_fn_with_state(
+            (Arc::clone(&shared), error_page),
+            guard::check,
+        ))
         .method_not_allowed_fallback(error::no_such_method)
-        .with_state(Arc::new(Shared {
-            daemon,
-            door,
-            gatherer,
-            jobs,
-            fresh: tokio::sync::Mutex::default(),
-            metrics: AnomalyModels::default(),
-            surgeons: Semaphore::new(SURGEONS_MAX),
-            bodies: body_limit::Bodies::default(),
-            alert_quota: Mutex::default(),
-            mappings: address.mappings,
-        }));
-    listener::serve(listener, tls, router, stop).await;
+        .with_state(Arc::clone(&shared));
+    listener::serve(listener, tls, router, &shared.daemon).await;
 }
 
 async fn counters(State(shared): State<Arc<Shared>>) -> Json<serde_json::Value> {

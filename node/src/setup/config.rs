@@ -90,6 +90,10 @@ pub struct Config {
     /// and a token on each line. Required if other hosts can reach this address.
     #[serde(default)]
     pub intake_tokens: Option<PathBuf>,
+    /// The local users that may use a loopback address if there is no token file, by name or number.
+    /// Root and the agent's user always may.
+    #[serde(default)]
+    pub http_users: Vec<String>,
     /// The TLS certificate chain of the HTTP address, in PEM format. If it is set, the address
     /// accepts only TLS. The certificate and the key are read again when one of the files changes.
     #[serde(default)]
@@ -208,6 +212,7 @@ impl Config {
             format!("{{ {} }}", labels.join(", "))
         };
         let denied = list(self.denied_runbooks.iter().map(|name| quoted(name)).collect());
+        let users = list(self.http_users.iter().map(|name| quoted(name)).collect());
         let secrets = self.secrets.as_ref().map_or_else(String::new, |path| {
             format!(
                 "\n# Passwords that documents name as secret:NAME; mode 0600.\nsecrets = {}\n",
@@ -235,6 +240,7 @@ impl Config {
              listen = {}\n\
              advertise = {}\n\
              http = {}\n\
+             http_users = {users}\n\
              {tls}labels = {labels}\n\
              \n\
              # What this host forbids by itself, whatever the documents say.\n\
@@ -292,6 +298,7 @@ mod tests {
         let mut full = minimal;
         full.http = Http::Off;
         full.labels.insert("role".to_owned(), "we\"b".to_owned());
+        full.http_users.push("prometheus".to_owned());
         full.observe_only = true;
         full.http_certificate = Some("/etc/hearten/chain.pem".into());
         full.http_key = Some("/etc/hearten/key.pem".into());

@@ -54,6 +54,7 @@ impl HostOptions {
             denied_runbooks: BTreeSet::new(),
             secrets: None,
             intake_tokens: None,
+            http_users: Vec::new(),
             http_certificate: None,
             http_key: None,
         })

@@ -5,7 +5,7 @@ use super::resource::{Parameters, bad_request, not_found};
 use crate::{
     control::{Failure, views::find_peer},
     daemon::control_service::give_order,
-    http::{body_limit::receive_small, client::Caller, error::ApiError, state::Shared},
+    http::{body_limit::receive_small, error::ApiError, state::Shared},
 };
 use axum::{Json, body::Body, extract::State, http::StatusCode};
 use data_encoding::HEXLOWER;
@@ -31,8 +31,7 @@ const SIGNED_WITHIN: Duration = Duration::from_secs(15);
 
 type Answer = Result<Json<Value>, ApiError>;
 
-async fn read_form(shared: &Shared, caller: &Caller, body: Body) -> Result<Parameters, ApiError> {
-    shared.door.open_to_reader(caller)?;
+async fn read_form(body: Body) -> Result<Parameters, ApiError> {
     Ok(Parameters::read(receive_small(body).await?))
 }
 
@@ -51,8 +50,8 @@ fn name_of(shared: &Shared, key: [u8; 32]) -> Option<String> {
 }
 
 /// `POST /actions/prepare`: returns the order for a form. It changes nothing.
-pub(super) async fn prepare(shared: State<Arc<Shared>>, caller: Caller, body: Body) -> Answer {
-    let form = read_form(&shared, &caller, body).await?;
+pub(super) async fn prepare(shared: State<Arc<Shared>>, body: Body) -> Answer {
+    let form = read_form(body).await?;
     let at = shared.daemon.log_now();
     let agent = shared.daemon.agent();
     let mesh = agent.ledger().mesh().ok_or_else(|| Failure::from(Refusal::NotFounded))?.id;
@@ -116,8 +115,8 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
 }
 
 /// `POST /actions/submit`: commits a signed order.
-pub(super) async fn submit(shared: State<Arc<Shared>>, caller: Caller, body: Body) -> Answer {
-    let form = read_form(&shared, &caller, body).await?;
+pub(super) async fn submit(shared: State<Arc<Shared>>, body: Body) -> Answer {
+    let form = read_form(body).await?;
     let order =
         codec::decode(&bytes(&form, "order")?).map_err(|error| bad_request(error.to_string()))?;
     let signature = OperatorSignature { key: key(&form)?, signature: bytes(&form, "signature")? };
@@ -131,8 +130,8 @@ pub(super) async fn submit(shared: State<Arc<Shared>>, caller: Caller, body: Bod
 }
 
 /// `POST /actions/sign-in`: answers an invitation, and waits until the key is in the trust document.
-pub(super) async fn sign_in(shared: State<Arc<Shared>>, caller: Caller, body: Body) -> Answer {
-    let form = read_form(&shared, &caller, body).await?;
+pub(super) async fn sign_in(shared: State<Arc<Shared>>, body: Body) -> Answer {
+    let form = read_form(body).await?;
     let (daemon, key) = (&shared.daemon, key(&form)?);
     if daemon.invitations.accept(form.text("code"), key, daemon.now().mono) {
         let (mut applied, deadline) =

@@ -1,4 +1,4 @@
-//! The paths of the web interface, the API and the metrics, and who may read them.
+//! The paths of the web interface, the API and the metrics. [`crate::access`] says who may use them.
 
 use super::{
     actions, api,
@@ -10,8 +10,8 @@ use super::{
 use crate::{
     daemon::context::Daemon,
     http::{
-        client::Caller,
         error::{ApiError, no_such_path},
+        guard::wants_page,
         state::Shared,
     },
     integrations::gotel,
@@ -71,40 +71,30 @@ async fn openapi(request: HeaderMap) -> Response {
 }
 
 async fn list(
-    shared: Server,
     live: Extension<Arc<Live>>,
-    caller: Caller,
+    request: HeaderMap,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    shared.door.open_to_reader(&caller)?;
-    live.respond(api::render, uri, &caller.headers).await
+    live.respond(api::render, uri, &request).await
 }
 
-async fn page(shared: Server, live: Extension<Arc<Live>>, caller: Caller, uri: Uri) -> Response {
-    let response = async {
-        shared.door.open_to_reader(&caller)?;
-        let is_runbook = uri.path().starts_with("/runbooks/");
-        if is_runbook || uri.path().starts_with("/incidents/") {
-            shared.door.may_see_scripts(&caller).await?;
-        }
-        // The query asks for a dry run, which is expensive and is not updated live.
-        let skips_query = is_runbook && has(&caller.headers, header::ACCEPT, "text/event-stream");
-        let uri = uri.path().parse().ok().filter(|_| skips_query).unwrap_or(uri);
-        live.respond(pages::render, uri, &caller.headers).await
-    };
-    response.await.unwrap_or_else(|error| pages::error(&error).respond(&caller.headers))
+async fn page(live: Extension<Arc<Live>>, request: HeaderMap, uri: Uri) -> Response {
+    // The query asks for a dry run, which is expensive and is not updated live.
+    let skips_query =
+        uri.path().starts_with("/runbooks/") && has(&request, header::ACCEPT, "text/event-stream");
+    let uri = uri.path().parse().ok().filter(|_| skips_query).unwrap_or(uri);
+    let response = live.respond(pages::render, uri, &request).await;
+    response.unwrap_or_else(|error| error_page(&error, &request))
+}
+
+pub(crate) fn error_page(error: &ApiError, request: &HeaderMap) -> Response {
+    pages::error(error).respond(request)
 }
 
 /// The clients of GoTel check at this path whether the server runs.
-async fn front_page(
-    shared: Server,
-    live: Extension<Arc<Live>>,
-    caller: Caller,
-    uri: Uri,
-) -> Response {
-    if ["text/html", "text/event-stream"].iter().any(|it| has(&caller.headers, header::ACCEPT, it))
-    {
-        page(shared, live, caller, uri).await
+async fn front_page(live: Extension<Arc<Live>>, request: HeaderMap, uri: Uri) -> Response {
+    if wants_page(&request) {
+        page(live, request, uri).await
     } else {
         gotel::api::liveness().into_response()
     }
@@ -121,23 +111,22 @@ async fn unknown(request: HeaderMap, uri: Uri) -> Response {
 /// Forms arrive here only if the script that signs them does not run.
 async fn without_script(request: HeaderMap) -> Response {
     let why = "nothing was changed: your browser must sign each action, so turn on JavaScript, or use the command line";
-    pages::error(&ApiError::new(StatusCode::FORBIDDEN, why)).respond(&request)
+    pages::error(&ApiError::new(StatusCode::BAD_REQUEST, why)).respond(&request)
 }
 
 async fn metrics(
     shared: Server,
     live: Extension<Arc<Live>>,
     metrics: Extension<Arc<Metrics>>,
-    caller: Caller,
+    request: HeaderMap,
 ) -> Result<Response, ApiError> {
-    shared.door.open_to_reader(&caller)?;
     let network = shared.daemon.counters();
     let text =
         live.read(move |agent, now| metrics.encode(agent, agent.log_now(now), network)).await?;
     let text =
         text.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let media_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    Ok(Resource::new(media_type, text, Vec::new()).respond(&caller.headers))
+    Ok(Resource::new(media_type, text, Vec::new()).respond(&request))
 }
 
 /// Whether this host can pass on changes. A load balancer should prefer such hosts.

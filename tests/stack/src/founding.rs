@@ -72,6 +72,7 @@ fn config(name: &Name, address: SocketAddr) -> Config {
         denied_runbooks: std::collections::BTreeSet::new(),
         secrets: None,
         intake_tokens: None,
+        http_users: Vec::new(),
         intake: Vec::new(),
     }
 }

@@ -3,6 +3,8 @@
 //! All files are one program, because linking one program is faster than linking forty, and because
 //! waiting tests can run in parallel.
 
+mod access;
+mod access_http;
 mod alerts;
 mod at_most_once;
 mod audit;

@@ -1,16 +1,16 @@
-//! Authenticates HTTP requests with tokens from a file.
+//! Authenticates HTTP requests with tokens from a file, or by their local user.
 //!
-//! Without a token file, all programs of this host can send requests over loopback, and other hosts
-//! cannot send any. Web pages are rejected, because a page in a browser must not be able to send
-//! alerts.
+//! Without a token file, root, the agent's user and `http_users` can send requests over loopback, and
+//! other hosts cannot send any. Web pages are rejected, because a page in a browser must not be able
+//! to send alerts.
 
-mod local_user;
 pub(crate) mod token_file;
 
 use super::{
     auth::token_file::{Access, Bearer, at, bearer, lines},
     client::{Caller, Sender},
     client_quota::{ClientQuota, Share},
+    local_user::{self, is_privileged},
 };
 use crate::http::{error::ApiError, namespace::Namespace};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -43,20 +43,32 @@ pub(crate) struct AuthenticatedClient {
 pub(crate) struct Authenticator {
     address: SocketAddr,
     tokens: Option<PathBuf>,
+    /// The entries of `http_users`, with their IDs if they exist.
+    users: Vec<(String, Option<u32>)>,
     requests: ClientQuota,
     recent: Mutex<VecDeque<(Instant, Share)>>,
 }
 
 impl Authenticator {
-    pub(super) fn new(at: SocketAddr, tokens: Option<PathBuf>) -> Self {
+    pub(crate) fn new(at: SocketAddr, tokens: Option<PathBuf>, users: &[String]) -> Self {
         // A single client can use half of the quota.
         let requests = ClientQuota::new(2 * PER_SECOND * 2);
-        Self { address: at, tokens, requests, recent: Mutex::default() }
+        let users = users.iter().map(|name| (name.clone(), local_user::id_of(name))).collect();
+        Self { address: at, tokens, users, requests, recent: Mutex::default() }
     }
 
-    /// The mistakes in the token file.
-    pub(super) fn complaints(&self) -> Vec<String> {
-        let Some(file) = &self.tokens else { return Vec::new() };
+    /// The mistakes in the token file, or in `http_users`.
+    pub(crate) fn complaints(&self) -> Vec<String> {
+        let Some(file) = &self.tokens else {
+            let unknown = self.users.iter().filter(|(_, id)| id.is_none());
+            return unknown
+                .map(|(name, _)| {
+                    format!(
+                        "http_users: {name:?} is not in /etc/passwd; use the number of the user"
+                    )
+                })
+                .collect();
+        };
         match std::fs::read_to_string(file) {
             Ok(known) => {
                 lines(&known).filter_map(|line| line.access().err()).map(|e| at(file, &e)).collect()
@@ -101,10 +113,22 @@ impl Authenticator {
     /// function checks the secret. Web pages are accepted too, because this secret only permits
     /// pings of one job.
     pub(crate) fn by_secret(&self, caller: &Caller) -> Result<AuthenticatedClient, ApiError> {
+        self.check_host(caller)?;
+        Ok(AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() })
+    }
+
+    /// Without tokens, a browser has the rights of its user. So other host names are rejected.
+    pub(super) fn check_host(&self, caller: &Caller) -> Result<(), ApiError> {
         if self.tokens.is_none() && self.address.ip().is_loopback() {
             is_for_loopback(&caller.headers)?;
         }
-        Ok(AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() })
+        Ok(())
+    }
+
+    /// Checks that a client may send alerts and jobs, without applying the rate limit.
+    pub(super) fn may_send(&self, caller: &Caller) -> Result<(), ApiError> {
+        is_from_no_other_site(&caller.headers)?;
+        self.known(caller, token(&caller.headers).as_deref()).map(drop)
     }
 
     /// Applies the rate limit.
@@ -145,7 +169,7 @@ impl Authenticator {
     }
 
     /// Authenticates a request for the web interface, the API or the metrics.
-    pub(crate) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
+    pub(super) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
         // A link on another site, such as a chat, may lead here. Unlike a form, it sends no origin.
         let is_link = caller.headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate");
         if !is_link || caller.headers.contains_key(header::ORIGIN) {
@@ -162,8 +186,8 @@ impl Authenticator {
 
     /// Checks that a reader may also see scripts and their output. Without tokens, that is limited
     /// to the users who can read the data directory anyway.
-    pub(crate) async fn may_see_scripts(&self, caller: &Caller) -> Result<(), ApiError> {
-        if self.tokens.is_some() || local_user::is_privileged(caller.from, self.address).await {
+    pub(super) fn may_see_scripts(&self, caller: &Caller) -> Result<(), ApiError> {
+        if self.tokens.is_some() || caller.from.user.is_some_and(is_privileged) {
             return Ok(());
         }
         let why = "this page shows scripts and their output, so only root and the agent's user can open it without a token: see `hearten help web-interface`";
@@ -201,6 +225,14 @@ impl Authenticator {
             }
             None => {
                 is_for_loopback(&caller.headers)?;
+                let is_listed = |user| self.users.iter().any(|(_, id)| *id == Some(user));
+                if !caller.from.user.is_some_and(|user| is_privileged(user) || is_listed(user)) {
+                    let why = format!(
+                        "{} may not use this address without a token: add the user to `http_users` in hearten.toml, or set `intake_tokens`",
+                        caller.sender()
+                    );
+                    return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+                }
                 Ok((Access::Send(Namespace::ALL), caller.sender()))
             }
         }
@@ -266,10 +298,14 @@ fn is_loopback(host: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::http::client::Origin;
 
     fn caller(pairs: &[(header::HeaderName, &str)]) -> Caller {
         let pairs = pairs.iter().map(|(name, value)| (name.clone(), value.parse().unwrap()));
-        Caller { headers: pairs.collect(), from: ([127, 0, 0, 1], 1).into() }
+        Caller {
+            headers: pairs.collect(),
+            from: Origin { address: [127, 0, 0, 1].into(), user: Some(0) },
+        }
     }
 
     fn jobs(known: Result<AuthenticatedClient, ApiError>) -> Result<Namespace, StatusCode> {
@@ -277,7 +313,7 @@ mod tests {
     }
 
     fn door(at: &str, tokens: Option<PathBuf>) -> Authenticator {
-        Authenticator::new(at.parse().unwrap(), tokens)
+        Authenticator::new(at.parse().unwrap(), tokens, &[])
     }
 
     #[test]

@@ -1,0 +1,241 @@
+//! Tries every call in the table as every kind of caller: on the control socket, as an operator, and
+//! between agents. `access_http.rs` does the same for HTTP.
+
+use anyhow::{Context, Result, ensure};
+use ed25519_dalek::SigningKey;
+use node::{
+    access::{Call, Interface, Listed, Who, table},
+    control::{self, Exit, Query, Request, views::MeshView},
+    net::StreamKind,
+};
+use protocol::{
+    codec,
+    document::bundle::Bundle,
+    record::{
+        operator_command::{Action, Order},
+        proposal::Proposal,
+    },
+    types::operators::Role,
+};
+use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
+use tests::{
+    Host, Mesh, Stranger,
+    local_user::{NOBODY, can_switch, run_as},
+    sample::{sample, variant},
+    stranger::{Ask, JOIN, MEMBER, Papers, framed, self_made, stolen},
+    until,
+};
+
+/// Collects the differences between the table and the agent.
+#[derive(Default)]
+pub(crate) struct Matrix {
+    tried: usize,
+    wrong: Vec<String>,
+}
+
+impl Matrix {
+    /// `answer` is an error if the agent has rejected the caller. A call can still fail otherwise.
+    pub(crate) fn compare(
+        &mut self,
+        call: &Call,
+        caller: &str,
+        may: bool,
+        answer: Result<String, String>,
+    ) {
+        self.tried += 1;
+        if answer.is_ok() != may {
+            self.wrong.push(format!("{caller} called {call:?}: {answer:?}"));
+        }
+    }
+
+    pub(crate) fn finish(self) -> Result<()> {
+        eprintln!("{} combinations of call and caller", self.tried);
+        ensure!(self.tried > 0 && self.wrong.is_empty(), "{}", self.wrong.join("\n"));
+        Ok(())
+    }
+}
+
+/// An example of a call on the control socket, signed with this key if it needs a signature.
+fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
+    let view: MeshView = serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+    let (mesh, expires) = (view.chain.mesh_id(), view.now.plus(Duration::from_secs(60)));
+    let nonce = host.json(&["debug", "raft"])?["applied"].as_u64().context("an index")?;
+    let order = |action| Order { mesh, nonce, expires, action }.sign(key);
+    if call.interface == Interface::Order {
+        return Ok(Request::Order { order: order(variant(call.name)?) });
+    }
+    let trust = view.chain.next().sign(key);
+    let request = match call.name {
+        "Order" => Request::Order { order: order(Action::Unfreeze) },
+        "Propose" => {
+            Request::Propose { proposal: Box::new(Proposal::Order(order(Action::Unfreeze))) }
+        }
+        "Apply" => Request::Apply { bundle: Bundle::new(mesh, 99, Vec::new()).sign(key) },
+        "ChangeTrust" => Request::ChangeTrust { trust },
+        "ChangeOperators" => Request::ChangeOperators { trust, endorsed: sample()? },
+        "Evidence" => Request::Evidence { id: sample()? },
+        "RunCheck" => Request::RunCheck { name: sample()? },
+        "TestNotifier" => Request::TestNotifier { name: sample()? },
+        "Invite" => Request::Invite { code: sample()? },
+        "PauseJob" => Request::PauseJob { name: sample()?, pauses: true },
+        "ReportAlert" => Request::ReportAlert { alert: sample()? },
+        "Audit" => Request::Audit { filter: sample()? },
+        name => {
+            let snake_case = regex::Regex::new(r"\B[A-Z]")?.replace_all(name, "_$0").to_lowercase();
+            let found = variant(name)
+                .map(Request::Query)
+                .or_else(|_| serde_json::from_value(snake_case.into()));
+            found.with_context(|| format!("add an example of {name} to this function"))?
+        }
+    };
+    ensure!(request.call() == *call, "{request:?} is not {call:?}");
+    Ok(request)
+}
+
+#[test]
+#[ignore = "needs root"]
+fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
+    if !can_switch() {
+        return Ok(());
+    }
+    // With a second host, the voter cannot really leave.
+    let mesh = Mesh::sized(2)?;
+    let (host, mut matrix) = (&mesh[0], Matrix::default());
+    let open = |path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode));
+    open(mesh.folder(), 0o755)?;
+    let closed = run_as(NOBODY, 0, || Ok(control::call(&host.data, &Query::Status.into())))?;
+    ensure!(closed.is_err_and(|failure| failure.exit_code == Exit::NotAllowed));
+    // The agent must not rely on the permissions of the files.
+    open(host.data.clone(), 0o755)?;
+    open(host.data.join("control.sock"), 0o666)?;
+    for call in table::of(Interface::Control) {
+        let request = request(call, host, &SigningKey::from_bytes(&[9; 32]))?;
+        for (caller, user, group, may) in [
+            ("root", 0, 0, true),
+            ("a user in the group", NOBODY, 0, call.who != Who::Owner),
+            ("a user outside the group", NOBODY, NOBODY, false),
+        ] {
+            let answer =
+                format!("{:?}", run_as(user, group, || Ok(control::call(&host.data, &request)))?);
+            ensure!(!answer.contains("doesn't understand"), "{call:?}: {answer}");
+            matrix.compare(
+                call,
+                caller,
+                may,
+                if answer.starts_with("Err") && answer.contains("use sudo") {
+                    Err(answer)
+                } else {
+                    Ok(answer)
+                },
+            );
+        }
+    }
+    ensure!(host.ok(&["audit"])?.contains("user 65534"));
+    matrix.finish()
+}
+
+#[test]
+fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
+    let mesh = Mesh::sized(1)?;
+    let (host, mut matrix) = (&mesh[0], Matrix::default());
+    let roles = Role::WORDS.map(|(name, role)| (name, Some(role)));
+    for ((caller, role), seed) in
+        [("stranger", None), ("removed", None)].into_iter().chain(roles).zip(1..)
+    {
+        let (key, name) = (SigningKey::from_bytes(&[seed; 32]), format!("the-{caller}"));
+        let public = data_encoding::HEXLOWER.encode(key.verifying_key().as_bytes());
+        if caller != "stranger" {
+            host.ok(&[
+                "operator",
+                "add",
+                &name,
+                &public,
+                "--role",
+                role.unwrap_or(Role::Admin).as_str(),
+            ])?;
+        }
+        if caller == "removed" {
+            host.ok(&["operator", "remove", &name])?;
+        }
+        for call in table::CALLS {
+            let Who::Operator(needed) = call.who else { continue };
+            let answer = match control::call(&host.data, &request(call, host, &key)?) {
+                Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
+                Err(failure) if failure.message.contains("0 of 1 valid signatures") => {
+                    Err(failure.message)
+                }
+                other => Ok(format!("{other:?}")),
+            };
+            matrix.compare(call, caller, role >= Some(needed), answer);
+        }
+    }
+    ensure!(host.ok(&["audit"])?.contains("the-viewer has the role viewer"));
+    host.ok(&["audit", "verify"])?;
+    matrix.finish()
+}
+
+/// Makes one call over QUIC. Fails if the agent rejects the caller.
+fn call_agent(
+    host: &Host,
+    protocol: &str,
+    papers: &Papers,
+    kind: StreamKind,
+    message: &[u8],
+) -> Result<String> {
+    let line = Stranger::call(host.address, protocol, papers.clone())?;
+    if kind == StreamKind::Gossip {
+        let before = host.counter("gossip_malformed")?;
+        line.one_way(&framed(kind, message))?;
+        let has_arrived = || host.counter("gossip_malformed").is_ok_and(|count| count > before);
+        until("the agent reacts", || (has_arrived() || !line.is_connected()).then_some(()))?;
+        ensure!(has_arrived(), "the connection was closed");
+        return Ok(String::new());
+    }
+    let answer = String::from_utf8_lossy(&line.stream(&framed(kind, message))?).into_owned();
+    ensure!(!answer.contains("may not vote"), "{answer}");
+    Ok(answer)
+}
+
+#[test]
+#[ignore = "slow"]
+fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
+    let mut mesh = Mesh::sized(2)?;
+    let (voter, member, removed) = (1, mesh.add_member()?, mesh.add_member()?);
+    mesh.hosts[1..].iter_mut().try_for_each(|host| host.stop().map(drop))?;
+    let (host, mut matrix) = (&mesh[0], Matrix::default());
+    host.ok(&["host", "remove", &mesh[removed].name, "--force"])?;
+    let papers = |place: usize| stolen(&mesh[place].data);
+    let callers: [(_, _, _, &[Who]); 7] = [
+        ("a stranger", MEMBER, self_made(&host.data)?, &[]),
+        ("a host of another mesh", MEMBER, Papers { mesh: [7; 32], ..papers(voter)? }, &[]),
+        ("an applicant of another mesh", JOIN, Papers { mesh: [7; 32], ..papers(voter)? }, &[]),
+        ("an applicant", JOIN, self_made(&host.data)?, &[Who::Applicant]),
+        ("a removed host", MEMBER, papers(removed)?, &[]),
+        ("a member", MEMBER, papers(member)?, &[Who::Member]),
+        ("a voter", MEMBER, papers(voter)?, &[Who::Member, Who::Voter]),
+    ];
+    for call in table::of(Interface::Stream).chain(table::of(Interface::Peer)) {
+        let (kind, message) = match StreamKind::ALL.into_iter().find(|kind| kind.call() == *call) {
+            Some(kind) => (kind, vec![1; 8]),
+            None => {
+                (StreamKind::Forward, codec::encode(&variant::<Ask>(call.name).context(call.name)?))
+            }
+        };
+        for (caller, protocol, papers, rights) in &callers {
+            let answer = call_agent(host, protocol, papers, kind, &message);
+            matrix.compare(
+                call,
+                caller,
+                rights.contains(&call.who),
+                answer.map_err(|error| error.to_string()),
+            );
+        }
+    }
+    let audit = host.ok(&["audit", "--json"])?;
+    for rejection in
+        ["handshake_failed", "not_in_roster", "may not call Raft", "join request is malformed"]
+    {
+        ensure!(audit.contains(rejection), "where is {rejection}? {audit}");
+    }
+    matrix.finish()
+}
