@@ -10,6 +10,7 @@
 //! - [`control`], [`cli`]: the local API on a Unix socket, and the commands that use it.
 //! - [`access`]: the table of all calls, and who may make them.
 //! - [`audit`]: the files with all signed actions and rejected connections.
+//! - `doctor`: finds problems with the installation.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
 pub mod access;
@@ -19,6 +20,7 @@ pub(crate) mod cluster;
 pub mod control;
 pub mod daemon;
 pub mod demo;
+pub(crate) mod doctor;
 pub mod durable_file;
 pub mod exec;
 pub mod host;

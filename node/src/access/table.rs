@@ -52,7 +52,8 @@ calls! {
                 Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats,
         }
         Control: Request or Query {
-            Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit Evidence,
+            Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
+                Diagnose Evidence,
             Owner => Leave RepairAudit,
             Operator(Approver) => Order Propose,
             Operator(Author) => Apply,

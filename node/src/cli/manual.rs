@@ -23,6 +23,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "tutorials/first-runbook.md"
     "tutorials/silent-host.md"
     "guides/installation.md"
+    "guides/troubleshooting.md"
     "guides/checks.md"
     "guides/notifications.md"
     "guides/approvals.md"

@@ -16,6 +16,7 @@ mod alerts;
 mod audit;
 mod browsers;
 mod checks;
+mod doctor;
 mod documents;
 mod editor_schema;
 mod format;
@@ -123,6 +124,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Join(options) => setup::join(session, options)?,
         Command::Leave => setup::leave(session)?,
         Command::Status(options) => return status::status(session, &options),
+        Command::Doctor { bundle, shown } => return doctor::run(session, bundle.as_deref(), shown),
         Command::Top(key) => top::run(session, key)?,
         Command::Token { command: TokenCommand::Create(options) } => {
             operator_commands::create_token(session, options)?;

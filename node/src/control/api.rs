@@ -129,6 +129,8 @@ pub enum Request {
     VerifyAudit,
     /// Replaces the audit log of this host with the one that most voters sign.
     RepairAudit,
+    /// Looks for problems with the other hosts and the notifiers.
+    Diagnose,
     /// Pauses or resumes a job.
     PauseJob { name: String, pauses: bool },
     /// Raises or clears an alert from this host.

@@ -95,6 +95,7 @@ impl Service for Operators {
                 Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
             }
             Request::Audit { filter } => audit::listing::list(daemon, filter).await,
+            Request::Diagnose => queries::json(&crate::doctor::mesh::diagnose(daemon).await),
             Request::VerifyAudit => audit::verification::verify(daemon).await,
             Request::RepairAudit => audit::repair::repair(daemon).await,
             Request::Leave => leave(daemon).await,

@@ -50,7 +50,7 @@ pub(crate) fn read(proc: &Path) -> Result<Vec<Filesystem>, String> {
 }
 
 /// Returns how full the file system is that contains this path.
-pub(super) fn space(path: &Path) -> Result<Space, String> {
+pub(crate) fn space(path: &Path) -> Result<Space, String> {
     let found = rustix::fs::statvfs(path).map_err(|error| why(path, &error.into()))?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     let used = found.f_blocks.saturating_sub(found.f_bfree);

@@ -20,7 +20,7 @@ pub(crate) struct Files {
 
 impl Files {
     /// An error says which file is wrong, and why.
-    fn read(&self) -> Result<TlsAcceptor, String> {
+    pub(crate) fn read(&self) -> Result<TlsAcceptor, String> {
         let problem = |path: &Path, key: &str, why: &dyn Display| {
             let path = path.display();
             format!(

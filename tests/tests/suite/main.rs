@@ -19,6 +19,7 @@ mod canary;
 mod crontabs;
 mod crowds;
 mod demo;
+mod doctor;
 mod documents;
 mod evidence;
 mod fence;

@@ -87,6 +87,14 @@ pub enum Command {
     Leave,
     /// Show the state of the mesh and its hosts.
     Status(StatusOptions),
+    /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers.
+    Doctor {
+        /// Also write diagnostics without secrets to this file, or to hearten-doctor.json.
+        #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "hearten-doctor.json")]
+        bundle: Option<PathBuf>,
+        #[command(flatten)]
+        shown: common::Shown,
+    },
     /// Watch incidents and hosts in the terminal, and approve, close or freeze.
     Top(KeyOption),
     /// List, show and remove hosts.

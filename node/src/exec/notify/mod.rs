@@ -45,15 +45,48 @@ pub async fn send(
     message: &Notification,
     cancel: &CancellationToken,
 ) -> Result<String, DeliveryError> {
-    let secret = |name: &Name| {
-        let secret = secrets.open().and_then(|all| Ok(all.get(&message.peer, name)?.to_owned()));
-        secret.map_err(DeliveryError::this_time)
-    };
-    match way(notifier, message, secret)? {
+    match way(notifier, message, |name| read_secret(secrets, message, name))? {
         Way::Post(post) => webhook::send(http, post, webhook::TIMEOUT).await,
         Way::Mail(mail, password) => smtp::send(mail, password, message).await,
         Way::Run(command, timeout) => run(command, timeout, message, cancel).await,
     }
+}
+
+fn read_secret(
+    secrets: &Secrets,
+    message: &Notification,
+    name: &Name,
+) -> Result<String, DeliveryError> {
+    let secret = secrets.open().and_then(|all| Ok(all.get(&message.peer, name)?.to_owned()));
+    secret.map_err(DeliveryError::this_time)
+}
+
+pub(crate) enum Destination<'a> {
+    /// `HOST:PORT`
+    Server(String),
+    Command(&'a Command),
+}
+
+/// Prepares a notification like [`send`], but only says where it would go.
+pub(crate) fn destination<'a>(
+    secrets: &Secrets,
+    notifier: &'a Notifier,
+    message: &Notification,
+) -> Result<Destination<'a>, DeliveryError> {
+    Ok(match way(notifier, message, |name| read_secret(secrets, message, name))? {
+        Way::Post(post) => {
+            let url = reqwest::Url::parse(&post.url).ok();
+            let server = url.and_then(|url| {
+                Some(format!("{}:{}", url.host_str()?, url.port_or_known_default()?))
+            });
+            Destination::Server(
+                server
+                    .ok_or_else(|| DeliveryError::this_time("its URL is not valid".to_owned()))?,
+            )
+        }
+        Way::Mail(mail, _) => Destination::Server(format!("{}:{}", mail.host, mail.port)),
+        Way::Run(command, _) => Destination::Command(command),
+    })
 }
 
 /// A notification that is ready to send, with its secrets filled in.

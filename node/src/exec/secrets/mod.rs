@@ -58,6 +58,10 @@ impl Secrets {
         Self { path }
     }
 
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Reads the file. An error says what is wrong with it.
     pub fn open(&self) -> Result<Opened, String> {
         let path = self.path.display();

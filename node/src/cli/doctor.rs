@@ -1,0 +1,103 @@
+//! `hearten doctor`: runs all examinations, and prints their findings.
+
+use super::{
+    arguments::common::Shown,
+    format::{self, age, table},
+    session::Session,
+};
+use crate::{
+    control::{Exit, Failure, Request, views::SCHEMA},
+    doctor::{
+        addresses, bundle, files,
+        finding::{Area, Finding, Level, edit},
+    },
+    durable_file::{PRIVATE, write_durably},
+    setup::{SetupError, config::Config, data_dir},
+};
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, path::Path};
+
+/// The width of the level and the area.
+const MARGIN: usize = 23;
+
+/// The exit code is 7 if there is a problem. Warnings don't change it.
+pub(super) fn run(session: &Session, bundle: Option<&Path>, shown: Shown) -> Result<u8, Failure> {
+    if let Some(path) = bundle.filter(|path| path.symlink_metadata().is_ok()) {
+        let message = format!("{} exists: delete it, or name a new file", path.display());
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    let mut findings = examine(session)?;
+    let troubled: BTreeSet<Area> =
+        findings.iter().filter(|one| one.level != Level::Ok).map(|one| one.area).collect();
+    findings.retain(|one| one.level != Level::Ok || !troubled.contains(&one.area));
+    findings.sort_by_key(|one| one.area);
+    let answer = json!({ "schema": SCHEMA, "findings": findings });
+    format::show(shown, &answer, |answer| {
+        table::list(&answer["findings"]).map(describe).collect()
+    })?;
+    if let Some(path) = bundle {
+        let (text, file) = (
+            format!("{:#}\n", bundle::collect(session.data(), &findings, age::now())),
+            path.display(),
+        );
+        write_durably(path, text.as_bytes(), PRIVATE).map_err(|error| {
+            Failure::new(Exit::Failed, format!("cannot write {file}: {error}: name another file"))
+        })?;
+        format::message(&format!(
+            "wrote {file}: it has no secrets, but the names and addresses of your hosts"
+        ));
+    }
+    let has_problem = findings.iter().any(|one| one.level == Level::Problem);
+    Ok(if has_problem { Exit::Degraded } else { Exit::Done }.code())
+}
+
+fn examine(session: &Session) -> Result<Vec<Finding>, Failure> {
+    let data = session.data();
+    let config = match Config::load(data) {
+        Err(error @ (SetupError::NotAPeer { .. } | SetupError::File { .. })) => {
+            return Err(error.into());
+        }
+        loaded => loaded,
+    };
+    format::message("examining this host, and asking the others");
+    let mut findings = [files::permissions(data, config.as_ref().ok()), files::disk(data)].concat();
+    match &config {
+        Ok(config) => {
+            findings.extend(addresses::settings(data, config));
+            findings.push(addresses::certificate(config, age::now()));
+        }
+        Err(error) => findings.extend([
+            Area::Settings
+                .problem("hearten.toml has a mistake", edit(data_dir::config_path(data)))
+                .because(error),
+            Area::Certificates.skipped("this needs valid settings"),
+        ]),
+    }
+    match session.ask_for::<Vec<Finding>>(Request::Diagnose) {
+        Ok(of_agent) => findings.extend(of_agent),
+        Err(failure) => {
+            let command = "systemctl restart hearten; journalctl -u hearten -n 20";
+            findings.push(Area::Agent.problem("it doesn't answer", command).because(failure));
+            findings.extend(config.iter().flat_map(addresses::free_ports));
+            findings.extend(
+                [Area::Clocks, Area::Versions, Area::Notifiers]
+                    .map(|area| area.skipped("this needs the agent")),
+            );
+        }
+    }
+    Ok(findings)
+}
+
+fn describe(finding: &Value) -> String {
+    let [level, area, summary, detail, command] = ["level", "area", "summary", "detail", "command"]
+        .map(|key| finding[key].as_str().unwrap_or_default());
+    let level = if command.is_empty() { level.to_owned() } else { level.to_uppercase() };
+    let margin = " ".repeat(MARGIN);
+    let mut text =
+        table::wrapped(summary, &format!("{:MARGIN$}", format!("{level:9}{area}")), &margin);
+    if !detail.is_empty() {
+        text += &table::wrapped(detail, &margin, &margin);
+    }
+    // It stays on one line, so that it can be copied.
+    text + &table::indented(command, &format!("{margin}try: "))
+}
