@@ -212,7 +212,9 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 format!("{notifier} ({kind}) on {host}: {answer}\n")
             })?;
         }
-        Command::Approve { id, step, key } => operator_commands::approve(session, id, step, key)?,
+        Command::Approve { id, step, reason, key } => {
+            operator_commands::approve(session, id, step, reason, key)?
+        }
         Command::Deny { id, reason, key } => {
             let said = format!("{id} is denied and handed over to a person");
             session.order_and_say(key, Action::Deny { incident: id, reason }, &said)?;

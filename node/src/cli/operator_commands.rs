@@ -140,7 +140,7 @@ pub(super) fn close(
 
 /// The step that an incident waits for in words, and an approval that is valid only for it. A leader
 /// could otherwise delay the approval until a later step asks.
-pub(super) fn approval(row: &Value) -> Result<(String, Action), Failure> {
+pub(super) fn approval(row: &Value, reason: String) -> Result<(String, Action), Failure> {
     let (incident, next): (IncidentId, _) = (read(&row["id"])?, &row["next"]);
     if next["approve_until"].is_null() {
         let message = format!(
@@ -150,17 +150,21 @@ pub(super) fn approval(row: &Value) -> Result<(String, Action), Failure> {
     }
     let [name, target] = ["step", "target"].map(|key| table::text(&next[key]));
     let (step, until) = (read(&next["index"])?, read(&next["approve_until"])?);
-    Ok((format!("\"{name}\" for {target}"), Action::ApproveRequest { incident, step, until }))
+    Ok((
+        format!("\"{name}\" for {target}"),
+        Action::ApproveRequest { incident, step, until, reason },
+    ))
 }
 
 pub(super) fn approve(
     session: &Session,
     id: IncidentId,
     expected: Option<String>,
+    reason: Option<String>,
     key: KeyOption,
 ) -> Result<(), Failure> {
     let row = session.ask(Query::Incident { id })?;
-    let (step, action) = approval(&row)?;
+    let (step, action) = approval(&row, reason.unwrap_or_default())?;
     if let Some(other) = expected.filter(|name| row["next"]["step"] != *name) {
         let message = format!("nothing was approved: {id} waits for {step}, not for \"{other}\"");
         return Err(Failure::new(Exit::Conflict, message));

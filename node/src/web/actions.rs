@@ -77,6 +77,7 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
             incident: incident()?,
             step: form.required("step", str::parse)?,
             until: form.required("until", Timestamp::parse)?,
+            reason: String::new(),
         },
         "deny" => Action::Deny { incident: incident()?, reason: reason()? },
         "acknowledge" => Action::Acknowledge { incident: incident()? },

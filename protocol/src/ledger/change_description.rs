@@ -160,9 +160,10 @@ pub(crate) fn describe_action(
         Action::Freeze { reason } => (ChangeKind::Freeze, String::new(), reason),
         Action::Unfreeze => (ChangeKind::Unfreeze, String::new(), ""),
         Action::Close { incident, reason } => (ChangeKind::Close, incident.to_string(), reason),
-        Action::Approve { incident } | Action::ApproveRequest { incident, .. } => {
-            (ChangeKind::Approve, incident.to_string(), "")
+        Action::ApproveRequest { incident, reason, .. } => {
+            (ChangeKind::Approve, incident.to_string(), reason)
         }
+        Action::Approve { incident } => (ChangeKind::Approve, incident.to_string(), ""),
         Action::Deny { incident, reason } => (ChangeKind::Deny, incident.to_string(), reason),
         Action::Acknowledge { incident } => (ChangeKind::Acknowledge, incident.to_string(), ""),
         Action::StartMaintenance { name, peers, selector, reason, .. } => {

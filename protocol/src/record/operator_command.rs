@@ -85,6 +85,8 @@ pub enum Action {
         incident: IncidentId,
         step: u32,
         until: Timestamp,
+        /// It can be empty.
+        reason: String,
     },
     RejectProposal {
         proposal: String,

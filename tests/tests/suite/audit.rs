@@ -50,13 +50,18 @@ fn approval_is_proved_after_its_operator_was_removed() -> Result<()> {
     let key = mesh.folder().join("ben.key").display().to_string();
     let public = host.ok(&["operator", "key", "--create", "--key", &key])?;
     host.ok(&["operator", "add", "ben", public.trim(), "--role", "approver"])?;
-    until("it is approved", || host.ok(&["approve", id, "--key", &key]).ok())?;
+    until("it is approved", || {
+        host.ok(&["approve", id, "--reason", "ticket 7", "--key", &key]).ok()
+    })?;
     let before = host.json(&["audit", "--incident", id])?;
     host.ok(&["operator", "remove", "ben"])?;
 
     let entry = &before["actions"][0];
     ensure!(host.json(&["audit", "--incident", id])? == before && before["matching_actions"] == 1);
-    ensure!(entry["kind"] == "approve" && entry["host"] == "h1", "{entry}");
+    ensure!(
+        entry["kind"] == "approve" && entry["host"] == "h1" && entry["reason"] == "ticket 7",
+        "{entry}"
+    );
     ensure!(entry["detail"] == "step \"reboot\" of runbook practice (revision 1) on h1", "{entry}");
     ensure!(host.json(&["audit", "--operator", "ben"])? == before && entry["operator"] == "ben");
     shows(host, "removed approver ben")?;

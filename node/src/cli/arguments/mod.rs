@@ -158,6 +158,9 @@ pub enum Command {
         /// Approve only if the waiting step has this name.
         #[arg(long, value_name = "NAME")]
         step: Option<String>,
+        /// The reason, which is signed and stored in the audit log.
+        #[arg(long)]
+        reason: Option<String>,
         #[command(flatten)]
         key: KeyOption,
     },

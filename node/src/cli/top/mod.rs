@@ -223,7 +223,8 @@ impl Top<'_> {
                 (format!("Deny the step of {incident}?"), Action::Deny { incident, reason })
             }
             ('a', Some((_, place))) => {
-                let (step, action) = super::operator_commands::approval(&self.incidents[place])?;
+                let (step, action) =
+                    super::operator_commands::approval(&self.incidents[place], String::new())?;
                 let does = table::text(&self.incidents[place]["next"]["does"]);
                 (format!("Approve {step}? It {does}"), action)
             }

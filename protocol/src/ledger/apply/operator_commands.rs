@@ -121,7 +121,8 @@ impl Ledger {
                 self.close(context, *incident, &reason)
             }
             Action::Approve { incident } => self.incidents.approve(context, *incident, operator),
-            Action::ApproveRequest { incident, step, until } => {
+            Action::ApproveRequest { incident, step, until, reason } => {
+                bounded(reason)?;
                 let seen = ApprovalRequest { step: *step, until: *until };
                 if self.incidents.known(*incident)?.asked != Some(seen) {
                     let why =
