@@ -190,6 +190,15 @@ impl Host {
         Ok(())
     }
 
+    /// Kills the agent and the supervisors of its steps, so that their outcomes are lost.
+    pub fn kill_with_steps(&mut self) -> Result<()> {
+        self.signal("STOP")?;
+        let killed =
+            Command::new("pkill").args(["-KILL", "-P", &self.pid()?.to_string()]).status()?;
+        ensure!(killed.success(), "the agent of {} runs no step", self.name);
+        self.kill()
+    }
+
     /// Sends SIGTERM and waits until the agent ends. Returns its exit code.
     pub fn stop(&mut self) -> Result<i32> {
         self.signal("TERM")?;

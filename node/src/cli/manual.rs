@@ -41,6 +41,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/kafka.md"
     "guides/plugins.md"
     "guides/evidence.md"
+    "guides/privileges.md"
     "guides/ladders.md"
     "guides/migrating.md"
     "reference/documents.md"

@@ -51,7 +51,10 @@ pub(crate) use format::table::wrapped;
 use crate::{
     control::{Exit, Failure, Query, Request},
     daemon::logging::{self, LogFormat},
-    exec::process::watchdog::{self, Guarded, WatchdogConfig},
+    exec::{
+        process::watchdog::{self, Guarded, WatchdogConfig},
+        step::{launcher, supervisor},
+    },
     setup::SetupError,
 };
 use arguments::{
@@ -298,6 +301,14 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             crate::demo::service::serve(options.listen, &options.pid_file).map_err(failure)?;
         }
         Command::Guard(options) => guard(options)?,
+        Command::Supervise => {
+            logging::start(LogFormat::Text)
+                .and_then(|()| supervisor::supervise())
+                .map_err(failure)?;
+        }
+        Command::Launch { restrictions, command } => {
+            launcher::launch(&restrictions, &command).map_err(failure)?;
+        }
         Command::Run | Command::Up(_) | Command::Demo(_) => {
             unreachable!("carried out by the caller")
         }
@@ -314,7 +325,7 @@ fn guard(options: GuardOptions) -> Result<(), Failure> {
     let guarded =
         guarded.map_err(|error| Failure::new(Exit::Failed, format!("the watchdog: {error}")))?;
     if let Guarded::Ended { gone, processes, survivors } = guarded {
-        let why = if gone { "its agent is gone" } else { "its time is over" };
+        let why = if gone { "its parent process is gone" } else { "its time is over" };
         let left = if survivors.is_empty() {
             String::new()
         } else {

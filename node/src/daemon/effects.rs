@@ -112,7 +112,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
         Output::Confirm { voter, assignment } => {
             Some(confirmation::ask(daemon, voter, &assignment).await)
         }
-        Output::Execute(order) => Some(run_step::execute(daemon, order).await),
+        Output::Execute(order) => run_step::execute(daemon, order).await,
         Output::TakeEvidence { incident, items, variables, keepers } => {
             let environment = Environment::from(variables);
             let taken = evidence_replication::take(daemon, incident, &items, &environment, keepers);

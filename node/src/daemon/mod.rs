@@ -5,7 +5,7 @@
 //! - `startup` reads the data directory and starts all parts; `context` is what they share.
 //! - `event_loop` passes one input at a time to the agent, and `effects` carries out its outputs.
 //! - `old_copy` notices that the data directory is an old copy, and `start_counter` counts the starts.
-//! - `run_step` and `run_plugin` execute the steps of runbooks.
+//! - `run_step` and `run_plugin` execute the steps of runbooks. `supervised_steps` outlive the agent.
 //! - `replica_cache` and `mesh_memory` store what a restarted agent has to know about its mesh, with
 //!   `saved_state`.
 //! - `self_checks` measures the agent itself: clock, disk, elections.
@@ -31,6 +31,7 @@ pub(crate) mod saved_state;
 pub(crate) mod self_checks;
 pub(crate) mod start_counter;
 pub(crate) mod startup;
+pub(crate) mod supervised_steps;
 pub(crate) mod test_hooks;
 
 #[doc(hidden)]

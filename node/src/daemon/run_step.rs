@@ -1,77 +1,98 @@
 //! Executes one attempt of a runbook step: a command, an HTTP request or an action on another host.
 //! Secrets are masked in the output before it leaves this host.
 
-use super::run_plugin;
+use super::{run_plugin, supervised_steps};
 use crate::{
     daemon::context::Daemon,
     exec::{
         environment::Environment,
         fence::{self, FenceOrder},
         http_request,
-        process::{self, bounded_output::beginning},
-        ssh, wake_on_lan,
+        process::{bounded_output::beginning, watchdog::since_boot},
+        ssh,
+        step::{files::AttemptFiles, supervisor::StepOrder},
+        wake_on_lan,
     },
 };
 use protocol::{
     agent::{Input, Work, WorkOrder},
-    document::{Argument, HttpCall, command::Command},
+    document::{Argument, HttpCall, command::Command, privileges::StepSecrets},
     ledger::apply::attempts::OUTPUT_BYTES_MAX,
     record::AttemptReport,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// The outcome, exit code (if any) and output of an attempt.
 type Ended = (Outcome, Option<i32>, String);
 
-/// Executes an attempt within its time limit.
-pub(super) async fn execute(daemon: &Arc<Daemon>, order: WorkOrder) -> Input {
-    let WorkOrder { incident, attempt, work, timeout, variables } = order;
-    let started_at = daemon.log_now();
+/// Executes an attempt within its time limit. Returns `None` if the agent stops and the attempt
+/// continues.
+pub(super) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> {
+    let (incident, attempt) = (order.incident, order.attempt);
     tracing::info!(%incident, attempt, "executing a step");
-    let environment = Environment::from(variables);
-    let (outcome, exit_code, output) = carry_out(daemon, work, &environment, timeout).await;
+    let report = match carry_out(daemon, &order).await {
+        Ok(report) => report?,
+        Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
+    };
     // The check that verifies the step must not use facts from before it.
     daemon.facts.forget();
-    tracing::info!(%incident, attempt, outcome = outcome.as_str(), "a step ended");
+    tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
+    Some(Input::Finished { incident, attempt, report })
+}
+
+async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptReport>, Refusal> {
+    let (started_at, timeout) = (daemon.log_now(), order.timeout);
+    let environment = &Environment::from(order.variables.clone());
+    let secrets = order.secrets.try_map(|name| secret(daemon, name, environment))?;
+    let (outcome, exit_code, output) = match &order.work {
+        Work::Command(command) => {
+            let step = StepOrder { secrets, ..step_order(daemon, order, command.clone()) };
+            return Ok(supervised_steps::run(daemon, step).await);
+        }
+        Work::Ssh(ssh) => {
+            let address = environment.get("HEARTEN_HOST_ADDRESS").unwrap_or_default();
+            let (command, input) = ssh::command(ssh, address, timeout, &secrets);
+            let step = StepOrder { input, ..step_order(daemon, order, command) };
+            return Ok(supervised_steps::run(daemon, step).await);
+        }
+        Work::Http(request) => {
+            let environment = secrets_in(daemon, request, environment)?;
+            request_within(daemon, request, &environment, timeout).await
+        }
+        Work::Heal(check) => run_plugin::heal(daemon, check, environment, timeout).await,
+        Work::Fence { agent, power, params } => {
+            let params = told(daemon, params, environment)?;
+            let order = FenceOrder { agent: agent.clone(), power: *power, params, timeout };
+            let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
+            (fenced.outcome, fenced.exit_code, fenced.output)
+        }
+        Work::Wake { mac, broadcast } => match wake_on_lan::wake(*mac, *broadcast).await {
+            Ok(sent) => (Outcome::Succeeded, None, sent),
+            Err(why) => (Outcome::Failed, None, why),
+        },
+    };
     let finished_at = daemon.log_now();
     // Reads the secrets again, because one may have changed during the step.
     let output = daemon.secrets.mask().apply(output);
     let output = beginning(&output, OUTPUT_BYTES_MAX).to_owned();
     let started_at = (outcome != Outcome::Refused).then_some(started_at);
-    let report = AttemptReport { outcome, exit_code, started_at, finished_at, output };
-    Input::Finished { incident, attempt, report }
+    Ok(Some(AttemptReport { outcome, exit_code, started_at, finished_at, output }))
 }
 
-async fn carry_out(
-    daemon: &Arc<Daemon>,
-    work: Work,
-    environment: &Environment,
-    timeout: Duration,
-) -> Ended {
-    match work {
-        Work::Command(command) => run(daemon, &command, environment, timeout).await,
-        Work::Http(request) => match secrets_in(daemon, &request, environment) {
-            Ok(environment) => request_within(daemon, &request, &environment, timeout).await,
-            Err(refusal) => (Outcome::Refused, None, refusal.to_string()),
-        },
-        Work::Heal(check) => run_plugin::heal(daemon, &check, environment, timeout).await,
-        Work::Fence { agent, power, params } => match told(daemon, &params, environment) {
-            Ok(params) => {
-                let order = FenceOrder { agent, power, params, timeout };
-                let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
-                (fenced.outcome, fenced.exit_code, fenced.output)
-            }
-            Err(refusal) => (Outcome::Refused, None, refusal.to_string()),
-        },
-        Work::Wake { mac, broadcast } => match wake_on_lan::wake(mac, broadcast).await {
-            Ok(sent) => (Outcome::Succeeded, None, sent),
-            Err(why) => (Outcome::Failed, None, why),
-        },
-        Work::Ssh(ssh) => {
-            let address = environment.get("HEARTEN_HOST_ADDRESS").unwrap_or_default();
-            run(daemon, &ssh::command(&ssh, address, timeout), environment, timeout).await
-        }
+/// The order for a supervisor, without input and secrets.
+fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder {
+    StepOrder {
+        files: AttemptFiles::new(&daemon.data, order.incident, order.attempt),
+        command,
+        variables: order.variables.clone(),
+        input: String::new(),
+        privileges: (*order.privileges).clone(),
+        secrets: StepSecrets::NONE,
+        secrets_file: daemon.secrets.clone(),
+        timeout: order.timeout,
+        started_at: daemon.log_now(),
+        started_since_boot: since_boot(),
     }
 }
 
@@ -138,30 +159,4 @@ fn secret(daemon: &Daemon, name: &Name, environment: &Environment) -> Result<Str
     let peer = environment.get("HEARTEN_HOST").unwrap_or_default();
     let found = daemon.secrets.open().and_then(|opened| Ok(opened.get(peer, name)?.to_owned()));
     found.map_err(|why| Refusal::NoSecret { name: name.clone(), why })
-}
-
-async fn run(
-    daemon: &Daemon,
-    command: &Command,
-    environment: &Environment,
-    timeout: Duration,
-) -> Ended {
-    let options = process::RunOptions { guarded: true, ..process::RunOptions::new(timeout) };
-    let ran = process::run(command, environment, options, &daemon.cancel_commands).await;
-    let (outcome, exit_code) = match &ran.end {
-        process::ExitReason::Exited(0) => (Outcome::Succeeded, Some(0)),
-        process::ExitReason::Exited(code) => (Outcome::Failed, Some(*code)),
-        process::ExitReason::Signalled(_)
-        | process::ExitReason::NotStarted(_)
-        | process::ExitReason::Cancelled => (Outcome::Failed, None),
-        process::ExitReason::TimedOut => (Outcome::TimedOut, None),
-    };
-    let mut output = ran.output;
-    if !matches!(ran.end, process::ExitReason::Exited(_)) {
-        if !output.is_empty() && !output.ends_with('\n') {
-            output.push('\n');
-        }
-        output.push_str(&format!("[{}]", ran.end));
-    }
-    (outcome, exit_code, output)
 }

@@ -2,7 +2,7 @@
 
 use super::{
     TestHooks, anomaly_store, clock::Clock, control_service, event_loop, host_facts, mesh_memory,
-    old_copy, replica_cache, saved_state, self_checks, start_counter,
+    old_copy, replica_cache, saved_state, self_checks, start_counter, supervised_steps,
 };
 use crate::{
     cluster::{
@@ -110,6 +110,7 @@ impl Running {
         departure_marker::is_none(data)?;
         let config = Config::load(data)?;
         let (daemon, inputs) = assemble(&config, data, ground).await?;
+        supervised_steps::resume(&daemon);
         let mut parts = JoinSet::new();
         parts.spawn(event_loop::drive(Arc::clone(&daemon), inputs));
         old_copy::ask_others(&daemon).await;
@@ -195,6 +196,9 @@ impl Running {
         daemon.work.close();
         if tokio::time::timeout(STOP_WITHIN, daemon.work.wait()).await.is_err() {
             tracing::warn!("some work did not end in time");
+        }
+        if departure_marker::is_none(&daemon.data).is_err() {
+            supervised_steps::cancel_all(daemon);
         }
         daemon.consensus.shutdown().await;
         daemon.net().close().await;
@@ -389,7 +393,7 @@ async fn found(daemon: &Arc<Daemon>) -> anyhow::Result<()> {
 }
 
 /// Cancels running commands, reports their outcome, and records in the log that this host stops on
-/// purpose.
+/// purpose. Supervised steps continue.
 async fn say_goodbye(daemon: &Arc<Daemon>) {
     daemon.cancel_commands.cancel();
     daemon.tell(Input::Stopping { for_good: false }).await;

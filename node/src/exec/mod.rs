@@ -5,6 +5,7 @@
 //! crash, before the action starts.
 //!
 //! - [`process`]: runs commands, and ends them with all their children; [`environment`]: their variables.
+//! - [`step`]: runs the command of a step with its privileges and secrets, outside the agent.
 //! - [`check`], [`plugin`], [`evidence`]: built on commands.
 //! - [`notify`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
@@ -21,4 +22,5 @@ pub mod plugin;
 pub mod process;
 pub mod secrets;
 pub mod ssh;
+pub mod step;
 pub mod wake_on_lan;

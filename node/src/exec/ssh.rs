@@ -3,8 +3,15 @@
 //! `ssh` never prompts: without a valid key, it fails. The `known_hosts` file of the worker decides
 //! whether the host's key is trusted. The operator's command is one argument and stays exactly as
 //! it was signed. No value of a host or an incident is inserted into it.
+//!
+//! All users of a host can see arguments. So a command with secrets is sent to the standard input of
+//! `sh` instead, in a script that provides them.
 
-use protocol::document::{Ssh, command::Command};
+use protocol::document::{
+    Ssh,
+    command::{Command, quoted},
+    privileges::StepSecrets,
+};
 use std::time::Duration;
 
 /// Time limit for the connection setup.
@@ -12,10 +19,20 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 const PROGRAM: &str = "/usr/bin/ssh";
 
-/// Returns the `ssh` command for the host at this address.
-pub fn command(ssh: &Ssh, address: &str, timeout: Duration) -> Command {
+/// Returns the `ssh` command for the host at this address, and its standard input.
+pub fn command(
+    ssh: &Ssh,
+    address: &str,
+    timeout: Duration,
+    secrets: &StepSecrets<String>,
+) -> (Command, String) {
+    let (remote, input) = if secrets.is_empty() {
+        (ssh.command.clone(), String::new())
+    } else {
+        ("sh".to_owned(), with_secrets(&ssh.command, secrets))
+    };
     let connect = CONNECT_WITHIN.min(timeout).as_secs().max(1);
-    let mut argv: Vec<String> = [PROGRAM, "-T", "-n", "-o", "BatchMode=yes", "-o"]
+    let mut argv: Vec<String> = [PROGRAM, "-T", "-o", "BatchMode=yes", "-o"]
         .map(str::to_owned)
         .into_iter()
         .chain([format!("ConnectTimeout={connect}")])
@@ -34,8 +51,29 @@ pub fn command(ssh: &Ssh, address: &str, timeout: Duration) -> Command {
         ]);
     }
     // After "--", `ssh` does not treat the address or the command as an option.
-    argv.extend(["--".to_owned(), address.to_owned(), ssh.command.clone()]);
-    Command::Argv(argv)
+    argv.extend(["--".to_owned(), address.to_owned(), remote]);
+    (Command::Argv(argv), input)
+}
+
+fn with_secrets(command: &str, secrets: &StepSecrets<String>) -> String {
+    let mut script = String::new();
+    if !secrets.files.is_empty() {
+        script.push_str(
+            "files=$(mktemp -d /dev/shm/hearten.XXXXXXXX 2>/dev/null || mktemp -d) || exit\n\
+             trap 'rm -rf \"$files\"' EXIT\ntrap 'exit 1' HUP INT PIPE TERM\n",
+        );
+    }
+    for (name, secret) in &secrets.files {
+        script.push_str(&format!(
+            "export {name}=\"$files/{name}\"\n(umask 277; printf %s {} >\"${name}\") || exit\n",
+            quoted(secret)
+        ));
+    }
+    for (name, secret) in &secrets.variables {
+        script.push_str(&format!("export {name}={}\n", quoted(secret)));
+    }
+    // With the braces, the shell runs nothing unless the whole script arrives.
+    format!("{{\n{script}\"${{SHELL:-sh}}\" -c {} </dev/null\n}}\n", quoted(command))
 }
 
 #[cfg(test)]
@@ -50,7 +88,9 @@ mod tests {
             port: 2222,
             key: Some("/etc/hearten/id".to_owned()),
         };
-        let Command::Argv(argv) = command(&ssh, "10.0.0.5", Duration::from_secs(3)) else {
+        let (Command::Argv(argv), _) =
+            command(&ssh, "10.0.0.5", Duration::from_secs(3), &StepSecrets::NONE)
+        else {
             panic!("an array")
         };
         assert_eq!(argv[0], "/usr/bin/ssh");
@@ -73,7 +113,7 @@ mod tests {
     /// Runs an OpenSSH server on its own port, in a mount namespace where the test provides root's
     /// home folder and keys.
     #[tokio::test]
-    async fn ssh_command_runs_with_a_key_and_fails_without_one() {
+    async fn ssh_command_gets_its_secrets_and_fails_without_a_key() {
         use crate::exec::{
             environment::Environment,
             process::{self, ExitReason, RunOptions},
@@ -94,13 +134,21 @@ mod tests {
         let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let ssh = Ssh {
             user: "root".to_owned(),
-            command: "echo \"$((6 * 7)) of $(id -un)\"".to_owned(),
+            command: r#"printf %s "$WORD"; cat $FILE; stat -c '<%a %n>' $FILE
+                echo "$((6 * 7)) of $(id -un)"; exit 7"#
+                .to_owned(),
             port,
             key: Some(at("key")),
         };
-        let Command::Argv(argv) = command(&ssh, "127.0.0.1", Duration::from_secs(10)) else {
+        let secret = "it's $(secret)\n\\";
+        let named = |name: &str| [(name.to_owned(), secret.to_owned())].into();
+        let secrets = StepSecrets { variables: named("WORD"), files: named("FILE") };
+        let (Command::Argv(argv), input) =
+            command(&ssh, "127.0.0.1", Duration::from_secs(10), &secrets)
+        else {
             panic!("an array")
         };
+        assert!(!argv.concat().contains("secret"), "{argv:?}");
         let script = format!(
             "set -e; cd {folder}; mkdir -p home /run/sshd
             ssh-keygen -q -t ed25519 -N '' -f host; ssh-keygen -q -t ed25519 -N '' -f key
@@ -122,12 +170,16 @@ mod tests {
         let ran = process::run(
             &Command::Argv(wrapped),
             &Environment::default(),
-            RunOptions::new(Duration::from_secs(30)),
+            RunOptions { input: input.into(), ..RunOptions::new(Duration::from_secs(30)) },
             &tokio_util::sync::CancellationToken::new(),
         )
         .await;
         assert_eq!(ran.end, ExitReason::Exited(0), "{}", ran.output);
-        assert!(ran.output.contains("42 of root\nwith the key: 0"), "{}", ran.output);
+        assert!(ran.output.contains("42 of root\nwith the key: 7"), "{}", ran.output);
+        let (_, rest) =
+            ran.output.split_once(&format!("{secret}{secret}<400 ")).expect(&ran.output);
+        let (file, _) = rest.split_once('>').unwrap();
+        assert!(!std::path::Path::new(file).exists(), "{file} is left");
         assert!(ran.output.contains("without: 255"), "it asks nobody: {}", ran.output);
     }
 }

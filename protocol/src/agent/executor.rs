@@ -1,10 +1,10 @@
 //! Executor: runs the steps that the log assigns to this host, each attempt at most once.
 //!
 //! An attempt runs only after its start is recorded on disk. If the agent stops during an attempt,
-//! the attempt never runs again, and its outcome is `unknown`. Meanwhile, a majority of the voters
-//! has to confirm the attempt: see [`confirmation`](super::confirmation). All rules are checked
-//! twice: before the start is recorded and again afterwards, because the host may have slept in
-//! between.
+//! the attempt never runs again. Its outcome is `unknown`, unless it is
+//! [detached](Agent::detach_attempt). Before the start, a majority of the voters has to confirm the
+//! attempt: see [`confirmation`](super::confirmation). All rules are checked twice: before the start
+//! is recorded and again afterwards, because the host may have slept in between.
 
 use super::{Agent, Output, PendingFact, Work, WorkOrder, environment};
 use crate::{
@@ -35,6 +35,8 @@ enum Phase {
         confirmation: Confirmation,
     },
     Executing,
+    /// It runs in a process that does not end with the agent.
+    Detached,
 }
 
 /// The attempts that this host runs or has run.
@@ -54,16 +56,17 @@ impl Worker {
         Self { started, ..Self::default() }
     }
 
-    /// Whether no attempt is running and all outcomes are in the log.
+    /// Whether no attempt needs this agent and all outcomes are in the log.
     pub(super) fn is_idle(&self) -> bool {
-        self.under_way.is_empty() && self.reports.is_empty()
+        self.under_way.values().all(|phase| matches!(phase, Phase::Detached))
+            && self.reports.is_empty()
     }
 
     /// When a voter has to be asked again.
     pub(super) fn next_due(&self) -> Option<Duration> {
         let dues = self.under_way.values().filter_map(|phase| match phase {
             Phase::Starting { confirmation, .. } => confirmation.next_due(),
-            Phase::Executing => None,
+            Phase::Executing | Phase::Detached => None,
         });
         dues.min()
     }
@@ -95,6 +98,19 @@ impl Worker {
 }
 
 impl Agent {
+    /// Marks an attempt that continues across a restart. A stopping agent does not wait for it, and
+    /// a new agent waits for its `Finished` input.
+    pub fn detach_attempt(&mut self, incident: IncidentId, attempt: u32) {
+        self.worker.started.insert((incident, attempt));
+        self.worker.under_way.insert((incident, attempt), Phase::Detached);
+    }
+
+    /// Whether an attempt of this host is running, or its outcome is not in the log yet.
+    pub fn owes_report(&self, incident: IncidentId, attempt: u32) -> bool {
+        let key = (incident, attempt);
+        self.worker.under_way.contains_key(&key) || self.worker.reports.contains_key(&key)
+    }
+
     /// Starts the attempts and the evidence collection that the log assigns to this host.
     pub(super) fn work(&mut self, now: Now, out: &mut Vec<Output>) {
         let me = self.context.card.id;
@@ -207,7 +223,9 @@ impl Agent {
         self.worker.reports.insert(key, report);
         // The affected host runs its check immediately. Other hosts wait for the log.
         let Some(incident) = self.context.ledger.incidents().get(&id) else { return };
-        if incident.peer != self.context.card.id {
+        // An earlier agent may have reported a detached attempt.
+        let is_known = incident.attempts.iter().any(|a| a.number == attempt && a.report.is_some());
+        if incident.peer != self.context.card.id || is_known {
             return;
         }
         if let Some(check) = incident.trigger.check() {
@@ -283,7 +301,7 @@ impl Agent {
 impl AgentContext {
     /// Whether the replica contains the start of this agent. Attempts that were assigned earlier
     /// must not start now.
-    fn log_knows_this_start(&self) -> bool {
+    pub fn log_knows_this_start(&self) -> bool {
         let own = self.ledger.roster().member(self.card.id);
         own.is_some_and(|own| {
             own.card.generation == self.card.generation && own.card.run.id == self.card.run.id
@@ -313,6 +331,8 @@ impl AgentContext {
             work: self.action_for(incident, step, attempt)?,
             timeout: step.timeout,
             variables,
+            privileges: Box::new(step.privileges.clone()),
+            secrets: step.secrets.clone(),
         })
     }
 

@@ -3,7 +3,9 @@
 use crate::{
     agent::voters::MemberChange,
     document::{
-        Argument, Check, CheckIn, EvidenceItem, HttpCall, Notifier, Power, Ssh, command::Command,
+        Argument, Check, CheckIn, EvidenceItem, HttpCall, Notifier, Power, Ssh,
+        command::Command,
+        privileges::{Privileges, StepSecrets},
         template::Facts,
     },
     ledger::incident::NotificationKind,
@@ -68,6 +70,8 @@ pub struct WorkOrder {
     pub work: Work,
     pub timeout: Duration,
     pub variables: Variables,
+    pub privileges: Box<Privileges>,
+    pub secrets: StepSecrets,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -7,7 +7,7 @@
 use super::{Agent, Work, executor, output::Variables};
 use crate::{
     agent::context::AgentContext,
-    document::command::Command,
+    document::command::{Command, quoted},
     types::{
         id::{IncidentId, PeerId},
         refusal::Refusal,
@@ -83,9 +83,9 @@ impl Agent {
             .ok_or(Refusal::UnknownIncident { incident: id })?;
         let attempt = incident.in_flight().ok_or(Refusal::IncidentOver { incident: id })?;
         let order = self.context.work_order(incident, attempt)?;
-        let Work::Command(command) = order.work else {
-            let step = incident.step(attempt.step).map(|step| step.name.clone());
-            return Err(Refusal::NotForSurgeons { step: step.unwrap_or_default() });
+        let step = incident.step(attempt.step).ok_or(Refusal::NoRunbook)?;
+        let (Work::Command(command), false) = (order.work, step.needs_agent()) else {
+            return Err(Refusal::NotForSurgeons { step: step.name.clone() });
         };
         Ok(script(&command, &order.variables, order.timeout))
     }
@@ -119,11 +119,6 @@ fn script(command: &Command, variables: &Variables, limit: Duration) -> String {
 fn argument(element: &str, variables: &Variables) -> String {
     let value = element.strip_prefix('$').and_then(|name| variables.get(name));
     quoted(value.map_or(element, String::as_str))
-}
-
-/// Quotes a text as a single shell word.
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 #[cfg(test)]

@@ -10,3 +10,8 @@ pub enum Command {
     /// value.
     Argv(Vec<String>),
 }
+
+/// Quotes a text as a single shell word.
+pub fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "'\\''"))
+}

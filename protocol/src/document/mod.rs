@@ -21,6 +21,7 @@ pub mod notification_policy;
 pub mod notifier;
 pub mod params;
 pub mod parse;
+pub mod privileges;
 pub mod probe;
 pub mod problem;
 pub mod regex;

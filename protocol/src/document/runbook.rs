@@ -3,7 +3,10 @@
 
 use super::{Bounds, EvidenceItem, Fence, Power, Selector, Ssh, Wake};
 use crate::{
-    document::command::Command,
+    document::{
+        command::Command,
+        privileges::{Privileges, StepSecrets},
+    },
     types::{
         id::{Name, PeerId},
         silence::Silence,
@@ -155,9 +158,16 @@ pub struct Step {
     pub reboot: bool,
     pub selector: Selector,
     pub count: u32,
+    pub privileges: Privileges,
+    pub secrets: StepSecrets,
 }
 
 impl Step {
+    /// Whether the step has restrictions or secrets, which a surgeon would ignore.
+    pub fn needs_agent(&self) -> bool {
+        self.privileges.is_restricted() || !self.secrets.is_empty()
+    }
+
     /// What to do after an attempt of this step with an unknown outcome.
     pub fn on_unknown(&self, runbook: OnUnknown) -> OnUnknown {
         let by_effect = match self.effect {

@@ -57,6 +57,8 @@ pub fn planned(step: &Step) -> PlannedStep {
     if !step.settle.is_zero() {
         notes.push(format!("settles for {}", format_span(step.settle)));
     }
+    notes.extend(step.privileges.user.iter().map(|user| format!("as user {user}")));
+    notes.extend(step.secrets.all().map(|secret| format!("with secret \"{secret}\"")));
     if let Some(approve) = &step.approve {
         notes.push(format!("needs approval within {}", format_span(approve.within)));
     }

@@ -274,15 +274,20 @@ fn surgeon_gets_no_repair_while_frozen_or_without_a_trusted_signature() {
 
 #[test]
 fn step_that_a_surgeon_cannot_run_is_skipped_with_a_reason() {
-    let heal = "\n[[runbook.step]]\nname = \"ticket\"\nhttp = { url = \"http://t/\" }\n";
-    let mut driver = mesh(&(heal.to_owned() + RESTART));
-    fires(&mut driver);
-    assigned(&mut driver, 1);
-    let skipped = driver.records().into_iter().find_map(|record| {
-        if let Record::Skipped { refusal, .. } = record { Some(refusal.clone()) } else { None }
-    });
-    let step = "ticket".to_owned();
-    assert_eq!(skipped, Some(Refusal::NotForSurgeons { step }), "{}", driver.history());
+    for keys in [
+        "http = { url = 'http://t/' }",
+        "run = 'true'\nuser = 'nobody'",
+        "run = 'true'\nsecrets = { A = 'secret:a' }",
+    ] {
+        let mut driver = mesh(&format!("\n[[runbook.step]]\nname = 'ticket'\n{keys}\n{RESTART}"));
+        fires(&mut driver);
+        assigned(&mut driver, 1);
+        let skipped = driver.records().into_iter().find_map(|record| {
+            if let Record::Skipped { refusal, .. } = record { Some(refusal.clone()) } else { None }
+        });
+        let step = "ticket".to_owned();
+        assert_eq!(skipped, Some(Refusal::NotForSurgeons { step }), "{}", driver.history());
+    }
 }
 
 #[test]

@@ -59,4 +59,5 @@ mod ledger_streams;
 mod ledger_trust;
 mod rollback;
 mod statistics;
+mod step_privileges;
 mod why_not;

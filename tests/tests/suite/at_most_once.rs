@@ -76,7 +76,7 @@ fn interrupted_attempt_has_unknown_outcome_and_never_runs_again() {
         both.then_some(())
     })
     .unwrap();
-    mesh.hosts[1].kill().unwrap();
+    mesh.hosts[1].kill_with_steps().unwrap();
     mesh.hosts[1].start().unwrap();
 
     // The interrupted attempts have ended with an unknown outcome and did not run again.

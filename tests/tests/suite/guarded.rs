@@ -1,9 +1,8 @@
-//! The guardian process: a repair ends on time even if its agent is killed or stopped. The mesh
-//! relies on this when it lets another host act.
+//! A repair survives a restart of its agent, but always ends on time. The mesh relies on this when it
+//! lets another host act.
 
 #![expect(clippy::unwrap_used, reason = "a test stops at what it does not expect")]
 
-use rustix::process::{Pid, Signal, kill_process};
 use std::{fs, path::Path, time::Duration};
 use tests::{Mesh, until};
 
@@ -93,10 +92,10 @@ impl Scene {
 }
 
 #[test]
-fn repair_ends_when_its_agent_is_killed() {
+fn repair_ends_when_its_supervisor_is_killed() {
     let mut scene = Scene::of(STUBBORN, "10m");
     scene.acting();
-    scene.mesh.hosts[0].kill().unwrap();
+    scene.mesh.hosts[0].kill_with_steps().unwrap();
     scene.gone();
     scene.mesh.hosts[0].start().unwrap();
     assert_eq!(scene.outcome(), "unknown");
@@ -116,12 +115,51 @@ fn repair_ends_at_its_timeout_although_its_agent_is_suspended() {
 }
 
 #[test]
-fn service_started_by_a_repair_survives_an_agent_restart() {
-    let mut scene = Scene::of("setsid sleep WORD & touch FOLDER/ok", "30s");
+fn repair_ends_at_its_timeout_while_no_agent_runs() {
+    let mut scene = Scene::of(STUBBORN, "2s");
+    scene.acting();
+    scene.mesh.hosts[0].kill().unwrap();
+    scene.gone();
+    scene.mesh.hosts[0].start().unwrap();
+    assert_eq!(scene.outcome(), "timed-out");
+}
+
+#[test]
+fn repair_survives_a_restart_and_a_crash_of_its_agent() {
+    let body = "echo before; date +%s%N >> FOLDER/acts; \
+                until test -e FOLDER/go; do sleep 0.1; done; echo after; touch FOLDER/ok";
+    let mut scene = Scene::of(body, "10m");
+    until("it has started", || scene.acts().pop()).unwrap();
+    let host = &mut scene.mesh.hosts[0];
+    assert_eq!(host.stop().unwrap(), 0);
+    assert!(!fs::read_to_string(host.log()).unwrap().contains("could not report this stop"));
+    host.start().unwrap();
+    host.kill().unwrap();
+    host.start().unwrap();
+    scene.mesh.settled().unwrap();
+    fs::write(scene.mesh.folder().join("go"), "").unwrap();
+    assert_eq!(scene.outcome(), "succeeded");
+    let incident = scene.mesh.incident(0, "it is resolved", |it| it["state"] == "resolved");
+    assert_eq!(incident.unwrap()["attempts"][0]["output"], "before\nafter\n");
+    assert_eq!(scene.acts().len(), 1);
+}
+
+#[test]
+fn repair_ends_when_its_host_leaves_the_mesh() {
+    let scene = Scene::of(STUBBORN, "10m");
+    scene.acting();
+    scene.mesh[0].ok(&["leave"]).unwrap();
+    scene.gone();
+}
+
+#[test]
+fn service_started_by_a_repair_can_still_print_when_the_agent_is_gone() {
+    // The service ends when the folder of the test is deleted.
+    let body =
+        "while echo alive && date +%s%N >> FOLDER/acts; do sleep 0.1; done & touch FOLDER/ok";
+    let mut scene = Scene::of(body, "30s");
     assert_eq!(scene.outcome(), "succeeded");
     scene.mesh.hosts[0].kill().unwrap();
-    scene.mesh.hosts[0].start().unwrap();
-    let alive = scene.alive();
-    assert_eq!(alive.len(), 1, "the service that it started");
-    kill_process(Pid::from_raw(alive[0]).unwrap(), Signal::KILL).unwrap();
+    let before = scene.acts().len();
+    until("it goes on", || (scene.acts().len() > before + 3).then_some(())).unwrap();
 }

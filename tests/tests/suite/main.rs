@@ -51,6 +51,7 @@ mod plugins;
 mod prometheus;
 mod signals;
 mod silence;
+mod step_privileges;
 mod strangers;
 mod surgeons;
 mod taken;

@@ -248,6 +248,12 @@ pub enum Command {
     /// Ends the command of a step on time, even if the agent that started it cannot.
     #[command(hide = true)]
     Guard(GuardOptions),
+    /// Runs the command of a step for the agent, and saves its outcome.
+    #[command(hide = true)]
+    Supervise,
+    /// Drops privileges, and then runs the command of a step.
+    #[command(hide = true)]
+    Launch { restrictions: String, command: Vec<String> },
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@
 //! period, SIGKILL (see `tree`). If the command exits by itself, nothing is killed, because steps
 //! such as `service web start` leave a service running on purpose.
 //!
-//! The commands of steps also get a [`watchdog`], which ends them in time even if this agent is
+//! The commands of steps also get a [`watchdog`], which ends them in time even if this process is
 //! killed or frozen.
 //!
 //! Dropping the future kills the whole tree at once, without a grace period. This blocks the thread
@@ -21,6 +21,7 @@ pub(crate) mod tree;
 pub mod watchdog;
 
 pub use options::{CommandResult, ExitReason, RunOptions};
+pub(super) use output_reader::until_pipes_are_closed;
 
 use crate::exec::{
     environment::{Environment, inherited},
@@ -164,9 +165,9 @@ fn start(
     options: &RunOptions,
 ) -> Result<Running, String> {
     set_umask();
-    let argv = environment.expand(command)?;
+    let argv = [options.launcher.clone(), environment.expand(command)?].concat();
     let (program, arguments) = argv.split_first().ok_or("the command is empty")?;
-    let run = format!("{:032x}", rand::random::<u128>());
+    let run = options.run.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
     let plain = |error: io::Error| error.to_string();
     let (reader, writer) = io::pipe().map_err(plain)?;
     let pipe = pipe::Receiver::from_owned_fd(OwnedFd::from(reader)).map_err(plain)?;

@@ -23,6 +23,10 @@ pub struct RunOptions {
     /// Whether to end processes that the command leaves running when it exits. Use it for commands
     /// that run again and again.
     pub kill_leftovers: bool,
+    /// The value of `HEARTEN_RUN`, which must be unique. Default: a random one.
+    pub run: Option<String>,
+    /// A program and arguments that go before the command.
+    pub launcher: Vec<String>,
 }
 
 impl RunOptions {
@@ -37,6 +41,8 @@ impl RunOptions {
             apart: false,
             floods_end: false,
             kill_leftovers: false,
+            run: None,
+            launcher: Vec::new(),
         }
     }
 

@@ -3,11 +3,14 @@
 
 use crate::exec::process::bounded_output::Output;
 use std::{
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, LazyLock, Mutex, PoisonError},
     time::Duration,
 };
 use tokio::{io::AsyncReadExt, net::unix::pipe, sync::Semaphore, task::JoinHandle, time};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::{
+    sync::{CancellationToken, DropGuard},
+    task::TaskTracker,
+};
 
 /// How long to wait for more output after the command has ended. If the pipe is still open after
 /// that, a service that the command started holds it.
@@ -18,6 +21,14 @@ const FLOOD_PAUSE: Duration = Duration::from_millis(1);
 
 /// How many pipes of leftover services are kept open and read. Further ones are closed.
 static LEFT_PIPES: Semaphore = Semaphore::const_new(256);
+
+static READERS: LazyLock<TaskTracker> = LazyLock::new(TaskTracker::new);
+
+/// Waits until no leftover service holds the output of a command of this process.
+pub(in crate::exec) async fn until_pipes_are_closed() {
+    READERS.close();
+    READERS.wait().await;
+}
 
 /// Reads a pipe in its own task.
 ///
@@ -38,7 +49,7 @@ impl Reader {
     ) -> Self {
         let kept = Arc::new(Mutex::new(Output::new(output_max_bytes)));
         let ended = CancellationToken::new();
-        let task = tokio::spawn(read(pipe, Arc::clone(&kept), ended.clone(), flooded));
+        let task = READERS.spawn(read(pipe, Arc::clone(&kept), ended.clone(), flooded));
         Self { kept, _until_ended: ended.drop_guard(), task }
     }
 

@@ -5,6 +5,7 @@
 //!
 //! - its environment contains the command's random `HEARTEN_RUN` value, which is inherited and so
 //!   survives `setsid` and a double fork, or
+//! - it is in the command's cgroup, if there is one, or
 //! - its parent belongs to the command, which also finds a process with an empty environment, or
 //! - it was found before, or is in a session that such a process leads.
 //!
@@ -12,9 +13,9 @@
 //! process that has reused the PID. The command's own process is not reaped before that, so its
 //! PID, session and group cannot be reused.
 //!
-//! A process can escape only if it empties its environment, leaves the session *and* loses its
-//! parent, all before the first search. A script does this only on purpose, and an operator has
-//! signed the script.
+//! Without a cgroup, a process can escape if it empties its environment, leaves the session *and*
+//! loses its parent, all before the first search. A script does this only on purpose, and an operator
+//! has signed the script.
 
 use rustix::{
     io::Errno,
@@ -50,6 +51,7 @@ pub(in crate::exec) struct Tree {
     since: u64,
     /// `HEARTEN_RUN=<random>`.
     marker: Vec<u8>,
+    cgroup: String,
     /// All processes that were ever found: their PIDs and start times.
     known: BTreeMap<i32, u64>,
     sessions: BTreeSet<i32>,
@@ -76,6 +78,7 @@ impl Tree {
             root: Some(root),
             since,
             marker: format!("{MARKER}={run}").into_bytes(),
+            cgroup: cgroup_name(run),
             known: BTreeMap::from([(raw, since)]),
             sessions: BTreeSet::from([raw]),
         }
@@ -88,6 +91,7 @@ impl Tree {
             root: None,
             since: 0,
             marker: format!("{MARKER}={run}").into_bytes(),
+            cgroup: cgroup_name(run),
             known: BTreeMap::new(),
             sessions: BTreeSet::new(),
         }
@@ -107,6 +111,7 @@ impl Tree {
                 self.known.get(&stat.pid) == Some(&stat.started)
                     || self.sessions.contains(&stat.session)
                     || bears(stat.pid, &self.marker)
+                    || is_in_cgroup(stat.pid, &self.cgroup)
             })
             .map(|stat| stat.pid)
             .collect();
@@ -228,6 +233,15 @@ pub(in crate::exec) fn started(pid: i32) -> Option<u64> {
 fn bears(pid: i32, entry: &[u8]) -> bool {
     let environment = fs::read(Path::new("/proc").join(pid.to_string()).join("environ"));
     environment.is_ok_and(|bytes| bytes.split(|&byte| byte == 0).any(|found| found == entry))
+}
+
+/// The name of the cgroup of the command with this `HEARTEN_RUN` value.
+pub(in crate::exec) fn cgroup_name(run: &str) -> String {
+    format!("hearten-command-{run}")
+}
+
+fn is_in_cgroup(pid: i32, name: &str) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/cgroup")).is_ok_and(|paths| paths.contains(name))
 }
 
 fn read_stat(pid: i32) -> Option<Stat> {

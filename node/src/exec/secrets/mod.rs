@@ -37,7 +37,7 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 const OF_PEER: &str = "host";
 
 /// The location of the secrets file.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Secrets {
     path: PathBuf,
 }

@@ -44,7 +44,7 @@ const BROADCAST: Value =
         is_given(text, |text| text.parse::<SocketAddr>().is_ok_and(|address| address.port() > 0))
     }));
 
-const ACCOUNT: Value = Value::Text(&Form::new("the name of an account", |text| {
+pub(super) const ACCOUNT: Value = Value::Text(&Form::new("the name of an account", |text| {
     // It follows the option -l, so it must not look like another option of ssh.
     let fits = text.len() <= 64
         && text.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')

@@ -26,6 +26,7 @@ mod notifier;
 mod params;
 pub mod part;
 mod plugin;
+mod privileges;
 mod probe;
 mod reader;
 mod runbook;

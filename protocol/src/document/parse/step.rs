@@ -2,7 +2,8 @@
 
 use super::{
     forms::{NAME, TEXT, URL, is_printable, no_reason},
-    host_power::{FENCE, SSH, WAKE, fence, ssh, wake},
+    host_power::{ACCOUNT, FENCE, SSH, WAKE, fence, ssh, wake},
+    privileges::{self, RESOURCES, STEP_SECRET},
     reader::Reader,
 };
 use crate::document::{
@@ -77,6 +78,18 @@ table! {
     where: Value::Selector, example = "{ reaches = \"bmc\" }";
     /// How many neighbors try the step, one after the other, until one succeeds.
     count: Value::Number { min: 1, max: 16 }, default = "1", example = "2";
+    /// The account that runs the commands of the step. Default: the account of the agent.
+    user: ACCOUNT, example = "www-data";
+    /// Their primary group. Default: the group of the `user`.
+    group: ACCOUNT, example = "adm";
+    /// The commands cannot gain privileges, for example with `sudo`. Default: `true` if `user` is set.
+    no_new_privs: Value::Boolean, example = "true";
+    /// Limits the memory, the processes and other resources of the commands.
+    resources: Value::Table(&RESOURCES), example = "{ memory = \"256MiB\" }";
+    /// Environment variables that contain secrets of the worker.
+    secrets: Value::Map(&STEP_SECRET), example = "{ PGPASSWORD = \"secret:db\" }";
+    /// Environment variables that contain the path of a temporary file with a secret.
+    secret_files: Value::Map(&STEP_SECRET), example = "{ PGSSLKEY = \"secret:db-key\" }";
 }
 
 table! {
@@ -159,6 +172,8 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
                 reader.complain(key.name, &message, None);
             }
         }
+    } else if !matches!(action, Some(Action::Run(_) | Action::Ssh(_)) | None) {
+        privileges::forbid(reader);
     }
     Some(Step {
         name: reader.string("name")?,
@@ -177,6 +192,8 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
         reboot,
         selector: reader.selector("where"),
         count,
+        privileges: privileges::privileges(reader),
+        secrets: privileges::secrets(reader),
     })
 }
 

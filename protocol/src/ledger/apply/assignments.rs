@@ -187,7 +187,7 @@ impl Roster {
         let runs = matches!(step.action, Action::Run(_)) || incident.next_part != Part::Act;
         // A step that reboots the host is never possible, because an agentless host does not report
         // its boot id.
-        let can = !step.reboot && (runs || step.by != By::Affected);
+        let can = !step.reboot && ((runs && !step.needs_agent()) || step.by != By::Affected);
         if agentless_host && !can {
             return Err(Refusal::NotForSurgeons { step: step.name.clone() });
         }

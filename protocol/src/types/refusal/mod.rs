@@ -255,7 +255,9 @@ pub enum Refusal {
     Claimed { incident: IncidentId, attempt: u32 },
     #[error("no surgeon was handed an operation of this id")]
     NoSuchOperation,
-    #[error("a surgeon can only run commands: let another host run step \"{step}\"")]
+    #[error(
+        "a surgeon can only run commands without restrictions or secrets: let another host run step \"{step}\""
+    )]
     NotForSurgeons { step: String },
     #[error("job \"{job}\" belongs to {}: choose another name", of_namespace(namespace.as_deref()))]
     JobOfAnother { job: String, namespace: Option<String> },

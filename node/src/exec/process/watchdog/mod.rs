@@ -6,6 +6,8 @@
 //! another `hearten` process in its own session, connected to the agent by a pipe. It ends the
 //! processes of the command when the agent is gone or the time is up.
 //!
+//! For `run` and `ssh` steps, the [supervisor](crate::exec::step) takes the place of the agent.
+//!
 //! If the command has already exited, the processes that it left running, such as a service, are
 //! not ended, unless the caller asked for that.
 
@@ -188,7 +190,7 @@ fn is_readable(file: &impl AsFd, within: Duration) -> io::Result<bool> {
 }
 
 /// A monotonic clock that continues while the host is suspended.
-fn since_boot() -> Duration {
+pub fn since_boot() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 

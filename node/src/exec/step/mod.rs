@@ -1,0 +1,20 @@
+//! Runs the command of a step outside the agent, so that it survives a restart of the agent.
+//!
+//! ```text
+//! agent ── hearten supervise ─┬─ hearten launch, which becomes the command
+//!                             └─ hearten guard
+//! ```
+//!
+//! - [`client`]: the agent starts a supervisor and sends it the order.
+//! - [`supervisor`]: enforces the time limit, masks the output and saves the report.
+//! - [`files`]: how a restarted agent finds its supervisors and their reports.
+//! - [`launcher`]: drops privileges. A step without restrictions has no launcher.
+//! - `account`, `cgroup`, `secret_files`: what the supervisor prepares for the command.
+
+mod account;
+mod cgroup;
+pub mod client;
+pub mod files;
+pub mod launcher;
+mod secret_files;
+pub mod supervisor;
