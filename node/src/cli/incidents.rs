@@ -2,15 +2,19 @@
 //! is being done now.
 
 use super::{
-    arguments::{ExplainOptions, IncidentListOptions},
+    arguments::{ExplainOptions, IncidentListOptions, common::KeyOption},
     format::{self, age, table},
     session::{self, Session},
+    signing::ORDER_HOLDS,
 };
 use crate::{
     control::{Exit, Failure, Query, Request, views::EvidenceTextView},
     durable_file::{PRIVATE, write_durably},
 };
-use protocol::types::id::IncidentId;
+use protocol::{
+    record::evidence_request::{EvidenceRequest, SignedEvidenceRequest},
+    types::id::IncidentId,
+};
 use serde_json::Value;
 use std::path::Path;
 
@@ -95,8 +99,14 @@ pub(super) fn evidence(
     id: IncidentId,
     file: Option<&Path>,
     json: bool,
+    key: KeyOption,
 ) -> Result<(), Failure> {
-    let answer = session.ask(Request::Evidence { id })?;
+    let operator = session.operator(key)?;
+    let (reader, expires) = (operator.mesh.host, operator.mesh.now.plus(ORDER_HOLDS));
+    let request = EvidenceRequest { mesh: operator.mesh_id, incident: id, reader, expires };
+    let signature = operator.key.sign(&request.signed_bytes())?;
+    let request = SignedEvidenceRequest { request, signature };
+    let answer = session.ask(Request::Evidence { request })?;
     let view: EvidenceTextView = session::read(&answer)?;
     let text = if json { format!("{answer:#}\n") } else { view.text };
     let Some(path) = file else { return format::verbatim(&text) };

@@ -179,8 +179,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             IncidentCommand::Explain { id, output } => {
                 session.show(Query::Explain { id }, output, incidents::explanation)?;
             }
-            IncidentCommand::Evidence { id, output, json } => {
-                incidents::evidence(session, id, output.as_deref(), json)?;
+            IncidentCommand::Evidence { id, output, json, key } => {
+                incidents::evidence(session, id, output.as_deref(), json, key)?;
             }
             IncidentCommand::Ack { id, key } => {
                 let said = format!("{id} is acknowledged");

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// How long a signed order is valid. This is enough for a passphrase and an election, but too short
 /// to keep an order and use it later.
-const ORDER_HOLDS: Duration = Duration::from_secs(120);
+pub(super) const ORDER_HOLDS: Duration = Duration::from_secs(120);
 
 /// How long an order waits for a review.
 const PROPOSED_ORDER_HOLDS: Duration = Duration::from_secs(3_600);

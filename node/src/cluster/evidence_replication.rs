@@ -1,7 +1,7 @@
-//! Copies evidence to neighbors as soon as it is collected, so that it survives the loss of its
-//! host. Every host can read it.
+//! Copies evidence to voters as soon as it is collected, so that it survives the loss of its
+//! host. A host hands out its copy only for a request that an operator has signed.
 //!
-//! A neighbor stores a bundle only if its own ledger has the incident and the sender was chosen to
+//! A voter stores a bundle only if its own ledger has the incident and the sender was chosen to
 //! collect the evidence. Readers verify a bundle against the hash in the log.
 
 use crate::{
@@ -13,31 +13,27 @@ use crate::{
     daemon::{context::Daemon, run_plugin},
     exec::{
         environment::Environment,
-        evidence::{
-            self, EvidenceError, Taking,
-            store::{self, Bundle, Retention},
-        },
+        evidence::{self, EvidenceError, Private, Taking, archive::Origin, store::Bundle},
     },
     net::{NetError, StreamKind},
 };
-use consensus::run_blocking;
 use data_encoding::HEXLOWER;
 use futures::{StreamExt, stream::FuturesUnordered};
 use protocol::{
     agent::{Input, evidence_replicas::KEEPERS},
     codec,
     document::EvidenceItem,
-    record::EvidenceSummary,
+    record::{
+        EvidenceSummary,
+        evidence_request::{AccessDenied, SignedEvidenceRequest},
+    },
     types::{
         id::{IncidentId, PeerId},
+        operators::Scope,
         refusal::Refusal,
     },
 };
-use std::{
-    path::PathBuf,
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// Time limit for all neighbors to store a bundle. The repair waits for it: its first step starts
@@ -53,17 +49,8 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 /// Time limit for fetching a copy from another host.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
 
-/// Limits of the evidence that a host stores. 256 MiB is enough for some thousands of bundles, and
-/// 30 days leave time to investigate.
-const RETENTION: Retention =
-    Retention { bytes: 256 << 20, age: Duration::from_secs(30 * 24 * 60 * 60) };
-
 /// How often expired evidence is deleted.
 const PRUNE_EVERY: Duration = Duration::from_secs(60 * 60);
-
-fn folder(daemon: &Daemon) -> PathBuf {
-    daemon.data.join("evidence")
-}
 
 /// Collects and stores the evidence, copies it to neighbors and returns a summary.
 pub(crate) async fn take(
@@ -71,8 +58,10 @@ pub(crate) async fn take(
     incident: IncidentId,
     items: &[EvidenceItem],
     environment: &Environment,
-    keepers: Vec<PeerId>,
+    mut keepers: Vec<PeerId>,
 ) -> Input {
+    // The list comes from the replica, which a compromised voter can forge.
+    keepers.retain(|keeper| daemon.trust.chain().may_vote(*keeper));
     let evidence = match take_and_store(daemon, incident, items, environment).await {
         Ok((bundle, items_failed)) => {
             let hash = bundle.hash;
@@ -108,27 +97,12 @@ async fn take_and_store(
     environment: &Environment,
 ) -> Result<(Bundle, u32), EvidenceError> {
     let taken_by = daemon.agent().card().name.to_string();
-    let taking = Taking { incident, taken_by, at: daemon.log_now() };
+    let private = Private { paths: daemon.private_paths.clone(), secrets: daemon.secrets.mask() };
+    let taking = Taking { incident, taken_by, at: daemon.log_now(), private };
     let analysis = run_plugin::analyse(daemon, environment).await;
     let taken = evidence::take_with(items, environment, taking, &analysis).await?;
-    let bundle = store(daemon, incident, taken.bundle).await?;
+    let bundle = daemon.evidence.add(incident, taken.bundle, Origin::ThisHost).await?;
     Ok((bundle, taken.items_failed))
-}
-
-async fn store(
-    daemon: &Daemon,
-    incident: IncidentId,
-    bundle: Bundle,
-) -> Result<Bundle, EvidenceError> {
-    let dir = folder(daemon);
-    let stored = run_blocking(move || {
-        store::store(&dir, incident, &bundle)?;
-        if let Err(error) = store::prune(&dir, RETENTION, SystemTime::now()) {
-            tracing::warn!(%error, "old evidence could not be removed");
-        }
-        Ok(bundle)
-    });
-    stored.await.unwrap_or(Err(EvidenceError::Stopped))
 }
 
 /// Sends a bundle to the best candidates. If one does not store it, the next candidate takes its
@@ -183,6 +157,9 @@ pub(crate) async fn keep(
     bytes: Vec<u8>,
 ) -> PeerResponse {
     let refused = |reason: &str| PeerResponse::Refused(reason.to_owned());
+    if !daemon.trust.chain().may_vote(daemon.me) {
+        return refused("this host may not vote, so it stores no evidence of other hosts");
+    }
     let expected = async {
         let mut tick = tokio::time::interval(Duration::from_millis(10));
         loop {
@@ -204,7 +181,7 @@ pub(crate) async fn keep(
         Err(_elapsed) => return refused("no such incident is known here"),
     }
     let stored = match Bundle::claimed(hash, bytes) {
-        Ok(bundle) => store(daemon, incident, bundle).await,
+        Ok(bundle) => daemon.evidence.add(incident, bundle, Origin::OtherHost).await,
         Err(error) => Err(error),
     };
     match stored {
@@ -213,27 +190,46 @@ pub(crate) async fn keep(
     }
 }
 
-/// Returns the bundle with this hash if this host has an intact copy.
-pub(crate) async fn hand_out(daemon: &Daemon, hash: [u8; 32]) -> PeerResponse {
-    match local(daemon, hash).await {
+fn authorize(
+    daemon: &Daemon,
+    reader: PeerId,
+    signed: &SignedEvidenceRequest,
+) -> Result<(), AccessDenied> {
+    let affected = {
+        let agent = daemon.agent();
+        let incident = agent.ledger().incidents().get(&signed.request.incident);
+        let host = incident.and_then(|it| agent.ledger().roster().current_or_former(it.peer));
+        host.map_or(Scope::MESH, |host| Scope(host.labels.clone()))
+    };
+    signed.verify(&daemon.trust.chain(), reader, &affected, daemon.log_now())
+}
+
+/// Returns this host's copy of a bundle to the host on which an operator has asked for it.
+pub(crate) async fn hand_out(
+    daemon: &Daemon,
+    reader: PeerId,
+    hash: [u8; 32],
+    signed: &SignedEvidenceRequest,
+) -> PeerResponse {
+    if let Err(denied) = authorize(daemon, reader, signed) {
+        return PeerResponse::Refused(denied.to_string());
+    }
+    match daemon.evidence.read(signed.request.incident, hash).await {
         Ok(found) => PeerResponse::Evidence(found.map(|bundle| bundle.bytes)),
         Err(error) => PeerResponse::Refused(error.to_string()),
     }
 }
 
-async fn local(daemon: &Daemon, hash: [u8; 32]) -> Result<Option<Bundle>, EvidenceError> {
-    let dir = folder(daemon);
-    let read = run_blocking(move || store::read(&dir, hash));
-    read.await.unwrap_or(Err(EvidenceError::Stopped))
-}
-
 /// Reads the evidence of an incident, from this host or from another one that has a copy.
 pub(crate) async fn read(
     daemon: &Arc<Daemon>,
-    id: IncidentId,
+    signed: &SignedEvidenceRequest,
 ) -> Result<EvidenceTextView, Failure> {
+    let allowed = authorize(daemon, daemon.me, signed);
+    allowed.map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
+    let id = signed.request.incident;
     let summary = summary(daemon, id)?;
-    let (from, bundle) = find(daemon, id, &summary).await?;
+    let (from, bundle) = find(daemon, signed, &summary).await?;
     let text = bundle.text().map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     let agent = daemon.agent();
     let roster = agent.ledger().roster();
@@ -269,11 +265,11 @@ fn summary(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> 
 
 async fn find(
     daemon: &Arc<Daemon>,
-    id: IncidentId,
+    signed: &SignedEvidenceRequest,
     summary: &EvidenceSummary,
 ) -> Result<(PeerId, Bundle), Failure> {
-    let hash = summary.hash;
-    match local(daemon, hash).await {
+    let (id, hash) = (signed.request.incident, summary.hash);
+    match daemon.evidence.read(id, hash).await {
         Ok(Some(bundle)) => return Ok((daemon.me, bundle)),
         Ok(None) => {}
         // Another host may have an intact copy.
@@ -284,7 +280,7 @@ async fn find(
     let others = [summary.taken_by].into_iter().chain(summary.keepers.iter().copied());
     let mut asked: FuturesUnordered<_> = others
         .filter(|peer| *peer != daemon.me)
-        .map(|peer| async move { (peer, fetch(daemon, peer, hash).await) })
+        .map(|peer| async move { (peer, fetch(daemon, peer, hash, signed).await) })
         .collect();
     let (mut faults, mut unreached) = (Vec::new(), false);
     while let Some((peer, fetched)) = asked.next().await {
@@ -312,11 +308,12 @@ async fn fetch(
     daemon: &Daemon,
     peer: PeerId,
     hash: [u8; 32],
+    signed: &SignedEvidenceRequest,
 ) -> Result<Option<Bundle>, (bool, String)> {
     if daemon.agent().ledger().roster().member(peer).is_none() {
         return Err((true, "has left the mesh".to_owned()));
     }
-    let ask = codec::encode(&PeerRequest::Evidence { hash });
+    let ask = codec::encode(&PeerRequest::Evidence { hash, request: signed.clone() });
     let answer = daemon.net().request(peer, StreamKind::Forward, &ask, FETCH_WITHIN).await;
     let answer = match answer {
         Ok(answer) => answer,
@@ -336,12 +333,17 @@ async fn fetch(
     }
 }
 
-/// Deletes expired evidence regularly.
+/// Whether this host has lost its vote, and with it the right to store this evidence.
+fn must_forget(daemon: &Daemon, incident: IncidentId) -> bool {
+    let taker = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_taker());
+    taker.is_some_and(|taker| taker != daemon.me) && !daemon.trust.chain().may_vote(daemon.me)
+}
+
+/// Deletes evidence regularly if it has expired, or if this host must no longer store it.
 pub(crate) async fn tidy(daemon: Arc<Daemon>) {
     loop {
-        let dir = folder(&daemon);
-        let pruned = run_blocking(move || store::prune(&dir, RETENTION, SystemTime::now()));
-        if let Ok(Err(error)) = pruned.await {
+        let shared = Arc::clone(&daemon);
+        if let Err(error) = daemon.evidence.prune(move |id| must_forget(&shared, id)).await {
             tracing::warn!(%error, "old evidence could not be removed");
         }
         tokio::select! {

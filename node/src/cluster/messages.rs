@@ -8,7 +8,10 @@ use protocol::{
     agent::Assignment,
     audit::{checkpoint::Checkpoint, rejections::Rejection},
     ledger::{changes::Change, outcome::Outcome},
-    record::{Entry, Position, ProbeResult, trust_document::TrustChain},
+    record::{
+        Entry, Position, ProbeResult, evidence_request::SignedEvidenceRequest,
+        trust_document::TrustChain,
+    },
     types::{
         hash_chain::Link,
         health_report::SignedReport,
@@ -43,6 +46,7 @@ pub enum PeerRequest {
     Evidence {
         /// SHA-256 of the bundle.
         hash: [u8; 32],
+        request: SignedEvidenceRequest,
     },
     /// Process what the sender's monitoring observed of a host. For the leader.
     Suspect(PeerId, ProbeResult),

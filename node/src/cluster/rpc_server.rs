@@ -167,7 +167,9 @@ pub(crate) async fn answer_ask(
         }
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
-        PeerRequest::Evidence { hash } => Ok(evidence_replication::hand_out(daemon, hash).await),
+        PeerRequest::Evidence { hash, request } => {
+            Ok(evidence_replication::hand_out(daemon, from, hash, &request).await)
+        }
         PeerRequest::NewestStart => Ok(old_copy::newest_start(daemon, from)),
         PeerRequest::Confirm(asked) => Ok(confirmation::answer(daemon, from, &asked).await),
     }

@@ -10,7 +10,10 @@ use protocol::{
         signatures::Endorsed,
     },
     ledger::statistics::Grouping,
-    record::{operator_command::SignedOrder, proposal::Proposal, trust_document::SignedTrust},
+    record::{
+        evidence_request::SignedEvidenceRequest, operator_command::SignedOrder, proposal::Proposal,
+        trust_document::SignedTrust,
+    },
     types::{
         document_key::DocumentKey,
         id::{IncidentId, Name},
@@ -104,7 +107,7 @@ pub enum Query {
 #[serde(rename_all = "snake_case")]
 pub enum Request {
     /// The evidence that was collected before a repair. Another host may have it.
-    Evidence { id: IncidentId },
+    Evidence { request: SignedEvidenceRequest },
     /// How far Kafka topics have been read. Only the leader knows the errors.
     Streams,
     /// Runs a check once on this host.

@@ -61,6 +61,9 @@ pub(crate) struct Daemon {
     pub(crate) habits: Mutex<CheckModels>,
     /// The secrets that documents refer to as `secret:NAME`.
     pub(crate) secrets: Secrets,
+    pub(crate) evidence: crate::exec::evidence::archive::Archive,
+    /// Evidence never includes these files and directories.
+    pub(crate) private_paths: Vec<PathBuf>,
     pub(crate) gossip: crate::cluster::gossip_queue::Gossip,
     pub(crate) ground: TestHooks,
     /// Recent elections and replication lag, for the self-checks.

@@ -99,8 +99,8 @@ impl Service for Operators {
             Request::VerifyAudit => audit::verification::verify(daemon).await,
             Request::RepairAudit => audit::repair::repair(daemon).await,
             Request::Leave => leave(daemon).await,
-            Request::Evidence { id } => {
-                queries::json(&evidence_replication::read(daemon, id).await?)
+            Request::Evidence { request } => {
+                queries::json(&evidence_replication::read(daemon, &request).await?)
             }
             Request::RunCheck { name } => try_check(daemon, &name).await,
             Request::TestNotifier { name } => test_notifier(daemon, &name).await,

@@ -309,6 +309,8 @@ async fn assemble(
         plugins: crate::exec::plugin::phase_results::Plugins::default(),
         habits: Mutex::new(anomaly_store::load(data)),
         secrets: crate::exec::secrets::Secrets::at(config.secrets_path(data)),
+        evidence: crate::exec::evidence::archive::Archive::new(data, config.evidence_budget_mib),
+        private_paths: config.private_paths(data),
         gossip: crate::cluster::gossip_queue::Gossip::default(),
         ground,
         lately: Mutex::default(),

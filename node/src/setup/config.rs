@@ -14,6 +14,7 @@ use std::{
     collections::BTreeSet,
     fmt,
     net::{Ipv4Addr, SocketAddr},
+    num::NonZeroU32,
     path::{Path, PathBuf},
     str::FromStr,
 };
@@ -113,6 +114,9 @@ pub struct Config {
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<PathBuf>,
+    /// The disk space for evidence, in MiB. Default: 256.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence_budget_mib: Option<NonZeroU32>,
     /// How JSON from other systems is converted to alerts: `[[intake]]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intake: Vec<Mapping>,
@@ -196,6 +200,12 @@ impl Config {
         ]
     }
 
+    /// The data directory, and the files with secrets that may be outside it.
+    pub fn private_paths(&self, data: &Path) -> Vec<PathBuf> {
+        let files = [&self.secrets, &self.intake_tokens, &self.http_key];
+        files.into_iter().flatten().cloned().chain([data.to_owned()]).collect()
+    }
+
     pub fn secrets_path(&self, data: &Path) -> PathBuf {
         self.secrets.clone().unwrap_or_else(|| data_dir::secrets_path(data))
     }
@@ -232,6 +242,8 @@ impl Config {
             .filter_map(|(what, path)| Some((what, path.as_ref()?)))
             .map(|(what, path)| format!("http_{what} = {}\n", quoted(&path.display())))
             .collect();
+        let budget = self.evidence_budget_mib.map(|mib| format!("evidence_budget_mib = {mib}\n"));
+        let budget = budget.unwrap_or_default();
         let intake: String = self.intake.iter().map(render_mapping).collect();
         format!(
             "# What this host needs in order to start. Everything else are documents: `hearten apply`.\n\
@@ -246,7 +258,7 @@ impl Config {
              # What this host forbids by itself, whatever the documents say.\n\
              observe_only = {}\n\
              denied_runbooks = {denied}\n\
-             {secrets}{tokens}{intake}",
+             {budget}{secrets}{tokens}{intake}",
             quoted(&self.name),
             quoted(&self.listen),
             quoted(&self.advertise),
@@ -300,6 +312,7 @@ mod tests {
         full.labels.insert("role".to_owned(), "we\"b".to_owned());
         full.http_users.push("prometheus".to_owned());
         full.observe_only = true;
+        full.evidence_budget_mib = NonZeroU32::new(64);
         full.http_certificate = Some("/etc/hearten/chain.pem".into());
         full.http_key = Some("/etc/hearten/key.pem".into());
         full.secrets = Some("/etc/hearten/\"s\".toml".into());

@@ -51,6 +51,7 @@ impl HostOptions {
             labels: self.labels.clone(),
             observe_only: false,
             intake: Vec::new(),
+            evidence_budget_mib: None,
             denied_runbooks: BTreeSet::new(),
             secrets: None,
             intake_tokens: None,

@@ -17,8 +17,8 @@ use std::cmp::Reverse;
 pub const KEEPERS: usize = 2;
 
 /// The hosts that may keep copies of the evidence that `taker` collects, best first. Only running
-/// hosts that are not silent qualify. The affected host is excluded, because it may be reinstalled
-/// next.
+/// hosts that may vote and are not silent qualify. The affected host is excluded, because it may be
+/// reinstalled next.
 pub fn keepers(ledger: &Ledger, incident: &Incident, taker: PeerId) -> Vec<PeerId> {
     let roster = ledger.roster();
     let zone = |peer| roster.member(peer).map_or("", |member| member.zone());
@@ -28,6 +28,7 @@ pub fn keepers(ledger: &Ledger, incident: &Incident, taker: PeerId) -> Vec<PeerI
         .filter(|(peer, _)| {
             *peer != taker && *peer != incident.peer && !ledger.incidents.is_silent(*peer)
         })
+        .filter(|(peer, _)| ledger.may_vote(*peer))
         .map(|(peer, member)| {
             // Without zones, all hosts count as equally close.
             let beside = u8::from(member.zone() == near) + u8::from(member.zone() == ill);

@@ -1,15 +1,19 @@
-//! Which peers store copies of evidence, besides the peer that collected it.
+//! Which peers store copies of evidence, besides the peer that collected it, and who may read them.
 
-use crate::common::{Mesh, id};
+use crate::common::{Mesh, at, card, id, key, name, operator};
 use protocol::{
     agent::evidence_replicas::keepers,
     ledger::{
         Ledger,
         incident::{CANDIDATES_MAX, Incident},
     },
-    record::Record,
+    record::{
+        Record,
+        evidence_request::{AccessDenied, EvidenceRequest},
+    },
     types::{
         id::{IncidentId, PeerId},
+        operators::{Operator, Role, Scope},
         refusal::Refusal,
     },
 };
@@ -42,7 +46,7 @@ fn evidence_copies_go_to_running_hosts_with_other_zones_first() {
 }
 
 #[test]
-fn evidence_copies_are_spread_over_the_hosts() {
+fn evidence_copies_are_spread_over_the_hosts_that_may_vote() {
     let mut mesh = Mesh::ready(20);
     let incident = mesh.open(2);
     let mut opened = mesh.ledger.incidents()[&incident].clone();
@@ -50,10 +54,11 @@ fn evidence_copies_are_spread_over_the_hosts() {
     for number in 0..600 {
         opened.id = IncidentId(number);
         let named = keepers(&mesh.ledger, &opened, id(2));
-        assert_eq!(named.len(), CANDIDATES_MAX);
+        assert!(named.iter().all(|peer| mesh.ledger.may_vote(*peer)), "{named:?}");
         *kept.entry(named[0]).or_default() += 1;
     }
-    assert!(kept.len() > 8 && kept.values().all(|count| *count < 120), "{kept:?}");
+    // Six voters are in other zones.
+    assert!(kept.len() == 6 && kept.values().all(|count| *count < 150), "{kept:?}");
 }
 
 #[test]
@@ -69,4 +74,22 @@ fn evidence_with_too_many_copies_is_refused() {
     mesh.done(2, Record::EvidenceTaken { incident, evidence });
     let kept = mesh.ledger.incidents()[&incident].evidence.clone().expect("it was taken");
     assert_eq!(kept.keepers.len(), CANDIDATES_MAX);
+}
+
+#[test]
+fn viewer_reads_evidence_only_within_its_scope() {
+    let mut chain = Mesh::of(1).ledger.mesh().expect("it is founded").trust.clone();
+    let (inside, outside) = (Scope(card(1).labels), Scope(card(2).labels));
+    let viewer = Operator {
+        key: key(7).verifying_key().to_bytes(),
+        role: Role::Viewer,
+        scope: inside.clone(),
+    };
+    let mut next = chain.next();
+    next.trust.operators.insert(name("vera"), viewer);
+    chain.accept(next.sign(&operator())).expect("an admin has signed it");
+    let (mesh, incident, reader) = (chain.mesh_id(), IncidentId(1), id(1));
+    let request = EvidenceRequest { mesh, incident, reader, expires: at(9) }.sign(&key(7));
+    assert_eq!(request.verify(&chain, reader, &inside, at(9)), Ok(()));
+    assert_eq!(request.verify(&chain, reader, &outside, at(9)), Err(AccessDenied::OutOfScope));
 }

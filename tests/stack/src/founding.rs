@@ -69,6 +69,7 @@ fn config(name: &Name, address: SocketAddr) -> Config {
         http: Http::Off,
         labels: Labels::default(),
         observe_only: false,
+        evidence_budget_mib: None,
         denied_runbooks: std::collections::BTreeSet::new(),
         secrets: None,
         intake_tokens: None,

@@ -73,7 +73,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         "Apply" => Request::Apply { bundle: Bundle::new(mesh, 99, Vec::new()).sign(key) },
         "ChangeTrust" => Request::ChangeTrust { trust },
         "ChangeOperators" => Request::ChangeOperators { trust, endorsed: sample()? },
-        "Evidence" => Request::Evidence { id: sample()? },
+        "Evidence" => Request::Evidence { request: sample()? },
         "RunCheck" => Request::RunCheck { name: sample()? },
         "TestNotifier" => Request::TestNotifier { name: sample()? },
         "Invite" => Request::Invite { code: sample()? },

@@ -7,7 +7,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
-use tests::Mesh;
+use tests::{Mesh, until};
 
 /// A service whose log is lost during the repair, as on a host that is reinstalled.
 const DOCUMENTS: &str = r#"
@@ -92,7 +92,7 @@ fn evidence_is_still_readable_after_its_collector_is_lost() -> Result<()> {
         ensure!(bundles(&mesh[n].data).len() == count, "h{} has other bundles", n + 1);
     }
 
-    let text = mesh[3].ok(&["incident", "evidence", id])?;
+    let text = mesh[3].ok(&["incident", "evidence", id, "--key", &mesh.key()])?;
     for part in [
         "Evidence for INC-",
         "/web.log: ",
@@ -121,7 +121,13 @@ fn evidence_is_still_readable_after_its_collector_is_lost() -> Result<()> {
     let path = file.to_string_lossy().into_owned();
     ensure!(mesh[0].ok(&["incident", "evidence", id, "--output", &path])?.is_empty(), "no data");
     ensure!(fs::read_to_string(&file)? == text, "the file holds it");
-    a_damaged_copy_is_never_shown(&mesh, id, &text)
+    a_damaged_copy_is_never_shown(&mesh, id, &text)?;
+
+    mesh[0].ok(&["host", "demote", "h3"])?;
+    until("h3 has no vote", || mesh[2].peer("h3").filter(|own| own["role"] == "member"))?;
+    mesh.hosts[2].stop()?;
+    mesh.hosts[2].start()?;
+    until("h3 deletes its copy", || bundles(&mesh[2].data).is_empty().then_some(()))
 }
 
 fn a_damaged_copy_is_never_shown(mesh: &Mesh, id: &str, text: &str) -> Result<()> {
@@ -133,13 +139,13 @@ fn a_damaged_copy_is_never_shown(mesh: &Mesh, id: &str, text: &str) -> Result<()
         Ok(fs::write(&bundle, bytes)?)
     };
     damage(1)?;
-    let shown = mesh[1].json(&["incident", "evidence", id])?;
+    let shown = mesh[1].json(&["incident", "evidence", id, "--key", &mesh.key()])?;
     ensure!(shown["text"] == text && shown["read_from"] == "h3", "the whole copy is found");
     damage(2)?;
     for host in 0..3 {
         let words = ["cannot be read now", "h4 does not answer", "was changed since it was taken"];
         let words = if host == 0 { &words[..] } else { &words[..1] };
-        mesh[host].refused(&["incident", "evidence", id], 6, words)?;
+        mesh[host].refused(&["incident", "evidence", id, "--key", &mesh.key()], 6, words)?;
     }
     mesh[0].refused(&["incident", "evidence", "INC-999999"], 3, &["INC-999999"])?;
     Ok(())

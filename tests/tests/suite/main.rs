@@ -22,6 +22,7 @@ mod demo;
 mod doctor;
 mod documents;
 mod evidence;
+mod evidence_theft;
 mod fence;
 mod fencing;
 mod floods;

@@ -40,6 +40,8 @@ pub enum IncidentCommand {
         /// Print JSON, including the hash and the hosts that store a copy.
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        key: KeyOption,
     },
     /// Acknowledge an incident, so that its notifications are not repeated.
     Ack {

@@ -22,6 +22,8 @@ pub struct MeshView {
     pub mesh: String,
     /// The ID of the mesh, in hexadecimal.
     pub id: String,
+    /// The host that answers.
+    pub host: PeerId,
     pub revision: u64,
     pub canary: Option<Canary>,
     /// The log's time, which decides when orders expire.
@@ -42,6 +44,7 @@ impl MeshView {
             schema: SCHEMA,
             mesh: mesh.name().to_string(),
             id: data_encoding::HEXLOWER.encode(&mesh.id),
+            host: agent.card().id,
             revision: agent.ledger().library().revision(),
             canary: agent.ledger().library().canary().cloned(),
             now: agent.log_now(now),

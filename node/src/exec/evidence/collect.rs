@@ -1,6 +1,6 @@
 //! Collects one evidence item within its time limit and formats it as text.
 
-use super::{files, redact::Redaction, tables};
+use super::{Private, files, redact::Redaction, tables};
 use crate::exec::{
     environment::Environment,
     process::{self, RunOptions, bounded_output::Output},
@@ -38,6 +38,7 @@ pub(super) async fn item(
     item: &EvidenceItem,
     place: &str,
     environment: &Environment,
+    private: &Private,
     max_bytes: usize,
 ) -> Collected {
     let redaction = match Redaction::new(&item.redact) {
@@ -49,11 +50,13 @@ pub(super) async fn item(
         }
     };
     let began = Instant::now();
-    let Found { is_whole, end, content } = find(item, environment, max_bytes).await;
+    let Found { is_whole, end, content } = find(item, environment, private, max_bytes).await;
     let (took, limit) = (format_span(began.elapsed()), format_span(item.timeout));
     let heading = format!("\n==== item {place}: {end} after {took} of {limit} ====\n");
     let what = describe(&item.collect);
+    let secrets = private.secrets.clone();
     let redacted = blocking(move || {
+        let content = secrets.apply(content);
         let content = redaction.apply(content.trim_end_matches('\n'));
         let mut output = Output::new(max_bytes);
         output.push(content.as_bytes());
@@ -65,7 +68,12 @@ pub(super) async fn item(
     }
 }
 
-async fn find(item: &EvidenceItem, environment: &Environment, max_bytes: usize) -> Found {
+async fn find(
+    item: &EvidenceItem,
+    environment: &Environment,
+    private: &Private,
+    max_bytes: usize,
+) -> Found {
     match &item.collect {
         Collect::Run(command) => run(command, environment, item.timeout, max_bytes).await,
         Collect::Journal { unit, lines } => {
@@ -80,9 +88,10 @@ async fn find(item: &EvidenceItem, environment: &Environment, max_bytes: usize) 
             run(&Command::Argv(argv.to_vec()), environment, item.timeout, max_bytes).await
         }
         Collect::Files(paths) => {
-            let paths = paths.clone();
+            let (paths, private) = (paths.clone(), private.paths.clone());
             let of_one = FILE_MAX_BYTES.min(max_bytes);
-            let read = within(item.timeout, move || Ok(files::contents(&paths, of_one))).await;
+            let read =
+                within(item.timeout, move || Ok(files::contents(&paths, &private, of_one))).await;
             match read {
                 Ok((content, 0)) => whole(content),
                 Ok((content, failed)) => {
@@ -171,7 +180,7 @@ mod tests {
     async fn collected(collect: Collect, redact: &[&str], max_bytes: usize) -> Collected {
         let redact = redact.iter().map(|&pattern| pattern.to_owned()).collect();
         let wanted = EvidenceItem { collect, timeout: LONG, redact };
-        item(&wanted, "1 of 1", &Environment::default(), max_bytes).await
+        item(&wanted, "1 of 1", &Environment::default(), &Private::default(), max_bytes).await
     }
 
     #[tokio::test]

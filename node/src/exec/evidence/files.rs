@@ -2,21 +2,25 @@
 //!
 //! Only regular files are read. A pipe could block forever, and a device never ends.
 
+use super::safe_open;
 use crate::exec::process::bounded_output::Output;
-use rustix::fs::OFlags;
 use std::{
-    fs::{File, OpenOptions},
+    fs::File,
     io::{self, Read, Seek, SeekFrom},
-    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
 };
 
 /// Returns the contents of the files, each at most `file_max_bytes` long, and the number of files
 /// that could not be read.
-pub(super) fn contents(paths: &[String], file_max_bytes: usize) -> (String, u32) {
+pub(super) fn contents(
+    paths: &[String],
+    private: &[PathBuf],
+    file_max_bytes: usize,
+) -> (String, u32) {
     let mut text = String::new();
     let mut failed = 0;
     for path in paths {
-        let (state, content) = match read(path, file_max_bytes) {
+        let (state, content) = match read(path, private, file_max_bytes) {
             Ok((bytes, content)) => (format!("{bytes} bytes"), content),
             Err(error) => {
                 failed += 1;
@@ -33,15 +37,9 @@ pub(super) fn contents(paths: &[String], file_max_bytes: usize) -> (String, u32)
 }
 
 /// Returns the size of a file and its kept content.
-fn read(path: &str, max_bytes: usize) -> io::Result<(u64, String)> {
-    // Without `O_NONBLOCK`, opening a pipe that has no writer would block.
-    let flags = i32::try_from((OFlags::NONBLOCK | OFlags::CLOEXEC).bits()).unwrap_or(0);
-    let mut file = OpenOptions::new().read(true).custom_flags(flags).open(path)?;
+fn read(path: &str, private: &[PathBuf], max_bytes: usize) -> io::Result<(u64, String)> {
+    let mut file = safe_open::open(Path::new(path), private)?;
     let metadata = file.metadata()?;
-    if !metadata.is_file() {
-        let what = if metadata.is_dir() { "a directory" } else { "no regular file" };
-        return Err(io::Error::other(format!("it is {what}")));
-    }
     let half = u64::try_from(max_bytes / 2).unwrap_or(u64::MAX);
     let mut output = Output::new(max_bytes);
     let mut read_bytes = copy(&mut file, half, &mut output)?;
@@ -74,7 +72,7 @@ mod tests {
         let at = |name: &str| folder.path().join(name).to_string_lossy().into_owned();
         std::fs::write(at("small"), "one\ntwo").unwrap();
         std::fs::write(at("big"), format!("first\n{}last\n", "middle\n".repeat(10_000))).unwrap();
-        let (text, failed) = contents(&[at("small"), at("big"), at("none")], 1_000);
+        let (text, failed) = contents(&[at("small"), at("big"), at("none")], &[], 1_000);
         assert_eq!(failed, 1);
         assert!(text.contains("/small: 7 bytes\none\ntwo\n---- "), "{text}");
         assert!(text.contains("/big: 70011 bytes\nfirst\nmiddle\n"), "{text}");
@@ -91,7 +89,7 @@ mod tests {
         assert!(made.success());
         let paths =
             ["/dev/zero".to_owned(), pipe.to_string_lossy().into_owned(), "/etc".to_owned()];
-        let (text, failed) = contents(&paths, 1_000);
+        let (text, failed) = contents(&paths, &[], 1_000);
         assert_eq!(failed, 3, "{text}");
         assert!(text.contains("/dev/zero: it is no regular file"), "{text}");
         assert!(text.contains("/etc: it is a directory"), "{text}");
@@ -99,7 +97,8 @@ mod tests {
 
     #[test]
     fn proc_file_without_a_size_is_read() {
-        let (text, failed) = contents(&["/proc/self/status".to_owned()], 64 << 10);
+        let (text, failed) =
+            contents(&[format!("/proc/{}/status", std::process::id())], &[], 64 << 10);
         assert_eq!(failed, 0);
         assert!(text.contains("\nPid:\t"), "{text}");
     }

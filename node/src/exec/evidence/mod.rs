@@ -10,13 +10,15 @@
 //! and `filesystems`, so they work even if the host can no longer start processes. `collect`
 //! enforces the time limits.
 
+pub mod archive;
 mod collect;
 mod files;
 mod redact;
+mod safe_open;
 pub mod store;
 mod tables;
 
-use crate::exec::environment::Environment;
+use crate::exec::{environment::Environment, secrets::Mask};
 use protocol::{
     document::EvidenceItem,
     types::{id::IncidentId, time::Timestamp},
@@ -41,15 +43,26 @@ pub enum EvidenceError {
     TooLarge,
     #[error("the evidence cannot be compressed or decompressed: {0}")]
     Compression(io::Error),
+    #[error("the evidence has {bytes} bytes: increase evidence_budget_mib in hearten.toml")]
+    OverBudget { bytes: u64 },
     #[error("the agent is shutting down")]
     Stopped,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// What must never be in evidence.
+#[derive(Debug, Clone, Default)]
+pub struct Private {
+    /// These files and directories are not read.
+    pub paths: Vec<PathBuf>,
+    pub secrets: Mask,
+}
+
+#[derive(Debug, Clone)]
 pub struct Taking {
     pub incident: IncidentId,
     pub taken_by: String,
     pub at: Timestamp,
+    pub private: Private,
 }
 
 /// Collected evidence that is not stored yet.
@@ -70,13 +83,13 @@ pub async fn take_with(
     taking: Taking,
     analysis: &str,
 ) -> Result<Taken, EvidenceError> {
-    let Taking { incident, taken_by, at } = taking;
+    let Taking { incident, taken_by, at, private } = taking;
     let peer = environment.get("HEARTEN_HOST").unwrap_or("?");
     let mut text = format!("Evidence for {incident} on {peer}, taken at {at} by {taken_by}.\n");
     if !analysis.is_empty() {
         let patterns: Vec<String> = items.iter().flat_map(|item| item.redact.clone()).collect();
         let shown = match redact::Redaction::new(&patterns) {
-            Ok(redaction) => redaction.apply(analysis),
+            Ok(redaction) => redaction.apply(&private.secrets.apply(analysis.to_owned())),
             Err(fault) => format!("left out: {fault}\n"),
         };
         let shown = &shown[..shown.floor_char_boundary(ITEM_MAX_BYTES)];
@@ -94,7 +107,7 @@ pub async fn take_with(
             continue;
         }
         let max_bytes = room.min(ITEM_MAX_BYTES);
-        let collected = collect::item(item, &place, environment, max_bytes).await;
+        let collected = collect::item(item, &place, environment, &private, max_bytes).await;
         items_failed += u32::from(!collected.is_whole);
         text.push_str(&collected.text);
     }
@@ -125,6 +138,7 @@ mod tests {
             incident: IncidentId(42),
             taken_by: "db-1".to_owned(),
             at: Timestamp::from_millis(1_795_226_400_000),
+            private: Private::default(),
         };
         take_with(items, &Environment::from(variables), taking, "").await.unwrap()
     }
@@ -135,6 +149,7 @@ mod tests {
             incident: IncidentId(42),
             taken_by: "db-1".to_owned(),
             at: Timestamp::from_millis(1_795_226_400_000),
+            private: Private::default(),
         };
         let mut one = item("echo item", LONG);
         one.redact = vec!["hunter[0-9]".to_owned()];

@@ -1,4 +1,4 @@
-//! Redacts evidence: replaces all text that matches the operator's patterns.
+//! Redacts evidence: replaces private keys, and all text that matches the operator's patterns.
 //!
 //! This happens before anything is compressed, hashed, written or sent. It applies to the result
 //! and to the command itself, which may contain a password.
@@ -7,6 +7,10 @@ use regex::{NoExpand, Regex};
 
 /// Replaces each match.
 const BLOT: &str = "[redacted]";
+
+/// A private key in PEM format. A command can print one if a user has replaced its input with a link.
+const PRIVATE_KEY: &str =
+    r"-----BEGIN [A-Z ]*PRIVATE KEY-----[A-Za-z0-9+/=\r\n]*(-----END [A-Z ]*PRIVATE KEY-----)?";
 
 /// How much text is also removed on both sides of a gap where output was left out. Half of a secret
 /// may be there, which no pattern matches. The longest common secret is a private key of about 3
@@ -25,15 +29,14 @@ impl Redaction {
     /// # Errors
     /// Names the invalid pattern. Nothing may be stored in that case.
     pub(super) fn new(patterns: &[String]) -> Result<Self, String> {
-        if patterns.is_empty() {
-            return Ok(Self::default());
-        }
         let regex = |pattern: &str| {
             Regex::new(pattern)
                 .map_err(|error| format!("the pattern {pattern:?} is invalid: {error}"))
         };
-        let patterns = patterns.iter().map(|pattern| regex(pattern)).collect::<Result<_, _>>()?;
-        let seams = Some(regex(r"\n\[… \d+ bytes left out …\]\n")?);
+        let seams =
+            Some(regex(r"\n\[… \d+ bytes left out …\]\n")?).filter(|_| !patterns.is_empty());
+        let patterns = [PRIVATE_KEY].into_iter().chain(patterns.iter().map(String::as_str));
+        let patterns = patterns.map(regex).collect::<Result<_, _>>()?;
         Ok(Self { patterns, seams })
     }
 

@@ -1,8 +1,8 @@
 //! Stores evidence bundles on disk: those of this host and copies from other hosts.
 //!
-//! The file name of a bundle is the SHA-256 of its compressed bytes. The replicated log contains
-//! this hash, so any change is detected. A small index file, named after the incident, contains the
-//! hash of its bundle. `zstdcat` can read a bundle without Hearten.
+//! The file name of a bundle consists of its incident and the SHA-256 of its compressed bytes. The
+//! replicated log contains this hash, so any change is detected. `zstdcat` can read a bundle without
+//! Hearten.
 
 use super::EvidenceError;
 use crate::durable_file::{PRIVATE, create_private_dir, read_if_present, write_durably};
@@ -76,21 +76,20 @@ impl Bundle {
     }
 }
 
-/// Writes the bundle first and its index second, so that an index never points to a missing bundle.
 pub fn store(dir: &Path, incident: IncidentId, bundle: &Bundle) -> Result<(), EvidenceError> {
-    let path = path(dir, bundle.hash);
-    let index = format!("{}\n", HEXLOWER.encode(&bundle.hash));
-    let keep = || {
-        create_private_dir(dir)?;
-        write_durably(&path, &bundle.bytes, PRIVATE)?;
-        write_durably(&dir.join(incident.to_string()), index.as_bytes(), PRIVATE)
-    };
-    keep().map_err(|source| EvidenceError::Io { path: path.clone(), source })
+    let path = path(dir, incident, bundle.hash);
+    let stored =
+        create_private_dir(dir).and_then(|()| write_durably(&path, &bundle.bytes, PRIVATE));
+    stored.map_err(at(&path))
 }
 
-/// Returns the bundle with this hash, or `None` if this host does not have it.
-pub fn read(dir: &Path, hash: [u8; 32]) -> Result<Option<Bundle>, EvidenceError> {
-    let path = path(dir, hash);
+/// Returns the bundle of this incident with this hash, or `None` if this host does not have it.
+pub fn read(
+    dir: &Path,
+    incident: IncidentId,
+    hash: [u8; 32],
+) -> Result<Option<Bundle>, EvidenceError> {
+    let path = path(dir, incident, hash);
     match read_if_present(&path) {
         Ok(None) => Ok(None),
         Ok(Some(bytes)) => Bundle::claimed(hash, bytes).map(Some),
@@ -98,33 +97,44 @@ pub fn read(dir: &Path, hash: [u8; 32]) -> Result<Option<Bundle>, EvidenceError>
     }
 }
 
-fn path(dir: &Path, hash: [u8; 32]) -> PathBuf {
-    dir.join(format!("{}{SUFFIX}", HEXLOWER.encode(&hash)))
+fn path(dir: &Path, incident: IncidentId, hash: [u8; 32]) -> PathBuf {
+    dir.join(format!("{incident}.{}{SUFFIX}", HEXLOWER.encode(&hash)))
+}
+
+fn at(path: &Path) -> impl FnOnce(io::Error) -> EvidenceError {
+    |source| EvidenceError::Io { path: path.to_owned(), source }
+}
+
+fn files(dir: &Path) -> Result<Vec<PathBuf>, EvidenceError> {
+    match fs::read_dir(dir) {
+        Ok(entries) => entries.map(|entry| Ok(entry.map_err(at(dir))?.path())).collect(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) => Err(at(dir)(error)),
+    }
+}
+
+/// Deletes the bundles of the incidents that match.
+pub fn remove(dir: &Path, matches: impl Fn(IncidentId) -> bool) -> Result<(), EvidenceError> {
+    for path in files(dir)? {
+        let incident = path.file_prefix().and_then(|name| IncidentId::parse(name.to_str()?).ok());
+        if incident.is_some_and(&matches) {
+            fs::remove_file(&path).map_err(at(&path))?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes expired bundles, and then the oldest ones until the rest fits the size limit. Returns
-/// how many were deleted. The newest bundle is kept if it has not expired.
+/// how many were deleted.
 pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, EvidenceError> {
     let mut bundles: Vec<(SystemTime, PathBuf, u64)> = Vec::new();
-    let (mut indexes, mut unfinished) = (Vec::new(), Vec::new());
-    let at = |path: &Path| {
-        let path = path.to_owned();
-        move |source| EvidenceError::Io { path, source }
-    };
-    let entries = match fs::read_dir(dir) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
-        Err(error) => return Err(at(dir)(error)),
-    };
-    for entry in entries {
-        let path = entry.map_err(at(dir))?.path();
+    let mut unfinished = Vec::new();
+    for path in files(dir)? {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         if name.ends_with(SUFFIX) {
             let metadata = fs::metadata(&path).map_err(at(&path))?;
             let modified = metadata.modified().map_err(at(&path))?;
             bundles.push((modified, path, metadata.len()));
-        } else if IncidentId::parse(&name).is_ok() {
-            indexes.push(path);
         } else if name.ends_with(".tmp") {
             unfinished.push(path);
         }
@@ -142,19 +152,13 @@ pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, Evid
     }
     let mut kept_bytes = 0_u64;
     let mut gone = 0;
-    for (newer, (came, path, bytes)) in bundles.iter().rev().enumerate() {
+    for (came, path, bytes) in bundles.iter().rev() {
         kept_bytes = kept_bytes.saturating_add(*bytes);
         // If the clock was set back, a bundle may be from the future. It has not expired.
         let is_old = now.duration_since(*came).is_ok_and(|age| age > keep.age);
-        if is_old || (newer > 0 && kept_bytes > keep.bytes) {
+        if is_old || kept_bytes > keep.bytes {
             fs::remove_file(path).map_err(at(path))?;
             gone += 1;
-        }
-    }
-    for index in indexes {
-        let hash = fs::read_to_string(&index).map_err(at(&index))?;
-        if !dir.join(format!("{}{SUFFIX}", hash.trim())).exists() {
-            fs::remove_file(&index).map_err(at(&index))?;
         }
     }
     Ok(gone)
@@ -165,6 +169,7 @@ mod tests {
     use super::*;
     use std::os::unix::fs::PermissionsExt;
 
+    const INCIDENT: IncidentId = IncidentId(42);
     const DAY: Duration = Duration::from_secs(86_400);
 
     #[test]
@@ -175,16 +180,15 @@ mod tests {
         let bundle = Bundle::pack(&text).unwrap();
         assert!(bundle.bytes.len() * 100 < text.len(), "{} bytes", bundle.bytes.len());
         assert_eq!(bundle.hash, <[u8; 32]>::from(Sha256::digest(&bundle.bytes)));
-        assert_eq!(read(&dir, bundle.hash).unwrap(), None);
-        store(&dir, IncidentId(42), &bundle).unwrap();
-        assert_eq!(read(&dir, bundle.hash).unwrap().unwrap().text().unwrap(), text);
-        let index = fs::read_to_string(dir.join("INC-42")).unwrap();
-        assert_eq!(index.trim(), HEXLOWER.encode(&bundle.hash));
+        assert_eq!(read(&dir, INCIDENT, bundle.hash).unwrap(), None);
+        store(&dir, INCIDENT, &bundle).unwrap();
+        assert_eq!(read(&dir, INCIDENT, bundle.hash).unwrap().unwrap().text().unwrap(), text);
+        assert_eq!(read(&dir, IncidentId(2), bundle.hash).unwrap(), None);
 
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(&dir), 0o700);
         let files: Vec<_> = fs::read_dir(&dir).unwrap().map(|e| e.unwrap().path()).collect();
-        assert_eq!(files.len(), 2, "a bundle and its index, nothing temporary: {files:?}");
+        assert_eq!(files.len(), 1, "nothing temporary: {files:?}");
         assert!(files.iter().all(|path| mode(path) == 0o600));
     }
 
@@ -193,19 +197,19 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();
         let bundle = Bundle::pack("the truth").unwrap();
-        store(dir, IncidentId(1), &bundle).unwrap();
+        store(dir, INCIDENT, &bundle).unwrap();
         let mut bytes = bundle.bytes.clone();
         for place in 0..bytes.len() {
             bytes[place] ^= 1;
-            fs::write(path(dir, bundle.hash), &bytes).unwrap();
+            fs::write(path(dir, INCIDENT, bundle.hash), &bytes).unwrap();
             assert!(
-                matches!(read(dir, bundle.hash), Err(EvidenceError::Changed { .. })),
+                matches!(read(dir, INCIDENT, bundle.hash), Err(EvidenceError::Changed { .. })),
                 "{place}"
             );
             bytes[place] ^= 1;
         }
-        fs::write(path(dir, bundle.hash), &bytes[..bytes.len() / 2]).unwrap();
-        assert!(matches!(read(dir, bundle.hash), Err(EvidenceError::Changed { .. })));
+        fs::write(path(dir, INCIDENT, bundle.hash), &bytes[..bytes.len() / 2]).unwrap();
+        assert!(matches!(read(dir, INCIDENT, bundle.hash), Err(EvidenceError::Changed { .. })));
 
         let bomb = zstd::stream::encode_all(io::repeat(b'x').take(1 << 30), LEVEL).unwrap();
         let bomb = Bundle::claimed(Sha256::digest(&bomb).into(), bomb).unwrap();
@@ -227,8 +231,9 @@ mod tests {
         let mut bundles = Vec::new();
         for number in 1..=4_u32 {
             let bundle = Bundle::pack(&format!("bundle {number}")).unwrap();
-            store(dir, IncidentId(number.into()), &bundle).unwrap();
-            let file = fs::File::options().write(true).open(path(dir, bundle.hash)).unwrap();
+            store(dir, INCIDENT, &bundle).unwrap();
+            let file =
+                fs::File::options().write(true).open(path(dir, INCIDENT, bundle.hash)).unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + DAY * (90 + number)).unwrap();
             bundles.push(bundle);
         }
@@ -237,18 +242,21 @@ mod tests {
         let long_ago = fs::File::options().write(true).open(&crashed).unwrap();
         long_ago.set_modified(SystemTime::UNIX_EPOCH).unwrap();
         let left = || -> Vec<bool> {
-            bundles.iter().map(|bundle| read(dir, bundle.hash).unwrap().is_some()).collect()
+            bundles
+                .iter()
+                .map(|bundle| read(dir, INCIDENT, bundle.hash).unwrap().is_some())
+                .collect()
         };
         assert_eq!(prune(dir, keep(u64::MAX, DAY * 9), now).unwrap(), 0);
         assert!(!crashed.exists(), "files left by a crash are deleted");
         assert_eq!(prune(dir, keep(u64::MAX, DAY * 8), now).unwrap(), 1, "one is nine days old");
         assert_eq!(left(), [false, true, true, true]);
-        assert!(!dir.join("INC-1").exists(), "no index without its bundle");
         let two: u64 = bundles[2..].iter().map(|b| u64::try_from(b.bytes.len()).unwrap()).sum();
         assert_eq!(prune(dir, keep(two, DAY * 30), now).unwrap(), 1);
         assert_eq!(left(), [false, false, true, true]);
-        assert_eq!(prune(dir, keep(0, DAY * 30), now).unwrap(), 1);
-        assert_eq!(left(), [false, false, false, true], "the newest stays");
-        assert_eq!(prune(dir, keep(0, DAY), now).unwrap(), 1, "but not for ever");
+        remove(dir, |incident| incident != INCIDENT).unwrap();
+        assert_eq!(left(), [false, false, true, true]);
+        remove(dir, |incident| incident == INCIDENT).unwrap();
+        assert_eq!(left(), [false; 4]);
     }
 }

@@ -1,0 +1,123 @@
+//! Keeps the evidence of a host within its disk budget.
+//!
+//! Old bundles are deleted before a new one is written, and only one change runs at a time. So the
+//! budget is never exceeded, not even for a moment.
+
+use super::{
+    EvidenceError,
+    store::{self, Bundle, Retention},
+};
+use consensus::run_blocking;
+use protocol::types::id::IncidentId;
+use std::{
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, SystemTime},
+};
+
+/// Enough for some thousands of bundles.
+const BUDGET_DEFAULT_MIB: u32 = 256;
+
+/// Leaves time to investigate.
+const AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// Which host has collected a bundle.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    ThisHost,
+    /// The bundle replaces earlier ones of its incident. Otherwise, one incident would be enough for
+    /// the sender to displace all other evidence.
+    OtherHost,
+}
+
+#[derive(Debug)]
+pub struct Archive {
+    folder: Arc<Mutex<PathBuf>>,
+    budget_bytes: u64,
+}
+
+impl Archive {
+    pub fn new(data: &Path, budget_mib: Option<NonZeroU32>) -> Self {
+        let budget_bytes = u64::from(budget_mib.map_or(BUDGET_DEFAULT_MIB, NonZeroU32::get)) << 20;
+        Self { folder: Arc::new(Mutex::new(data.join("evidence"))), budget_bytes }
+    }
+
+    /// Returns the bundle when it is on disk.
+    pub async fn add(
+        &self,
+        incident: IncidentId,
+        bundle: Bundle,
+        origin: Origin,
+    ) -> Result<Bundle, EvidenceError> {
+        let bytes = u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX);
+        let rest =
+            self.budget_bytes.checked_sub(bytes).ok_or(EvidenceError::OverBudget { bytes })?;
+        self.with_folder(move |folder| {
+            if origin == Origin::OtherHost {
+                store::remove(folder, |stored| stored == incident)?;
+            }
+            store::prune(folder, Retention { bytes: rest, age: AGE_MAX }, SystemTime::now())?;
+            store::store(folder, incident, &bundle).map(|()| bundle)
+        })
+        .await
+    }
+
+    pub async fn read(
+        &self,
+        incident: IncidentId,
+        hash: [u8; 32],
+    ) -> Result<Option<Bundle>, EvidenceError> {
+        self.with_folder(move |folder| store::read(folder, incident, hash)).await
+    }
+
+    /// Deletes the bundles that are unwanted, too old or over the budget.
+    pub async fn prune(
+        &self,
+        is_unwanted: impl Fn(IncidentId) -> bool + Send + 'static,
+    ) -> Result<(), EvidenceError> {
+        let retention = Retention { bytes: self.budget_bytes, age: AGE_MAX };
+        self.with_folder(move |folder| {
+            store::remove(folder, is_unwanted)?;
+            store::prune(folder, retention, SystemTime::now()).map(drop)
+        })
+        .await
+    }
+
+    async fn with_folder<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> Result<T, EvidenceError> + Send + 'static,
+    ) -> Result<T, EvidenceError> {
+        let folder = Arc::clone(&self.folder);
+        let done =
+            run_blocking(move || work(&folder.lock().unwrap_or_else(PoisonError::into_inner)));
+        done.await.unwrap_or(Err(EvidenceError::Stopped))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn evidence_stays_within_the_budget_and_one_incident_displaces_no_others() {
+        let data = tempfile::tempdir().unwrap();
+        let archive = Archive::new(data.path(), NonZeroU32::new(1));
+        let add = |incident, kib: usize| {
+            let bundle = Bundle { hash: rand::random(), bytes: vec![0; kib << 10] };
+            archive.add(IncidentId(incident), bundle, Origin::OtherHost)
+        };
+        let used_kib = || -> u64 {
+            let files = std::fs::read_dir(data.path().join("evidence")).unwrap();
+            files.map(|file| file.unwrap().metadata().unwrap().len() >> 10).sum()
+        };
+        add(1, 300).await.unwrap();
+        for _ in 0..3 {
+            add(2, 400).await.unwrap();
+        }
+        assert_eq!(used_kib(), 700);
+        add(3, 500).await.unwrap();
+        assert!(matches!(add(4, 1025).await, Err(EvidenceError::OverBudget { .. })));
+        assert_eq!(used_kib(), 900);
+    }
+}
