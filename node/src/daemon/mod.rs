@@ -10,6 +10,7 @@
 //!   `saved_state`.
 //! - `self_checks` measures the agent itself: clock, disk, elections.
 //! - `control_service` answers the commands of operators, and `local_alerts` those of programs.
+//! - `service_manager` reports to systemd.
 //! - `test_hooks` lets a simulated host take the place of the real one.
 
 pub(crate) mod anomaly_store;
@@ -29,6 +30,7 @@ pub(crate) mod run_plugin;
 pub(crate) mod run_step;
 pub(crate) mod saved_state;
 pub(crate) mod self_checks;
+pub(crate) mod service_manager;
 pub(crate) mod start_counter;
 pub(crate) mod startup;
 pub(crate) mod supervised_steps;

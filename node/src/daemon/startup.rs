@@ -73,6 +73,7 @@ async fn run_once(data: &Path) -> anyhow::Result<Option<(PeerInfo, Option<Contac
     let mut terminate = signal(SignalKind::terminate()).context("listening for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("listening for SIGINT")?;
     let mut hangup = signal(SignalKind::hangup()).context("listening for SIGHUP")?;
+    daemon.work.spawn(super::service_manager::report(Arc::clone(&daemon)));
     let mut ended = Ok(());
     tokio::select! {
         _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),

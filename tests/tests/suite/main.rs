@@ -50,6 +50,7 @@ mod operators;
 mod pace;
 mod plugins;
 mod prometheus;
+mod service_manager;
 mod signals;
 mod silence;
 mod step_privileges;
