@@ -3,6 +3,10 @@
 //! They are on a file system in memory. Each file belongs to the user of the command. The directory
 //! belongs to the agent, so the command cannot put links into it.
 
+use rustix::{
+    fs::{FsWord, statfs},
+    process::geteuid,
+};
 use std::{
     collections::BTreeMap,
     fs::{self, DirBuilder, OpenOptions, Permissions},
@@ -11,8 +15,13 @@ use std::{
     path::PathBuf,
 };
 
+/// See statfs(2).
+const TMPFS_MAGIC: FsWord = 0x0102_1994;
+
 fn directory(run: &str) -> PathBuf {
-    let parent = if rustix::process::geteuid().is_root() { "/run" } else { "/dev/shm" };
+    // In containers, `/run` is often on a disk.
+    let is_in_memory = statfs("/run").is_ok_and(|found| found.f_type == TMPFS_MAGIC);
+    let parent = if geteuid().is_root() && is_in_memory { "/run" } else { "/dev/shm" };
     format!("{parent}/hearten-secrets-{run}").into()
 }
 
