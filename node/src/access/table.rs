@@ -17,7 +17,7 @@ use crate::{
 };
 use protocol::{
     record::operator_command::Action,
-    types::operators::Role::{Admin, Approver, Author},
+    types::operators::Role::{Admin, Approver, Author, Viewer},
 };
 
 /// Defines [`CALLS`], and implements [`Listed`] with a `match` over the same rows.
@@ -53,8 +53,9 @@ calls! {
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
-                Diagnose Evidence,
+                Diagnose,
             Owner => Leave RepairAudit,
+            Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose,
             Operator(Author) => Apply,
             Operator(Admin) => ChangeTrust ChangeOperators,

@@ -12,6 +12,7 @@ use protocol::{
     codec,
     document::bundle::Bundle,
     record::{
+        evidence_request::EvidenceRequest,
         operator_command::{Action, Order},
         proposal::Proposal,
     },
@@ -73,7 +74,10 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         "Apply" => Request::Apply { bundle: Bundle::new(mesh, 99, Vec::new()).sign(key) },
         "ChangeTrust" => Request::ChangeTrust { trust },
         "ChangeOperators" => Request::ChangeOperators { trust, endorsed: sample()? },
-        "Evidence" => Request::Evidence { request: sample()? },
+        "Evidence" => {
+            let request = EvidenceRequest { mesh, incident: sample()?, reader: view.host, expires };
+            Request::Evidence { request: request.sign(key) }
+        }
         "RunCheck" => Request::RunCheck { name: sample()? },
         "TestNotifier" => Request::TestNotifier { name: sample()? },
         "Invite" => Request::Invite { code: sample()? },
