@@ -203,7 +203,12 @@ impl Config {
     /// The data directory, and the files with secrets that may be outside it.
     pub fn private_paths(&self, data: &Path) -> Vec<PathBuf> {
         let files = [&self.secrets, &self.intake_tokens, &self.http_key];
-        files.into_iter().flatten().cloned().chain([data.to_owned()]).collect()
+        files
+            .into_iter()
+            .flatten()
+            .cloned()
+            .chain([data.to_owned(), super::operator_key::path(None, data)])
+            .collect()
     }
 
     pub fn secrets_path(&self, data: &Path) -> PathBuf {
