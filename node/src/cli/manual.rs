@@ -24,6 +24,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "tutorials/silent-host.md"
     "guides/installation.md"
     "guides/troubleshooting.md"
+    "guides/packages.md"
     "guides/checks.md"
     "guides/notifications.md"
     "guides/approvals.md"

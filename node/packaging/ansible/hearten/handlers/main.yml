@@ -1,0 +1,4 @@
+- name: Reload Hearten
+  ansible.builtin.systemd:
+    name: hearten
+    state: reloaded
