@@ -341,12 +341,8 @@ async fn released(daemon: &Daemon) {
 /// Waits until this host has applied a committed entry, so that the next query shows its effect.
 pub(crate) async fn wait_applied(daemon: &Daemon, position: Option<Position>) {
     let Some(position) = position else { return };
-    let caught_up = async {
-        let mut tick = tokio::time::interval(Duration::from_millis(2));
-        while daemon.agent().ledger().position().index < position.index {
-            tick.tick().await;
-        }
-    };
+    let mut applied = daemon.applied.subscribe();
+    let caught_up = applied.wait_for(|index| *index >= position.index);
     if tokio::time::timeout(SEEN_WITHIN, caught_up).await.is_err() {
         tracing::debug!("this host is behind the log: a command's effect may not be seen yet");
     }

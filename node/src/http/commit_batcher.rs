@@ -169,6 +169,10 @@ impl<W: Gathered> CommitBatcher<W> {
             let words: Vec<W> = next.iter().flat_map(|one| one.words.iter().cloned()).collect();
             let result = to_log(&daemon, W::news(&daemon, words)).await;
             answer(next, &result);
+            // Even a timer that is due waits for the next millisecond.
+            if W::APART.is_zero() {
+                continue;
+            }
             tokio::select! {
                 () = daemon.stop.cancelled() => return,
                 () = tokio::time::sleep_until(began + W::APART) => {}
