@@ -11,6 +11,7 @@
 //! - [`access`]: the table of all calls, and who may make them.
 //! - [`audit`]: the files with all signed actions and rejected connections.
 //! - `doctor`: finds problems with the installation.
+//! - `recovery`: backups, and the ways back after a loss of data.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
 pub mod access;
@@ -28,5 +29,6 @@ pub(crate) mod http;
 pub mod identity;
 pub mod integrations;
 pub mod net;
+pub(crate) mod recovery;
 pub mod setup;
 pub mod web;

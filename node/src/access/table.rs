@@ -54,11 +54,11 @@ calls! {
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
                 Diagnose,
-            Owner => Leave RepairAudit,
+            Owner => Leave RepairAudit Ledger RecoverySurvey,
             Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose,
             Operator(Author) => Apply,
-            Operator(Admin) => ChangeTrust ChangeOperators,
+            Operator(Admin) => ChangeTrust ChangeOperators Recover,
         }
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
@@ -72,7 +72,7 @@ calls! {
         }
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time Troubles Trust
-                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections,
+                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch,
         }
     ]
     Http {

@@ -21,8 +21,8 @@ use std::{
     sync::Arc,
 };
 
-pub(super) const FOLDER: &str = "audit";
-pub(super) const ACTIONS: &str = "actions.jsonl";
+pub(crate) const FOLDER: &str = "audit";
+pub(crate) const ACTIONS: &str = "actions.jsonl";
 
 /// The older file first.
 pub(super) const REJECTIONS: [&str; 2] = ["rejections.1.jsonl", "rejections.jsonl"];

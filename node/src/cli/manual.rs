@@ -25,6 +25,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/installation.md"
     "guides/troubleshooting.md"
     "guides/packages.md"
+    "guides/backup.md"
     "guides/checks.md"
     "guides/notifications.md"
     "guides/approvals.md"

@@ -14,6 +14,7 @@ pub mod arguments;
 mod agentless_hosts;
 mod alerts;
 mod audit;
+mod backup;
 mod browsers;
 mod checks;
 mod doctor;
@@ -31,6 +32,7 @@ mod operator_commands;
 mod operator_keys;
 mod operators;
 mod proposal_text;
+mod recover;
 mod reference;
 mod review;
 mod revisions;
@@ -126,6 +128,9 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Init(options) => setup::init(session, options)?,
         Command::Join(options) => setup::join(session, options)?,
         Command::Leave => setup::leave(session)?,
+        Command::Backup(options) => backup::backup(session, &options).map_err(failure)?,
+        Command::Restore(options) => backup::restore(session, &options).map_err(failure)?,
+        Command::Recover(options) => recover::recover(session, options)?,
         Command::Status(options) => return status::status(session, &options),
         Command::Doctor { bundle, shown } => return doctor::run(session, bundle.as_deref(), shown),
         Command::Top(key) => top::run(session, key)?,

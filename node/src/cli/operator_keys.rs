@@ -77,7 +77,7 @@ pub(super) fn recover(session: &Session, name: &Name, key: KeyOption) -> Result<
     replace_key(session, &signer, name, &operator_key::path(key.key, session.data())).map(drop)
 }
 
-fn read_recovery_key() -> std::io::Result<Zeroizing<String>> {
+pub(super) fn read_recovery_key() -> std::io::Result<Zeroizing<String>> {
     if std::io::stdin().is_terminal() {
         return rpassword::prompt_password("Recovery key: ").map(Zeroizing::new);
     }

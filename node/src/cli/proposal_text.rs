@@ -75,10 +75,11 @@ fn revision(session: &Session, bundle: &Bundle) -> Result<String, Failure> {
 }
 
 fn trust(document: &TrustDocument, host: impl Fn(&PeerId) -> String) -> String {
-    let TrustDocument { mesh, nonce: _, continues: _, trust, voters, browsers } = document;
+    let TrustDocument { mesh, nonce: _, continues: _, epoch, trust, voters, browsers } = document;
     let id = |key: &[u8; 32]| HEXLOWER.encode(&key[..8]);
     let mut lines = vec![
         format!("mesh {mesh}, version {}", trust.version),
+        format!("epoch {}", epoch.id),
         format!("signatures needed: {}", trust.thresholds),
     ];
     lines.extend(trust.operators.iter().map(|(name, Operator { key, role, scope })| {

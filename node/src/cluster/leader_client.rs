@@ -50,6 +50,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Heard
         | PeerResponse::Saw(_)
         | PeerResponse::Joined(_)
+        | PeerResponse::Epoch(_)
         | PeerResponse::Kept
         | PeerResponse::AuditCheckpoint(_)
         | PeerResponse::AuditActions { .. }

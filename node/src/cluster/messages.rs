@@ -9,8 +9,8 @@ use protocol::{
     audit::{checkpoint::Checkpoint, rejections::Rejection},
     ledger::{changes::Change, outcome::Outcome},
     record::{
-        Entry, Position, ProbeResult, evidence_request::SignedEvidenceRequest,
-        trust_document::TrustChain,
+        Entry, Position, ProbeResult, epoch::EpochActivity,
+        evidence_request::SignedEvidenceRequest, trust_document::TrustChain,
     },
     types::{
         hash_chain::Link,
@@ -66,6 +66,8 @@ pub enum PeerRequest {
     AuditActions { offset: u64 },
     /// List the connections that the receiver has rejected.
     AuditRejections(crate::audit::listing::Filter),
+    /// Send the epoch of the receiver, and how much data it has.
+    Epoch,
 }
 
 /// The response to a [`PeerRequest`].
@@ -113,6 +115,18 @@ pub enum PeerResponse {
         next: u64,
     },
     AuditRejections(Vec<Rejection>),
+    Epoch(Box<EpochReport>),
+}
+
+/// The epoch of a host, and how much data it has.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct EpochReport {
+    pub trust: TrustChain,
+    pub activity: EpochActivity,
+    /// The end of its log.
+    pub position: Position,
+    pub revision: u64,
+    pub voters: Contacts,
 }
 
 impl PeerRequest {

@@ -7,7 +7,8 @@ use crate::{
     audit,
     cluster::messages::{PeerRequest, PeerResponse},
     daemon::{context::Daemon, old_copy},
-    net::{Contact, FrameSink, Handler, JoinBinding, StreamKind},
+    net::{Contact, FrameSink, Handler, JoinBinding, StreamKind, epoch_tag},
+    recovery::epoch_watch,
 };
 use async_trait::async_trait;
 use protocol::{
@@ -42,17 +43,29 @@ impl Handler for PeerRequestHandler {
         request: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
         let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
+        let (epoch, request) = epoch_tag::untag(&request);
+        if epoch != daemon.net().epoch() {
+            daemon.epochs.suspect(from);
+            let compares = kind == StreamKind::Forward
+                && matches!(
+                    codec::decode(request),
+                    Ok(PeerRequest::Epoch | PeerRequest::NewestStart)
+                );
+            if !compares {
+                return Err("it is in another epoch: see `hearten recover`".to_owned());
+            }
+        }
         authorize(&daemon, from, &kind)?;
         match kind {
             StreamKind::Raft if !daemon.raft_is_open.load(Ordering::Relaxed) => {
                 Err("this host is still checking whether its data is current".to_owned())
             }
             StreamKind::Raft => {
-                daemon.consensus.serve(from, &request).await.map_err(|error| error.to_string())
+                daemon.consensus.serve(from, request).await.map_err(|error| error.to_string())
             }
             StreamKind::Forward => {
                 let ask =
-                    codec::decode::<PeerRequest>(&request).map_err(|error| error.to_string())?;
+                    codec::decode::<PeerRequest>(request).map_err(|error| error.to_string())?;
                 authorize(&daemon, from, &ask)?;
                 Ok(codec::encode(&answer_ask(&daemon, from, ask).await?))
             }
@@ -71,10 +84,12 @@ impl Handler for PeerRequestHandler {
     }
 
     async fn follow(&self, from: PeerId, request: Vec<u8>, sink: FrameSink) {
-        if let Some(daemon) = self.daemon()
-            && authorize(&daemon, from, &StreamKind::Follow).is_ok()
-        {
-            log_follower::serve(&daemon, from, &request, sink).await;
+        let Some(daemon) = self.daemon() else { return };
+        let (epoch, request) = epoch_tag::untag(&request);
+        if epoch != daemon.net().epoch() {
+            daemon.epochs.suspect(from);
+        } else if authorize(&daemon, from, &StreamKind::Follow).is_ok() {
+            log_follower::serve(&daemon, from, request, sink).await;
         }
     }
 
@@ -165,6 +180,7 @@ pub(crate) async fn answer_ask(
         PeerRequest::AuditRejections(filter) => {
             audit::listing::rejections(daemon, filter).await.map_err(|failure| failure.message)
         }
+        PeerRequest::Epoch => Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(daemon)))),
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
         PeerRequest::Evidence { hash, request } => {

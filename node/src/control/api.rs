@@ -140,6 +140,12 @@ pub enum Request {
     ReportAlert { alert: LocalAlert },
     /// Removes this host from the mesh for good.
     Leave,
+    /// The encoded ledger in Base64, for a backup.
+    Ledger,
+    /// Asks all hosts which data they have.
+    RecoverySurvey,
+    /// Starts the epoch of this trust document with the data of this host.
+    Recover { trust: SignedTrust },
     #[serde(untagged)]
     Query(Query),
 }

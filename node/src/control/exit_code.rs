@@ -120,6 +120,7 @@ impl From<&Refusal> for Exit {
             | Refusal::IdTaken { .. }
             | Refusal::NameTaken { .. }
             | Refusal::RevisionConflict { .. }
+            | Refusal::TwoEpochs
             | Refusal::OldDocuments { .. }
             | Refusal::TrustRefused(_)
             | Refusal::ProposalRefused { .. }

@@ -85,6 +85,7 @@ pub(crate) struct Daemon {
     pub(crate) starts: crate::daemon::start_counter::Starts,
     /// Set when this host knows that its data directory is an old copy.
     pub(crate) outdated: watch_channel::Sender<Option<Outdated>>,
+    pub(crate) epochs: crate::daemon::other_epochs::OtherEpochs,
     /// The last unknown host that has answered. Locked while one is asked.
     pub(crate) stranger: Arc<tokio::sync::Mutex<Option<crate::net::Contact>>>,
     /// The index up to which the agent has applied the log.

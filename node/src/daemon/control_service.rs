@@ -20,6 +20,7 @@ use crate::{
         check::{CheckRun, run_check},
         environment::Environment,
     },
+    recovery::new_epoch,
     setup::data_dir,
 };
 use async_trait::async_trait;
@@ -98,6 +99,15 @@ impl Service for Operators {
             Request::Diagnose => queries::json(&crate::doctor::mesh::diagnose(daemon).await),
             Request::VerifyAudit => audit::verification::verify(daemon).await,
             Request::RepairAudit => audit::repair::repair(daemon).await,
+            Request::Ledger => {
+                let ledger = protocol::codec::encode(daemon.agent().ledger());
+                Ok(json!(data_encoding::BASE64.encode(&ledger)))
+            }
+            Request::RecoverySurvey => queries::json(&new_epoch::survey(daemon).await?.0),
+            Request::Recover { trust } => {
+                new_epoch::start(daemon, trust).await?;
+                effect(&Ok(Effect::Done))
+            }
             Request::Leave => leave(daemon).await,
             Request::Evidence { request } => {
                 queries::json(&evidence_replication::read(daemon, &request).await?)

@@ -15,17 +15,22 @@ const FILE: &str = "memory";
 const EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct MeshMemory {
+pub(crate) struct MeshMemory {
     /// The term in which these hosts voted.
     pub(super) term: u64,
-    pub(super) voters: BTreeMap<PeerId, RaftId>,
+    pub(crate) voters: BTreeMap<PeerId, RaftId>,
     /// The newest revision whose signatures this host has verified.
     pub(super) revision: u64,
 }
 
 /// Loads what was saved. If it cannot be read, the host has to find the voters again.
-pub(super) fn load(data: &Path) -> MeshMemory {
+pub(crate) fn load(data: &Path) -> MeshMemory {
     saved_state::load(data, FILE)
+}
+
+/// Forgets the voters and all later revisions, because the mesh continues with older data.
+pub(crate) fn reset(data: &Path, revision: u64) -> std::io::Result<()> {
+    saved_state::save(data, FILE, &MeshMemory { revision, ..MeshMemory::default() })
 }
 
 pub(super) async fn keep(daemon: Arc<Daemon>) {

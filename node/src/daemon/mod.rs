@@ -24,6 +24,7 @@ pub(crate) mod local_alerts;
 pub mod logging;
 pub(crate) mod mesh_memory;
 pub(crate) mod old_copy;
+pub(crate) mod other_epochs;
 pub(crate) mod recent_elections;
 pub(crate) mod replica_cache;
 pub(crate) mod run_plugin;

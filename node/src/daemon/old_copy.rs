@@ -17,7 +17,8 @@ use crate::{
     daemon::context::{Daemon, Outdated},
     identity::peer_id,
     net::{Contact, NetError, StreamKind},
-    setup::{departure_marker::DepartureMarker, init, known_hosts},
+    recovery::epoch_watch,
+    setup::{data_dir, departure_marker::DepartureMarker, init, known_hosts},
 };
 use anyhow::Context;
 use protocol::{
@@ -66,7 +67,9 @@ pub(super) async fn ask_others(daemon: &Daemon) {
     let answered = asked.iter().zip(answers).filter(|(_, answered)| *answered);
     let mut certain = answered.filter(|(peer, _)| voters.contains_key(*peer)).count();
     certain += usize::from(voters.contains_key(&daemon.me));
-    let is_current = daemon.outdated.borrow().is_none();
+    // Voters that return together must not revive an epoch that was replaced.
+    epoch_watch::ask_suspects(daemon).await;
+    let is_current = daemon.outdated.borrow().is_none() && !daemon.epochs.restart.is_cancelled();
     if is_current && (certain * 2 > voters.len() || voters.is_empty()) {
         daemon.raft_is_open.store(true, Ordering::Relaxed);
     }
@@ -105,6 +108,14 @@ pub(crate) fn ask_stranger(daemon: &Arc<Daemon>, stranger: Contact) {
 fn hear(daemon: &Daemon, from: PeerId, answer: Result<Vec<u8>, NetError>) -> bool {
     let answer = answer.ok().and_then(|answer| codec::decode(&answer).ok());
     let Some(PeerResponse::Started { newest, acknowledged, trust }) = answer else { return false };
+    let epoch = &trust.newest().epoch;
+    if epoch.id != daemon.net().epoch() {
+        daemon.epochs.suspect(from);
+        // Only a later epoch can know more about this host.
+        if !epoch.replaces.contains_key(&daemon.net().epoch()) {
+            return false;
+        }
+    }
     let own = daemon.agent().card().clone();
     let Some(newest) = newest.filter(|newest| own.has_signed(newest)) else { return true };
     let has_lost_entries = daemon.trust.chain().may_vote(from)
@@ -171,7 +182,7 @@ pub(super) fn rejoin(
     newest: &PeerInfo,
     stranger: Option<Contact>,
 ) -> anyhow::Result<()> {
-    let moved_to = consensus::quarantine(&data.join("raft"))?;
+    let moved_to = consensus::quarantine(&data_dir::store_path(data))?;
     let replica = data.join(replica_cache::LEDGER);
     if replica.exists() {
         std::fs::remove_file(&replica).with_context(|| replica.display().to_string())?;

@@ -6,7 +6,7 @@ use crate::daemon::context::Daemon;
 use std::{sync::Arc, time::Duration};
 
 /// The file with the ledger.
-pub(super) const LEDGER: &str = "replica";
+pub(crate) const LEDGER: &str = "replica";
 
 /// How often a changed ledger is saved.
 const EVERY: Duration = Duration::from_secs(30);

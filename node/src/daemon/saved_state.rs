@@ -23,7 +23,7 @@ pub(super) fn load<T: Default + DeserializeOwned>(data: &Path, name: &str) -> T 
     T::default()
 }
 
-pub(super) fn save<T: Serialize>(data: &Path, name: &str, value: &T) -> io::Result<()> {
+pub(crate) fn save<T: Serialize>(data: &Path, name: &str, value: &T) -> io::Result<()> {
     durable_file::write_durably(&data.join(name), &durable_file::seal(value), durable_file::PRIVATE)
 }
 

@@ -5,6 +5,7 @@
 //! it, this host tells the mesh that it may have forgotten steps that it has run.
 
 use crate::{durable_file, setup::SetupError};
+use protocol::{ledger::Ledger, types::id::PeerId};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
 
@@ -62,9 +63,15 @@ pub(super) fn next(data: &Path, id: u64, in_log: u64) -> Result<Starts, SetupErr
 
 /// Records that the data was restored from an old copy. `newest` is the newest start that the mesh
 /// knows.
-pub(super) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
+pub(crate) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
     let count = Starts::load(data)?.count.max(newest);
     Starts { count, restored_at: Some(count + 1), ids: BTreeMap::new() }.store(data)
+}
+
+/// Whether this ledger is from before the data directory was restored.
+pub(crate) fn is_restored(data: &Path, ledger: &Ledger, me: PeerId) -> bool {
+    let in_log = ledger.roster().member(me).map_or(0, |own| own.card.generation);
+    Starts::load(data).is_ok_and(|starts| starts.restored_at.is_some_and(|at| in_log < at))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use crate::{
     identity::PeerKey,
     integrations::{event_programs, kafka},
     net::{Book, Contact, Net, NetConfig, StreamKind},
+    recovery::{epoch_watch, salvage, schedule, switch},
     setup::{
         config::{Config, Http},
         data_dir::{self, DataDir},
@@ -23,9 +24,9 @@ use crate::{
 };
 use anyhow::Context;
 use async_trait::async_trait;
-use consensus::{Consensus, Opening, Options, ProposeError, Wire, WireError};
+use consensus::{Opening, Options, ProposeError, Wire, WireError};
 use protocol::{
-    agent::{Agent, AgentConfig, Input, RaftStatus},
+    agent::{Agent, AgentConfig, Input, RaftStatus, alarms::Alarm},
     ledger::{Ledger, outcome::Outcome},
     record::{Entry, Record},
     types::{id::PeerId, peer_info::PeerInfo},
@@ -54,17 +55,26 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub async fn run(data: &Path) -> anyhow::Result<()> {
-    let Some((newest, stranger)) = run_once(data).await? else { return Ok(()) };
-    old_copy::rejoin(data, &newest, stranger)?;
+    match run_once(data).await? {
+        None => return Ok(()),
+        Some(Restart::OldCopy(newest, stranger)) => old_copy::rejoin(data, &newest, stranger)?,
+        Some(Restart::NewEpoch) => {}
+    }
     // A new program image releases the sockets and the store, whichever task still holds them.
     let program = std::env::current_exe().context("finding this program")?;
     let error = std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
     Err(error).context("the agent could not restart itself: start it again")
 }
 
-/// Runs the agent until it is stopped. If the data directory is an old copy, returns the newest start
-/// of this host, and a host that knows the mesh.
-async fn run_once(data: &Path) -> anyhow::Result<Option<(PeerInfo, Option<Contact>)>> {
+/// Why the agent has to start again.
+enum Restart {
+    /// With the newest start of this host, and a host that knows the mesh.
+    OldCopy(Box<PeerInfo>, Option<Contact>),
+    NewEpoch,
+}
+
+/// Runs the agent until it is stopped or has to restart.
+async fn run_once(data: &Path) -> anyhow::Result<Option<Restart>> {
     let mut running = Running::begin(data, TestHooks::default()).await?;
     let daemon = Arc::clone(&running.daemon);
     if daemon.outdated.borrow().is_none() {
@@ -82,15 +92,17 @@ async fn run_once(data: &Path) -> anyhow::Result<Option<(PeerInfo, Option<Contac
         by_itself = running.ended() => ended = by_itself,
     }
     let outdated = daemon.outdated.borrow().clone();
-    if outdated.is_some() {
+    let new_epoch = daemon.epochs.restart.is_cancelled().then_some(Restart::NewEpoch);
+    let restarts = outdated.is_some() || new_epoch.is_some();
+    if restarts {
         // It must not lead while the other tasks end.
         daemon.raft_is_open.store(false, Ordering::Relaxed);
     }
     // An old copy must not say goodbye: the newest start of this host may still run.
-    running.stop(ended.is_ok() && outdated.is_none()).await;
+    running.stop(ended.is_ok() && !restarts).await;
     ended?;
     let stranger = *daemon.stranger.lock().await;
-    Ok(outdated.map(|outdated| (outdated.newest, stranger)))
+    Ok(outdated.map(|outdated| Restart::OldCopy(Box::new(outdated.newest), stranger)).or(new_epoch))
 }
 
 pub struct Running {
@@ -119,6 +131,10 @@ impl Running {
         daemon.work.spawn(old_copy::ask_on(Arc::clone(&daemon)));
         parts.spawn(log_follower::tell_standing(Arc::clone(&daemon)));
         parts.spawn(log_follower::bring(Arc::clone(&daemon)));
+        parts.spawn(epoch_watch::run(Arc::clone(&daemon)));
+        if let Some(backups) = config.backup.clone() {
+            parts.spawn(schedule::run(Arc::clone(&daemon), backups));
+        }
         parts.spawn(gossip::run(Arc::clone(&daemon)));
         parts.spawn(crate::cluster::peer_watch::run(Arc::clone(&daemon)));
         parts.spawn(host_facts::collect(Arc::clone(&daemon)));
@@ -172,6 +188,7 @@ impl Running {
     pub async fn ended(&mut self) -> anyhow::Result<()> {
         tokio::select! {
             found = old_copy::found(&self.daemon) => found?,
+            () = self.daemon.epochs.restart.cancelled() => {}
             at = removal::left(&self.daemon) => removal::part(&self.daemon, Some(at))?,
             () = self.daemon.released.cancelled() => removal::part(&self.daemon, None)?,
             at = removal::put_out(&self.daemon) => removal::part(&self.daemon, at)?,
@@ -234,6 +251,7 @@ async fn assemble(
 ) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<Input>)> {
     let key = PeerKey::load(&data_dir::host_key_path(data))?
         .context("this host is in no mesh: run `hearten init` or `hearten join` first")?;
+    switch::finish(data, key.peer())?;
     let trust = pinned_trust::load(data)?;
     let me = key.peer();
     let answerer = Arc::new(PeerRequestHandler(OnceLock::new()));
@@ -252,14 +270,14 @@ async fn assemble(
         book: Arc::clone(&book),
         handler: answering,
     };
-    let net = Net::start_on(net, ground.socket.clone())?;
+    let net = Net::start_on(net, ground.socket.clone())?.in_epoch(trust.newest().epoch.id);
     let bound = net.local_addr()?;
     let raft_is_open = Arc::new(AtomicBool::new(false));
     let wire = Arc::new(Lines { net: OnceLock::new(), is_open: Arc::clone(&raft_is_open) });
     let calling: Arc<dyn Wire> = Arc::<Lines>::clone(&wire);
-    let store = data.join("raft");
     let options = Options { disk: ground.disk.clone(), ..Options::default() };
-    let (consensus, opening) = Consensus::open(&store, me, options, calling).await?;
+    let (consensus, opening, loss) =
+        salvage::open_store(data, me, (&trust, &replica), options, calling).await?;
     match &opening {
         Opening::Fresh | Opening::Resumed => tracing::info!(?opening, "the Raft store is open"),
         Opening::Quarantined { why, moved_to } => tracing::error!(
@@ -292,6 +310,7 @@ async fn assemble(
     let operators = trust.newest().trust.clone();
     let mut agent = Agent::new(AgentConfig { card, trust: operators, policy, ledger, started });
     agent.pin_trust(&trust);
+    agent.set_alarm(Alarm::DataLost, loss);
     agent.remember_revision(memory.revision);
     let known = RaftStatus { term: memory.term, voters: memory.voters, ..RaftStatus::default() };
     let (inputs, queue) = mpsc::channel(INPUTS_MAX);
@@ -329,6 +348,7 @@ async fn assemble(
         raft_is_open,
         starts,
         outdated: watch::Sender::default(),
+        epochs: Default::default(),
         stranger: Arc::default(),
         last_loop_at: AtomicU64::new(0),
         troubles: kafka::problem::Troubles::default(),

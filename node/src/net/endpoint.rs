@@ -5,6 +5,7 @@ use super::{
     authorization,
     connection_pool::{Links, PooledConnection, Purpose},
     counters::Counters,
+    epoch_tag,
     error::{Close, NetError},
     frame_stream::FrameSource,
     framing::{self},
@@ -21,7 +22,7 @@ use crate::{
     identity::{PeerKey, peer_id},
     net::shared::{Interrupted, Shared},
 };
-use protocol::types::id::PeerId;
+use protocol::{record::epoch::EpochId, types::id::PeerId};
 use quinn::{AsyncUdpSocket, Endpoint, Runtime, TokioRuntime};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -64,6 +65,7 @@ pub struct NetConfig {
 #[derive(Clone)]
 pub struct Net {
     pub(super) shared: Arc<Shared>,
+    epoch: EpochId,
 }
 
 impl Net {
@@ -118,7 +120,17 @@ impl Net {
         });
         drop(tokio::spawn(authorization::accept(Arc::clone(&shared))));
         drop(tokio::spawn(keep(Arc::clone(&shared))));
-        Ok(Self { shared })
+        Ok(Self { shared, epoch: EpochId::FIRST })
+    }
+
+    /// Names this epoch in all requests and subscriptions.
+    #[must_use]
+    pub fn in_epoch(self, epoch: EpochId) -> Self {
+        Self { epoch, ..self }
+    }
+
+    pub const fn epoch(&self) -> EpochId {
+        self.epoch
     }
 
     pub fn local_addr(&self) -> Result<SocketAddr, NetError> {
@@ -155,6 +167,7 @@ impl Net {
             matches!(kind, StreamKind::Raft | StreamKind::Forward),
             "only Raft and Forward streams carry requests"
         );
+        let message = &*epoch_tag::tag(self.epoch, message);
         fits(kind, message.len(), kind.request_max())?;
         let deadline = tokio::time::Instant::now() + within;
         let late = |_elapsed| NetError::NoAnswer { peer, after: within };
@@ -191,6 +204,7 @@ impl Net {
         within: Duration,
     ) -> Result<Vec<u8>, NetError> {
         let (peer, address) = (peer_id(&to.public_key), to.address);
+        let message = &*epoch_tag::tag(self.epoch, message);
         let asking = async {
             let connection = self.shared.connect(to, tls::MEMBER).await;
             let connection =
@@ -248,6 +262,7 @@ impl Net {
     /// the first frame.
     pub async fn follow(&self, peer: PeerId, request: &[u8]) -> Result<FrameSource, NetError> {
         let kind = StreamKind::Follow;
+        let request = &*epoch_tag::tag(self.epoch, request);
         fits(kind, request.len(), kind.request_max())?;
         let mut attempt = 1;
         loop {

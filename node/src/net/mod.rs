@@ -21,6 +21,7 @@
 
 pub mod address_book;
 pub mod endpoint;
+pub(crate) mod epoch_tag;
 pub mod error;
 pub mod frame_stream;
 pub mod handler;

@@ -3,7 +3,7 @@
 //! All other settings are signed documents. An unknown key is an error, because a misspelled
 //! restriction must not be ignored silently.
 
-use super::{SetupError, data_dir};
+use super::{SetupError, backup_schedule::BackupSchedule, data_dir};
 use crate::{durable_file, integrations::json_mapping::Mapping};
 use protocol::{
     agent::LocalPolicy,
@@ -120,6 +120,8 @@ pub struct Config {
     /// How JSON from other systems is converted to alerts: `[[intake]]`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intake: Vec<Mapping>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSchedule>,
 }
 
 const fn listen() -> SocketAddr {
@@ -191,12 +193,14 @@ impl Config {
     }
 
     /// The files that the configuration refers to, by key.
-    fn files(&self) -> [(&'static str, Option<&PathBuf>); 4] {
+    fn files(&self) -> [(&'static str, Option<&PathBuf>); 6] {
         [
             ("secrets", self.secrets.as_ref()),
             ("intake_tokens", self.intake_tokens.as_ref()),
             ("http_certificate", self.http_certificate.as_ref()),
             ("http_key", self.http_key.as_ref()),
+            ("directory", self.backup.as_ref().map(|backup| &backup.directory)),
+            ("passphrase_file", self.backup.as_ref().map(|backup| &backup.passphrase_file)),
         ]
     }
 
@@ -249,6 +253,9 @@ impl Config {
             .collect();
         let budget = self.evidence_budget_mib.map(|mib| format!("evidence_budget_mib = {mib}\n"));
         let budget = budget.unwrap_or_default();
+        // Cannot fail: the table was read from TOML.
+        let backup = self.backup.as_ref().and_then(|backup| toml::to_string(backup).ok());
+        let backup = backup.map_or_else(String::new, |table| format!("\n[backup]\n{table}"));
         let intake: String = self.intake.iter().map(render_mapping).collect();
         format!(
             "# What this host needs in order to start. Everything else are documents: `hearten apply`.\n\
@@ -263,7 +270,7 @@ impl Config {
              # What this host forbids by itself, whatever the documents say.\n\
              observe_only = {}\n\
              denied_runbooks = {denied}\n\
-             {budget}{secrets}{tokens}{intake}",
+             {budget}{secrets}{tokens}{backup}{intake}",
             quoted(&self.name),
             quoted(&self.listen),
             quoted(&self.advertise),

@@ -78,6 +78,11 @@ pub fn founding_path(data: &Path) -> PathBuf {
     data.join("founding")
 }
 
+/// The Raft store.
+pub fn store_path(data: &Path) -> PathBuf {
+    data.join("raft")
+}
+
 pub fn trust_path(data: &Path) -> PathBuf {
     data.join("trust")
 }

@@ -58,6 +58,7 @@ impl HostOptions {
             http_users: Vec::new(),
             http_certificate: None,
             http_key: None,
+            backup: None,
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Setup of a host: its data directory, its local configuration, and founding or joining a mesh.
 //!
 //! - [`data_dir`]: the data directory, its format, its lock and the names of its files.
-//! - [`config`]: the local configuration file `hearten.toml`.
+//! - [`config`]: the local configuration file `hearten.toml`, with its [`backup_schedule`].
 //! - [`address`]: where a host listens, and where other hosts reach it.
 //! - [`peer_info`]: how a host describes itself to the others.
 //! - [`pinned_trust`]: the operators whose documents this host executes, and the voters.
@@ -13,6 +13,7 @@
 //! - [`join`]: joins a mesh.
 
 pub mod address;
+pub mod backup_schedule;
 pub mod config;
 pub mod data_dir;
 pub mod departure_marker;

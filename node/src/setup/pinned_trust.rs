@@ -38,6 +38,8 @@ impl PinnedTrust {
         let mut chain = (*self.chain()).clone();
         match chain.learn(other) {
             Ok(false) => return Ok(()),
+            // A new epoch needs a new log too, and so a restart.
+            Ok(true) if chain.newest().epoch != self.chain().newest().epoch => return Ok(()),
             Ok(true) => store(data, &chain)?,
             Err(error) => {
                 tracing::warn!(%error, "ignored a trust document that operators have not signed");

@@ -6,6 +6,7 @@
 use crate::{
     agent::{
         LocalPolicy, RaftStatus,
+        alarms::Alarm,
         failure_detector::{self_health::SelfHealth, watched_peers::WatchedPeers},
         log_clock::LogClock,
         peer_view::View,
@@ -55,6 +56,7 @@ pub struct AgentContext {
     pub(crate) finishing: BTreeSet<IncidentId>,
     /// The newest revision whose signatures this host has ever verified, also before a restart.
     pub(crate) newest_revision: u64,
+    pub(crate) alarms: BTreeMap<Alarm, String>,
     pub(crate) doubt: SelfHealth,
     pub(crate) wards: WatchedPeers,
 }

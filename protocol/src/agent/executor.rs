@@ -458,6 +458,7 @@ pub(super) fn may_run(
         let (since, reason) = (freeze.since, freeze.reason.clone());
         return Err(Refusal::Frozen { since, reason });
     }
+    context.check_one_epoch()?;
     // The storm brake may have been engaged since the step was assigned.
     context.ledger.unbraked(incident)?;
     as_signed(context, incident)

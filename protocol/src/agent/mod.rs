@@ -11,8 +11,10 @@
 //! - [`confirmation`]: a majority of the voters has to confirm each attempt.
 //! - [`leader`]: opens incidents, chooses steps and workers, and notifies people.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
+//! - [`alarms`]: notifies people of problems with the data of the mesh itself.
 //! - [`voters`]: which hosts vote in the Raft group.
 
+pub mod alarms;
 mod announcements;
 pub mod checks;
 pub mod confirmation;
@@ -78,6 +80,7 @@ pub struct Agent {
     pub(crate) worker: Worker,
     pub(crate) leader: Leader,
     quorum: QuorumWatch,
+    alarm_notices: alarms::AlarmNotices,
     facts: BTreeMap<String, String>,
     facts_told: BTreeMap<String, String>,
     sequence: u64,
@@ -112,6 +115,7 @@ impl Agent {
             authorised: BTreeMap::new(),
             finishing: BTreeSet::new(),
             newest_revision: 0,
+            alarms: BTreeMap::new(),
         };
         let mut agent = Self {
             context,
@@ -119,6 +123,7 @@ impl Agent {
             worker: Worker::new(started),
             leader: Leader::default(),
             quorum: QuorumWatch::default(),
+            alarm_notices: BTreeMap::new(),
             facts: BTreeMap::new(),
             facts_told: BTreeMap::new(),
             sequence: 0,
@@ -251,6 +256,7 @@ impl Agent {
                 self.worker.evidence_taken(incident, evidence);
             }
             Input::NoticeSent { incident: NO_INCIDENT, notice, result } => {
+                self.alarm_sent(now, notice, &result);
                 self.quorum_notice_sent(now, notice, result, &mut out);
             }
             Input::NoticeSent { incident, notice, result } => {
@@ -315,6 +321,7 @@ impl Agent {
         }
         self.leader.watch_wards(&mut self.context, now, out);
         self.watch_quorum(now, out);
+        self.send_alarms(now, out);
         self.announce_boot(now, out);
         self.run_checks(now, out);
         self.verify_repairs(now);

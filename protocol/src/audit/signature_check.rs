@@ -60,7 +60,10 @@ impl SignatureCheck {
                 (first.document.mesh_id() == self.id).then_some(()).ok_or(OTHER_CONTENT)
             }
             Some(next)
-                if matches!(change.kind, ChangeKind::ChangeTrust | ChangeKind::ChangeOperators) =>
+                if matches!(
+                    change.kind,
+                    ChangeKind::ChangeTrust | ChangeKind::ChangeOperators | ChangeKind::Recover
+                ) =>
             {
                 mesh.trust.accept(next).or(Err("its trust document is not authorized"))
             }

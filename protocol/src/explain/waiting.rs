@@ -135,6 +135,7 @@ pub(super) fn rule(
     // Only the leader knows which workers it hears. Its recorded reason stands until it acts.
     if let Some(
         refusal @ (Refusal::NoWorker { .. }
+        | Refusal::TwoEpochs
         | Refusal::Returning { .. }
         | Refusal::UnknownOutcome { .. }
         | Refusal::AwaitingApproval { .. }

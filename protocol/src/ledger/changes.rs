@@ -47,6 +47,7 @@ word_enum! {
         Propose = "propose",
         Reject = "reject",
         Found = "found",
+        Recover = "recover",
     }
 }
 

@@ -176,6 +176,17 @@ impl Roster {
         Ok(Effect::Done)
     }
 
+    /// Begins a new epoch. Each member counts as stopped until it returns with a new store, so no
+    /// neighbor acts on it.
+    pub(super) fn await_return(&mut self, at: Timestamp) {
+        for member in self.0.values_mut() {
+            member.card.raft_id = RaftId::default();
+            if member.standing == MemberStatus::Running {
+                (member.standing, member.since) = (MemberStatus::Stopped, at);
+            }
+        }
+    }
+
     pub(super) fn boot(&mut self, context: &Context, peer: PeerId, boot_id: &str) -> Outcome {
         self.own_entry(context, peer)?.boot_id = Some(boot_id.to_owned());
         Ok(Effect::Done)

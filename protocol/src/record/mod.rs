@@ -1,5 +1,6 @@
 //! The records of the Raft log. Each one is a fact, with the time and the peer that proposed it.
 
+pub mod epoch;
 pub mod evidence_request;
 pub mod operator_command;
 pub mod proposal;

@@ -9,7 +9,10 @@
 use crate::{
     codec,
     document::signatures::{OperatorSignature, count_signers, sign_bytes, signature_holds},
-    record::operator_command::{Action, SignedOrder},
+    record::{
+        epoch::Epoch,
+        operator_command::{Action, SignedOrder},
+    },
     types::{
         id::{Name, PeerId},
         operators::{Role, Scope, Trust},
@@ -41,6 +44,7 @@ pub struct TrustDocument {
     pub voters: BTreeMap<PeerId, [u8; 32]>,
     /// The keys in the browsers of people. They can give everyday orders, but sign no documents.
     pub browsers: BTreeMap<Name, [u8; 32]>,
+    pub epoch: Epoch,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,6 +87,8 @@ pub enum TrustError {
         "the trust document is based on other operators than the current ones: try again on another host"
     )]
     OtherHistory,
+    #[error("the trust document belongs to another epoch: sign the change again")]
+    OtherEpoch,
 }
 
 impl TrustDocument {
@@ -99,7 +105,15 @@ impl TrustDocument {
     /// Like [`TrustDocument::first`], but with any operators, and not signed yet.
     pub fn new(mesh: Name, nonce: [u8; 16], trust: Trust, founder: &PeerInfo) -> Self {
         let voters = BTreeMap::from([(founder.id, founder.public_key)]);
-        Self { mesh, nonce, continues: [0; 32], trust, voters, browsers: BTreeMap::new() }
+        Self {
+            mesh,
+            nonce,
+            continues: [0; 32],
+            trust,
+            voters,
+            browsers: BTreeMap::new(),
+            epoch: Epoch::default(),
+        }
     }
 
     /// Checks that a mesh can work with this document.
@@ -193,6 +207,11 @@ impl TrustChain {
 
     pub fn newest(&self) -> &TrustDocument {
         &self.later.last().unwrap_or(&self.first).document
+    }
+
+    /// The versions after this one, oldest first.
+    pub(crate) fn after(&self, version: u64) -> impl Iterator<Item = &SignedTrust> {
+        self.later.iter().filter(move |signed| signed.document.trust.version > version)
     }
 
     fn newest_first(&self) -> impl Iterator<Item = &TrustDocument> {
@@ -290,7 +309,7 @@ impl TrustChain {
             return Ok(false);
         }
         let mut next = self.clone();
-        for version in other.later.iter().filter(|one| one.document.trust.version > known) {
+        for version in other.after(known) {
             next.accept(version.clone())?;
         }
         for vote in &other.by_token {
@@ -299,6 +318,16 @@ impl TrustChain {
         let has_changed = next != *self;
         *self = next;
         Ok(has_changed)
+    }
+
+    /// Whether the current admins or their successors have signed the newest version of another chain.
+    /// It need not be newer, because each epoch counts its own versions.
+    pub fn believes(&self, other: &Self) -> bool {
+        let (mut next, signed) = (self.clone(), other.later.last().unwrap_or(&other.first));
+        let is_successor = next.learn(other).is_ok() && next.newest() == other.newest();
+        is_successor
+            || (signed.document.nonce == self.newest().nonce
+                && signed.check_signatures(&self.newest().trust).is_ok())
     }
 
     /// Verifies a chain from another host.
@@ -336,6 +365,7 @@ mod tests {
             trust: Trust { version, ..Trust::of_admin(&key(operator)) },
             voters: BTreeMap::from([(PeerId::from_random(version), [1; 32])]),
             browsers: BTreeMap::new(),
+            epoch: Epoch::default(),
         }
     }
 

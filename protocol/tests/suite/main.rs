@@ -57,6 +57,7 @@ mod ledger_retention;
 mod ledger_storm;
 mod ledger_streams;
 mod ledger_trust;
+mod recovery;
 mod rollback;
 mod statistics;
 mod step_privileges;

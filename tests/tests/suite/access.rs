@@ -73,6 +73,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         }
         "Apply" => Request::Apply { bundle: Bundle::new(mesh, 99, Vec::new()).sign(key) },
         "ChangeTrust" => Request::ChangeTrust { trust },
+        "Recover" => Request::Recover { trust },
         "ChangeOperators" => Request::ChangeOperators { trust, endorsed: sample()? },
         "Evidence" => {
             let request = EvidenceRequest { mesh, incident: sample()?, reader: view.host, expires };

@@ -50,6 +50,7 @@ mod operators;
 mod pace;
 mod plugins;
 mod prometheus;
+mod recovery;
 mod service_manager;
 mod signals;
 mod silence;

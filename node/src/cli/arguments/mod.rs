@@ -7,6 +7,7 @@ mod host;
 mod incidents;
 mod integrations;
 mod operators;
+mod recovery;
 mod values;
 
 use crate::cli::arguments::common::KeyOption;
@@ -26,6 +27,7 @@ pub use integrations::{
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,
 };
 pub use operators::{NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions};
+pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
 
 use crate::setup::data_dir;
 use clap::{Parser, Subcommand};
@@ -85,6 +87,12 @@ pub enum Command {
     Run,
     /// Remove this host from the mesh for good.
     Leave,
+    /// Write an encrypted backup of the mesh and this host, while the agent runs.
+    Backup(BackupOptions),
+    /// Restore a host from its backup into an empty data directory.
+    Restore(RestoreOptions),
+    /// Continue a mesh that has lost its quorum for good, with the data of this host.
+    Recover(RecoverOptions),
     /// Show the state of the mesh and its hosts.
     Status(StatusOptions),
     /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers.

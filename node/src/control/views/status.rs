@@ -2,13 +2,14 @@
 
 use super::{MaintenanceRow, PeerRow, PeerState, SCHEMA, peer::Health};
 use protocol::{
-    agent::Agent,
+    agent::{Agent, alarms::Alarm},
     document::Bounds,
     ledger::Ledger,
     types::{incident_state::IncidentState, refusal::Refusal, time::Timestamp},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// What `hearten status` and `hearten apply` say if there is no notifier.
 pub(super) const NO_NOTIFIER: &str =
@@ -63,6 +64,8 @@ pub struct StatusView {
     #[serde(rename = "self")]
     pub own: String,
     pub leader: Option<String>,
+    /// `initial`, or the ID that the last `hearten recover` has chosen.
+    pub epoch: String,
     pub term: u64,
     /// Whether there is a leader with a majority, as far as this host knows.
     pub quorum: bool,
@@ -82,6 +85,8 @@ pub struct StatusView {
     pub http_problem: Option<String>,
     /// A conflict in the audit log of this host, or why it cannot be written.
     pub audit_problem: Option<String>,
+    /// The messages of active alarms on this host: `two-epochs`, `data-lost` or `backup-fails`.
+    pub alarms: BTreeMap<String, String>,
     /// Only set if there is no notifier.
     pub notifier_problem: Option<String>,
     /// The limits for repairs in the whole mesh, in words.
@@ -96,6 +101,8 @@ impl StatusView {
     /// The state of the mesh, as this host knows it. `at` is a time of the log.
     pub fn of(agent: &Agent, at: Timestamp) -> Self {
         let (ledger, standing) = (agent.ledger(), agent.standing());
+        let epoch = ledger.mesh().map(|mesh| mesh.trust.newest().epoch.id);
+        let alarms = agent.context().alarms().iter();
         let count =
             |state: IncidentState| ledger.open_incidents().filter(|i| i.state == state).count();
         Self {
@@ -127,6 +134,8 @@ impl StatusView {
                 .collect(),
             brake: BrakeView::of(ledger),
             check_in_problem: agent.context().check_in_problem().map(str::to_owned),
+            epoch: epoch.unwrap_or_default().to_string(),
+            alarms: alarms.map(|(alarm, text)| (alarm.as_str().to_owned(), text.clone())).collect(),
             http_problem: None,
             audit_problem: None,
             notifier_problem: (!ledger.library().has_notifiers()).then(|| NO_NOTIFIER.to_owned()),
@@ -181,6 +190,7 @@ impl StatusView {
         if let Some(problem) = &self.audit_problem {
             parts.push(format!("AUDIT LOG on {}: {problem}", self.own));
         }
+        parts.extend(self.alarms.values().map(|message| format!("ALARM: {message}")));
         parts.extend(self.failed_notifications.iter().cloned());
         parts.join(" · ")
     }
@@ -190,11 +200,13 @@ impl StatusView {
         let any_state = |state: PeerState| self.hosts.iter().any(|peer| peer.state == state);
         let any_health = |health: Health| self.hosts.iter().any(|peer| peer.health == health);
         let broken = !self.quorum
+            || self.alarms.contains_key(Alarm::TwoEpochs.as_str())
             || any_state(PeerState::AgentDown)
             || any_state(PeerState::Unreachable)
             || any_health(Health::Failing)
             || self.incidents.waiting + self.incidents.handed_over > 0;
         let worth_a_look = self.frozen.is_some()
+            || !self.alarms.is_empty()
             || self.brake.is_some()
             || self.check_in_problem.is_some()
             || self.http_problem.is_some()

@@ -134,5 +134,6 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::ChangeOperators => "changed the operators, version",
         ChangeKind::Propose => "signed proposal",
         ChangeKind::Reject => "rejected proposal",
+        ChangeKind::Recover => "recovered the mesh in epoch",
     }
 }

@@ -120,7 +120,7 @@ impl Leader {
             let reason = "no runbook covers this problem".to_owned();
             return Some(Record::HandedOver { incident: id, reason });
         }
-        if let Some(refusal) = incident.stuck() {
+        if let Some(refusal) = incident.stuck().or(context.check_one_epoch().err()) {
             return held(refusal);
         }
         if context.ledger.library().may_restart(incident) {
@@ -228,8 +228,10 @@ fn hold(incident: &Incident, refusal: Refusal) -> Option<Record> {
         .held
         .as_ref()
         .is_some_and(|held| std::mem::discriminant(held) == std::mem::discriminant(&refusal));
-    let seen_by_leader =
-        matches!(incident.held, Some(Refusal::NoWorker { .. } | Refusal::Returning { .. }));
+    let seen_by_leader = matches!(
+        incident.held,
+        Some(Refusal::NoWorker { .. } | Refusal::Returning { .. } | Refusal::TwoEpochs)
+    );
     (!known && (!passing || seen_by_leader))
         .then_some(Record::Held { incident: incident.id, refusal })
 }

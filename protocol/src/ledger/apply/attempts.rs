@@ -113,7 +113,7 @@ impl IncidentStore {
     }
 
     /// Ends the last attempt of an incident with an unknown outcome.
-    fn give_up_attempt(&mut self, context: &Context, id: IncidentId, reason: &str) {
+    pub(super) fn give_up_attempt(&mut self, context: &Context, id: IncidentId, reason: &str) {
         let Some(incident) = self.all.get_mut(&id) else { return };
         let Some(attempt) = incident.attempts.last_mut() else { return };
         attempt.ended_at = Some(context.at);

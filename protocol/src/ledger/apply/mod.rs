@@ -16,6 +16,7 @@ pub mod notification_routing;
 pub(crate) mod notifier_failures;
 pub mod operator_commands;
 pub mod reboots;
+pub mod recovery;
 mod reviews;
 pub(crate) mod severity;
 pub mod silent_peers;

@@ -93,6 +93,9 @@ impl Ledger {
             }
         }
         let mut mesh = self.mesh.clone().ok_or(Refusal::NotFounded)?;
+        if trust.document.epoch != mesh.trust.newest().epoch {
+            return Err(Refusal::TrustRefused(TrustError::OtherEpoch));
+        }
         let operators = &trust.document.trust;
         let is_rotation = !mesh.operators().has_same_operators(operators);
         mesh.trust.accept(trust.clone()).map_err(Refusal::TrustRefused)?;

@@ -104,6 +104,7 @@ words! {
     NameDescribed => "name-described",
     Forbidden => "forbidden",
     ProposalRefused => "proposal-refused",
+    TwoEpochs => "two-epochs",
 }
 
 #[cfg(test)]

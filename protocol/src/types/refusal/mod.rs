@@ -267,7 +267,7 @@ pub enum Refusal {
     UnknownAlert { alert: AlertId },
     /// The mesh has lost data, or another host sent a forged log.
     #[error(
-        "outdated documents: the log has revision {found}, but this host has already seen revision {known}; if the voters were restored from a backup, remove this host and let it join again"
+        "outdated documents: the log has revision {found}, but this host has already seen revision {known}; if the voters were restored from a backup, start a new epoch with `hearten recover --force`"
     )]
     OldDocuments { found: u64, known: u64 },
     #[error("{0}")]
@@ -294,6 +294,8 @@ pub enum Refusal {
     Forbidden { why: String },
     #[error("this proposal can't be used, because {why}")]
     ProposalRefused { why: String },
+    #[error("the mesh has two epochs, so nothing is repaired: see `hearten recover`")]
+    TwoEpochs,
 }
 
 impl Refusal {

@@ -1,0 +1,43 @@
+//! The options of `hearten backup`, `hearten restore` and `hearten recover`.
+
+use super::common::{KeyOption, Shown};
+use clap::Args;
+use std::path::PathBuf;
+
+#[derive(Debug, Args)]
+pub struct BackupOptions {
+    /// The backup file.
+    pub file: PathBuf,
+    /// The file with the passphrase of the backup. Default: passphrase_file in hearten.toml.
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct RestoreOptions {
+    #[command(flatten)]
+    pub backup: BackupOptions,
+    /// Only verify the backup, and show what it contains.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct RecoverOptions {
+    /// Start the new epoch. Without this option, nothing changes.
+    #[arg(long)]
+    pub yes: bool,
+    /// Discard the data of other hosts, even if it is newer or they have a quorum.
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub key: KeyOption,
+    /// The key of another admin, if several signatures are required. Can be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub cosign: Vec<PathBuf>,
+    /// Sign with the recovery key. Reads it from the terminal or from standard input.
+    #[arg(long, conflicts_with = "cosign")]
+    pub recovery_key: bool,
+    #[command(flatten)]
+    pub shown: Shown,
+}
