@@ -230,9 +230,11 @@ impl Alerts {
         self.tidied_at = at;
         self.firing.retain(|_, firing| firing.fires_at(at));
         self.ended.retain(|_, ended| at < ended.told_at.plus(ENDED_FOR));
-        while self.ended.len() > ALERTS_MAX {
-            let oldest = self.ended.iter().min_by_key(|(_, ended)| ended.told_at);
-            let Some(oldest) = oldest.map(|(id, _)| *id) else { return };
+        let excess = self.ended.len().saturating_sub(ALERTS_MAX);
+        let mut by_age: Vec<_> =
+            self.ended.iter().map(|(id, ended)| (ended.told_at, *id)).collect();
+        by_age.sort_unstable();
+        for (_, oldest) in by_age.into_iter().take(excess) {
             self.ended.remove(&oldest);
         }
     }
