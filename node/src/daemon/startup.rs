@@ -162,7 +162,8 @@ impl Running {
                 (Some(_) | None, None) | (None, Some(_)) => None,
             };
             let users = self.config.http_users.clone();
-            let address = http::Address { at: address, tls, tokens, users, mappings };
+            let per_second = self.config.http_requests_per_second;
+            let address = http::Address { at: address, tls, tokens, users, per_second, mappings };
             self.parts.spawn(http::serve(
                 Arc::clone(daemon),
                 address,

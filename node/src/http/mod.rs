@@ -53,6 +53,8 @@ pub(crate) struct Address {
     pub(crate) tokens: Option<PathBuf>,
     /// The local users that need no token.
     pub(crate) users: Vec<String>,
+    /// The rate limit of one client, unless it is the default.
+    pub(crate) per_second: Option<std::num::NonZeroUsize>,
     /// Mappings for the JSON of other systems.
     pub(crate) mappings: Vec<Mapping>,
 }
@@ -96,7 +98,7 @@ pub(crate) async fn serve(
         }
     };
     *daemon.http_problem() = None;
-    let door = Authenticator::new(at, address.tokens, &address.users);
+    let door = Authenticator::new(at, address.tokens, &address.users).with_rate(address.per_second);
     for complaint in door.complaints() {
         tracing::warn!(%complaint, "some HTTP clients will be rejected because of a mistake");
     }

@@ -102,6 +102,9 @@ pub struct Config {
     /// The private key of that certificate, in PEM format.
     #[serde(default)]
     pub http_key: Option<PathBuf>,
+    /// The rate limit of one HTTP client. Default: 1,000.
+    #[serde(default)]
+    pub http_requests_per_second: Option<std::num::NonZeroUsize>,
     #[serde(default)]
     pub labels: Labels,
     /// Runs only checks on this host, and no repairs. Default: `false`.
@@ -253,6 +256,9 @@ impl Config {
             .collect();
         let budget = self.evidence_budget_mib.map(|mib| format!("evidence_budget_mib = {mib}\n"));
         let budget = budget.unwrap_or_default();
+        let rate = self.http_requests_per_second;
+        let rate =
+            rate.map_or_else(String::new, |rate| format!("http_requests_per_second = {rate}\n"));
         // Cannot fail: the table was read from TOML.
         let backup = self.backup.as_ref().and_then(|backup| toml::to_string(backup).ok());
         let backup = backup.map_or_else(String::new, |table| format!("\n[backup]\n{table}"));
@@ -265,7 +271,7 @@ impl Config {
              advertise = {}\n\
              http = {}\n\
              http_users = {users}\n\
-             {tls}labels = {labels}\n\
+             {tls}{rate}labels = {labels}\n\
              \n\
              # What this host forbids by itself, whatever the documents say.\n\
              observe_only = {}\n\

@@ -58,6 +58,7 @@ impl HostOptions {
             http_users: Vec::new(),
             http_certificate: None,
             http_key: None,
+            http_requests_per_second: None,
             backup: None,
         })
     }

@@ -66,6 +66,7 @@ fn config(name: &Name, address: SocketAddr) -> Config {
         advertise: address,
         http_certificate: None,
         http_key: None,
+        http_requests_per_second: None,
         backup: None,
         http: Http::Off,
         labels: Labels::default(),

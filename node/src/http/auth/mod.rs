@@ -45,16 +45,27 @@ pub(crate) struct Authenticator {
     tokens: Option<PathBuf>,
     /// The entries of `http_users`, with their IDs if they exist.
     users: Vec<(String, Option<u32>)>,
+    per_second: usize,
     requests: ClientQuota,
     recent: Mutex<VecDeque<(Instant, Share)>>,
 }
 
 impl Authenticator {
     pub(crate) fn new(at: SocketAddr, tokens: Option<PathBuf>, users: &[String]) -> Self {
-        // A single client can use half of the quota.
-        let requests = ClientQuota::new(2 * PER_SECOND * 2);
         let users = users.iter().map(|name| (name.clone(), local_user::id_of(name))).collect();
-        Self { address: at, tokens, users, requests, recent: Mutex::default() }
+        let (per_second, requests) = (PER_SECOND, Self::quota(PER_SECOND));
+        Self { address: at, tokens, users, per_second, requests, recent: Mutex::default() }
+    }
+
+    /// Replaces the default rate limit, if there is another one.
+    pub(super) fn with_rate(self, per_second: Option<std::num::NonZeroUsize>) -> Self {
+        let per_second = per_second.map_or(PER_SECOND, usize::from);
+        Self { per_second, requests: Self::quota(per_second), ..self }
+    }
+
+    fn quota(per_second: usize) -> ClientQuota {
+        // A request counts for two seconds, and a single client can use half of the quota.
+        ClientQuota::new(per_second.saturating_mul(4))
     }
 
     /// The mistakes in the token file, or in `http_users`.
@@ -142,8 +153,8 @@ impl Authenticator {
             Err(ApiError::new(
                 StatusCode::TOO_MANY_REQUESTS,
                 format!(
-                    "too many requests: {} has used its share of {PER_SECOND} per second",
-                    known.sender
+                    "too many requests: {} has used its share of {} per second",
+                    known.sender, self.per_second
                 ),
             ))
         }
