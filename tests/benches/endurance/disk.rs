@@ -1,0 +1,46 @@
+//! An ext4 file system in a file, on which the power can fail.
+
+use anyhow::Result;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+use tests::web::pipe;
+
+pub(crate) struct Disk {
+    pub(crate) mounted_at: PathBuf,
+}
+
+impl Disk {
+    pub(crate) fn create(folder: &Path) -> Result<Self> {
+        let disk = Self { mounted_at: folder.join("disk") };
+        fs::create_dir(&disk.mounted_at)?;
+        disk.shell(
+            r#"truncate -s 2G "$0.img" && mkfs.ext4 -q "$0.img" && mount -o loop "$0.img" "$0""#,
+        )?;
+        Ok(disk)
+    }
+
+    /// Stops the file system at once. Everything that was not synced is lost.
+    pub(crate) fn cut_power(&self) -> Result<()> {
+        self.shell(r#"xfs_io -x -c shutdown "$0""#)
+    }
+
+    /// Mounts it again. No process may use it.
+    pub(crate) fn reboot(&self) -> Result<()> {
+        tests::until("the disk is free", || self.shell(r#"umount "$0""#).ok())?;
+        self.shell(r#"mount -o loop "$0.img" "$0""#)
+    }
+
+    fn shell(&self, script: &str) -> Result<()> {
+        pipe("sh", &["-c", script, &self.mounted_at.to_string_lossy()], "").map(drop)
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        if let Err(error) = self.shell(r#"umount --lazy "$0""#) {
+            eprintln!("the disk is still mounted: {error}");
+        }
+    }
+}
