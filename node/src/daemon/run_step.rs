@@ -45,15 +45,16 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     let (started_at, timeout) = (daemon.log_now(), order.timeout);
     let environment = &Environment::from(order.variables.clone());
     let secrets = order.secrets.try_map(|name| secret(daemon, name, environment))?;
+    let masked = secrets.all().cloned().collect();
     let (outcome, exit_code, output) = match &order.work {
         Work::Command(command) => {
-            let step = StepOrder { secrets, ..step_order(daemon, order, command.clone()) };
+            let step = StepOrder { secrets, masked, ..step_order(daemon, order, command.clone()) };
             return Ok(supervised_steps::run(daemon, step).await);
         }
         Work::Ssh(ssh) => {
             let address = environment.get("HEARTEN_HOST_ADDRESS").unwrap_or_default();
             let (command, input) = ssh::command(ssh, address, timeout, &secrets);
-            let step = StepOrder { input, ..step_order(daemon, order, command) };
+            let step = StepOrder { input, masked, ..step_order(daemon, order, command) };
             return Ok(supervised_steps::run(daemon, step).await);
         }
         Work::Http(request) => {
@@ -90,6 +91,7 @@ fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder
         privileges: (*order.privileges).clone(),
         secrets: StepSecrets::NONE,
         secrets_file: daemon.secrets.clone(),
+        masked: Vec::new(),
         timeout: order.timeout,
         started_at: daemon.log_now(),
         started_since_boot: since_boot(),

@@ -92,7 +92,7 @@ impl Secrets {
             Ok(opened) => opened.map(|opened| Mask::of(opened.values())).unwrap_or_default(),
             Err(error) => {
                 tracing::warn!(%error, "secrets cannot be masked in the output of commands");
-                Mask::default()
+                Mask::everything(error)
             }
         }
     }
@@ -259,6 +259,8 @@ mod tests {
             let error = secrets.open().unwrap_err();
             assert!(error.contains(&format!("secrets.toml:{line}: ")), "{text}: {error}");
             assert!(!error.contains("hunter2"), "{error}");
+            let shown = secrets.mask().apply("hunter2".to_owned());
+            assert!(shown.contains(&error) && !shown.contains("hunter2"), "{shown}");
         }
         let nowhere = Secrets::at("/nonexistent/secrets.toml".into());
         let missing = nowhere.open().unwrap_err();

@@ -20,13 +20,25 @@ const PIECE_BYTES: usize = 4;
 /// a gap.
 const SEAM: (&str, &str) = ("\n[… ", " bytes left out …]\n");
 
+/// Real gaps have a short marker, and there is at most one for each file of an evidence item. These
+/// limits keep a text full of forged markers from taking minutes.
+const SEAM_BYTES_MAX: usize = 64;
+const SEAMS_MAX: usize = 128;
+
 /// The secrets of a host in all their forms, longest first.
 #[derive(Debug, Clone, Default)]
 pub struct Mask {
     forms: Vec<Zeroizing<Vec<u8>>>,
+    /// Why the secrets are not known.
+    unknown: Option<String>,
 }
 
 impl Mask {
+    /// Replaces every text with this reason, because any part of it may be a secret.
+    pub(super) const fn everything(reason: String) -> Self {
+        Self { forms: Vec::new(), unknown: Some(reason) }
+    }
+
     pub fn of<'a>(values: impl Iterator<Item = &'a str>) -> Self {
         let mut forms: Vec<Zeroizing<Vec<u8>>> = Vec::new();
         for value in values.filter(|value| !value.is_empty()) {
@@ -38,11 +50,16 @@ impl Mask {
         forms.retain(|form| !form.is_empty());
         forms.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.as_slice().cmp(b)));
         forms.dedup();
-        Self { forms }
+        Self { forms, unknown: None }
     }
 
     /// Replaces each secret with `***`.
     pub fn apply(&self, text: String) -> String {
+        if let Some(reason) = &self.unknown
+            && !text.is_empty()
+        {
+            return format!("[hidden, because secrets cannot be masked: {reason}]");
+        }
         if self.forms.is_empty() {
             return text;
         }
@@ -118,10 +135,11 @@ fn seams(flat: &[u8]) -> Vec<(usize, usize)> {
     let (begin, end) = (SEAM.0.trim().as_bytes(), SEAM.1.trim().as_bytes());
     found(flat, begin)
         .filter_map(|before| {
-            let rest = flat.get(before..)?;
+            let rest = flat.get(before..flat.len().min(before + SEAM_BYTES_MAX))?;
             let ends = found(rest, end).next()?;
             Some((before, before + ends + end.len()))
         })
+        .take(SEAMS_MAX)
         .collect()
 }
 
@@ -182,6 +200,12 @@ mod tests {
 
     fn hidden(text: &str) -> String {
         Mask::of([SECRET, "ab", ""].into_iter()).apply(text.to_owned())
+    }
+
+    #[test]
+    fn forged_gaps_cause_limited_work() {
+        assert_eq!(seams("[… 1 bytes left out …]".repeat(1_000).as_bytes()).len(), SEAMS_MAX);
+        assert!(seams(format!("[…{:99} bytes left out …]", 1).as_bytes()).is_empty());
     }
 
     #[test]

@@ -16,7 +16,7 @@ use crate::exec::{
         bounded_output::beginning,
         watchdog::{self, since_boot},
     },
-    secrets::Secrets,
+    secrets::{Mask, Secrets},
 };
 use anyhow::Context;
 use protocol::{
@@ -57,6 +57,8 @@ pub struct StepOrder {
     pub secrets: StepSecrets<String>,
     /// All secrets in this file are masked in the output.
     pub secrets_file: Secrets,
+    /// The secrets that the step receives. They may no longer be in the file.
+    pub masked: Vec<String>,
     pub timeout: Duration,
     /// The start of the attempt, in the time of the log.
     pub started_at: Timestamp,
@@ -128,6 +130,7 @@ async fn run(order: &StepOrder, cancel: &CancellationToken) -> AttemptReport {
     let (outcome, exit_code, output) = ran.map_or_else(|why| (Outcome::Refused, None, why), judge);
     // Reads the secrets again, because one may have changed during the step.
     let output = order.secrets_file.mask().apply(mask.apply(output));
+    let output = Mask::of(order.masked.iter().map(String::as_str)).apply(output);
     let output = beginning(&output, OUTPUT_BYTES_MAX).to_owned();
     let finished_at = order.started_at.plus(order.elapsed());
     AttemptReport { outcome, exit_code, started_at, finished_at, output }
