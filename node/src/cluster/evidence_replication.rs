@@ -13,7 +13,7 @@ use crate::{
     daemon::{context::Daemon, run_plugin},
     exec::{
         environment::Environment,
-        evidence::{self, EvidenceError, Private, Taking, archive::Origin, store::Bundle},
+        evidence::{self, EvidenceError, Private, Taking, store::Bundle},
     },
     net::{NetError, StreamKind},
 };
@@ -101,7 +101,7 @@ async fn take_and_store(
     let taking = Taking { incident, taken_by, at: daemon.log_now(), private };
     let analysis = run_plugin::analyse(daemon, environment).await;
     let taken = evidence::take_with(items, environment, taking, &analysis).await?;
-    let bundle = daemon.evidence.add(incident, taken.bundle, Origin::ThisHost).await?;
+    let bundle = daemon.evidence.add(incident, taken.bundle, daemon.me).await?;
     Ok((bundle, taken.items_failed))
 }
 
@@ -167,7 +167,10 @@ pub(crate) async fn keep(
             // The bundle may arrive before the log entry that opens the incident.
             if let Some(found) = daemon.agent().ledger().incidents().get(&incident) {
                 let taken = found.evidence.as_ref().map(|evidence| evidence.hash);
-                return found.evidence_taker() == from && taken.is_none_or(|taken| taken == hash);
+                let is_wanted = !found.state.is_over()
+                    && found.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
+                return found.evidence_taker() == from
+                    && taken.map_or(is_wanted, |taken| taken == hash);
             }
         }
     };
@@ -181,7 +184,7 @@ pub(crate) async fn keep(
         Err(_elapsed) => return refused("no such incident is known here"),
     }
     let stored = match Bundle::claimed(hash, bytes) {
-        Ok(bundle) => daemon.evidence.add(incident, bundle, Origin::OtherHost).await,
+        Ok(bundle) => daemon.evidence.add(incident, bundle, from).await,
         Err(error) => Err(error),
     };
     match stored {
@@ -201,7 +204,14 @@ fn authorize(
         let host = incident.and_then(|it| agent.ledger().roster().current_or_former(it.peer));
         host.map_or(Scope::MESH, |host| Scope(host.labels.clone()))
     };
-    signed.verify(&daemon.trust.chain(), reader, &affected, daemon.log_now())
+    let (trust, incident) = (daemon.trust.chain(), signed.request.incident);
+    let host = daemon.agent().ledger().roster().name(reader);
+    let allowed = signed.verify(&trust, reader, &affected, daemon.log_now());
+    allowed
+        .inspect_err(|denied| daemon.reject("evidence", &host, &format!("{incident}: {denied}")))?;
+    let operator = trust.owner(&signed.signature.key);
+    tracing::info!(%incident, operator, %host, "an operator reads evidence");
+    Ok(())
 }
 
 /// Returns this host's copy of a bundle to the host on which an operator has asked for it.
@@ -333,17 +343,11 @@ async fn fetch(
     }
 }
 
-/// Whether this host has lost its vote, and with it the right to store this evidence.
-fn must_forget(daemon: &Daemon, incident: IncidentId) -> bool {
-    let taker = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_taker());
-    taker.is_some_and(|taker| taker != daemon.me) && !daemon.trust.chain().may_vote(daemon.me)
-}
-
 /// Deletes evidence regularly if it has expired, or if this host must no longer store it.
 pub(crate) async fn tidy(daemon: Arc<Daemon>) {
     loop {
-        let shared = Arc::clone(&daemon);
-        if let Err(error) = daemon.evidence.prune(move |id| must_forget(&shared, id)).await {
+        let (me, may_vote) = (daemon.me, daemon.trust.chain().may_vote(daemon.me));
+        if let Err(error) = daemon.evidence.prune(move |taker| taker != me && !may_vote).await {
             tracing::warn!(%error, "old evidence could not be removed");
         }
         tokio::select! {

@@ -114,6 +114,7 @@ fn member_gets_evidence_only_with_the_request_of_an_operator() -> Result<()> {
         let answer = ask(request)?;
         ensure!(matches!(&answer, Reply::Refused(why) if why.contains(reason)), "{answer:?}");
     }
+    ensure!(mesh[0].json(&["audit"])?.to_string().contains("evidence has expired"));
     ensure!(matches!(ask(unrelated)?, Reply::Evidence(None)));
     ensure!(matches!(ask(valid.sign(&operator))?, Reply::Evidence(Some(_))));
     Ok(())

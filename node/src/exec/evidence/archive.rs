@@ -8,7 +8,7 @@ use super::{
     store::{self, Bundle, Retention},
 };
 use consensus::run_blocking;
-use protocol::types::id::IncidentId;
+use protocol::types::id::{IncidentId, PeerId};
 use std::{
     num::NonZeroU32,
     path::{Path, PathBuf},
@@ -21,15 +21,6 @@ const BUDGET_DEFAULT_MIB: u32 = 256;
 
 /// Leaves time to investigate.
 const AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-
-/// Which host has collected a bundle.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Origin {
-    ThisHost,
-    /// The bundle replaces earlier ones of its incident. Otherwise, one incident would be enough for
-    /// the sender to displace all other evidence.
-    OtherHost,
-}
 
 #[derive(Debug)]
 pub struct Archive {
@@ -48,17 +39,14 @@ impl Archive {
         &self,
         incident: IncidentId,
         bundle: Bundle,
-        origin: Origin,
+        taker: PeerId,
     ) -> Result<Bundle, EvidenceError> {
-        let bytes = u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX);
+        let bytes = store::disk_bytes(u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX));
         let rest =
             self.budget_bytes.checked_sub(bytes).ok_or(EvidenceError::OverBudget { bytes })?;
         self.with_folder(move |folder| {
-            if origin == Origin::OtherHost {
-                store::remove(folder, |stored| stored == incident)?;
-            }
             store::prune(folder, Retention { bytes: rest, age: AGE_MAX }, SystemTime::now())?;
-            store::store(folder, incident, &bundle).map(|()| bundle)
+            store::store(folder, incident, taker, &bundle).map(|()| bundle)
         })
         .await
     }
@@ -71,10 +59,10 @@ impl Archive {
         self.with_folder(move |folder| store::read(folder, incident, hash)).await
     }
 
-    /// Deletes the bundles that are unwanted, too old or over the budget.
+    /// Deletes the bundles of unwanted hosts, and those that are too old or over the budget.
     pub async fn prune(
         &self,
-        is_unwanted: impl Fn(IncidentId) -> bool + Send + 'static,
+        is_unwanted: impl Fn(PeerId) -> bool + Send + 'static,
     ) -> Result<(), EvidenceError> {
         let retention = Retention { bytes: self.budget_bytes, age: AGE_MAX };
         self.with_folder(move |folder| {
@@ -100,12 +88,12 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn evidence_stays_within_the_budget_and_one_incident_displaces_no_others() {
+    async fn evidence_stays_within_the_budget_and_one_host_displaces_no_others() {
         let data = tempfile::tempdir().unwrap();
         let archive = Archive::new(data.path(), NonZeroU32::new(1));
-        let add = |incident, kib: usize| {
+        let add = |host, kib: usize| {
             let bundle = Bundle { hash: rand::random(), bytes: vec![0; kib << 10] };
-            archive.add(IncidentId(incident), bundle, Origin::OtherHost)
+            archive.add(IncidentId(rand::random_range(1..1_000)), bundle, PeerId::from_random(host))
         };
         let used_kib = || -> u64 {
             let files = std::fs::read_dir(data.path().join("evidence")).unwrap();
@@ -118,6 +106,6 @@ mod tests {
         assert_eq!(used_kib(), 700);
         add(3, 500).await.unwrap();
         assert!(matches!(add(4, 1025).await, Err(EvidenceError::OverBudget { .. })));
-        assert_eq!(used_kib(), 900);
+        assert_eq!(used_kib(), 800);
     }
 }

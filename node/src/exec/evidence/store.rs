@@ -1,15 +1,16 @@
 //! Stores evidence bundles on disk: those of this host and copies from other hosts.
 //!
-//! The file name of a bundle consists of its incident and the SHA-256 of its compressed bytes. The
-//! replicated log contains this hash, so any change is detected. `zstdcat` can read a bundle without
-//! Hearten.
+//! The file name of a bundle consists of its incident, the host that collected it, and the SHA-256 of
+//! its compressed bytes. The replicated log contains this hash, so any change is detected. `zstdcat`
+//! can read a bundle without Hearten.
 
 use super::EvidenceError;
 use crate::durable_file::{PRIVATE, create_private_dir, read_if_present, write_durably};
 use data_encoding::HEXLOWER;
-use protocol::types::id::IncidentId;
+use protocol::types::id::{IncidentId, PeerId};
 use sha2::{Digest, Sha256};
 use std::{
+    collections::BTreeMap,
     fs,
     io::{self, Read},
     path::{Path, PathBuf},
@@ -17,6 +18,8 @@ use std::{
 };
 
 const SUFFIX: &str = ".txt.zst";
+
+const BLOCK_BYTES: u64 = 4 << 10;
 
 pub const TEXT_MAX_BYTES: usize = 8 << 20;
 
@@ -76,8 +79,13 @@ impl Bundle {
     }
 }
 
-pub fn store(dir: &Path, incident: IncidentId, bundle: &Bundle) -> Result<(), EvidenceError> {
-    let path = path(dir, incident, bundle.hash);
+pub fn store(
+    dir: &Path,
+    incident: IncidentId,
+    taker: PeerId,
+    bundle: &Bundle,
+) -> Result<(), EvidenceError> {
+    let path = path(dir, incident, taker, bundle.hash);
     let stored =
         create_private_dir(dir).and_then(|()| write_durably(&path, &bundle.bytes, PRIVATE));
     stored.map_err(at(&path))
@@ -89,7 +97,10 @@ pub fn read(
     incident: IncidentId,
     hash: [u8; 32],
 ) -> Result<Option<Bundle>, EvidenceError> {
-    let path = path(dir, incident, hash);
+    let is_wanted = |file: &PathBuf| {
+        taker_of(file).is_some_and(|taker| *file == path(dir, incident, taker, hash))
+    };
+    let Some(path) = files(dir)?.into_iter().find(is_wanted) else { return Ok(None) };
     match read_if_present(&path) {
         Ok(None) => Ok(None),
         Ok(Some(bytes)) => Bundle::claimed(hash, bytes).map(Some),
@@ -97,8 +108,17 @@ pub fn read(
     }
 }
 
-fn path(dir: &Path, incident: IncidentId, hash: [u8; 32]) -> PathBuf {
-    dir.join(format!("{incident}.{}{SUFFIX}", HEXLOWER.encode(&hash)))
+fn path(dir: &Path, incident: IncidentId, taker: PeerId, hash: [u8; 32]) -> PathBuf {
+    dir.join(format!("{incident}.{taker}.{}{SUFFIX}", HEXLOWER.encode(&hash)))
+}
+
+/// Even a tiny file uses a block. Counting it also limits the number of files.
+pub(super) const fn disk_bytes(length: u64) -> u64 {
+    (length / BLOCK_BYTES + 1).saturating_mul(BLOCK_BYTES)
+}
+
+fn taker_of(path: &Path) -> Option<PeerId> {
+    PeerId::parse(path.file_name()?.to_str()?.split('.').nth(1)?).ok()
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> EvidenceError {
@@ -113,19 +133,19 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>, EvidenceError> {
     }
 }
 
-/// Deletes the bundles of the incidents that match.
-pub fn remove(dir: &Path, matches: impl Fn(IncidentId) -> bool) -> Result<(), EvidenceError> {
+/// Deletes the bundles that the matching hosts have collected.
+pub fn remove(dir: &Path, matches: impl Fn(PeerId) -> bool) -> Result<(), EvidenceError> {
     for path in files(dir)? {
-        let incident = path.file_prefix().and_then(|name| IncidentId::parse(name.to_str()?).ok());
-        if incident.is_some_and(&matches) {
+        if taker_of(&path).is_some_and(&matches) {
             fs::remove_file(&path).map_err(at(&path))?;
         }
     }
     Ok(())
 }
 
-/// Deletes expired bundles, and then the oldest ones until the rest fits the size limit. Returns
-/// how many were deleted.
+/// Deletes expired bundles, and then more until the rest fits the size limit. Returns how many were
+/// deleted. The host that uses the most space loses its oldest bundle first, so it cannot displace the
+/// evidence of the others.
 pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, EvidenceError> {
     let mut bundles: Vec<(SystemTime, PathBuf, u64)> = Vec::new();
     let mut unfinished = Vec::new();
@@ -134,7 +154,7 @@ pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, Evid
         if name.ends_with(SUFFIX) {
             let metadata = fs::metadata(&path).map_err(at(&path))?;
             let modified = metadata.modified().map_err(at(&path))?;
-            bundles.push((modified, path, metadata.len()));
+            bundles.push((modified, path, disk_bytes(metadata.len())));
         } else if name.ends_with(".tmp") {
             unfinished.push(path);
         }
@@ -150,18 +170,28 @@ pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, Evid
             fs::remove_file(&path).map_err(at(&path))?;
         }
     }
-    let mut kept_bytes = 0_u64;
-    let mut gone = 0;
-    for (came, path, bytes) in bundles.iter().rev() {
-        kept_bytes = kept_bytes.saturating_add(*bytes);
+    let mut doomed = Vec::new();
+    // The bytes and the bundles of each host, newest first.
+    let mut shares: BTreeMap<_, (u64, Vec<(PathBuf, u64)>)> = BTreeMap::new();
+    for (came, path, bytes) in bundles.into_iter().rev() {
         // If the clock was set back, a bundle may be from the future. It has not expired.
-        let is_old = now.duration_since(*came).is_ok_and(|age| age > keep.age);
-        if is_old || kept_bytes > keep.bytes {
-            fs::remove_file(path).map_err(at(path))?;
-            gone += 1;
+        if now.duration_since(came).is_ok_and(|age| age > keep.age) {
+            doomed.push(path);
+        } else {
+            let (used, own) = shares.entry(taker_of(&path)).or_default();
+            *used += bytes;
+            own.push((path, bytes));
         }
     }
-    Ok(gone)
+    while shares.values().map(|(used, _)| used).sum::<u64>() > keep.bytes
+        && let Some((used, own)) = shares.values_mut().max_by_key(|(used, _)| *used)
+        && let Some((path, bytes)) = own.pop()
+    {
+        *used -= bytes;
+        doomed.push(path);
+    }
+    doomed.iter().try_for_each(|path| fs::remove_file(path).map_err(at(path)))?;
+    Ok(doomed.len())
 }
 
 #[cfg(test)]
@@ -170,6 +200,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     const INCIDENT: IncidentId = IncidentId(42);
+    const TAKER: PeerId = PeerId::from_random(1);
     const DAY: Duration = Duration::from_secs(86_400);
 
     #[test]
@@ -181,7 +212,7 @@ mod tests {
         assert!(bundle.bytes.len() * 100 < text.len(), "{} bytes", bundle.bytes.len());
         assert_eq!(bundle.hash, <[u8; 32]>::from(Sha256::digest(&bundle.bytes)));
         assert_eq!(read(&dir, INCIDENT, bundle.hash).unwrap(), None);
-        store(&dir, INCIDENT, &bundle).unwrap();
+        store(&dir, INCIDENT, TAKER, &bundle).unwrap();
         assert_eq!(read(&dir, INCIDENT, bundle.hash).unwrap().unwrap().text().unwrap(), text);
         assert_eq!(read(&dir, IncidentId(2), bundle.hash).unwrap(), None);
 
@@ -197,18 +228,18 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();
         let bundle = Bundle::pack("the truth").unwrap();
-        store(dir, INCIDENT, &bundle).unwrap();
+        store(dir, INCIDENT, TAKER, &bundle).unwrap();
         let mut bytes = bundle.bytes.clone();
         for place in 0..bytes.len() {
             bytes[place] ^= 1;
-            fs::write(path(dir, INCIDENT, bundle.hash), &bytes).unwrap();
+            fs::write(path(dir, INCIDENT, TAKER, bundle.hash), &bytes).unwrap();
             assert!(
                 matches!(read(dir, INCIDENT, bundle.hash), Err(EvidenceError::Changed { .. })),
                 "{place}"
             );
             bytes[place] ^= 1;
         }
-        fs::write(path(dir, INCIDENT, bundle.hash), &bytes[..bytes.len() / 2]).unwrap();
+        fs::write(path(dir, INCIDENT, TAKER, bundle.hash), &bytes[..bytes.len() / 2]).unwrap();
         assert!(matches!(read(dir, INCIDENT, bundle.hash), Err(EvidenceError::Changed { .. })));
 
         let bomb = zstd::stream::encode_all(io::repeat(b'x').take(1 << 30), LEVEL).unwrap();
@@ -231,9 +262,11 @@ mod tests {
         let mut bundles = Vec::new();
         for number in 1..=4_u32 {
             let bundle = Bundle::pack(&format!("bundle {number}")).unwrap();
-            store(dir, INCIDENT, &bundle).unwrap();
-            let file =
-                fs::File::options().write(true).open(path(dir, INCIDENT, bundle.hash)).unwrap();
+            store(dir, INCIDENT, TAKER, &bundle).unwrap();
+            let file = fs::File::options()
+                .write(true)
+                .open(path(dir, INCIDENT, TAKER, bundle.hash))
+                .unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + DAY * (90 + number)).unwrap();
             bundles.push(bundle);
         }
@@ -251,12 +284,12 @@ mod tests {
         assert!(!crashed.exists(), "files left by a crash are deleted");
         assert_eq!(prune(dir, keep(u64::MAX, DAY * 8), now).unwrap(), 1, "one is nine days old");
         assert_eq!(left(), [false, true, true, true]);
-        let two: u64 = bundles[2..].iter().map(|b| u64::try_from(b.bytes.len()).unwrap()).sum();
+        let two = 2 * BLOCK_BYTES;
         assert_eq!(prune(dir, keep(two, DAY * 30), now).unwrap(), 1);
         assert_eq!(left(), [false, false, true, true]);
-        remove(dir, |incident| incident != INCIDENT).unwrap();
+        remove(dir, |taker| taker != TAKER).unwrap();
         assert_eq!(left(), [false, false, true, true]);
-        remove(dir, |incident| incident == INCIDENT).unwrap();
+        remove(dir, |taker| taker == TAKER).unwrap();
         assert_eq!(left(), [false; 4]);
     }
 }
