@@ -21,7 +21,8 @@ use std::collections::BTreeMap;
 
 impl DocumentStore {
     pub fn canary(&self) -> Option<&Canary> {
-        self.revisions().last()?.bundle.bundle.canary.as_ref()
+        // A forged ledger can have a number twice. This is the revision that hosts verify.
+        self.revision_numbered(self.revision())?.bundle.bundle.canary.as_ref()
     }
 
     /// The newest revision that is for all hosts.
@@ -111,6 +112,9 @@ fn obstacle(
 ) -> Option<&'static str> {
     match new {
         None => Some("it is removed"),
+        Some(Document::Check(_)) if affects_groups(stable, &key.name) => {
+            Some("a ladder or a group check uses its results")
+        }
         Some(Document::Check(new)) => {
             stable.check(&key.name).into_iter().chain([new]).find_map(|check| {
                 if matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_)) {
@@ -126,4 +130,11 @@ fn obstacle(
         }
         Some(_) => Some("it is neither a check nor a runbook"),
     }
+}
+
+fn affects_groups(documents: &DocumentStore, check: &Name) -> bool {
+    documents.ladders().any(|ladder| ladder.level_of(check).is_some())
+        || documents
+            .checks()
+            .any(|other| matches!(&other.probe, Probe::Aggregate(group) if group.check == *check))
 }

@@ -47,7 +47,7 @@ impl Leader {
                 continue;
             }
             for check in checks {
-                let meant = context.ledger.library().check(check);
+                let meant = context.ledger.documents_for(peer).check(check);
                 let meant = meant.filter(|meant| meant.selector.fits(&member.labels));
                 let known = meant.zip(report.checks.get(check));
                 let trigger = known
