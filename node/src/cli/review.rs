@@ -4,7 +4,7 @@ use super::{
     arguments::ReviewOptions,
     format::{self, table},
     proposal_text,
-    session::{Operator, Session},
+    session::{self, Operator, Session},
     valid_documents,
 };
 use crate::control::{
@@ -48,6 +48,8 @@ pub(super) fn review(session: &Session, options: ReviewOptions) -> Result<(), Fa
     let mut answer = row(&mesh, &listed);
     let (OpenProposal { proposal, .. }, closed) = listed;
     closed.map_or(Ok(()), Err)?;
+    // The agent could invent a proposal in the name of a colleague.
+    session::verify(&mesh)?.check_proposers(&proposal)?;
     if let Some(reason) = options.reject {
         let action = Action::RejectProposal { proposal: id, reason };
         return session.order_and_say(options.key, action, "the proposal is rejected");
@@ -102,7 +104,9 @@ fn approve(session: &Session, operator: &Operator, mut proposal: Proposal) -> Re
         }
         Proposal::Trust(signed) => {
             operator.check_role(Role::Admin, &Scope::MESH)?;
-            let is_current = signed.document.continues == operator.verified.trust.next().continues;
+            let (proposed, next) = (&signed.document, operator.verified.trust.next());
+            let is_current = proposed.continues == next.continues
+                && proposed.trust.version == next.trust.version;
             (is_current, "approved: the trust document has changed".to_owned())
         }
         Proposal::Order(signed) => {

@@ -43,17 +43,21 @@ pub(super) struct Operator {
     pub(super) verified: Mesh,
 }
 
+/// A compromised agent can make up another mesh. But the real one refuses what is signed for it.
+pub(super) fn verify(mesh: &MeshView) -> Result<Mesh, Failure> {
+    let id = mesh.chain.mesh_id();
+    let trust = mesh.chain.clone().verify(&id).map_err(|error| {
+        let message =
+            format!("nothing was signed, because {error}: run this command on another host");
+        Failure::new(Exit::NotAllowed, message)
+    })?;
+    Ok(Mesh { id, trust, endorsed: mesh.endorsed.clone() })
+}
+
 impl Operator {
-    /// A compromised agent can make up another mesh. But the real one refuses what is signed for it.
     pub(super) fn new(key: Arc<OperatorKey>, mesh: MeshView) -> Result<Self, Failure> {
-        let id = mesh.chain.mesh_id();
-        let trust = mesh.chain.clone().verify(&id).map_err(|error| {
-            let message =
-                format!("nothing was signed, because {error}: run this command on another host");
-            Failure::new(Exit::NotAllowed, message)
-        })?;
-        let verified = Mesh { id, trust, endorsed: mesh.endorsed.clone() };
-        Ok(Self { key, mesh, mesh_id: id, verified })
+        let verified = verify(&mesh)?;
+        Ok(Self { key, mesh, mesh_id: verified.id, verified })
     }
 
     pub(super) fn trust(&self) -> &Trust {

@@ -51,10 +51,11 @@ impl Session {
         if missing == 0 {
             return self.ask(request);
         }
+        let role = change.risk().role().as_str();
         self.ask(Request::Propose { proposal: Box::new(change) })?;
         let signatures = if missing == 1 { "signature" } else { "signatures" };
         let message = format!(
-            "nothing has changed yet, because this needs {missing} more {signatures}: ask another operator to run\n  hearten review {id}"
+            "nothing has changed yet, because this needs {missing} more {signatures}: ask an {role} to run\n  hearten review {id}"
         );
         Err(Failure::new(Exit::Pending, message))
     }

@@ -140,7 +140,8 @@ impl Mesh {
         if valid < needed { Err(Refusal::NotSigned { valid, needed }) } else { Ok(()) }
     }
 
-    pub(super) fn check_proposers(&self, proposal: &Proposal) -> Result<(), Refusal> {
+    /// Checks that all signatures of a proposal are valid, and from current operators.
+    pub fn check_proposers(&self, proposal: &Proposal) -> Result<(), Refusal> {
         let is_ours = match proposal {
             Proposal::Documents(signed) => signed.bundle.mesh == self.id,
             Proposal::Order(signed) => signed.order.mesh == self.id,

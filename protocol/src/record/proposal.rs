@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     document::{bundle::SignedBundle, signatures::OperatorSignature},
-    types::operators::Trust,
+    types::operators::{Risk, Trust},
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -34,6 +34,14 @@ impl Proposal {
     /// A hash of the change. It is too long to forge, so reviewers sign exactly what they have read.
     pub fn id(&self) -> String {
         id_of(&self.signed_bytes())
+    }
+
+    pub const fn risk(&self) -> Risk {
+        match self {
+            Self::Documents(_) => Risk::Documents,
+            Self::Order(signed) => signed.order.action.risk(),
+            Self::Trust(_) => Risk::Trust,
+        }
     }
 
     /// The first signature is that of the proposer.

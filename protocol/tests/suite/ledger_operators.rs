@@ -174,3 +174,28 @@ fn host_cannot_apply_or_repeat_a_proposal_and_their_number_is_limited() {
         assert_eq!(refusal, Refusal::NotSigned { valid: 1, needed: 2 });
     }
 }
+
+#[test]
+fn thief_can_neither_block_a_proposal_nor_complete_a_withdrawn_one() {
+    let mut mesh = with_bob(Role::Admin, Scope::MESH, 2);
+    let mut removal = ordered(901, at(60_000), Action::RemovePeer { peer: id(3) });
+    let proposal = Proposal::Order(removal.clone());
+    let reject = Action::RejectProposal { proposal: proposal.id(), reason: "typo".to_owned() };
+    mesh.done(1, Record::Proposed { proposal: proposal.into() });
+    let same_nonce = order(1, Action::Freeze { reason: String::new() });
+    assert_eq!(mesh.refused(1, same_nonce).word(), "proposal-refused");
+    assert_eq!(mesh.refused(1, order(2, reject.clone())).word(), "forbidden");
+    mesh.order(reject).expect("its proposer");
+    removal.reviews.push(removal.order.clone().sign(&bob()).signature);
+    assert!(mesh.refused(1, Record::Ordered { order: removal }).to_string().contains("(typo)"));
+}
+
+#[test]
+fn author_cannot_outdate_the_proposal_that_removes_him() {
+    let mut mesh = with_bob(Role::Author, Scope::MESH, 1);
+    let mut next = mesh.ledger.next_trust().expect("a mesh");
+    next.trust.operators.remove(&name("bob"));
+    mesh.done(1, Record::Proposed { proposal: Proposal::Trust(next.sign(&operator())).into() });
+    let bundle = revision(&mesh, Terms::default(), "[limits]\nat_once = 7");
+    assert_eq!(mesh.refused(1, Record::DocumentsApplied { bundle }).word(), "forbidden");
+}

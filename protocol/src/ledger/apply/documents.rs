@@ -103,6 +103,14 @@ impl Ledger {
             return Err(Refusal::too_large("the documents' text", BUNDLE_BYTES_MAX));
         }
         mesh.check_documents(bundle)?;
+        self.check_not_closed(&bundle.bundle.signed_bytes(), context.at)?;
+        if let Some(alone) = bundle
+            .signatures
+            .first()
+            .filter(|first| bundle.signatures.iter().all(|one| one.key == first.key))
+        {
+            self.check_not_suspended(&alone.key, context.at)?;
+        }
         let (documents, changes) = self.check_revision(&bundle.bundle)?;
         let (number, files) = (bundle.bundle.revision, bundle.bundle.files_hash());
         self.complete_proposal(&bundle.bundle.signed_bytes());

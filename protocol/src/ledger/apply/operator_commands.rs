@@ -31,6 +31,8 @@ impl Ledger {
         if self.spent_orders.contains_key(&order.nonce) {
             return Err(Refusal::OrderSpent);
         }
+        self.check_not_closed(&order.signed_bytes(), context.at)?;
+        self.check_nonce_is_free(order)?;
         let signer = mesh.signer(signed.signature.key);
         if signer.is_browser && order.expires.since(context.at) > BROWSER_ORDER_LIFETIME {
             let why = "an action from a browser must expire within ten minutes".to_owned();

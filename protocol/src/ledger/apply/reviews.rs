@@ -7,7 +7,10 @@ use crate::{
         outcome::{Context, Effect, Outcome},
         proposals::{OpenProposal, PROPOSAL_LIFETIME, PROPOSALS_MAX},
     },
-    record::proposal::{Proposal, id_of},
+    record::{
+        operator_command::Order,
+        proposal::{Proposal, id_of},
+    },
     types::{
         operators::{Risk, Role, Scope},
         refusal::Refusal,
@@ -98,7 +101,7 @@ impl Ledger {
             Proposal::Order(signed) if signed.order.action.risk() == Risk::Stop => {
                 return refused("this order needs no review");
             }
-            Proposal::Order(_) => {}
+            Proposal::Order(signed) => self.check_nonce_is_free(&signed.order)?,
         }
         self.make_room(&id, open.by, at)?;
         self.proposals.insert(id, open);
@@ -127,12 +130,44 @@ impl Ledger {
             return refused("it doesn't exist: see `hearten review`");
         };
         // Otherwise, a thief could prevent that the stolen key is removed.
-        if matches!(open.proposal, Proposal::Trust(_)) && open.by != signer.key {
+        if open.proposal.risk() == Risk::Trust && open.by != signer.key {
             let why = "only its proposer can withdraw a change of trust: leave it unsigned, and it expires";
             return Err(Refusal::Forbidden { why: why.to_owned() });
         }
         open.rejected = Some((signer.name.clone(), reason));
         Ok(Effect::Done)
+    }
+
+    /// Refuses a change whose proposal was rejected or has expired. Anyone can copy its signatures.
+    pub(super) fn check_not_closed(
+        &self,
+        signed_bytes: &[u8],
+        at: Timestamp,
+    ) -> Result<(), Refusal> {
+        self.proposals.get(&id_of(signed_bytes)).map_or(Ok(()), |open| self.check_open(open, at))
+    }
+
+    /// Refuses an order that would use up the nonce of a proposed one.
+    pub(super) fn check_nonce_is_free(&self, order: &Order) -> Result<(), Refusal> {
+        let is_taken = self.proposals().any(|open| {
+            matches!(&open.proposal, Proposal::Order(other) if other.order.nonce == order.nonce && other.order != *order)
+        });
+        if is_taken { refused("another proposal has its nonce") } else { Ok(()) }
+    }
+
+    /// Refuses revisions of a key that an admin wants to revoke. Each of them would make the
+    /// revocation out of date.
+    pub(super) fn check_not_suspended(&self, key: &[u8; 32], at: Timestamp) -> Result<(), Refusal> {
+        let trust = self.mesh.as_ref().ok_or(Refusal::NotFounded)?.operators();
+        let revocation = self.proposals().find(|open| {
+            matches!(&open.proposal, Proposal::Trust(next) if next.document.trust.operator(key).is_none())
+                && trust.permits(&open.by, Role::Admin, &Scope::MESH)
+                && self.check_open(open, at).is_ok()
+        });
+        revocation.map_or(Ok(()), |open| {
+            let why = format!("an admin wants to revoke this key, so it can't sign documents: see `hearten review {}`", open.proposal.id());
+            Err(Refusal::Forbidden { why })
+        })
     }
 
     /// Forgets the proposal of a change that has been made.

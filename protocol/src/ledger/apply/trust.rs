@@ -92,6 +92,7 @@ impl Ledger {
                 return Err(Refusal::UnknownPeer { peer: peer.to_string() });
             }
         }
+        self.check_not_closed(&trust.document.signed_bytes(), self.last_at)?;
         let mut mesh = self.mesh.clone().ok_or(Refusal::NotFounded)?;
         if trust.document.epoch != mesh.trust.newest().epoch {
             return Err(Refusal::TrustRefused(TrustError::OtherEpoch));
