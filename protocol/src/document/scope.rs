@@ -1,7 +1,11 @@
 //! Which documents an author with a scope may change: those that can't affect any other host.
 
 use super::{Action, By, Condition, Document, On, Probe, Selector, Step};
-use crate::types::operators::Scope;
+use crate::types::{
+    document_key::{DocumentKey, DocumentKind},
+    operators::Scope,
+};
+use std::collections::BTreeMap;
 
 impl Selector {
     /// The smallest scope that certainly contains all matching hosts.
@@ -15,6 +19,24 @@ impl Selector {
 }
 
 impl Document {
+    /// Refuses a runbook for a group or a job. A host in the scope may only stand in for them.
+    pub(crate) fn check_trigger_scope(
+        &self,
+        scope: &Scope,
+        all: &BTreeMap<DocumentKey, Self>,
+    ) -> Result<(), &'static str> {
+        if *scope != Scope::MESH
+            && let Self::Runbook(runbook) = self
+            && let Some(name) = runbook.on.check().cloned()
+            && let Some(Self::Check(check)) =
+                all.get(&DocumentKey { kind: DocumentKind::Check, name })
+            && matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_))
+        {
+            return Err("its check is about a group or a job");
+        }
+        Ok(())
+    }
+
     /// Checks that this document affects only hosts in the scope.
     ///
     /// # Errors

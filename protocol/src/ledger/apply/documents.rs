@@ -80,7 +80,7 @@ impl Ledger {
             for document in
                 [stable, &self.library.documents, &documents].iter().filter_map(|all| all.get(key))
             {
-                document.check_scope(scope).map_err(|why| Refusal::Forbidden {
+                document.check_scope(scope).and_then(|()| document.check_trigger_scope(scope, &documents)).map_err(|why| Refusal::Forbidden {
                     why: format!(
                         "{key} is not limited to {scope}, because {why}: ask an author of the whole mesh to apply it"
                     ),

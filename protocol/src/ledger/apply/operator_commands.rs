@@ -61,9 +61,10 @@ impl Ledger {
             | Action::ApproveRequest { incident, .. }
             | Action::Deny { incident, .. }
             | Action::Acknowledge { incident } => {
-                // Ladders, storms, notifiers and votes concern more than one host.
+                // Ladders, groups, storms, notifiers and votes concern more than one host.
                 let about_host = self.incidents.all.get(incident).filter(|one| {
                     one.ladder().is_none()
+                        && crate::ledger::repair_rules::check_of_others(self, one).is_none()
                         && (one.plan.is_some()
                             || matches!(
                                 one.trigger,
