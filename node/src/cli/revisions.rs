@@ -11,7 +11,7 @@ use crate::control::{
     Exit, Failure, Query,
     views::{AppliedView, PreviewView, RollbackView, SCHEMA},
 };
-use protocol::document::bundle::Bundle;
+use protocol::{codec, document::bundle::Bundle, ledger::rollback_proof::RollbackProof};
 use serde_json::Value;
 
 pub(super) fn difference(answer: &Value) -> String {
@@ -47,6 +47,13 @@ pub(super) fn rollback(session: &Session, options: RollbackOptions) -> Result<()
     };
     if preview.revision != base {
         return Err(documents::overtaken(session, base, preview.revision));
+    }
+    let proof = data_encoding::HEXLOWER.decode(view.proof.as_bytes()).unwrap_or_default();
+    if !codec::decode::<RollbackProof>(&proof)
+        .is_ok_and(|proof| proof.proves(&operator.verified.trust, options.revision, &view.sources))
+    {
+        let message = "nothing was signed, because this host can't prove that these were the documents of that revision: run this command on another host";
+        return Err(Failure::new(Exit::NotAllowed, message));
     }
     // Show the changes before they are signed.
     format::message((lines(&view.documents) + "\n" + &touched).trim_end());

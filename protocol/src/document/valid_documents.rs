@@ -5,6 +5,7 @@
 //! signature is still valid. The list itself is not sent, because every host can compute it.
 
 use super::{
+    bundle::Bundle,
     diff::{Change, ChangeKind},
     signatures::{Endorsed, SignedRevision},
 };
@@ -46,6 +47,11 @@ impl ValidDocuments {
             revisions.entry(*revision).or_default().insert(key);
         }
         revisions
+    }
+
+    /// Whether this list refers to exactly these files.
+    pub fn names(&self, bundle: &Bundle) -> bool {
+        self.files.get(&bundle.revision) == Some(&bundle.files_hash())
     }
 
     /// The hash that operators sign. It does not depend on how this version encodes a document.

@@ -34,6 +34,7 @@ pub mod recent_repairs;
 pub mod record_limits;
 pub mod repair_rules;
 pub mod revisions;
+pub mod rollback_proof;
 pub mod statistics;
 pub mod step_facts;
 pub mod storm_brake;

@@ -214,7 +214,7 @@ impl TrustChain {
         self.later.iter().filter(move |signed| signed.document.trust.version > version)
     }
 
-    fn newest_first(&self) -> impl Iterator<Item = &TrustDocument> {
+    pub(crate) fn newest_first(&self) -> impl Iterator<Item = &TrustDocument> {
         self.later.iter().rev().chain([&self.first]).map(|signed| &*signed.document)
     }
 

@@ -108,3 +108,18 @@ fn document_change_lists_affected_hosts_and_open_incidents() {
     let none = touches(&key(DocumentKind::Check, "none"), &after);
     assert!(none.peers.is_empty() && none.incidents.is_empty());
 }
+
+#[test]
+fn agent_cannot_slip_a_command_into_a_rollback() {
+    let mut mesh = Mesh::ready(1);
+    mesh.documents("[[check]]\nname = 'web'\ncommand = 'true'").expect("valid");
+    let (library, chain) = (mesh.ledger.library(), &mesh.ledger.mesh().expect("a mesh").trust);
+    let (source, changes) = library.rollback(1).expect("it exists");
+    let proof = protocol::ledger::rollback_proof::RollbackProof::of(library, 1, &changes);
+    let mut sources = [source];
+    assert!(proof.proves(chain, 1, &sources) && !proof.proves(chain, 2, &sources));
+    sources[0].text = sources[0].text.replace("test -e", "rm -r");
+    assert!(!proof.proves(chain, 1, &sources));
+    sources[0].text = "[[remove]]\nkind = 'runbook'\nname = 'rescue'".to_owned();
+    assert!(!proof.proves(chain, 1, &sources));
+}

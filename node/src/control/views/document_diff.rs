@@ -3,8 +3,9 @@
 use super::SCHEMA;
 use protocol::{
     agent::Agent,
+    codec,
     document::{bundle::Source, diff::difference as changes, source_text::Written},
-    ledger::documents::DocumentStore,
+    ledger::{documents::DocumentStore, rollback_proof::RollbackProof},
     types::document_key::DocumentKey,
 };
 use serde::{Deserialize, Serialize};
@@ -26,6 +27,8 @@ pub struct RollbackView {
     pub sources: Vec<Source>,
     /// The differences, as for `hearten document diff`.
     pub documents: Vec<Value>,
+    /// A `RollbackProof` in hexadecimal, for the command line.
+    pub proof: String,
 }
 
 type Texts = BTreeMap<DocumentKey, Written>;
@@ -44,7 +47,9 @@ impl RollbackView {
         let (source, changes) = library.rollback(to)?;
         let sources = if changes.is_empty() { Vec::new() } else { vec![source] };
         let documents = between(library, revision, to)?;
-        Some(Self { schema: SCHEMA, revision, to, sources, documents })
+        let proof = data_encoding::HEXLOWER
+            .encode(&codec::encode(&RollbackProof::of(library, to, &changes)));
+        Some(Self { schema: SCHEMA, revision, to, sources, documents, proof })
     }
 }
 
