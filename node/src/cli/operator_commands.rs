@@ -149,10 +149,11 @@ pub(super) fn approval(row: &Value, reason: String) -> Result<(String, Action), 
         return Err(Failure::new(Exit::Conflict, message));
     }
     let [name, target] = ["step", "target"].map(|key| table::text(&next[key]));
+    let (runbook, host) = (read(&row["runbook"])?, read(&row["host"])?);
     let (step, until) = (read(&next["index"])?, read(&next["approve_until"])?);
     Ok((
         format!("\"{name}\" for {target}"),
-        Action::ApproveRequest { incident, step, until, reason },
+        Action::ApproveRequest { incident, runbook, host, step, until, reason },
     ))
 }
 

@@ -109,8 +109,8 @@ fn action(action: &Action, host: impl Fn(&PeerId) -> String) -> String {
         Action::Unfreeze => "allow repairs again, and release the storm brake".to_owned(),
         Action::Close { incident, reason } => format!("close {incident}: {reason}"),
         Action::Approve { incident } => format!("approve any step of {incident}"),
-        Action::ApproveRequest { incident, step, reason, .. } => format!(
-            "approve step {} of {incident}{}{reason}; see `hearten incident explain {incident}`",
+        Action::ApproveRequest { incident, runbook, host, step, reason, .. } => format!(
+            "approve step {} of runbook {runbook} for {host}{}{reason}; see `hearten incident explain {incident}`",
             step.saturating_add(1),
             if reason.is_empty() { "" } else { ": " }
         ),

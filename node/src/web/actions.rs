@@ -73,12 +73,21 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
         find_peer(agent, name).map(|(peer, _)| peer).ok_or_else(|| not_found("host", name))
     };
     Ok(match form.text("do") {
-        "approve" => Action::ApproveRequest {
-            incident: incident()?,
-            step: form.required("step", str::parse)?,
-            until: form.required("until", Timestamp::parse)?,
-            reason: String::new(),
-        },
+        "approve" => {
+            let (incident, ledger) = (incident()?, agent.ledger());
+            let known = ledger.incidents().get(&incident);
+            let known = known.and_then(|one| Some((one.plan.as_ref()?.name.clone(), one.peer)));
+            let (runbook, peer) =
+                known.ok_or_else(|| Failure::from(Refusal::NothingToApprove { incident }))?;
+            Action::ApproveRequest {
+                incident,
+                runbook,
+                host: ledger.roster().name(peer),
+                step: form.required("step", str::parse)?,
+                until: form.required("until", Timestamp::parse)?,
+                reason: String::new(),
+            }
+        }
         "deny" => Action::Deny { incident: incident()?, reason: reason()? },
         "acknowledge" => Action::Acknowledge { incident: incident()? },
         "close" => Action::Close { incident: incident()?, reason: reason()? },

@@ -15,7 +15,7 @@ use crate::{
     ledger::Ledger,
     record::{Entry, ProbeResult, Record},
     types::{
-        id::{IncidentId, Labels, PeerId},
+        id::{IncidentId, Labels, Name, PeerId},
         member::{Member, MemberStatus},
         peer_info::{PeerInfo, Trust},
         refusal::Refusal,
@@ -41,6 +41,8 @@ pub struct AgentContext {
     pub(crate) trust: Trust,
     /// The hosts that may vote, if this host has pinned a trust document. Simulations have none.
     pub(crate) may_vote: Option<BTreeSet<PeerId>>,
+    /// The browsers in the pinned trust document.
+    pub(crate) browsers: BTreeMap<Name, [u8; 32]>,
     pub(crate) policy: LocalPolicy,
     /// Only simulations share it between agents: see [`crate::agent::simulation`].
     pub(crate) ledger: Arc<Ledger>,

@@ -28,6 +28,7 @@ impl Agent {
             self.checks_of = None;
         }
         self.context.trust = trust.clone();
+        self.context.browsers.clone_from(&chain.newest().browsers);
         self.context.may_vote = Some(chain.voters().into_keys().collect());
         self.context.authorise_new_revisions();
     }

@@ -427,6 +427,8 @@ fn rules(
         return Err(misassigned("it is another host's"));
     }
     may_run(context, incident, attempt, now)?;
+    context.check_own_labels(incident)?;
+    context.check_approval(incident, attempt)?;
     // Without a work order, the voters are not asked. The report must name the real reason.
     context.work_order(incident, attempt)?;
     // An agent that has just started cannot judge the age of an assignment by time, because its

@@ -36,6 +36,7 @@ pub mod shared_replica;
 pub mod simulation;
 pub mod surgeon_script;
 pub mod voters;
+mod worker_checks;
 
 pub use delivery_error::{DeliveryError, RetryAfter};
 pub use input::{AgentConfig, Input, LocalPolicy, RaftStatus};
@@ -104,6 +105,7 @@ impl Agent {
             card,
             trust,
             may_vote: None,
+            browsers: BTreeMap::new(),
             policy,
             ledger: Arc::default(),
             clock: LogClock::default(),

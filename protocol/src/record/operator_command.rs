@@ -21,6 +21,7 @@ use crate::{
 };
 use ed25519_dalek::SigningKey;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The start of the signed bytes.
 pub(crate) const CONTEXT: &[u8] = b"hearten order 1\n";
@@ -83,6 +84,9 @@ pub enum Action {
     /// Like `Approve`, but only for the request that the person has seen.
     ApproveRequest {
         incident: IncidentId,
+        /// A forged ledger could give the ID of the incident to another runbook or host.
+        runbook: Name,
+        host: String,
         step: u32,
         until: Timestamp,
         /// It can be empty.
@@ -180,6 +184,17 @@ impl SignedOrder {
     /// Whether enough operators of the whole mesh have signed exactly this command.
     pub fn is_authorised(&self, trust: &Trust) -> bool {
         self.valid_signatures(trust, &Scope::MESH) >= trust.thresholds.of(self.order.action.risk())
+    }
+
+    /// Whether enough current approvers, or one of these browsers, have signed this order. Their
+    /// scopes were checked when it was given.
+    pub(crate) fn has_approvers(&self, trust: &Trust, browsers: &BTreeMap<Name, [u8; 32]>) -> bool {
+        let needed = trust.thresholds.actions;
+        let counts = |key: &[u8; 32]| {
+            trust.operator(key).is_some_and(|(_, one)| one.role >= Risk::Action.role())
+                || (needed == 1 && browsers.values().any(|known| known == key))
+        };
+        count_signers(self.signatures(), counts, &self.order.signed_bytes()) >= needed
     }
 
     /// Whether the signature is valid. The caller has to check whose key it is.

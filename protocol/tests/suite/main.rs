@@ -12,6 +12,7 @@ mod agent_checks;
 mod agent_confirmation;
 mod agent_endings;
 mod agent_fencing;
+mod agent_forged_ledger;
 mod agent_groups;
 mod agent_jobs;
 mod agent_ladders;

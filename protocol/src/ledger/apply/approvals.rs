@@ -10,7 +10,7 @@ use crate::{
         incident_store::IncidentStore,
         outcome::{Context, Effect, Outcome},
     },
-    record::{Position, Trigger},
+    record::{Position, Trigger, operator_command::SignedOrder, trust_document::TrustDocument},
     types::{
         id::{IncidentId, Name, PeerId},
         incident_state::IncidentState,
@@ -29,7 +29,7 @@ impl Incident {
             return None;
         }
         if let Some(approve) = &step.approve {
-            return (!self.approved.contains(&self.next_step_index)).then(|| approve.clone());
+            return (!self.approved.contains_key(&self.next_step_index)).then(|| approve.clone());
         }
         // A runbook in the mode `ask` asks only once per incident.
         let asks = plan.mode == Mode::Ask && self.approved.is_empty();
@@ -43,6 +43,7 @@ impl IncidentStore {
         context: &Context,
         id: IncidentId,
         operator: &Signer,
+        order: &SignedOrder,
     ) -> Outcome {
         let step = self.question(context, id, operator)?;
         let incident = self.still_open(id)?;
@@ -50,11 +51,20 @@ impl IncidentStore {
             incident.note(context.at, context.by, Fact::ApprovedInBrowser(operator.name.clone()));
             return Ok(Effect::Done);
         }
-        incident.approved.insert(step);
+        incident.approved.insert(step, order.clone());
         incident.asked = None;
         incident.held = None;
         incident.note(context.at, context.by, Fact::Approved(step, operator.name.clone()));
         Ok(Effect::Done)
+    }
+
+    /// Forgets the approvals of revoked keys. Workers would refuse them, so a person is asked again.
+    pub(in crate::ledger) fn revoke_approvals(&mut self, document: &TrustDocument) {
+        for incident in self.all.values_mut().filter(|incident| !incident.state.is_over()) {
+            incident
+                .approved
+                .retain(|_, order| order.has_approvers(&document.trust, &document.browsers));
+        }
     }
 
     pub(in crate::ledger) fn deny(

@@ -203,7 +203,7 @@ impl Ledger {
             not_before: None,
             all_steps_done: false,
             restarts: 0,
-            approved: BTreeSet::new(),
+            approved: Default::default(),
             asked: None,
         };
         incident.note(context.at, context.by, Fact::Opened);

@@ -123,16 +123,22 @@ impl Ledger {
                 let reason = bounded(reason)?;
                 self.close(context, *incident, &reason)
             }
-            Action::Approve { incident } => self.incidents.approve(context, *incident, operator),
-            Action::ApproveRequest { incident, step, until, reason } => {
+            Action::Approve { incident } => {
+                self.incidents.approve(context, *incident, operator, signed)
+            }
+            Action::ApproveRequest { incident, runbook, host, step, until, reason } => {
                 bounded(reason)?;
                 let seen = ApprovalRequest { step: *step, until: *until };
-                if self.incidents.known(*incident)?.asked != Some(seen) {
+                let known = self.incidents.known(*incident)?;
+                if known.asked != Some(seen)
+                    || known.plan.as_ref().is_none_or(|plan| plan.name != *runbook)
+                    || self.roster.name(known.peer) != *host
+                {
                     let why =
                         "this request is no longer open; look at the incident again".to_owned();
                     return Err(Refusal::WrongState { incident: *incident, why });
                 }
-                self.incidents.approve(context, *incident, operator)
+                self.incidents.approve(context, *incident, operator, signed)
             }
             Action::Deny { incident, reason } => {
                 let reason = bounded(reason)?;

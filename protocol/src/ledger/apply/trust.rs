@@ -114,6 +114,7 @@ impl Ledger {
             // A thief of the old key may have created tokens.
             self.tokens.retain(|_, token| token.order.is_authorised(operators));
         }
+        self.incidents.revoke_approvals(&trust.document);
         self.complete_proposal(&trust.document.signed_bytes());
         self.mesh = Some(mesh);
         Ok(Effect::Done)

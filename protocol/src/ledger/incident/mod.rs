@@ -10,7 +10,7 @@ pub use timeline::{
 
 use crate::{
     document::{By, OnUnknown, Runbook, Severity, Step},
-    record::{EvidenceSummary, Trigger},
+    record::{EvidenceSummary, Trigger, operator_command::SignedOrder},
     types::{
         id::{IncidentId, Labels, Name, PeerId},
         outcome::{Outcome, Part},
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// How many refused or lost attempts a step may have before the next step follows. Three: one for a
 /// temporary cause, and one to be sure.
@@ -68,8 +68,8 @@ pub struct Incident {
     pub all_steps_done: bool,
     /// How often the ladder was started again.
     pub restarts: u32,
-    /// The indexes of the steps that a person approved.
-    pub approved: BTreeSet<u32>,
+    /// The approvals by the indexes of their steps. Workers verify them.
+    pub approved: BTreeMap<u32, SignedOrder>,
     pub asked: Option<ApprovalRequest>,
 }
 

@@ -1,0 +1,77 @@
+//! What a worker verifies itself, although the ledger has checked it already.
+//!
+//! A compromised leader can send the same forged snapshot to all hosts, and the voters then confirm
+//! anything in it. It still can't forge a signature, or the configuration of the worker.
+
+use super::context::AgentContext;
+use crate::{
+    document::{Document, Mode},
+    ledger::{
+        documents::DocumentStore,
+        incident::{Attempt, Incident},
+    },
+    record::operator_command::{Action, SignedOrder},
+    types::{outcome::Part, refusal::Refusal},
+};
+use std::collections::BTreeMap;
+
+impl AgentContext {
+    /// Checks that a runbook for this host matches the labels in its own files and signed documents.
+    pub(super) fn check_own_labels(&self, incident: &Incident) -> Result<(), Refusal> {
+        let Some(plan) = incident.plan.as_ref().filter(|_| incident.peer == self.card.id) else {
+            return Ok(());
+        };
+        let current = self.authorised.get(&self.ledger.library().revision()).into_iter().flatten();
+        let own = current.filter(|one| {
+            matches!(one, Document::Mesh(_))
+                || matches!(one, Document::Host(host) if host.name == self.card.name)
+        });
+        let mut signed = DocumentStore::default();
+        signed.set(own.map(|one| (one.key(), one.clone())).collect());
+        if plan.selector.fits(&signed.labels_of(&self.card)) {
+            return Ok(());
+        }
+        Err(Refusal::Misassigned {
+            why: "the runbook is not for the labels of this host".to_owned(),
+        })
+    }
+
+    /// Checks the signatures of the approval, if the step needs one.
+    pub(super) fn check_approval(
+        &self,
+        incident: &Incident,
+        attempt: &Attempt,
+    ) -> Result<(), Refusal> {
+        let plan = incident.plan.as_ref().ok_or(Refusal::NoRunbook)?;
+        let rule = incident.step(attempt.step).and_then(|step| step.approve.as_ref());
+        if attempt.part != Part::Act || (rule.is_none() && plan.mode != Mode::Ask) {
+            return Ok(());
+        }
+        let affected = if incident.peer == self.card.id {
+            self.card.name.to_string()
+        } else {
+            self.ledger.roster().name(incident.peer)
+        };
+        let is_for_this = |signed: &SignedOrder| {
+            if let Action::ApproveRequest { incident: id, runbook, host, step, .. } =
+                &signed.order.action
+            {
+                (*id, runbook, host) == (incident.id, &plan.name, &affected)
+                    && (rule.is_none() || *step == attempt.step)
+            } else {
+                signed.order.action == Action::Approve { incident: incident.id }
+            }
+        };
+        let none = BTreeMap::new();
+        let browsers =
+            if rule.is_some_and(|rule| rule.command_line) { &none } else { &self.browsers };
+        if incident
+            .approved
+            .values()
+            .any(|one| is_for_this(one) && one.has_approvers(&self.trust, browsers))
+        {
+            return Ok(());
+        }
+        Err(Refusal::Misassigned { why: "no approver has signed this step".to_owned() })
+    }
+}
