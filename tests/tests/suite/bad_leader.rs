@@ -267,6 +267,12 @@ fn elected_attacker_can_only_assign_valid_steps_to_the_right_hosts() -> Result<(
     // A valid step runs on the right host. It has applied all of the above before.
     let outcome = impostor.write(assigned(clean, victim)?)?;
     ensure!(outcome == Ok(Effect::Done), "{outcome:?}");
+    // A second host at the same time would exceed the limits.
+    let Ok(Effect::Opened(second)) = impostor.write(opened(impostor.me, "disk")?)? else {
+        anyhow::bail!("no second incident");
+    };
+    let refusal = refused(assigned(second, impostor.me)?)?;
+    ensure!(["blast-radius", "share"].contains(&refusal.word()), "{refusal}");
     let id = clean.to_string();
     mesh.incident(target, "the valid step succeeds", |incident| {
         incident["id"] == *id && incident["attempts"][0]["outcome"] == "succeeded"

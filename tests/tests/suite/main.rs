@@ -21,6 +21,7 @@ mod crowds;
 mod demo;
 mod doctor;
 mod documents;
+mod eavesdropper;
 mod evidence;
 mod evidence_theft;
 mod fence;
