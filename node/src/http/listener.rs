@@ -4,13 +4,13 @@
 //! the others. hyper itself answers invalid requests and too long headers, with status 400 or 431.
 
 use super::{
-    client::Origin,
+    client::{Origin, Sender},
     client_quota::{ClientQuota, QuotaExceeded},
     error::ApiError,
     local_user::UserLookup,
+    state::Shared,
     tls::Tls,
 };
-use crate::daemon::context::Daemon;
 use axum::{
     Extension, Router,
     http::{StatusCode, header},
@@ -30,6 +30,10 @@ use tokio_rustls::TlsAcceptor;
 
 const CONNECTIONS_MAX: usize = 512;
 
+/// How many of them other local users than root and `http_users` can have together. With rootless
+/// containers, one person has thousands of user IDs.
+const UNLISTED_MAX: usize = 384;
+
 /// How long a TLS handshake may take, and then the headers of a request.
 const HEADERS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -44,11 +48,12 @@ pub(super) async fn serve(
     listener: TcpListener,
     mut tls: Option<Tls>,
     router: Router,
-    daemon: &Daemon,
+    shared: &Shared,
 ) {
-    let stop = &daemon.stop;
+    let stop = &shared.daemon.stop;
     let lookup = listener.local_addr().map_or(UserLookup::Proc, UserLookup::for_listener);
     let connections = ClientQuota::new(CONNECTIONS_MAX);
+    let unlisted = ClientQuota::new(UNLISTED_MAX);
     let refused = Arc::new(Semaphore::new(REFUSED_MAX));
     loop {
         let accepted = tokio::select! {
@@ -65,7 +70,10 @@ pub(super) async fn serve(
         };
         let tls = tls.as_mut().map(Tls::acceptor);
         let from = Origin { address: from.ip(), user: lookup.user(&stream).await };
-        match connections.take(&from.sender(), 1) {
+        let sender = from.sender();
+        let is_unlisted = matches!(sender, Sender::User(user) if !user.is_some_and(|user| shared.door.is_listed(user)));
+        let quotas = is_unlisted.then_some(&unlisted).into_iter().chain([&connections]);
+        match quotas.map(|quota| quota.take(&sender, 1)).collect::<Result<Vec<_>, _>>() {
             Ok(share) => {
                 let router = router.clone().layer(Extension(from));
                 let stop = stop.clone();
@@ -75,7 +83,7 @@ pub(super) async fn serve(
                 }));
             }
             Err(why) => {
-                daemon.reject("http", &why.client.to_string(), "too many connections");
+                shared.daemon.reject("http", &why.client.to_string(), "too many connections");
                 let Ok(permit) = Arc::clone(&refused).try_acquire_owned() else { continue };
                 let serving = serve_connection(stream, tls, refusal(&why));
                 drop(tokio::spawn(async move {

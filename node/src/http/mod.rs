@@ -126,7 +126,7 @@ pub(crate) async fn serve(
         ))
         .method_not_allowed_fallback(error::no_such_method)
         .with_state(Arc::clone(&shared));
-    listener::serve(listener, tls, router, &shared.daemon).await;
+    listener::serve(listener, tls, router, &shared).await;
 }
 
 async fn counters(State(shared): State<Arc<Shared>>) -> Json<serde_json::Value> {

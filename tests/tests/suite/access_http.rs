@@ -125,11 +125,12 @@ fn unprivileged_user_can_neither_send_nor_read_nor_block_others() -> Result<()> 
     })?;
     mesh[0].signal("CONT")?;
 
-    // Each slow connection has its own address. There are more than the server accepts in total.
-    let _slow = run_as(NOBODY, NOBODY, || {
-        let connect = |[high, low]: [u8; 2]| connect_from([127, 1, high, low], port);
-        (0..520).map(u16::to_be_bytes).map(connect).collect::<Result<Vec<_>>>()
-    })?;
+    // Each slow connection has its own address and user. There are more than the server accepts.
+    let connect = |number: u16| {
+        let [high, low] = number.to_be_bytes();
+        run_as(10_000 + u32::from(number), NOBODY, || connect_from([127, 1, high, low], port))
+    };
+    let _slow = (0..520).map(connect).collect::<Result<Vec<_>>>()?;
     let (status, answer) =
         run_as(LISTED_USER, NOBODY, || post(port, "/api/v2/alerts", alert.as_bytes()))?;
     ensure!(status == 200, "the slow connections block another user: {answer}");

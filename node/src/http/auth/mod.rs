@@ -128,6 +128,10 @@ impl Authenticator {
         Ok(AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() })
     }
 
+    pub(super) fn is_listed(&self, user: u32) -> bool {
+        self.users.iter().any(|(_, id)| *id == Some(user))
+    }
+
     /// Without tokens, a browser has the rights of its user. So other host names are rejected.
     pub(super) fn check_host(&self, caller: &Caller) -> Result<(), ApiError> {
         if self.tokens.is_none() && self.address.ip().is_loopback() {
@@ -236,8 +240,8 @@ impl Authenticator {
             }
             None => {
                 is_for_loopback(&caller.headers)?;
-                let is_listed = |user| self.users.iter().any(|(_, id)| *id == Some(user));
-                if !caller.from.user.is_some_and(|user| is_privileged(user) || is_listed(user)) {
+                if !caller.from.user.is_some_and(|user| is_privileged(user) || self.is_listed(user))
+                {
                     let why = format!(
                         "{} may not use this address without a token: add the user to `http_users` in hearten.toml, or set `intake_tokens`",
                         caller.sender()
