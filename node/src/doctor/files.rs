@@ -26,7 +26,10 @@ pub(crate) fn permissions(data: &Path, config: Option<&Config>) -> Vec<Finding> 
         own.into_iter().chain(named).map(|path| (path, OTHERS_USE, "read or change", "go-rwx"));
     let public = [data_dir::config_path(data), data_dir::trust_path(data)]
         .map(|path| (path, OTHERS_WRITE, "change", "go-w"));
-    let owner = data.metadata().map_or(0, |folder| folder.uid());
+    // The agent creates its socket. While it is down, root is assumed unless nothing points to root.
+    let user_of = |path: &Path| path.metadata().ok().map(|file| file.uid());
+    let assumed = user_of(data).min(user_of(&data_dir::host_key_path(data)));
+    let owner = user_of(&data_dir::control_path(data)).or(assumed).unwrap_or(0);
     for (path, forbidden, verb, change) in private.chain(public) {
         // Missing files are optional, or are reported by the area that reads them.
         let Ok(file) = path.metadata() else { continue };
@@ -38,7 +41,7 @@ pub(crate) fn permissions(data: &Path, config: Option<&Config>) -> Vec<Finding> 
         let is_readable_from_root = file.uid() == 0 && mode & 0o004 != 0;
         if file.uid() != owner && !is_readable_from_root {
             let summary = format!(
-                "{shown} belongs to user {}, but the data directory to user {owner}",
+                "{shown} belongs to user {}, but the agent runs as user {owner}",
                 file.uid()
             );
             findings.push(Area::Permissions.problem(summary, format!("chown {owner} {shown}")));

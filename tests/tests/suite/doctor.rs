@@ -61,6 +61,11 @@ fn suggested_commands_correct_permissions_and_an_expired_certificate() -> Result
             .output()?;
         ensure!(ran.status.success(), "{command}: {ran:?}");
     }
+    if rustix::process::geteuid().is_root() {
+        std::os::unix::fs::chown(&host.data, Some(1_000), None)?;
+        ensure!(problems(host, &["belongs to user 1000"])?[0].starts_with("chown 0 "));
+        std::os::unix::fs::chown(&host.data, Some(0), None)?;
+    }
     problems(host, &[]).map(drop)
 }
 
