@@ -15,10 +15,13 @@ use protocol::{
     },
 };
 use serde::Serialize;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// How long a voter waits for entries that the caller already has.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
+
+/// Asks for the whole chain of a voter.
+const NEWEST: u64 = u64::MAX;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
@@ -26,7 +29,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct VoterView {
     pub(super) name: String,
-    key: Hex<[u8; 32]>,
+    pub(super) key: Hex<[u8; 32]>,
     pub(super) checkpoint: Option<Checkpoint>,
     pub(super) disagrees: bool,
 }
@@ -39,14 +42,31 @@ impl VoterView {
 
 /// Signs the chain as it was when the Raft log had this index.
 pub(crate) async fn sign(daemon: &Daemon, index: u64) -> Checkpoint {
-    let mut applied = daemon.applied.subscribe();
-    if daemon.agent().ledger().position().index < index {
-        // After this time, the checkpoint covers fewer entries.
-        drop(tokio::time::timeout(CATCH_UP_WITHIN, applied.wait_for(|at| *at >= index)).await);
+    if index != NEWEST {
+        catch_up(daemon, index).await;
     }
     let head = daemon.agent().ledger().changes().head_at(index);
     let bytes = Checkpoint::signed_bytes(&daemon.trust.chain().mesh_id(), head);
     Checkpoint { head, signature: Hex(daemon.key.sign(&bytes)) }
+}
+
+/// Waits a moment until the log is applied up to this index. The caller then uses what is there.
+async fn catch_up(daemon: &Daemon, index: u64) {
+    let mut applied = daemon.applied.subscribe();
+    if daemon.agent().ledger().position().index < index {
+        drop(tokio::time::timeout(CATCH_UP_WITHIN, applied.wait_for(|at| *at >= index)).await);
+    }
+}
+
+/// How many entries each voter has, by its key. Gives this host a moment to receive them. The voter
+/// that this host follows could withhold the end of the log.
+pub(super) async fn lengths(daemon: &Daemon) -> BTreeMap<[u8; 32], u64> {
+    let asking = daemon.trust.chain().voters().into_iter().map(|(voter, key)| async move {
+        let head = fetch(daemon, voter, NEWEST).await?.head;
+        catch_up(daemon, head.index).await;
+        Some((key, head.number))
+    });
+    futures::future::join_all(asking).await.into_iter().flatten().collect()
 }
 
 pub(super) async fn ask(

@@ -15,13 +15,16 @@ use crate::{
 };
 use futures::StreamExt;
 use protocol::{
-    audit::rejections::Rejection,
+    audit::rejections::{Rejection, TEXT_BYTES_MAX},
     ledger::changes::Change,
     types::{hash_chain::Head, id::IncidentId, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 /// The maximum number of entries in each list. The files have all of them.
 pub const LIMIT_MAX: u16 = 1_000;
@@ -39,6 +42,8 @@ pub struct Filter {
     pub limit: u16,
 }
 
+type ByHost = BTreeMap<String, VecDeque<Rejection>>;
+
 impl Filter {
     fn covers(&self, at: Timestamp) -> bool {
         at >= self.since && self.until.is_none_or(|until| at <= until)
@@ -50,6 +55,20 @@ impl Filter {
             && self.host.as_ref().is_none_or(|host| change.host == *host)
             && self.operator.as_ref().is_none_or(has_signed)
             && self.incident.is_none_or(|id| change.subject == id.to_string())
+    }
+
+    /// Adds the answer of a host. The hosts share the limit, so that none can displace the others.
+    fn merge(&self, by_host: &mut ByHost, host: String, list: Vec<Rejection>) {
+        let is_short = |one: &Rejection| {
+            [&one.kind, &one.caller, &one.reason].iter().all(|text| text.len() <= TEXT_BYTES_MAX)
+        };
+        let valid = list.iter().filter(|one| self.covers(one.at) && is_short(one));
+        by_host.insert(host, valid.take(LIMIT_MAX.into()).cloned().collect());
+        let total: usize = by_host.values().map(VecDeque::len).sum();
+        for _ in usize::from(self.limit.min(LIMIT_MAX))..total {
+            by_host.values_mut().max_by_key(|list| list.len()).and_then(VecDeque::pop_front);
+        }
+        by_host.values_mut().for_each(VecDeque::shrink_to_fit);
     }
 
     fn keep_newest<T>(&self, list: &mut VecDeque<T>) {
@@ -123,17 +142,20 @@ async fn all_rejections(daemon: &Daemon, filter: &Filter, warnings: &mut Vec<Str
         };
         (host.name, answer)
     });
-    let (mut asking, mut newest) = (asking.buffer_unordered(ASKED_AT_ONCE), VecDeque::new());
+    let (mut asking, mut by_host) = (asking.buffer_unordered(ASKED_AT_ONCE), ByHost::new());
     while let Some((host, answer)) = asking.next().await {
         if let Ok(PeerResponse::AuditRejections(list)) = answer {
-            newest.extend(list.into_iter().take(LIMIT_MAX.into()).map(|one| (host.clone(), one)));
-            newest.make_contiguous().sort_by_key(|(_, one)| one.at);
-            filter.keep_newest(&mut newest);
+            filter.merge(&mut by_host, host, list);
         } else {
             let why = answer.err().unwrap_or_else(|| "it sent an unexpected answer".to_owned());
             warnings.push(format!("the rejections of {host} are not shown: {why}"));
         }
     }
+    let mut newest: Vec<_> = by_host
+        .iter()
+        .flat_map(|(host, list)| list.iter().map(move |one| (host.as_str(), one)))
+        .collect();
+    newest.sort_by_key(|(_, one)| one.at);
     let rows = newest.into_iter().map(|(host, rejection)| {
         let mut row = json!(rejection);
         row["host"] = host.into();
@@ -162,4 +184,21 @@ pub(crate) async fn rejections(daemon: &Daemon, filter: Filter) -> Result<PeerRe
         Ok(PeerResponse::AuditRejections(newest.into()))
     });
     reading.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_host_cannot_displace_the_rejections_of_another() {
+        let at = |millis| {
+            let [kind, caller, reason] = ["http", "10.0.0.9", "no token"].map(str::to_owned);
+            Rejection { at: Timestamp::from_millis(millis), count: 1, kind, caller, reason }
+        };
+        let (filter, mut by_host) = (Filter { limit: 10, ..Filter::default() }, ByHost::new());
+        filter.merge(&mut by_host, "honest".to_owned(), vec![at(1); 3]);
+        filter.merge(&mut by_host, "liar".to_owned(), vec![at(9); 1_000]);
+        assert_eq!((by_host["honest"].len(), by_host["liar"].len()), (3, 7));
+    }
 }

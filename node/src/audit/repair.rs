@@ -12,12 +12,13 @@ use crate::{
     control::{Answer, Failure, views::SCHEMA},
     daemon::context::Daemon,
     durable_file,
+    host::filesystems,
 };
 use protocol::{
     ledger::changes::Changes,
     types::{hash_chain::Head, id::PeerId},
 };
-use std::{fs::File, time::Duration};
+use std::{fs::File, io, time::Duration};
 
 /// The new file, until it is complete.
 const PARTIAL: &str = "actions.partial";
@@ -156,6 +157,14 @@ async fn copy_from(
     known: [Head; 2],
 ) -> Result<bool, Failure> {
     remove_partial(daemon).await?;
+    // Invented entries are only noticed at the end, so they must not fill the disk. The file needs
+    // about twice as many bytes as the memory.
+    let folder = daemon.audit.folder.clone();
+    let space = daemon
+        .audit
+        .blocking(move || filesystems::space(&folder).map_err(io::Error::other))
+        .await?;
+    let mut room = usize::try_from(space.available_bytes / 8).unwrap_or(usize::MAX);
     let in_ledger = changes.after(0).next().map_or(0, |oldest| oldest.number);
     let (mut head, mut offset, mut contains) = (Head::default(), 0, true);
     while head != changes.head() {
@@ -184,6 +193,10 @@ async fn copy_from(
             if !link.follows(head) || !link.is_intact() {
                 return Err(broken(head));
             }
+            let rest = room.checked_sub(link.entry.size_bytes());
+            room = rest.ok_or_else(|| {
+                Failure::unavailable("its log is too large for the free disk space")
+            })?;
             head = link.head();
             contains &= known.iter().all(|one| one.number != head.number || *one == head);
         }

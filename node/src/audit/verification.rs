@@ -23,6 +23,7 @@ use std::io;
 
 pub(crate) async fn verify(daemon: &Daemon) -> Answer {
     let audit = &daemon.audit;
+    let lengths = checkpoints::lengths(daemon).await;
     writer::write_actions(daemon).await?;
     writer::write_rejections(daemon).await?;
     repair::fill_gap(daemon).await?;
@@ -39,11 +40,19 @@ pub(crate) async fn verify(daemon: &Daemon) -> Answer {
     let mesh = daemon.trust.chain().mesh_id();
     let in_actions = audit.blocking(move || check_actions(reader, check, mesh)).await?;
     let conflict = audit.with_archive(|archive| Ok(archive.state.conflict.clone())).await?;
+    let own = state.actions.number;
+    let is_behind = lengths.values().filter(|length| **length > own).count() * 2 > voters.len();
+    let behind =
+        is_behind.then(|| format!("most voters have entries after {own} that this host lacks"));
     let problems = conflict
         .into_iter()
+        .chain(behind)
         .chain(in_actions.iter().map(|problem| format!("{ACTIONS}: {problem}")))
         .chain(in_rejections.iter().map(|problem| format!("{}: {problem}", REJECTIONS[1])));
-    let confirming = voters.iter().filter(|voter| voter.confirms(state.actions)).count();
+    let complete = voters
+        .iter()
+        .filter(|voter| lengths.get(&voter.key.0).is_some_and(|length| *length <= own));
+    let confirming = complete.filter(|voter| voter.confirms(state.actions)).count();
     Ok(serde_json::json!({
         "schema": SCHEMA,
         "actions": state.actions.number,

@@ -60,7 +60,13 @@ pub(super) async fn write_actions(daemon: &Daemon) -> Result<(), Failure> {
     let (queued, changes, index) = {
         let agent = daemon.agent();
         let ledger = agent.ledger();
-        (daemon.audit.take_actions(), ledger.changes().clone(), ledger.position().index)
+        // A ledger that knows this start is newer than everything that was written before.
+        let is_current = ledger
+            .roster()
+            .member(daemon.me)
+            .is_some_and(|own| own.card.run.id == agent.card().run.id);
+        let index = if is_current { u64::MAX } else { ledger.position().index };
+        (daemon.audit.take_actions(), ledger.changes().clone(), index)
     };
     daemon.audit.with_archive(move |archive| archive.append_actions(&queued, &changes, index)).await
 }

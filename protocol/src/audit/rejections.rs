@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 const ENTRIES_PER_KIND: usize = 16;
 
 /// The maximum length of a text, which an attacker may have chosen.
-const TEXT_BYTES_MAX: usize = 160;
+pub const TEXT_BYTES_MAX: usize = 160;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -114,3 +114,21 @@ fn checkpoint_is_valid_for_one_voter_mesh_and_chain() {
     let head = Head { hash: Hex([0; 32]), ..head };
     assert!(!Checkpoint { head, signature }.is_signed_by(&[1; 32], voter));
 }
+
+#[test]
+fn signature_proves_no_repetition_and_no_change_that_was_only_proposed() {
+    let mut mesh = Mesh::ready(3);
+    mesh.order(freeze("storm")).expect("accepted");
+    let mut all = entries(&mesh);
+    for entry in &all[1..] {
+        let twice = [all.as_slice(), std::slice::from_ref(entry)].concat();
+        assert!(check(&twice).is_err(), "{entry:?}");
+    }
+    let mut proposed = next_revision(&mesh.ledger, "[limits]").bundle;
+    proposed.terms.needs_review = true;
+    let mut forged = Change { kind: ChangeKind::Apply, ..all[0].clone() };
+    (forged.subject, forged.signed.0) = (proposed.revision.to_string(), proposed.signed_bytes());
+    forged.signatures[0].signature.0 = operator().sign(&forged.signed.0).to_vec();
+    all.push(forged);
+    assert_eq!(check(&all), Err("too few operators with the right role have signed it"));
+}

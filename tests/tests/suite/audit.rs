@@ -112,7 +112,15 @@ fn changed_missing_and_reordered_entries_are_found_and_repaired() -> Result<()> 
     let aside = PathBuf::from(repaired["old_files"].as_str().context("a folder")?);
     ensure!(fs::read_to_string(aside.join("actions.jsonl"))? == forged);
     ensure!(fs::read_to_string(file(host))? == real);
-    host.ok(&["audit", "verify"]).map(drop)
+    host.ok(&["audit", "verify"])?;
+
+    // A real entry is repeated at the end, as if the ledger had not reached it yet.
+    host.stop()?;
+    let last: Link<Change> = serde_json::from_str(lines[3])?;
+    let repeated = serde_json::to_string(&Link::after(last.head(), u64::MAX, last.entry))?;
+    fs::write(file(host), format!("{real}{repeated}\n"))?;
+    host.start()?;
+    until("it is noticed", || has_problem(host, "contradicts its entries up to 5").ok())
 }
 
 #[test]
@@ -197,6 +205,7 @@ fn compromised_voter_cannot_rewrite_the_log_unnoticed() -> Result<()> {
     until("the honest voters answer", || {
         has_problem(&mesh[absent], "voter h1 has signed ANOTHER log").ok()
     })?;
+    has_problem(&mesh[absent], "that this host lacks")?;
     mesh[absent].refused(&["audit", "repair"], 6, &["nothing was changed"])?;
     mesh[0].ok(&["audit", "verify"]).map(drop)
 }
