@@ -11,7 +11,7 @@ use serde::{
 };
 use std::iter;
 
-/// A value in which numbers are 1, texts are `x`, lists are empty and enums have their first variant.
+/// A value in which numbers are 1, texts are `a`, lists are empty and enums have their first variant.
 pub fn sample<T: DeserializeOwned>() -> Result<T, Error> {
     T::deserialize(Sample(None))
 }
@@ -51,8 +51,8 @@ impl<'de> Deserializer<'de> for Sample {
         visitor;
         deserialize_any() => visitor.visit_u8(1),
         deserialize_bool() => visitor.visit_bool(false),
-        deserialize_str() => visitor.visit_str("x"),
-        deserialize_string() => visitor.visit_str("x"),
+        deserialize_str() => visitor.visit_str("a"),
+        deserialize_string() => visitor.visit_str("a"),
         deserialize_unit() => visitor.visit_unit(),
         deserialize_option() => visitor.visit_none(),
         deserialize_seq() => visitor.visit_seq(list(0)),
