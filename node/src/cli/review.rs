@@ -105,7 +105,9 @@ fn approve(session: &Session, operator: &Operator, mut proposal: Proposal) -> Re
         Proposal::Trust(signed) => {
             operator.check_role(Role::Admin, &Scope::MESH)?;
             let (proposed, next) = (&signed.document, operator.verified.trust.next());
+            // Only `hearten recover` may sign a new epoch, because hosts discard their logs for it.
             let is_current = proposed.continues == next.continues
+                && proposed.epoch == next.epoch
                 && proposed.trust.version == next.trust.version;
             (is_current, "approved: the trust document has changed".to_owned())
         }

@@ -10,6 +10,7 @@ use protocol::{
         Record,
         epoch::EpochId,
         operator_command::Action,
+        proposal::Proposal,
         trust_document::{TrustChain, TrustDocument, TrustError},
     },
     types::{incident_state::IncidentState, outcome::Outcome, refusal::Refusal},
@@ -49,6 +50,8 @@ fn open_incidents_run_no_further_step_after_a_recovery() {
 fn log_record_cannot_change_the_epoch() {
     let mut mesh = Mesh::of(3);
     let trust = in_epoch(&chain(&mesh), 7).sign(&operator());
+    let proposal = Box::new(Proposal::Trust(trust.clone()));
+    assert!(mesh.refused(1, Record::Proposed { proposal }).to_string().contains("epoch"));
     let refusal = mesh.refused(1, Record::TrustChanged { trust });
     assert_eq!(refusal, Refusal::TrustRefused(TrustError::OtherEpoch));
 }

@@ -97,6 +97,14 @@ impl Ledger {
         }
         match proposal {
             Proposal::Documents(signed) => drop(self.check_revision(&signed.bundle)?),
+            Proposal::Trust(signed)
+                if self
+                    .mesh
+                    .as_ref()
+                    .is_some_and(|mesh| mesh.trust.newest().epoch != signed.document.epoch) =>
+            {
+                return refused("only `hearten recover` can start an epoch");
+            }
             Proposal::Trust(signed) => signed.document.validate().map_err(Refusal::TrustRefused)?,
             Proposal::Order(signed) if signed.order.action.risk() == Risk::Stop => {
                 return refused("this order needs no review");
