@@ -31,12 +31,26 @@ use std::{
 /// them, and only accepts a newer one.
 const VERSIONS_SKIPPED: u64 = 10_000;
 
+/// The time that another host reports counts up to this much after that of this host.
+const CLOCKS_DIFFER_BY: Duration = Duration::from_secs(10);
+
 /// How long the agent may take to restart.
 const BACK_WITHIN: Duration = Duration::from_secs(60);
 
 pub(super) fn recover(session: &Session, options: RecoverOptions) -> Result<(), Failure> {
     format::message("asking all hosts which data they have");
-    let survey: Survey = session.ask_for(Request::RecoverySurvey)?;
+    let mut survey: Survey = session.ask_for(Request::RecoverySurvey)?;
+    for name in &options.ignore {
+        let host =
+            survey.hosts.iter_mut().find(|host| host.name == *name && host.id != survey.host);
+        let unknown = || Failure::not_found(format!("no other host is called {name}"));
+        host.ok_or_else(unknown)?.report = None;
+    }
+    if !survey.own.trust.may_vote(survey.host) {
+        format::message(
+            "warning: this host had no vote; a recovery here gives it control of the mesh",
+        );
+    }
     format::show(options.shown, &view(&survey), describe)?;
     if let Some(objection) = objection(&survey).filter(|_| !options.force) {
         return Err(Failure::new(Exit::Conflict, objection));
@@ -107,14 +121,14 @@ fn objection(survey: &Survey) -> Option<String> {
     }
     if let Some((name, _)) = answers().find(|(_, report)| report.activity.has_quorum) {
         return Some(format!(
-            "{name} still sees a quorum, so the mesh needs no recovery: add --force to start a new epoch anyway"
+            "{name} still sees a quorum, so the mesh needs no recovery: if that is wrong, add --ignore {name}; to discard a working epoch, add --force"
         ));
     }
     let age = |report: &EpochReport| (report.position.term, report.position.index);
     let (name, newest) = answers().max_by_key(|(_, report)| age(report))?;
     (age(newest) > age(own)).then(|| {
         format!(
-            "{name} has newer data: run this command there, or add --force to discard that data"
+            "{name} has newer data: run this command there if you trust that host like a voter, or add --ignore {name}"
         )
     })
 }
@@ -128,6 +142,7 @@ fn next_trust(survey: &Survey, force: bool) -> TrustDocument {
     let own = &survey.own.trust;
     let mut next = own.next();
     let last_at = survey.reports().map(|report| report.activity.last_at).fold(survey.now, Ord::max);
+    let last_at = last_at.min(survey.now.plus(CLOCKS_DIFFER_BY));
     let end = if force { EpochEnd::Discarded } else { EpochEnd::Lost(last_at) };
     let ended = survey.reports().map(epoch_of).chain(survey.conflicts.iter().copied());
     next.epoch.replaces.extend(ended.map(|epoch| (epoch, end)));

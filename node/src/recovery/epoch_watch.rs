@@ -83,6 +83,8 @@ pub(super) async fn ask(daemon: &Daemon, peer: PeerId) -> Option<EpochReport> {
 async fn meet(daemon: &Daemon, peer: PeerId, other: EpochReport) {
     let EpochReport { mut trust, activity, .. } = report(daemon);
     let epoch = &other.trust.newest().epoch;
+    let mesh = trust.mesh_id();
+    let was_voter = || other.trust.clone().verify(&mesh).is_ok_and(|chain| chain.may_vote(peer));
     match trust.newest().epoch.meet(activity, epoch, other.activity) {
         Meeting::Stay => drop(daemon.epochs.conflicts().remove(&peer)),
         Meeting::Join if trust.learn(&other.trust).is_ok() && trust.newest().epoch == *epoch => {
@@ -98,6 +100,9 @@ async fn meet(daemon: &Daemon, peer: PeerId, other: EpochReport) {
                 tracing::error!(%error, "could not join the new epoch; will try again");
             }
         }
+        // Otherwise, any member could stop all repairs by claiming that an old epoch goes on.
+        Meeting::Conflict
+            if trust.newest().epoch.replaces.contains_key(&epoch.id) && !was_voter() => {}
         Meeting::Join | Meeting::Conflict => {
             if daemon.epochs.conflicts().insert(peer, epoch.id).is_none() {
                 tracing::error!(%peer, epoch = %epoch.id, "a host works in another epoch; repairs stop");

@@ -102,6 +102,7 @@ fn mesh_without_a_quorum_is_recovered_and_the_other_hosts_rejoin() -> Result<()>
     without_quorum(&site.mesh[3])?;
     site.restore(0)?;
     site.mesh[0].refused(&["recover", "--yes"], 5, &["has newer data"])?;
+    site.mesh[0].ok(&["recover", "--ignore", "h3", "--ignore", "h4"])?;
     let plan = site.mesh[2].json(&["recover"])?;
     assert_eq!((&plan["revision"], &plan["hosts"][1]["answers"]), (&2.into(), &false.into()));
     let host_key = site.mesh[2].data.join("host.key");

@@ -30,6 +30,9 @@ pub struct RecoverOptions {
     /// Discard the data of other hosts, even if it is newer or they have a quorum.
     #[arg(long)]
     pub force: bool,
+    /// Treat this host as if it did not answer, because you don't trust it. Can be repeated.
+    #[arg(long, value_name = "HOST")]
+    pub ignore: Vec<String>,
     #[command(flatten)]
     pub key: KeyOption,
     /// The key of another admin, if several signatures are required. Can be repeated.
