@@ -9,7 +9,7 @@ use std::{io, path::Path, sync::Arc, time::Duration};
 const AGAIN: Duration = Duration::from_secs(30);
 
 /// Loads a value. Returns the default if there is none, or if it cannot be read.
-pub(super) fn load<T: Default + DeserializeOwned>(data: &Path, name: &str) -> T {
+pub(crate) fn load<T: Default + DeserializeOwned>(data: &Path, name: &str) -> T {
     let path = data.join(name);
     let problem = match durable_file::read_if_present(&path) {
         Ok(None) => return T::default(),

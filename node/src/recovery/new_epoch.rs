@@ -1,11 +1,14 @@
 //! The agent's part of `hearten recover`: asks all hosts what they have, and starts the epoch that
 //! admins have signed.
 
-use super::{epoch_watch, switch::Switch};
+use super::{
+    epoch_watch,
+    switch::{OLD_LEDGER, Switch},
+};
 use crate::{
     cluster::messages::EpochReport,
     control::{Exit, Failure},
-    daemon::context::Daemon,
+    daemon::{context::Daemon, saved_state},
     net::{Contact, Contacts},
 };
 use protocol::{
@@ -56,9 +59,13 @@ pub(crate) async fn survey(daemon: &Daemon) -> Result<(Survey, Ledger), Failure>
     let stored = daemon.consensus.ledger_with_pending().await;
     let stored = stored.map_err(|error| Failure::unavailable(error.to_string()))?;
     let followed = daemon.agent().ledger().clone();
-    let ledger = std::cmp::max_by_key(stored, followed, |ledger| {
+    let mut ledger = std::cmp::max_by_key(stored, followed, |ledger| {
         (ledger.position().term, ledger.position().index)
     });
+    if ledger.mesh().is_none() {
+        // The first voter of this epoch was lost before it sent its data.
+        ledger = saved_state::load(&daemon.data, OLD_LEDGER);
+    }
     let Some(mesh) = ledger.mesh().filter(|_| ledger.roster().member(daemon.me).is_some()) else {
         return Err(Failure::not_found(
             "this host has no data of the mesh: use another host, or `hearten restore FILE`",

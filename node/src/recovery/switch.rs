@@ -16,6 +16,9 @@ use std::{fs, path::Path};
 
 const FILE: &str = "recovery";
 
+/// The ledger from before this host joined its epoch. A host without a vote has no other copy.
+pub(super) const OLD_LEDGER: &str = "replica.old";
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Switch {
     pub(super) trust: TrustChain,
@@ -45,6 +48,11 @@ pub(crate) fn finish(data: &Path, me: PeerId) -> anyhow::Result<()> {
     let moved_to = consensus::quarantine(&store)?;
     if let Some(ledger) = &ledger {
         consensus::bootstrap(&store, me, ledger)?;
+    } else {
+        let old: Ledger = saved_state::load(data, replica_cache::LEDGER);
+        if old.mesh().is_some() {
+            saved_state::save(data, OLD_LEDGER, &old).map_err(SetupError::file(data))?;
+        }
     }
     let revision = ledger.as_ref().map_or(epoch.revision, |ledger| ledger.library().revision());
     mesh_memory::reset(data, revision)

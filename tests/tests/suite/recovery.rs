@@ -115,6 +115,7 @@ fn mesh_without_a_quorum_is_recovered_and_the_other_hosts_rejoin() -> Result<()>
     for host in &site.mesh.hosts {
         status(host, "it has rejoined", |s| s["epoch"] != "initial" && s["revision"] == 2)?;
     }
+    assert!(site.mesh[3].data.join("replica.old").exists());
     site.signed(2, &["host", "promote", "h2"])?;
     site.mesh.settled()?;
     site.signed(2, &["unfreeze"])?;
