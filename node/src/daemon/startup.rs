@@ -349,7 +349,7 @@ async fn assemble(
         raft_is_open,
         starts,
         outdated: watch::Sender::default(),
-        epochs: Default::default(),
+        epochs: super::other_epochs::OtherEpochs::load(data, net.epoch()),
         stranger: Arc::default(),
         last_loop_at: AtomicU64::new(0),
         troubles: kafka::problem::Troubles::default(),

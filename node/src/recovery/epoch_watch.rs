@@ -54,6 +54,7 @@ fn missing(daemon: &Daemon) -> Vec<PeerId> {
 
 /// Asks the hosts that may be in another epoch, and acts on their answers.
 pub(crate) async fn ask_suspects(daemon: &Daemon) {
+    update_alarm(daemon);
     let suspects = std::mem::take(&mut *daemon.epochs.suspects());
     let asking = suspects.into_iter().map(|peer| async move {
         if let Some(report) = ask(daemon, peer).await {
@@ -83,10 +84,12 @@ pub(super) async fn ask(daemon: &Daemon, peer: PeerId) -> Option<EpochReport> {
 async fn meet(daemon: &Daemon, peer: PeerId, other: EpochReport) {
     let EpochReport { mut trust, activity, .. } = report(daemon);
     let epoch = &other.trust.newest().epoch;
+    let set_conflict =
+        |with| daemon.epochs.set_conflict(&daemon.data, daemon.net().epoch(), peer, with);
     let mesh = trust.mesh_id();
     let was_voter = || other.trust.clone().verify(&mesh).is_ok_and(|chain| chain.may_vote(peer));
     match trust.newest().epoch.meet(activity, epoch, other.activity) {
-        Meeting::Stay => drop(daemon.epochs.conflicts().remove(&peer)),
+        Meeting::Stay => set_conflict(None),
         Meeting::Join if trust.learn(&other.trust).is_ok() && trust.newest().epoch == *epoch => {
             let (voters, mut contacts) = (trust.voters(), other.voters);
             // A host can only change its own address.
@@ -103,11 +106,7 @@ async fn meet(daemon: &Daemon, peer: PeerId, other: EpochReport) {
         // Otherwise, any member could stop all repairs by claiming that an old epoch goes on.
         Meeting::Conflict
             if trust.newest().epoch.replaces.contains_key(&epoch.id) && !was_voter() => {}
-        Meeting::Join | Meeting::Conflict => {
-            if daemon.epochs.conflicts().insert(peer, epoch.id).is_none() {
-                tracing::error!(%peer, epoch = %epoch.id, "a host works in another epoch; repairs stop");
-            }
-        }
+        Meeting::Join | Meeting::Conflict => set_conflict(Some(epoch.id)),
     }
 }
 

@@ -180,6 +180,12 @@ fn two_epochs_stop_repairs_and_notify_until_an_admin_chooses_one() -> Result<()>
         .incident(0, "on hold", |one| one["runbook"] == "mend" && one["state"] == "waiting")?;
     assert_eq!(site.executions(), "");
 
+    // A restart does not end the conflict, even if the other side is silent.
+    site.mesh.hosts[1..].iter_mut().try_for_each(Host::kill)?;
+    site.mesh.hosts[1].start()?;
+    status(&site.mesh[1], "it remembers", |status| status["alarms"]["two-epochs"].is_string())?;
+    site.mesh.hosts[2].start()?;
+
     site.mesh[0].refused(&["recover", "--yes"], 5, &["two epochs"])?;
     site.signed(0, &["recover", "--yes", "--force"])?;
     site.mesh.settled()?;
