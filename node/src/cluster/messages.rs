@@ -7,6 +7,7 @@ use crate::{
 use protocol::{
     agent::Assignment,
     audit::{checkpoint::Checkpoint, rejections::Rejection},
+    document::signatures::Endorsed,
     ledger::{changes::Change, outcome::Outcome},
     record::{
         Entry, Position, ProbeResult, epoch::EpochActivity,
@@ -122,6 +123,7 @@ pub enum PeerResponse {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct EpochReport {
     pub trust: TrustChain,
+    pub endorsed: Endorsed,
     pub activity: EpochActivity,
     /// The end of its log.
     pub position: Position,

@@ -150,6 +150,7 @@ pub(crate) fn report(daemon: &Daemon) -> EpochReport {
     EpochReport {
         activity: EpochActivity { has_quorum, last_at: ledger.last_at() },
         position,
+        endorsed: ledger.mesh().map(|mesh| mesh.endorsed.clone()).unwrap_or_default(),
         revision: ledger.library().revision(),
         voters: voters.chain([(daemon.me, Contact::from(agent.card()))]).collect(),
         trust,

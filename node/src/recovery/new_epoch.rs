@@ -129,6 +129,7 @@ pub(crate) async fn start(daemon: &Daemon, signed: SignedTrust) -> Result<(), Fa
     let recovery = Recovery {
         trust: trust.clone(),
         reached: Position { index: highest(|at| at.index), term: highest(|at| at.term) },
+        endorsed: survey.reports().map(|report| report.endorsed.clone()).collect(),
         at: survey.now,
         host: daemon.me,
         reason: format!("the mesh was recovered with the data of {}", ledger.last_at()),

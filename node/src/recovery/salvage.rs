@@ -69,6 +69,7 @@ fn salvage(
         ledger.recover(Recovery {
             trust: trust.clone(),
             reached,
+            endorsed: Vec::new(),
             at: Clock::start().wall(),
             host: me,
             reason: format!("the damaged store was salvaged up to {last_at}"),

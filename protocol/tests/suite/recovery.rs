@@ -34,7 +34,7 @@ fn open_incidents_run_no_further_step_after_a_recovery() {
     mesh.assign(running, 2);
     let (trust, reached, at) = (chain(&mesh), mesh.ledger.position(), mesh.ledger.last_at());
     let reason = "records were lost".to_owned();
-    mesh.ledger.recover(Recovery { trust, reached, at, host: id(1), reason });
+    mesh.ledger.recover(Recovery { trust, endorsed: Vec::new(), reached, at, host: id(1), reason });
     assert!(mesh.ledger.frozen().is_some() && mesh.ledger.tokens().is_empty());
     assert!(mesh.ledger.position().index > reached.index + 999_999, "new incident numbers");
     assert_eq!(mesh.incident(running).attempts[0].outcome(), Some(Outcome::Unknown));

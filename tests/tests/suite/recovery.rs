@@ -160,6 +160,23 @@ fn step_that_ran_after_the_backup_does_not_run_again() -> Result<()> {
 
 #[test]
 #[ignore = "slow"]
+fn backup_does_not_bring_back_a_replaced_key() -> Result<()> {
+    let mut site = Site::new(2)?;
+    site.with_backup(0, "backup")?;
+    site.signed(1, &["operator", "rotate", &site.file("new")])?;
+    site.lose_disk(0)?;
+    site.restore(0)?;
+    assert!(site.signed(0, &["recover", "--yes", "--force"]).is_err());
+    fs::rename(site.file("new"), site.file("key"))?;
+    site.signed(0, &["recover", "--yes", "--force"])?;
+    site.signed(0, &["unfreeze"])?;
+    // The old key has signed the runbook.
+    fs::write(site.file("h2.broken"), "")?;
+    site.repaired("h2")
+}
+
+#[test]
+#[ignore = "slow"]
 fn two_epochs_stop_repairs_and_notify_until_an_admin_chooses_one() -> Result<()> {
     let mut site = Site::new(3)?;
     site.mesh.hosts[..2].iter_mut().try_for_each(Host::kill)?;

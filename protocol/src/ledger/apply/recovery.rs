@@ -6,6 +6,7 @@
 
 use super::incident_lifecycle::tell_people;
 use crate::{
+    document::signatures::Endorsed,
     ledger::{
         Freeze, Ledger,
         changes::ChangeKind,
@@ -31,6 +32,8 @@ const SKIPPED: Position = Position { index: 1_000_000, term: 1_000 };
 pub struct Recovery {
     /// The newest trust document. It may start a new epoch.
     pub trust: TrustChain,
+    /// The lists of endorsed revisions that hosts have. The trust document names the valid one.
+    pub endorsed: Vec<Endorsed>,
     /// The highest index and term that any host is known to have reached.
     pub reached: Position,
     pub at: Timestamp,
@@ -43,7 +46,7 @@ pub struct Recovery {
 impl Ledger {
     /// Turns this ledger into the first state of a new Raft group.
     pub fn recover(&mut self, recovery: Recovery) {
-        let Recovery { trust, reached, at, host, reason } = recovery;
+        let Recovery { trust, endorsed, reached, at, host, reason } = recovery;
         let after = |number: u64, gap: u64| (number + gap).next_multiple_of(gap);
         self.position = Position {
             index: after(reached.index.max(self.position.index), SKIPPED.index),
@@ -56,8 +59,14 @@ impl Ledger {
         for version in trust.after(0) {
             self.catch_up(&context, version, &reason);
         }
-        // They may be used up.
+        if let Some(mesh) = &mut self.mesh
+            && let Some(valid) = endorsed.iter().find(|one| one.hash() == mesh.operators().endorsed)
+        {
+            mesh.endorsed.clone_from(valid);
+        }
+        // They may be used up or rejected.
         self.tokens.clear();
+        self.proposals.clear();
         let repairs = self.open_incidents().filter(|incident| {
             incident.plan.is_some() && incident.state != IncidentState::HandedOver
         });
