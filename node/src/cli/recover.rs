@@ -23,6 +23,7 @@ use protocol::record::{
 };
 use serde_json::{Value, json};
 use std::{
+    collections::BTreeSet,
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -145,7 +146,7 @@ fn next_trust(survey: &Survey, force: bool) -> TrustDocument {
     let last_at = last_at.min(survey.now.plus(CLOCKS_DIFFER_BY));
     let end = if force { EpochEnd::Discarded } else { EpochEnd::Lost(last_at) };
     let ended = survey.reports().map(epoch_of).chain(survey.conflicts.iter().copied());
-    next.epoch.replaces.extend(ended.map(|epoch| (epoch, end)));
+    next.epoch.replaces.extend(BTreeSet::from_iter(ended).into_iter().map(|epoch| (epoch, end)));
     next.epoch.id = EpochId(rand::random_range(1..=u64::MAX));
     next.epoch.started_by = Some(survey.host);
     next.epoch.revision = survey.own.revision;

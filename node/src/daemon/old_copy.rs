@@ -112,7 +112,7 @@ fn hear(daemon: &Daemon, from: PeerId, answer: Result<Vec<u8>, NetError>) -> boo
     if epoch.id != daemon.net().epoch() {
         daemon.epochs.suspect(from);
         // Only a later epoch can know more about this host.
-        if !epoch.replaces.contains_key(&daemon.net().epoch()) {
+        if !epoch.follows(daemon.net().epoch()) {
             return false;
         }
     }

@@ -73,7 +73,7 @@ pub(super) async fn ask(daemon: &Daemon, peer: PeerId) -> Option<EpochReport> {
     let Ok(PeerResponse::Epoch(report)) = codec::decode(&answer) else { return None };
     let trust = daemon.trust.chain();
     let (own, other) = (&trust.newest().epoch, &report.trust.newest().epoch);
-    let is_known = own.id == other.id || own.replaces.contains_key(&other.id);
+    let is_known = own.id == other.id || own.follows(other.id);
     if !is_known && !trust.believes(&report.trust) {
         tracing::warn!(%peer, epoch = %other.id, "ignored an epoch that the current admins have not signed");
         return None;
@@ -104,8 +104,7 @@ async fn meet(daemon: &Daemon, peer: PeerId, other: EpochReport) {
             }
         }
         // Otherwise, any member could stop all repairs by claiming that an old epoch goes on.
-        Meeting::Conflict
-            if trust.newest().epoch.replaces.contains_key(&epoch.id) && !was_voter() => {}
+        Meeting::Conflict if trust.newest().epoch.follows(epoch.id) && !was_voter() => {}
         Meeting::Join | Meeting::Conflict => set_conflict(Some(epoch.id)),
     }
 }

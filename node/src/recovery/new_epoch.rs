@@ -116,7 +116,7 @@ pub(crate) async fn start(daemon: &Daemon, signed: SignedTrust) -> Result<(), Fa
     let epoch = &trust.newest().epoch;
     // Two hosts must never start the same epoch.
     if epoch.started_by != Some(daemon.me)
-        || !epoch.replaces.contains_key(&daemon.net().epoch())
+        || !epoch.follows(daemon.net().epoch())
         || epoch.revision != survey.own.revision
     {
         let message = "the new epoch was signed for other data: run `hearten recover` again";

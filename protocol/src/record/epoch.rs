@@ -6,29 +6,14 @@
 
 use crate::types::{id::PeerId, time::Timestamp};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt};
+use std::fmt;
 
 /// Random, so that two recoveries from the same data differ. 0 until the first recovery.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
 pub struct EpochId(pub u64);
 
 impl EpochId {
     pub const FIRST: Self = Self(0);
-}
-
-// It is a key in JSON objects, and keys are strings.
-impl From<EpochId> for String {
-    fn from(id: EpochId) -> Self {
-        format!("{:x}", id.0)
-    }
-}
-
-impl TryFrom<String> for EpochId {
-    type Error = std::num::ParseIntError;
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        u64::from_str_radix(&text, 16).map(Self)
-    }
 }
 
 impl fmt::Display for EpochId {
@@ -44,8 +29,8 @@ pub struct Epoch {
     pub started_by: Option<PeerId>,
     /// The revision of the documents at its start. Hosts forget that they have seen newer ones.
     pub revision: u64,
-    /// All earlier epochs.
-    pub replaces: BTreeMap<EpochId, EpochEnd>,
+    /// All earlier epochs, oldest first.
+    pub replaces: Vec<(EpochId, EpochEnd)>,
 }
 
 /// What the admins knew about an epoch when they replaced it.
@@ -88,10 +73,19 @@ impl Epoch {
         }
     }
 
+    /// Whether this epoch comes after another one.
+    pub fn follows(&self, old: EpochId) -> bool {
+        self.end_of(old).is_some()
+    }
+
+    fn end_of(&self, old: EpochId) -> Option<EpochEnd> {
+        self.replaces.iter().rfind(|(id, _)| *id == old).map(|(_, end)| *end)
+    }
+
     fn has_ended(&self, old: EpochId, activity: EpochActivity) -> bool {
-        match self.replaces.get(&old) {
+        match self.end_of(old) {
             Some(EpochEnd::Discarded) => true,
-            Some(EpochEnd::Lost(at)) => !activity.has_quorum && activity.last_at <= *at,
+            Some(EpochEnd::Lost(at)) => !activity.has_quorum && activity.last_at <= at,
             None => false,
         }
     }
