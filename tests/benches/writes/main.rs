@@ -52,8 +52,9 @@ fn main() -> Result<()> {
             rounds[ROUNDS / 2]
         });
         for (name, Round { per_second, median, p99 }) in [("etcd", theirs), ("hearten", ours)] {
+            let [median, p99] = [median, p99].map(|time| time.as_secs_f64() * 1e3);
             let ratio = per_second / theirs.per_second;
-            println!("{clients:7}  {name:8}{per_second:9.0}{median:11.2?}{p99:11.2?}{ratio:7.2}");
+            println!("{clients:7}  {name:8}{per_second:9.0}{median:8.2} ms{p99:8.2} ms{ratio:7.2}");
         }
     }
     Ok(())
