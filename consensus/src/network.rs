@@ -7,6 +7,10 @@
 //!
 //! An answer can therefore be older than openraft assumes, by at most `election_min`.
 //! [`GroupStatus`](crate::GroupStatus) allows for this.
+//!
+//! After each commit, openraft sends a call that only contains the commit index, and the next entry
+//! waits for its answer. During a burst of writes, this call is postponed and gets the previous answer.
+//! Usually, the next entry then makes it unnecessary.
 
 use crate::{
     raft_types::{Group, LogId, Member, Vote},
@@ -37,7 +41,13 @@ use std::{
     },
     time::Duration,
 };
-use tokio::task::JoinHandle;
+use tokio::{task::JoinHandle, time::Instant};
+
+/// Entries that a member confirms within this time after each other are a burst.
+const BURST_WITHIN: Duration = Duration::from_millis(5);
+
+/// How long a new commit index waits for the next entry of a burst.
+const POSTPONED_FOR: Duration = Duration::from_millis(1);
 
 type Failure<E> = RPCError<u64, Member, RaftError<u64, E>>;
 
@@ -58,7 +68,14 @@ impl RaftNetworkFactory<Group> for Lines {
     type Network = PeerConnection;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> PeerConnection {
-        PeerConnection { lines: self.clone(), to: RaftId(target), peer: node.peer, attempt: None }
+        PeerConnection {
+            lines: self.clone(),
+            to: RaftId(target),
+            peer: node.peer,
+            attempt: None,
+            confirmed: None,
+            postponed: None,
+        }
     }
 }
 
@@ -67,6 +84,29 @@ pub(crate) struct PeerConnection {
     to: RaftId,
     peer: PeerId,
     attempt: Option<Attempt>,
+    confirmed: Option<Confirmed>,
+    /// Nothing waits for its answer. If it fails, the next heartbeat carries the commit index.
+    postponed: Option<Attempt>,
+}
+
+/// The last entries that the member has confirmed.
+#[derive(Clone, Copy)]
+struct Confirmed {
+    said: Said,
+    at: Instant,
+    is_burst: bool,
+}
+
+impl Confirmed {
+    fn is_recent(self) -> bool {
+        self.at.elapsed() < BURST_WITHIN
+    }
+
+    /// Whether this is also the answer to a call without entries.
+    fn answers(self, call: Said) -> bool {
+        let repeated = Said { vote: self.said.vote, after: self.said.last, last: None };
+        self.is_burst && self.is_recent() && call == repeated
+    }
 }
 
 /// Identifies an attempt to replicate. Two attempts with equal values get the same answer.
@@ -157,7 +197,19 @@ impl RaftNetwork<Group> for PeerConnection {
             }
             let (wire, peer) = (Arc::clone(&self.lines.wire), self.peer);
             let patience = self.lines.patience;
-            let answer = tokio::spawn(async move { wire.call(peer, request, patience).await });
+            let is_postponed = self.confirmed.is_some_and(|confirmed| confirmed.answers(said));
+            let answer = tokio::spawn(async move {
+                if is_postponed {
+                    tokio::time::sleep(POSTPONED_FOR).await;
+                }
+                wire.call(peer, request, patience).await
+            });
+            // The new call has a commit index that is at least as high.
+            drop(self.postponed.take());
+            if is_postponed {
+                self.postponed = Some(Attempt { said, answer });
+                return Ok(AppendEntriesResponse::Success);
+            }
             self.attempt = Some(Attempt { said, answer });
         }
         // openraft drops this future when it gives up. The attempt itself stays in `self`.
@@ -166,7 +218,15 @@ impl RaftNetwork<Group> for PeerConnection {
         self.attempt = None;
         let answer = answer.unwrap_or_else(|error| Err(WireError::Unreachable(error.to_string())));
         match answer.and_then(|answer| read(&answer)).map_err(|error| failure(&error))? {
-            Reply::Append(response) => Ok(response),
+            Reply::Append(response) => {
+                if !response.is_success() {
+                    self.confirmed = None;
+                } else if entries > 0 {
+                    let is_burst = self.confirmed.is_some_and(Confirmed::is_recent);
+                    self.confirmed = Some(Confirmed { said, at: Instant::now(), is_burst });
+                }
+                Ok(response)
+            }
             Reply::Vote(_)
             | Reply::Snapshot(_)
             | Reply::Mismatch(_)
@@ -212,5 +272,48 @@ impl RaftNetwork<Group> for PeerConnection {
 
     fn backoff(&self) -> Backoff {
         Backoff::new(iter::repeat(self.lines.pause))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raft_types::LogEntry;
+    use openraft::{CommittedLeaderId, EntryPayload};
+    use std::sync::atomic::AtomicU32;
+
+    /// A member that accepts all calls, and counts them.
+    #[derive(Default)]
+    struct Follower(AtomicU32);
+
+    #[async_trait::async_trait]
+    impl Wire for Follower {
+        async fn call(&self, _: PeerId, _: Vec<u8>, _: Duration) -> Result<Vec<u8>, WireError> {
+            self.0.fetch_add(1, Ordering::Relaxed);
+            Ok(codec::encode(&Reply::Append(AppendEntriesResponse::Success)))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn burst_needs_one_call_per_entry_and_its_last_commit_index_arrives() {
+        let (follower, second) = (Arc::new(Follower::default()), Duration::from_secs(1));
+        let (wire, hushed) = (follower.clone(), Arc::default());
+        let mut lines = Lines { me: RaftId(1), wire, patience: second, pause: second, hushed };
+        let mut connection = lines.new_client(2, &Member::default()).await;
+        let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
+        let mut send = async |after, entries| {
+            let (vote, after) = (Vote::new_committed(1, 1), Some(id(after)));
+            let call =
+                AppendEntriesRequest { vote, prev_log_id: after, entries, leader_commit: after };
+            connection.append_entries(call, RPCOption::new(second)).await.unwrap();
+            follower.0.load(Ordering::Relaxed)
+        };
+        for index in 1..=10 {
+            let entry = LogEntry { log_id: id(index), payload: EntryPayload::Blank };
+            send(index - 1, vec![entry]).await;
+            assert_eq!(u64::from(send(index, Vec::new()).await), index + 1);
+        }
+        tokio::time::sleep(second).await;
+        assert_eq!(send(10, Vec::new()).await, 13, "the postponed call, and a real heartbeat");
     }
 }
