@@ -122,6 +122,10 @@ impl Ledger {
         id: IncidentId,
         given: &Assignment,
     ) -> Outcome {
+        if self.incidents.known(id)?.state == IncidentState::HandedOver {
+            let why = "it was handed over to a person".to_owned();
+            return Err(Refusal::WrongState { incident: id, why });
+        }
         let with_limits = !fault_injection::is_active(InjectedBug::LimitsOfTheLeaderAlone);
         let step = self.may_assign(id, given.worker, context.by, context.at, with_limits)?;
         let reboots = step.reboot && given.part == Part::Act;
