@@ -244,6 +244,7 @@ fn only_voter_salvages_its_damaged_store() -> Result<()> {
     assert!(!damage("FORMAT", Vec::clear)?);
     assert!(damage("wal", Vec::clear)?, "records may be lost, so repairs must be frozen");
     site.notified("may be lost")?;
+    assert!(!fs::read_to_string(site.mesh[0].log())?.contains("AddLearner"), "its old store");
     site.signed(0, &["unfreeze"])?;
     fs::write(site.file("h1.broken"), "")?;
     site.repaired("h1")

@@ -73,6 +73,11 @@ impl Leader {
             out.push(Output::StepDown { why: "this host may no longer vote".to_owned() });
             return;
         }
+        // After a recovery, the log has the old store of this host until it has its start.
+        let own = context.ledger.roster().member(me);
+        if own.is_some_and(|own| own.card.raft_id != context.card.raft_id) {
+            return;
+        }
         let voters_max = context.ledger.settings().voters_max;
         let allowed = |peer: &PeerId| context.ledger.may_vote(*peer);
         let candidate = |peer: PeerId| self.candidate(context, now, peer);
