@@ -40,6 +40,44 @@ pub fn write_durably(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
+/// A file that only occupies space, for [`write_essential`].
+const RESERVE: &str = "reserve";
+
+/// Enough for about a hundred small writes, even if another program takes all space that is left.
+const RESERVE_BYTES: u64 = 2 << 20;
+
+/// Space for the metadata of a new file.
+const OVERHEAD_BYTES: u64 = 16 << 10;
+
+/// Occupies disk space in `folder` for [`write_essential`].
+///
+/// # Errors
+/// The file system's error.
+pub fn fill_reserve(folder: &Path) -> io::Result<()> {
+    let file = File::options().create(true).append(true).open(folder.join(RESERVE))?;
+    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, RESERVE_BYTES)?)
+}
+
+/// Writes a private file like [`write_durably`]. On a full disk, it takes the space from the reserve
+/// in the same directory.
+///
+/// # Errors
+/// The file system's error.
+pub fn write_essential(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let needed = u64::try_from(bytes.len()).unwrap_or(u64::MAX).saturating_add(OVERHEAD_BYTES);
+    loop {
+        let full = match write_durably(path, bytes, PRIVATE) {
+            Err(error) if error.kind() == io::ErrorKind::StorageFull => error,
+            written => return written,
+        };
+        let Ok(reserve) = File::options().write(true).open(path.with_file_name(RESERVE)) else {
+            return Err(full);
+        };
+        reserve.set_len(reserve.metadata()?.len().checked_sub(needed).ok_or(full)?)?;
+        reserve.sync_all()?;
+    }
+}
+
 /// Removes the name of the temporary file from an error.
 fn plain(error: io::Error) -> io::Error {
     // `tempfile` appends the path to the message and doesn't expose the original error.

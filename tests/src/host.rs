@@ -144,11 +144,17 @@ impl Host {
 
     /// Like [`Self::start`], with another command than `run`, and with environment variables.
     pub fn start_with(&mut self, arguments: &[&str], variables: &[(&str, &str)]) -> Result<()> {
+        self.spawn(arguments, variables)?;
+        self.answers()
+    }
+
+    /// Like [`Self::start_with`], but does not wait for the agent.
+    pub fn spawn(&mut self, arguments: &[&str], variables: &[(&str, &str)]) -> Result<()> {
         let log = self.log_file()?;
         let mut command = self.command_inside(arguments);
         command.envs(variables.iter().copied()).stdout(log.try_clone()?).stderr(log);
         self.daemon = Some(command.spawn().context("starting an agent")?);
-        self.answers()
+        Ok(())
     }
 
     /// Waits until the agent answers, however it was started.
@@ -160,6 +166,16 @@ impl Host {
 
     pub fn log(&self) -> PathBuf {
         self.data.with_extension("log")
+    }
+
+    /// How many times the log of the agent contains this text.
+    pub fn logged(&self, text: &str) -> usize {
+        std::fs::read_to_string(self.log()).map_or(0, |log| log.matches(text).count())
+    }
+
+    /// The full disks and wrong clocks that this host knows of, as JSON text.
+    pub fn problems(&self) -> Option<String> {
+        Some(self.status()?["host_problems"].to_string())
     }
 
     fn log_file(&self) -> Result<File> {

@@ -2,7 +2,7 @@
 
 use crate::{
     cluster::messages::{PeerRequest, PeerResponse},
-    daemon::context::Daemon,
+    daemon::{context::Daemon, full_disk},
     net::StreamKind,
 };
 use protocol::{
@@ -27,10 +27,14 @@ pub(crate) enum ForwardError {
     Failed(String),
     #[error("the leader postpones the request: {0}; try again later")]
     Postponed(String),
+    #[error("the mesh cannot store changes, because {0}")]
+    DiskFull(String),
 }
 
 /// Time limit for one attempt. After that, the leader is looked up again.
 const TRY_WITHIN: Duration = Duration::from_secs(2);
+/// How long a host with a full disk waits for another voter to become the leader.
+const ELECTED_WITHIN: Duration = Duration::from_secs(3);
 /// Wait between attempts, unless the leader asks for a longer one.
 const AGAIN: Duration = Duration::from_millis(40);
 
@@ -74,7 +78,8 @@ pub(crate) async fn ask_leader(
     ask: &PeerRequest,
     within: Duration,
 ) -> Result<PeerResponse, ForwardError> {
-    let deadline = Instant::now() + within;
+    let began = Instant::now();
+    let deadline = began + within;
     let mut last = ForwardError::NoLeader;
     let mut hint = None;
     let bytes = codec::encode(ask);
@@ -94,7 +99,14 @@ pub(crate) async fn ask_leader(
                 Err(reason) => last = ForwardError::Failed(reason),
             }
         }
-        if Instant::now() + again >= deadline {
+        let is_over = Instant::now() + again >= deadline;
+        if leader.is_none()
+            && (is_over || began.elapsed() > ELECTED_WITHIN)
+            && let Some(problem) = full_disk::stopped_store(daemon)
+        {
+            return Err(ForwardError::DiskFull(problem));
+        }
+        if is_over {
             return Err(last);
         }
         if hint.is_none() {

@@ -14,7 +14,7 @@ use crate::{
         raft_status::{of_member, standing, takes_part},
         voter_search,
     },
-    daemon::context::Daemon,
+    daemon::{context::Daemon, full_disk},
     net::{FrameSink, FrameSource},
 };
 use consensus::FeedItem;
@@ -85,6 +85,7 @@ pub(crate) async fn tell_standing(daemon: Arc<Daemon>) {
     let mut group = daemon.consensus.standing();
     let mut followed = daemon.followed.subscribe();
     let mut told = None;
+    let mut has_failed = false;
     loop {
         let now = standing(&daemon);
         if told.as_ref() != Some(&now) {
@@ -94,15 +95,19 @@ pub(crate) async fn tell_standing(daemon: Arc<Daemon>) {
         }
         tokio::select! {
             () = daemon.stop.cancelled() => return,
-            changed = group.changed() => {
+            changed = group.changed(), if !has_failed => {
                 let fatal = group.borrow_and_update().fatal.clone();
                 if let Some(reason) = fatal.filter(|_| !daemon.stop.is_cancelled()) {
-                    // A failed store accepts no more writes until it is opened again, so the agent
-                    // must restart.
-                    tracing::error!(%reason, "the Raft store has failed; the agent ends");
-                    daemon.stop.cancel();
+                    has_failed = true;
+                    if full_disk::stopped_store(&daemon).is_some() {
+                        tracing::error!(%reason, "the disk is full; this host does not vote until there is space");
+                    } else {
+                        tracing::error!(%reason, "the Raft store has failed; the agent ends");
+                        daemon.stop.cancel();
+                    }
+                } else if changed.is_err() {
+                    return;
                 }
-                if changed.is_err() { return; }
             }
             changed = followed.changed() => if changed.is_err() { return; },
         }
@@ -255,9 +260,10 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, told: &mut Instant) ->
         let frame = tokio::select! {
             () = daemon.stop.cancelled() => return "the agent stops",
             frame = tokio::time::timeout(SILENT_AFTER, source.next()) => frame,
-            changed = group.changed() => {
+            // The channel closes when a full disk stops the store. This host then keeps following.
+            Ok(()) = group.changed() => {
                 let now = group.borrow_and_update().clone();
-                if changed.is_err() || takes_part(daemon, &now) {
+                if takes_part(daemon, &now) {
                     return "this host has become a member of the group";
                 }
                 continue;

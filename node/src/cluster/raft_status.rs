@@ -36,5 +36,5 @@ pub(crate) fn takes_part(daemon: &Daemon, group: &consensus::GroupStatus) -> boo
     let member = group.voters.get(&daemon.me) == Some(&mine)
         || group.learners.get(&daemon.me) == Some(&mine);
     let is_only_voter = group.voters.len() == 1 && group.voters.contains_key(&daemon.me);
-    member && (group.quorum || group.is_leader || is_only_voter)
+    member && group.fatal.is_none() && (group.quorum || group.is_leader || is_only_voter)
 }

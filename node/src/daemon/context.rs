@@ -25,7 +25,7 @@ use protocol::{
     },
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
@@ -94,6 +94,8 @@ pub(crate) struct Daemon {
     pub(crate) last_loop_at: AtomicU64,
     /// Why the HTTP address could not be opened, if it failed.
     pub(crate) http_problem: Mutex<Option<String>>,
+    /// The problems of this agent, as facts for its health report.
+    pub(crate) problems: watch_channel::Sender<BTreeMap<&'static str, String>>,
     pub(crate) invitations: crate::web::invitations::Invitations,
     pub(crate) troubles: crate::integrations::kafka::problem::Troubles,
     /// Stops the agent, which then waits for the tasks in `work`.
@@ -119,6 +121,23 @@ impl Daemon {
     /// Adds a rejected connection or request to the audit log.
     pub(crate) fn reject(&self, kind: &'static str, caller: &str, reason: &str) {
         self.audit.reject(self.clock.wall(), kind, caller, reason);
+    }
+
+    /// Reports a problem of this agent, or its end, to the log and to the mesh.
+    pub(crate) fn set_problem(&self, fact: &'static str, problem: Option<String>) {
+        self.problems.send_if_modified(|problems| {
+            if problems.get(fact) == problem.as_ref() {
+                return false;
+            }
+            if let Some(problem) = problem {
+                tracing::error!("{problem}");
+                problems.insert(fact, problem);
+            } else {
+                tracing::info!(problem = fact, "a problem of this host is over");
+                problems.remove(fact);
+            }
+            true
+        });
     }
 
     /// The current time of the log, as the agent estimates it.
@@ -171,7 +190,7 @@ impl Daemon {
 
 impl Daemon {
     /// Counters of dropped, refused and restarted items, by name.
-    pub(crate) fn counters(&self) -> std::collections::BTreeMap<String, u64> {
+    pub(crate) fn counters(&self) -> BTreeMap<String, u64> {
         use std::sync::atomic::Ordering::Relaxed;
         let own = [
             ("gossip_dropped", self.gossip.dropped.load(Relaxed)),

@@ -9,11 +9,15 @@ const EVERY: Duration = Duration::from_secs(60);
 
 /// Sends the facts about this host to the agent, at the start and then regularly.
 pub(super) async fn collect(daemon: Arc<Daemon>) {
+    let mut problems = daemon.problems.subscribe();
     loop {
-        let facts = daemon.ground.hands.as_ref().map_or_else(facts, |hands| hands.facts());
+        let mut facts = daemon.ground.hands.as_ref().map_or_else(facts, |hands| hands.facts());
+        let current = problems.borrow_and_update().clone();
+        facts.extend(current.into_iter().map(|(fact, problem)| (fact.to_owned(), problem)));
         daemon.tell(Input::Facts(facts)).await;
         tokio::select! {
             () = daemon.stop.cancelled() => return,
+            Ok(()) = problems.changed() => {}
             () = tokio::time::sleep(EVERY) => {}
         }
     }

@@ -8,6 +8,7 @@
 //! - `run_step` and `run_plugin` execute the steps of runbooks. `supervised_steps` outlive the agent.
 //! - `replica_cache` and `mesh_memory` store what a restarted agent has to know about its mesh, with
 //!   `saved_state`.
+//! - `full_disk` keeps the agent up without disk space.
 //! - `self_checks` measures the agent itself: clock, disk, elections.
 //! - `control_service` answers the commands of operators, and `local_alerts` those of programs.
 //! - `service_manager` reports to systemd.
@@ -19,6 +20,7 @@ pub(crate) mod context;
 pub(crate) mod control_service;
 pub(crate) mod effects;
 pub(crate) mod event_loop;
+pub(crate) mod full_disk;
 pub(crate) mod host_facts;
 pub(crate) mod local_alerts;
 pub mod logging;

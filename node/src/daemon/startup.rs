@@ -1,8 +1,8 @@
 //! Starts the agent from the data directory, and shuts it down in order.
 
 use super::{
-    TestHooks, anomaly_store, clock::Clock, control_service, event_loop, host_facts, mesh_memory,
-    old_copy, replica_cache, saved_state, self_checks, start_counter, supervised_steps,
+    TestHooks, anomaly_store, clock::Clock, control_service, event_loop, full_disk, host_facts,
+    mesh_memory, old_copy, replica_cache, saved_state, self_checks, start_counter, supervised_steps,
 };
 use crate::{
     cluster::{
@@ -55,10 +55,11 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub async fn run(data: &Path) -> anyhow::Result<()> {
+    full_disk::wait_for_space(data).await?;
     match run_once(data).await? {
-        None => return Ok(()),
-        Some(Restart::OldCopy(newest, stranger)) => old_copy::rejoin(data, &newest, stranger)?,
-        Some(Restart::NewEpoch) => {}
+        Next::Exit => return Ok(()),
+        Next::Restart => {}
+        Next::Rejoin(newest, stranger) => old_copy::rejoin(data, &newest, stranger)?,
     }
     // A new program image releases the sockets and the store, whichever task still holds them.
     let program = std::env::current_exe().context("finding this program")?;
@@ -66,15 +67,16 @@ pub async fn run(data: &Path) -> anyhow::Result<()> {
     Err(error).context("the agent could not restart itself: start it again")
 }
 
-/// Why the agent has to start again.
-enum Restart {
-    /// With the newest start of this host, and a host that knows the mesh.
-    OldCopy(Box<PeerInfo>, Option<Contact>),
-    NewEpoch,
+/// What the process does after the agent has stopped.
+enum Next {
+    Exit,
+    Restart,
+    /// The data directory is an old copy. Contains the newest start of this host, and a host that
+    /// knows the mesh.
+    Rejoin(Box<PeerInfo>, Option<Contact>),
 }
 
-/// Runs the agent until it is stopped or has to restart.
-async fn run_once(data: &Path) -> anyhow::Result<Option<Restart>> {
+async fn run_once(data: &Path) -> anyhow::Result<Next> {
     let mut running = Running::begin(data, TestHooks::default()).await?;
     let daemon = Arc::clone(&running.daemon);
     if daemon.outdated.borrow().is_none() {
@@ -84,16 +86,20 @@ async fn run_once(data: &Path) -> anyhow::Result<Option<Restart>> {
     let mut interrupt = signal(SignalKind::interrupt()).context("listening for SIGINT")?;
     let mut hangup = signal(SignalKind::hangup()).context("listening for SIGHUP")?;
     daemon.work.spawn(super::service_manager::report(Arc::clone(&daemon)));
-    let mut ended = Ok(());
+    let (mut ended, mut next) = (Ok(()), Next::Exit);
     tokio::select! {
         _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),
         _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
         () = async { while hangup.recv().await.is_some() { reload(&daemon).await; } } => {}
+        () = full_disk::watch(&daemon) => next = Next::Restart,
         by_itself = running.ended() => ended = by_itself,
     }
     let outdated = daemon.outdated.borrow().clone();
-    let new_epoch = daemon.epochs.restart.is_cancelled().then_some(Restart::NewEpoch);
-    let restarts = outdated.is_some() || new_epoch.is_some();
+    let new_epoch = daemon.epochs.restart.is_cancelled();
+    if new_epoch {
+        next = Next::Restart;
+    }
+    let restarts = outdated.is_some() || new_epoch;
     if restarts {
         // It must not lead while the other tasks end.
         daemon.raft_is_open.store(false, Ordering::Relaxed);
@@ -102,7 +108,7 @@ async fn run_once(data: &Path) -> anyhow::Result<Option<Restart>> {
     running.stop(ended.is_ok() && !restarts).await;
     ended?;
     let stranger = *daemon.stranger.lock().await;
-    Ok(outdated.map(|outdated| Restart::OldCopy(Box::new(outdated.newest), stranger)).or(new_epoch))
+    Ok(outdated.map_or(next, |outdated| Next::Rejoin(Box::new(outdated.newest), stranger)))
 }
 
 pub struct Running {
@@ -195,7 +201,7 @@ impl Running {
             at = removal::put_out(&self.daemon) => removal::part(&self.daemon, at)?,
             () = self.daemon.stop.cancelled() => {
                 anyhow::bail!(
-                    "the Raft store in {} has failed (see the log above): free some disk space or repair the disk, then start the agent again",
+                    "the Raft store in {} has failed (see the log above): repair the disk, then start the agent again",
                     self.daemon.data.display()
                 )
             }
@@ -207,7 +213,9 @@ impl Running {
     /// Stops the agent. If `in_peace`, it first reports to the mesh that it stops on purpose.
     pub async fn stop(mut self, in_peace: bool) {
         let daemon = &self.daemon;
-        if in_peace && !daemon.released.is_cancelled() {
+        let has_store = daemon.consensus.standing().borrow().fatal.is_none();
+        let can_report = has_store || daemon.standing().leader.is_some();
+        if in_peace && can_report && !daemon.released.is_cancelled() {
             say_goodbye(daemon).await;
         }
         daemon.cancel_commands.cancel();
@@ -337,6 +345,7 @@ async fn assemble(
         lately: Mutex::default(),
         own: Arc::new(self_checks::SelfChecks(daemon.clone())),
         http_problem: Mutex::default(),
+        problems: watch::Sender::default(),
         invitations: Default::default(),
         agent: Mutex::new(agent),
         journal: Arc::new(Mutex::new(journal)),

@@ -8,7 +8,7 @@
 //! Within an incident, attempt numbers only rise. A number below the last started one belongs to an
 //! outdated order.
 
-use crate::durable_file::{PRIVATE, read_if_present, seal, unseal, write_durably};
+use crate::durable_file::{read_if_present, seal, unseal, write_essential};
 use protocol::types::id::IncidentId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -82,7 +82,8 @@ impl Journal {
             return Ok(Recorded::Superseded { by: last });
         }
         attempts.insert(attempt);
-        let written = write_durably(&self.path, &seal(&self.started), PRIVATE);
+        // This step may be the one that cleans a full disk.
+        let written = write_essential(&self.path, &seal(&self.started));
         if written.is_err() {
             self.started.entry(incident).or_default().remove(&attempt);
         }

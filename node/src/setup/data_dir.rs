@@ -142,8 +142,11 @@ fn lock(data: &Path) -> Result<File, SetupError> {
         .set_len(0)
         .and_then(|()| file.rewind())
         .and_then(|()| writeln!(file, "{}", std::process::id()));
-    written.map_err(SetupError::file(&path))?;
-    Ok(file)
+    match written {
+        // The process ID only improves a message, so the lock works without it.
+        Err(error) if error.kind() == std::io::ErrorKind::StorageFull => Ok(file),
+        written => written.map(|()| file).map_err(SetupError::file(&path)),
+    }
 }
 
 #[cfg(test)]

@@ -21,6 +21,12 @@ pub const REPORT_BYTES_MAX: u64 = 48 << 10;
 /// Maximum length of a check's summary in a report, in bytes.
 pub const SUMMARY_BYTES_MAX: usize = 200;
 
+/// The fact that a host reports while its disk is full.
+pub const DISK_PROBLEM: &str = "disk_problem";
+
+/// The fact that a host reports while its clock is wrong.
+pub const CLOCK_PROBLEM: &str = "clock_problem";
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckState {
     pub verdict: Verdict,
@@ -67,6 +73,11 @@ pub struct Report {
 }
 
 impl Report {
+    /// The problems of the agent itself, as sentences for operators.
+    pub fn problems(&self) -> impl Iterator<Item = &String> {
+        [DISK_PROBLEM, CLOCK_PROBLEM].into_iter().filter_map(|fact| self.facts.get(fact))
+    }
+
     /// The worst verdict of all checks. `None` if no check has a verdict.
     pub fn worst(&self) -> Option<Verdict> {
         let rank = |verdict: &Verdict| match verdict {

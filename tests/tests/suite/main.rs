@@ -28,6 +28,7 @@ mod fence;
 mod fencing;
 mod floods;
 mod forged_log;
+mod full_disk;
 mod guarded;
 mod haproxy;
 mod healing;

@@ -93,6 +93,8 @@ pub struct StatusView {
     pub limits: String,
     /// Incidents with failed notifications, and the reasons.
     pub failed_notifications: Vec<String>,
+    /// Full disks and wrong clocks, with the names of the hosts.
+    pub host_problems: Vec<String>,
     pub hosts: Vec<PeerRow>,
     pub incidents: IncidentCounts,
 }
@@ -146,6 +148,7 @@ impl StatusView {
                     Some(format!("{}: {}", incident.id, agent.context().untold(incident)?))
                 })
                 .collect(),
+            host_problems: host_problems(agent),
             hosts: PeerRow::all(agent),
             incidents: IncidentCounts {
                 open: ledger.open_incidents().count(),
@@ -192,6 +195,7 @@ impl StatusView {
         }
         parts.extend(self.alarms.values().map(|message| format!("ALARM: {message}")));
         parts.extend(self.failed_notifications.iter().cloned());
+        parts.extend(self.host_problems.iter().cloned());
         parts.join(" · ")
     }
 
@@ -212,11 +216,24 @@ impl StatusView {
             || self.http_problem.is_some()
             || self.audit_problem.is_some()
             || !self.failed_notifications.is_empty()
+            || !self.host_problems.is_empty()
             || self.incidents.open > 0
             || any_state(PeerState::Suspect)
             || any_health(Health::Warning);
         if broken { 2 } else { u8::from(worth_a_look) }
     }
+}
+
+fn host_problems(agent: &Agent) -> Vec<String> {
+    let mut found = Vec::new();
+    for (peer, member) in agent.ledger().roster().running() {
+        for problem in agent.view().report(peer).into_iter().flat_map(|report| report.problems()) {
+            // The text comes from another host, and ends up in a terminal.
+            let text: String = problem.chars().filter(|c| !c.is_control()).take(300).collect();
+            found.push(format!("{}: {text}", member.card.name));
+        }
+    }
+    found
 }
 
 fn limits(ledger: &Ledger) -> String {

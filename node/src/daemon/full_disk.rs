@@ -1,0 +1,121 @@
+//! Keeps the agent up while the disk with its data directory is full.
+//!
+//! The Raft store accepts nothing after a failed write, because the kernel may have dropped other
+//! data too. The host then works like one without a vote: it follows a voter, and runs checks and
+//! steps. When there is space again, the agent restarts itself to open the store.
+
+use super::{context::Daemon, replica_cache};
+use crate::{
+    control::{Failure, Request, Service, server::Listener},
+    durable_file,
+    setup::data_dir::{self, DataDir},
+};
+use async_trait::async_trait;
+use protocol::types::health_report::DISK_PROBLEM;
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use serde_json::Value;
+use std::{io, path::Path, sync::Arc, time::Duration};
+
+/// A disk with less free space counts as full. This is enough to open the store and fill the reserve.
+const FREE_BYTES_MIN: u64 = 8 << 20;
+
+/// How often the free space is measured.
+const EVERY: Duration = Duration::from_secs(2);
+
+/// The free space that the agent needs, including a new snapshot and a new replica of the ledger.
+fn needed_bytes(data: &Path) -> u64 {
+    let ledger = std::fs::metadata(data.join(replica_cache::LEDGER)).map_or(0, |file| file.len());
+    FREE_BYTES_MIN + (2 * ledger).next_multiple_of(1 << 20)
+}
+
+/// Says what to do if the disk is full.
+fn shortage(data: &Path) -> Option<String> {
+    let needed = needed_bytes(data);
+    let space = statvfs(data).ok()?;
+    let has_inodes = space.f_favail > 0 || space.f_files == 0;
+    if has_inodes && space.f_bavail.saturating_mul(space.f_frsize) >= needed {
+        return None;
+    }
+    // Root can use more than is available to others. Only an attempt shows how much.
+    let tried = tempfile::tempfile_in(data)
+        .and_then(|file| Ok(fallocate(file, FallocateFlags::empty(), 0, needed)?));
+    let full = [io::ErrorKind::StorageFull, io::ErrorKind::Unsupported];
+    tried.is_err_and(|error| full.contains(&error.kind())).then(|| advice(data))
+}
+
+fn advice(data: &Path) -> String {
+    format!(
+        "the disk with {} is full: free at least {} MiB, and the agent recovers by itself",
+        data.display(),
+        needed_bytes(data) >> 20
+    )
+}
+
+/// Says what to do if a full disk has stopped the Raft store.
+pub(crate) fn stopped_store(daemon: &Daemon) -> Option<String> {
+    let reason = daemon.consensus.standing().borrow().fatal.clone()?;
+    // sled and openraft pass on only the text of the error, and sometimes not even that.
+    let no_space = io::Error::from(rustix::io::Errno::NOSPC).to_string();
+    let is_full = reason.contains(&no_space) || shortage(&daemon.data).is_some();
+    is_full.then(|| advice(&daemon.data))
+}
+
+/// Reports a full disk. Returns when the agent has to restart, because its store can work again.
+pub(super) async fn watch(daemon: &Daemon) {
+    let mut has_reserve = false;
+    loop {
+        let shortage = shortage(&daemon.data);
+        let has_space = shortage.is_none();
+        daemon.set_problem(DISK_PROBLEM, shortage);
+        if has_space
+            && !has_reserve
+            && let Err(error) = durable_file::fill_reserve(&daemon.data)
+        {
+            tracing::warn!(%error, "could not reserve disk space: no step can start on a full disk");
+        }
+        has_reserve = has_space;
+        let has_failed = daemon.consensus.standing().borrow().fatal.is_some();
+        if has_space && has_failed && !daemon.stop.is_cancelled() {
+            // The step that has made room may still run. Without a leader, it cannot be reported.
+            let has_leader = daemon.standing().leader.is_some();
+            if !has_leader || daemon.agent().has_reported() {
+                tracing::info!("the disk has space again; the agent restarts to open its store");
+                return;
+            }
+        }
+        tokio::time::sleep(EVERY).await;
+    }
+}
+
+/// Waits until the agent has enough space to start. Meanwhile, commands fail with the reason.
+pub(super) async fn wait_for_space(data: &Path) -> anyhow::Result<()> {
+    let Some(problem) = shortage(data) else { return Ok(()) };
+    let _lock = DataDir::open(data)?;
+    tracing::error!("{problem}");
+    let answering = async {
+        match Listener::bind(&data_dir::control_path(data)) {
+            Ok(listener) => listener.serve(Arc::new(Rejection(problem))).await,
+            Err(error) => tracing::warn!(%error, "could not open the control socket"),
+        }
+        std::future::pending().await
+    };
+    let waiting = async {
+        while shortage(data).is_some() {
+            tokio::time::sleep(EVERY).await;
+        }
+        Ok(())
+    };
+    tokio::select! {
+        never = answering => never,
+        done = waiting => done,
+    }
+}
+
+struct Rejection(String);
+
+#[async_trait]
+impl Service for Rejection {
+    async fn call(&self, _request: Request) -> Result<Value, Failure> {
+        Err(Failure::unavailable(format!("the agent cannot start, because {}", self.0)))
+    }
+}
