@@ -23,7 +23,10 @@ use protocol::{
 use std::{
     collections::BTreeMap,
     path::Path,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 use tokio::{sync::watch, task::AbortHandle, time::Instant};
@@ -48,6 +51,7 @@ pub(crate) struct Inner {
     pub(crate) state: watch::Receiver<State>,
     /// Until this time, this peer neither leads nor stands for election.
     pub(crate) steps_down: Mutex<Option<Instant>>,
+    may_lead: AtomicBool,
     watcher: AbortHandle,
 }
 
@@ -130,6 +134,7 @@ impl Consensus {
             log,
             state,
             steps_down: Mutex::default(),
+            may_lead: AtomicBool::new(true),
             watcher,
         });
         election::watch(&inner);
@@ -209,6 +214,16 @@ impl Consensus {
         *self.inner.steps_down.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
     }
 
+    /// With `false`, this peer steps down until it is called with `true`. It still votes.
+    ///
+    /// Has no effect if this peer is the only voter.
+    pub fn set_may_lead(&self, may_lead: bool) {
+        self.inner.may_lead.store(may_lead, Ordering::Relaxed);
+        if !may_lead && self.inner.membership().voter_ids().count() > 1 {
+            self.inner.lines.pause_replication(true);
+        }
+    }
+
     /// Returns a receiver with the group's current status, which is updated on every change.
     pub fn standing(&self) -> watch::Receiver<GroupStatus> {
         self.inner.standing.clone()
@@ -261,10 +276,10 @@ impl Consensus {
 
 impl Inner {
     /// Whether the period set by [`Consensus::step_down`](crate::Consensus::step_down) is still
-    /// running.
+    /// running, or this peer may not lead at all.
     pub(crate) fn has_stepped_down(&self) -> bool {
         let until = *self.steps_down.lock().unwrap_or_else(PoisonError::into_inner);
-        until.is_some_and(|until| Instant::now() < until)
+        until.is_some_and(|until| Instant::now() < until) || !self.may_lead.load(Ordering::Relaxed)
     }
 
     /// Returns the effective membership. In Raft, a membership takes effect when it is written, not

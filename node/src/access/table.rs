@@ -72,7 +72,7 @@ calls! {
         }
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time Troubles Trust
-                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch,
+                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks,
         }
     ]
     Http {

@@ -61,6 +61,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::AuditRejections(_)
         | PeerResponse::Evidence(_)
         | PeerResponse::Time(..)
+        | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }
         | PeerResponse::Later { .. }

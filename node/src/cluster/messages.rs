@@ -69,6 +69,8 @@ pub enum PeerRequest {
     AuditRejections(crate::audit::listing::Filter),
     /// Send the epoch of the receiver, and how much data it has.
     Epoch,
+    /// Send the time of the system and of the agent.
+    Clocks,
 }
 
 /// The response to a [`PeerRequest`].
@@ -117,6 +119,10 @@ pub enum PeerResponse {
     },
     AuditRejections(Vec<Rejection>),
     Epoch(Box<EpochReport>),
+    Clocks {
+        system: Timestamp,
+        agent: Timestamp,
+    },
 }
 
 /// The epoch of a host, and how much data it has.

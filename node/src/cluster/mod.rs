@@ -8,6 +8,7 @@
 //! - `log_follower` receives the committed log from a voter, and `raft_status` the leader's name.
 //!   `voter_search` finds a voter if this host knows none that answers.
 //! - `admission` lets hosts join; `removal` handles leaving the mesh.
+//! - `clock_sync` compares the clocks of this host with those of the voters.
 //! - `confirmation` asks the voters whether a step may start.
 //! - `evidence_replication` copies evidence to other hosts.
 

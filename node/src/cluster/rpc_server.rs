@@ -182,6 +182,7 @@ pub(crate) async fn answer_ask(
         }
         PeerRequest::Epoch => Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(daemon)))),
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
+        PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(daemon)),
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_replication::hand_out(daemon, from, hash, &request).await)

@@ -1,32 +1,47 @@
 //! The agent's clock. No other module reads the system time.
 
 use protocol::types::time::{Now, Timestamp};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Instant, SystemTime, UNIX_EPOCH},
+};
 
 /// The system time at the agent's start, continued by the monotonic clock. Adjustments of the
 /// system time have no effect until the agent restarts.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Clock {
-    wall: Timestamp,
+    start_millis: Arc<AtomicU64>,
     start: Instant,
 }
 
 impl Clock {
     pub(crate) fn start() -> Self {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let millis = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
-        Self { wall: Timestamp::from_millis(millis), start: Instant::now() }
+        Self { start_millis: Arc::new(AtomicU64::new(system_millis())), start: Instant::now() }
     }
 
     /// The current system time, including adjustments.
     #[expect(clippy::unused_self, reason = "the clocks are read here and nowhere else")]
     pub(crate) fn wall(&self) -> Timestamp {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Timestamp::from_millis(u64::try_from(wall.as_millis()).unwrap_or(u64::MAX))
+        Timestamp::from_millis(system_millis())
     }
 
     pub(crate) fn now(&self) -> Now {
         let mono = self.start.elapsed();
-        Now { wall: self.wall.plus(mono), mono }
+        let start = Timestamp::from_millis(self.start_millis.load(Ordering::Relaxed));
+        Now { wall: start.plus(mono), mono }
     }
+
+    /// Corrects the time of the agent. The system time does not change.
+    pub(crate) fn adjust(&self, millis: i64) {
+        let start = self.start_millis.load(Ordering::Relaxed);
+        self.start_millis.store(start.saturating_add_signed(millis), Ordering::Relaxed);
+    }
+}
+
+fn system_millis() -> u64 {
+    let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(wall.as_millis()).unwrap_or(u64::MAX)
 }

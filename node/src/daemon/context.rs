@@ -54,6 +54,7 @@ pub(crate) struct Daemon {
     pub(crate) book: Arc<crate::net::Book>,
     pub(crate) consensus: Consensus,
     pub(crate) clock: Clock,
+    pub(crate) clocks: tokio::sync::Mutex<Option<crate::cluster::clock_sync::Comparison>>,
     pub(crate) http: HttpClient,
     /// Facts about this host, cached for all checks.
     pub(crate) facts: Facts,

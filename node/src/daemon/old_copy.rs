@@ -13,7 +13,10 @@
 
 use super::{replica_cache, start_counter};
 use crate::{
-    cluster::messages::{PeerRequest, PeerResponse},
+    cluster::{
+        clock_sync,
+        messages::{PeerRequest, PeerResponse},
+    },
     daemon::context::{Daemon, Outdated},
     identity::peer_id,
     net::{Contact, NetError, StreamKind},
@@ -63,7 +66,12 @@ pub(super) async fn ask_others(daemon: &Daemon) {
         let answer = daemon.net().request(*peer, StreamKind::Forward, &request, ASK_WITHIN).await;
         hear(daemon, *peer, answer)
     });
-    let answers = futures::future::join_all(asking).await;
+    // A former leader continues to lead as soon as it takes part, so it must know its clock first.
+    let (answers, knows_clock) =
+        tokio::join!(futures::future::join_all(asking), clock_sync::compare(daemon));
+    if !knows_clock && voters.len() > 1 {
+        return;
+    }
     let answered = asked.iter().zip(answers).filter(|(_, answered)| *answered);
     let mut certain = answered.filter(|(peer, _)| voters.contains_key(*peer)).count();
     certain += usize::from(voters.contains_key(&daemon.me));

@@ -92,7 +92,7 @@ async fn clock(daemon: &Daemon) -> Measured {
     let mut tasks = tokio::task::JoinSet::new();
     for peer in clocks_to_ask(daemon) {
         let net = daemon.net().clone();
-        let clock = daemon.clock;
+        let clock = daemon.clock.clone();
         tasks.spawn(async move {
             let (before, began) = (clock.wall(), Instant::now());
             let ask = codec::encode(&PeerRequest::Time);

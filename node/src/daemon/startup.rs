@@ -143,6 +143,7 @@ impl Running {
         }
         parts.spawn(gossip::run(Arc::clone(&daemon)));
         parts.spawn(crate::cluster::peer_watch::run(Arc::clone(&daemon)));
+        parts.spawn(crate::cluster::clock_sync::run(Arc::clone(&daemon)));
         parts.spawn(host_facts::collect(Arc::clone(&daemon)));
         parts.spawn(evidence_replication::tidy(Arc::clone(&daemon)));
         let replica = tokio::spawn(replica_cache::keep_replica(Arc::clone(&daemon)));
@@ -333,6 +334,7 @@ async fn assemble(
         book,
         consensus,
         clock: Clock::start(),
+        clocks: tokio::sync::Mutex::default(),
         http,
         facts: crate::host::Facts::default(),
         plugins: crate::exec::plugin::phase_results::Plugins::default(),

@@ -12,11 +12,13 @@
 //! - [`leader`]: opens incidents, chooses steps and workers, and notifies people.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
 //! - [`alarms`]: notifies people of problems with the data of the mesh itself.
+//! - [`clock_check`]: whether the clock of this host is good enough to lead.
 //! - [`voters`]: which hosts vote in the Raft group.
 
 pub mod alarms;
 mod announcements;
 pub mod checks;
+pub mod clock_check;
 pub mod confirmation;
 pub mod context;
 mod delivery_error;

@@ -69,3 +69,4 @@ mod voters;
 mod web_api;
 mod web_pages;
 mod workflow;
+mod wrong_clock;

@@ -1,0 +1,61 @@
+//! Agents with a wrong system clock. libfaketime changes the clock of a single process.
+
+use anyhow::{Context, Result};
+use protocol::types::time::Timestamp;
+use std::{fs, process::Command, time::SystemTime};
+use tests::{Host, Mesh, parts::program, until};
+
+/// How many seconds the time of the log is ahead of the real time, as this host knows it.
+fn log_is_ahead(host: &Host) -> Result<u64> {
+    let mesh = host.control(br#""mesh""#)?.ok().context("the agent describes its mesh")?;
+    let now: Timestamp = serde_json::from_value(mesh["now"].clone())?;
+    Ok((now.millis() / 1_000).saturating_sub(SystemTime::UNIX_EPOCH.elapsed()?.as_secs()))
+}
+
+#[test]
+#[ignore = "needs faketime"]
+fn host_with_a_wrong_clock_does_not_lead_until_the_clock_is_set() -> Result<()> {
+    let Some(faketime) = program("faketime", "faketime") else { return Ok(()) };
+    let library = Command::new(faketime).args(["-m", "now", "printenv", "LD_PRELOAD"]).output()?;
+    let library = String::from_utf8(library.stdout)?;
+    let mut mesh = Mesh::sized(3)?;
+    let (wrong, clock) = (mesh.leader()?, mesh.folder().join("clock"));
+    let others = [(wrong + 1) % 3, (wrong + 2) % 3];
+    let variables = [
+        ("LD_PRELOAD", library.trim()),
+        ("FAKETIME_TIMESTAMP_FILE", &clock.to_string_lossy()),
+        ("FAKETIME_CACHE_DURATION", "1"),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    let reported = |mesh: &Mesh, text: &str| {
+        until(text, || mesh[others[0]].problems().filter(|all| all.contains(text)))
+    };
+
+    // The others are paused, so that the leader returns before they elect another one.
+    fs::write(&clock, "+10y")?;
+    others.iter().try_for_each(|other| mesh[*other].signal("STOP"))?;
+    mesh.hosts[wrong].kill()?;
+    mesh.hosts[wrong].start_with(&["run"], &variables)?;
+    others.iter().try_for_each(|other| mesh[*other].signal("CONT"))?;
+    reported(&mesh, "10 s ahead of the voters")?;
+    until("a change is stored", || mesh.apply_at(wrong, "[limits]\nat_once = 2\n").ok())?;
+    assert_ne!(mesh.leader()?, wrong);
+    for host in &mesh.hosts {
+        assert!(log_is_ahead(host)? < 10, "on {}", host.name);
+    }
+
+    fs::write(&clock, "-1h")?;
+    reported(&mesh, "10 s behind the voters")?;
+
+    // One voter misses a change, and the other one dies. Then only the host with the clock can win.
+    let leader = mesh.leader()?;
+    let behind = 3 - leader - wrong;
+    mesh.hosts[behind].kill()?;
+    mesh.apply_at(wrong, "[limits]\nat_once = 3\n")?;
+    mesh.hosts[leader].kill()?;
+    mesh.hosts[behind].start()?;
+    mesh[wrong].refused(&["unfreeze", "--key", &mesh.key()], 6, &["leader"])?;
+    fs::write(&clock, "+0")?;
+    until("it leads", || mesh.leader().ok().filter(|leader| *leader == wrong))?;
+    until("the problem is over", || mesh[behind].problems().filter(|all| all == "[]")).map(drop)
+}
