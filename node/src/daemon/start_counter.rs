@@ -4,7 +4,11 @@
 //! that other hosts know. The file then also contains the first start after that. Until the log has
 //! it, this host tells the mesh that it may have forgotten steps that it has run.
 
-use crate::{durable_file, setup::SetupError};
+use crate::{
+    durable_file,
+    exec::attempt_journal::{Journal, JournalError},
+    setup::SetupError,
+};
 use protocol::{ledger::Ledger, types::id::PeerId};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
@@ -33,7 +37,7 @@ impl Starts {
     fn load(data: &Path) -> Result<Self, SetupError> {
         let path = data.join(FILE);
         let bytes = durable_file::read_if_present(&path).map_err(SetupError::file(&path))?;
-        let reason = "delete this file, and start the agent again".to_owned();
+        let reason = "start the agent again".to_owned();
         bytes.map_or(Ok(Self::default()), |bytes| {
             durable_file::unseal(&bytes).ok_or(SetupError::Damaged { path, reason })
         })
@@ -64,7 +68,10 @@ pub(super) fn next(data: &Path, id: u64, in_log: u64) -> Result<Starts, SetupErr
 /// Records that the data was restored from an old copy. `newest` is the newest start that the mesh
 /// knows.
 pub(crate) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
-    let count = Starts::load(data)?.count.max(newest);
+    let count = match Starts::load(data) {
+        Err(SetupError::Damaged { .. }) => newest,
+        starts => starts?.count.max(newest),
+    };
     Starts { count, restored_at: Some(count + 1), ids: BTreeMap::new() }.store(data)
 }
 
@@ -72,6 +79,28 @@ pub(crate) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
 pub(crate) fn is_restored(data: &Path, ledger: &Ledger, me: PeerId) -> bool {
     let in_log = ledger.roster().member(me).map_or(0, |own| own.card.generation);
     Starts::load(data).is_ok_and(|starts| starts.restored_at.is_some_and(|at| in_log < at))
+}
+
+/// Replaces the counter or the journal of started attempts if it is lost. The host then starts like a
+/// restored one: the log gives up the attempts that it may have started.
+pub(super) fn repair(data: &Path, journal: &Path, in_log: u64) -> anyhow::Result<()> {
+    let needs_journal = !journal.try_exists()?
+        || matches!(Journal::open(journal, |_| true), Err(JournalError::Damaged { .. }));
+    let is_lost = match Starts::load(data) {
+        Err(SetupError::Damaged { .. }) => true,
+        // A backup contains no journal.
+        Ok(starts) if starts.restored_at > Some(starts.count.max(in_log)) => false,
+        starts => starts?.count.max(in_log) > 0 && needs_journal,
+    };
+    if is_lost {
+        let path = if needs_journal { journal } else { &data.join(FILE) };
+        tracing::error!(path = %path.display(), "a damaged file is replaced, so this host runs no step that was assigned before: check the disk");
+        restored(data, in_log)?;
+    }
+    if needs_journal {
+        Journal::create(journal).map_err(SetupError::file(journal))?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

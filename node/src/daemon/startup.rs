@@ -300,13 +300,17 @@ async fn assemble(
         if of_group.position() >= replica.position() { (*of_group).clone() } else { replica };
     drop(of_group);
     book.set(contacts(&ledger));
+    if known_hosts::load(data).is_empty() {
+        known_hosts::store(data, &book.entries())?;
+    }
     let memory = mesh_memory::load(data);
+    let in_log = ledger.roster().member(me).map_or(0, |own| own.card.generation);
+    start_counter::repair(data, &data.join("started"), in_log)?;
     // Forgets the attempts of closed incidents, which are not needed any more.
     let journal = Journal::open(&data.join("started"), |incident| {
         ledger.incidents().get(&incident).is_none_or(|incident| !incident.state.is_over())
     })?;
     let started = journal.entries().collect();
-    let in_log = ledger.roster().member(me).map_or(0, |own| own.card.generation);
     let run = rand::random_range(1..=u64::MAX);
     let starts = start_counter::next(data, run, in_log).context("counting this start")?;
     let generation = starts.count;

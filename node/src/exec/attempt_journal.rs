@@ -21,7 +21,7 @@ pub enum JournalError {
     #[error("the journal of started attempts {path} cannot be used: {source}")]
     Io { path: PathBuf, source: io::Error },
     #[error(
-        "the journal of started attempts {path} is damaged or comes from another version, so this host cannot know which attempts it has started; let this host leave the mesh and join again, or move the file away when no repair of this host is in progress"
+        "the journal of started attempts {path} is damaged: start the agent again, and it replaces the file"
     )]
     Damaged { path: PathBuf },
 }
@@ -61,6 +61,11 @@ impl Journal {
         };
         started.retain(|incident, _| retain(*incident));
         Ok(Self { path, started })
+    }
+
+    /// Writes an empty journal. A missing file then means that the journal is lost.
+    pub fn create(path: &Path) -> io::Result<()> {
+        write_essential(path, &seal(&BTreeMap::<IncidentId, BTreeSet<u32>>::new()))
     }
 
     pub fn entries(&self) -> impl Iterator<Item = (IncidentId, u32)> {

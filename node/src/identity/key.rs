@@ -125,8 +125,10 @@ impl PeerKey {
         if let Some(folder) = path.parent() {
             durable_file::create_private_dir(folder).map_err(file_error)?;
         }
-        durable_file::write_durably(path, self.to_pem()?.as_bytes(), durable_file::PRIVATE)
-            .map_err(file_error)
+        // This form includes the public key, which serves as a checksum.
+        let pem = self.0.to_pkcs8_pem(LineEnding::LF);
+        let pem = pem.map_err(|error| IdentityError::Crypto { reason: error.to_string() })?;
+        durable_file::write_durably(path, pem.as_bytes(), durable_file::PRIVATE).map_err(file_error)
     }
 
     pub fn public_key(&self) -> [u8; 32] {

@@ -3,8 +3,9 @@
 //! It records its format, so that an agent refuses the files of another version. The lock belongs
 //! to the kernel and ends with the process, so nothing needs to be cleaned up after a crash.
 
-use super::SetupError;
-use crate::durable_file;
+use super::{SetupError, spare_copy};
+use crate::{durable_file, identity::PeerKey};
+use protocol::record::trust_document::TrustChain;
 use rustix::fs::{FlockOperation, flock};
 use std::{
     fs::{File, OpenOptions},
@@ -35,10 +36,11 @@ impl DataDir {
     pub fn create(path: &Path) -> Result<Self, SetupError> {
         durable_file::create_private_dir(path).map_err(SetupError::file(path))?;
         let lock = lock(path)?;
+        if config_path(path).exists() {
+            Self::repair(path)?;
+        }
         if format_of(path)?.is_none() {
-            let format = path.join("FORMAT");
-            durable_file::write_durably(&format, format!("{FORMAT}\n").as_bytes(), 0o644)
-                .map_err(SetupError::file(&format))?;
+            spare_copy::write(&path.join("FORMAT"), format_text(FORMAT).as_bytes())?;
         }
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
@@ -48,10 +50,28 @@ impl DataDir {
     /// # Errors
     /// [`SetupError::NotAPeer`] if it has not; otherwise as [`Self::create`].
     pub fn open(path: &Path) -> Result<Self, SetupError> {
-        if format_of(path)?.is_none() || !config_path(path).exists() {
-            return Err(SetupError::NotAPeer { path: path.to_owned() });
+        let not_a_peer = || SetupError::NotAPeer { path: path.to_owned() };
+        if !config_path(path).try_exists().map_err(SetupError::file(path))? {
+            return Err(not_a_peer());
         }
-        Ok(Self { path: path.to_owned(), _lock: lock(path)? })
+        let lock = lock(path)?;
+        Self::repair(path)?;
+        format_of(path)?.ok_or_else(not_a_peer)?;
+        Ok(Self { path: path.to_owned(), _lock: lock })
+    }
+
+    /// Restores damaged files from their copies. A directory of another format stays unchanged.
+    pub(super) fn repair(path: &Path) -> Result<(), SetupError> {
+        if let Err(other @ SetupError::OtherFormat { .. }) = format_of(path) {
+            return Err(other);
+        }
+        spare_copy::repair(&path.join("FORMAT"), |bytes| parse_format(bytes).is_some())?;
+        spare_copy::repair(&host_key_path(path), |bytes| {
+            str::from_utf8(bytes).is_ok_and(|pem| PeerKey::from_pem(pem).is_ok())
+        })?;
+        spare_copy::repair(&trust_path(path), |bytes| {
+            durable_file::unseal::<TrustChain>(bytes).is_some()
+        })
     }
 
     pub fn path(&self) -> &Path {
@@ -107,14 +127,24 @@ fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
     let Some(bytes) = durable_file::read_if_present(&path).map_err(SetupError::file(&path))? else {
         return Ok(None);
     };
-    let text = String::from_utf8_lossy(&bytes);
-    match text.trim().parse::<u32>() {
-        Ok(found) if found != FORMAT => {
-            Err(SetupError::OtherFormat { path: data.to_owned(), found, known: FORMAT })
-        }
-        Ok(found) => Ok(Some(found)),
-        Err(error) => Err(SetupError::Damaged { path, reason: error.to_string() }),
+    let reason = "copy this file from another host of the mesh".to_owned();
+    let found = parse_format(&bytes).ok_or(SetupError::Damaged { path, reason })?;
+    if found != FORMAT {
+        return Err(SetupError::OtherFormat { path: data.to_owned(), found, known: FORMAT });
     }
+    Ok(Some(found))
+}
+
+/// The number has a checksum, so that a damaged digit is not mistaken for another format.
+fn format_text(format: u32) -> String {
+    format!("{format} crc={:08x}\n", crc32fast::hash(&format.to_be_bytes()))
+}
+
+fn parse_format(bytes: &[u8]) -> Option<u32> {
+    let text = str::from_utf8(bytes).ok()?;
+    let found = text.split_whitespace().next()?.parse().ok()?;
+    // The first formats had no checksum.
+    (text == format_text(found) || text == format!("{found}\n")).then_some(found)
 }
 
 fn lock(data: &Path) -> Result<File, SetupError> {

@@ -26,6 +26,7 @@ pub mod peer_info;
 pub mod pinned_trust;
 
 mod exit_code;
+mod spare_copy;
 
 use std::path::PathBuf;
 

@@ -4,7 +4,7 @@
 //! Before the host executes something, it checks this file and not the ledger. A compromised leader
 //! could change the ledger, but not this file.
 
-use super::{SetupError, data_dir};
+use super::{SetupError, data_dir, spare_copy};
 use crate::durable_file::{self, seal, unseal};
 use protocol::record::trust_document::TrustChain;
 use std::{
@@ -67,9 +67,7 @@ pub fn load(data: &Path) -> Result<TrustChain, SetupError> {
 }
 
 pub fn store(data: &Path, trust: &TrustChain) -> Result<(), SetupError> {
-    let path = data_dir::trust_path(data);
-    durable_file::write_durably(&path, &seal(trust), durable_file::PRIVATE)
-        .map_err(SetupError::file(&path))
+    spare_copy::write(&data_dir::trust_path(data), &seal(trust))
 }
 
 #[cfg(test)]

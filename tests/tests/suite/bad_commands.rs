@@ -211,6 +211,7 @@ fn a_newer_format_is_left_alone(mesh: &mut Mesh) -> Result<()> {
     host.refused(&["run"], 1, &["has format 99", "reads only format 3"])?;
     host.refused(&["init", "--name", "h3", "--http", "off"], 1, &["has format 99"])?;
     fs::write(&format, "newest\n")?;
+    fs::write(host.data.join("FORMAT.spare"), "newest\n")?;
     host.refused(&["run"], 1, &["FORMAT is damaged"])?;
     ensure!(names(&host.data)? == listed, "something was written");
     fs::write(&format, before)?;

@@ -18,6 +18,7 @@ mod bad_voter;
 mod canary;
 mod crontabs;
 mod crowds;
+mod damaged_files;
 mod demo;
 mod doctor;
 mod documents;
