@@ -105,7 +105,8 @@ async fn admit(
     if !again {
         ledger.admissible(request.token, &request.card.name, at).map_err(Turned::Away)?;
     }
-    let (public_key, run) = (binding.public_key, Run::default());
+    let public_key = binding.public_key;
+    let run = Run { format: request.card.run.format, ..Run::default() };
     let card = PeerInfo { public_key, run, generation: 0, ..request.card };
     if let Some((_, taken)) = ledger.roster().by_name(card.name.as_str()).filter(|_| !again) {
         return Err(Turned::Away(Refusal::NameTaken { name: taken.card.name.clone() }));

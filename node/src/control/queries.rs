@@ -31,7 +31,14 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Failure::not_found(format!("there is no host \"{name}\": {hint}"))
     };
     let no_revision = |wanted: u64| {
-        Failure::not_found(format!("there is no revision {wanted}: the latest is {latest}"))
+        let oldest = ledger.library().oldest_revision();
+        Failure::not_found(if wanted > latest {
+            format!("there is no revision {wanted}: the latest is {latest}")
+        } else {
+            format!(
+                "the mesh keeps only revisions {oldest} to {latest}: apply your own copy of older documents"
+            )
+        })
     };
     let peer = |name: &str| find_peer(agent, name).ok_or_else(|| no_peer(name));
     let incident = |id: IncidentId| -> Result<&Incident, Refusal> {

@@ -8,7 +8,7 @@
 //! - `run_step` and `run_plugin` execute the steps of runbooks. `supervised_steps` outlive the agent.
 //! - `replica_cache` and `mesh_memory` store what a restarted agent has to know about its mesh, with
 //!   `saved_state`.
-//! - `full_disk` keeps the agent up without disk space.
+//! - `full_disk` keeps the agent up without disk space, and `store_upkeep` takes snapshots.
 //! - `self_checks` measures the agent itself: clock, disk, elections.
 //! - `control_service` answers the commands of operators, and `local_alerts` those of programs.
 //! - `service_manager` reports to systemd.
@@ -37,6 +37,7 @@ pub(crate) mod service_manager;
 pub(crate) mod start_counter;
 pub(crate) mod startup;
 pub(crate) mod supervised_steps;
+pub(crate) mod store_upkeep;
 pub(crate) mod test_hooks;
 
 #[doc(hidden)]

@@ -144,6 +144,7 @@ impl Running {
         parts.spawn(gossip::run(Arc::clone(&daemon)));
         parts.spawn(crate::cluster::peer_watch::run(Arc::clone(&daemon)));
         parts.spawn(crate::cluster::clock_sync::run(Arc::clone(&daemon)));
+        parts.spawn(super::store_upkeep::run(Arc::clone(&daemon)));
         parts.spawn(host_facts::collect(Arc::clone(&daemon)));
         parts.spawn(evidence_replication::tidy(Arc::clone(&daemon)));
         let replica = tokio::spawn(replica_cache::keep_replica(Arc::clone(&daemon)));

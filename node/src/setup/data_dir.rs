@@ -1,11 +1,11 @@
 //! The data directory: all files of a host. Only one agent can use it at a time.
 //!
-//! It records its format, so that an agent refuses the files of another version. The lock belongs
+//! It records the format of its mesh, so that an older release refuses its files. The lock belongs
 //! to the kernel and ends with the process, so nothing needs to be cleaned up after a crash.
 
-use super::{SetupError, spare_copy};
+use super::{SetupError, release::Release, spare_copy};
 use crate::{durable_file, identity::PeerKey};
-use protocol::record::trust_document::TrustChain;
+use protocol::{record::trust_document::TrustChain, types::format::Format};
 use rustix::fs::{FlockOperation, flock};
 use std::{
     fs::{File, OpenOptions},
@@ -13,10 +13,6 @@ use std::{
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
-
-/// The format that this version reads and writes. Increase it whenever the encoding of a stored type
-/// changes, for example of a document.
-pub const FORMAT: u32 = 3;
 
 pub const DEFAULT: &str = "/var/lib/hearten";
 
@@ -40,7 +36,7 @@ impl DataDir {
             Self::repair(path)?;
         }
         if format_of(path)?.is_none() {
-            spare_copy::write(&path.join("FORMAT"), format_text(FORMAT).as_bytes())?;
+            raise_format(path, Format::OLDEST)?;
         }
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
@@ -122,6 +118,14 @@ pub fn control_path(data: &Path) -> PathBuf {
     data.join("control.sock")
 }
 
+/// Records that the mesh uses this format, unless a newer one is recorded.
+pub(crate) fn raise_format(data: &Path, format: Format) -> Result<(), SetupError> {
+    if format_of(data)? >= Some(format.0) {
+        return Ok(());
+    }
+    spare_copy::write(&data.join("FORMAT"), format_text(format.0).as_bytes())
+}
+
 fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
     let path = data.join("FORMAT");
     let Some(bytes) = durable_file::read_if_present(&path).map_err(SetupError::file(&path))? else {
@@ -129,8 +133,10 @@ fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
     };
     let reason = "copy this file from another host of the mesh".to_owned();
     let found = parse_format(&bytes).ok_or(SetupError::Damaged { path, reason })?;
-    if found != FORMAT {
-        return Err(SetupError::OtherFormat { path: data.to_owned(), found, known: FORMAT });
+    let release = Release::own();
+    if !release.supports(Format(found)) {
+        let known = release.newest_format.0;
+        return Err(SetupError::OtherFormat { path: data.to_owned(), found, known });
     }
     Ok(Some(found))
 }
@@ -202,7 +208,7 @@ mod tests {
     fn data_directory_with_another_format_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         drop(DataDir::create(folder.path()).unwrap());
-        for other in [FORMAT - 1, FORMAT + 1] {
+        for other in [Format::OLDEST.0 - 1, Format::NEWEST.0 + 1] {
             std::fs::write(folder.path().join("FORMAT"), format!("{other}\n")).unwrap();
             let refusal = DataDir::create(folder.path()).unwrap_err();
             assert!(

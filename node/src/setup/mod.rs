@@ -8,6 +8,7 @@
 //! - [`known_hosts`]: the addresses and keys of the other hosts.
 //! - [`operator_key`]: the key that signs documents and orders.
 //! - [`departure_marker`]: records that a host has left its mesh.
+//! - [`release`]: the version of this program, and the formats that it supports.
 //! - [`init`]: founds a mesh.
 //! - [`join_messages`]: the messages between an applicant and the mesh.
 //! - [`join`]: joins a mesh.
@@ -24,6 +25,7 @@ pub mod known_hosts;
 pub mod operator_key;
 pub mod peer_info;
 pub mod pinned_trust;
+pub mod release;
 
 mod exit_code;
 mod spare_copy;
@@ -50,13 +52,14 @@ pub enum SetupError {
         reason: String,
     },
     #[error(
-        "{} has format {found}, but this version of Hearten reads only format {known}: use the version that wrote it, or see `hearten help known-limits`",
-        path.display()
+        "{} has format {found}, but this version of Hearten reads only formats {} to {known}: use the version that wrote it, or see `hearten help known-limits`",
+        path.display(),
+        protocol::types::format::Format::OLDEST
     )]
     OtherFormat {
         path: PathBuf,
         found: u32,
-        /// The only format that this version can read.
+        /// The newest format that this version can read.
         known: u32,
     },
     #[error(

@@ -1,6 +1,6 @@
 //! How a host describes itself to the others, based on its identity and its configuration.
 
-use super::{address, config::Config};
+use super::{address, config::Config, release::Release};
 use crate::identity::peer_id;
 use protocol::types::{
     id::RaftId,
@@ -21,6 +21,7 @@ pub fn card(
     bound: Option<SocketAddr>,
 ) -> PeerInfo {
     let advertise = config.advertise;
+    let release = Release::own();
     PeerInfo {
         id: peer_id(&public_key),
         name: config.name.clone(),
@@ -29,8 +30,8 @@ pub fn card(
         public_key,
         raft_id,
         generation,
-        run: Run::default(),
-        version: VERSION.to_owned(),
+        run: Run { format: release.newest_format, ..Run::default() },
+        version: release.version,
         cell: 0,
     }
 }

@@ -1,9 +1,10 @@
-//! The current documents, and every revision that led to them.
+//! The current documents, and the recent revisions that led to them.
 
 use crate::{
     document::{
         AgentlessHost, Bounds, Check, Document, Host, Ladder, Limits, Maintenance, MeshSettings,
         Notifier, On, Runbook, Stream, bundle::SignedBundle, diff::Change,
+        valid_documents::ValidDocuments,
     },
     record::Trigger,
     types::{
@@ -37,6 +38,9 @@ pub struct DocumentStore {
     /// The revision that last changed each current document.
     pub(crate) origin: BTreeMap<DocumentKey, u64>,
     pub(crate) revisions: Vec<Revision>,
+    /// The valid documents at revisions whose predecessors were dropped. `revisions` has no gaps
+    /// after the last of them.
+    pub(crate) checkpoints: BTreeMap<u64, ValidDocuments>,
     /// An index of the runbooks by the check that triggers them. `None` holds those for silent
     /// peers. It is derived from the documents and not stored.
     #[serde(skip)]
@@ -49,12 +53,13 @@ struct Written {
     documents: BTreeMap<DocumentKey, Document>,
     origin: BTreeMap<DocumentKey, u64>,
     revisions: Vec<Revision>,
+    checkpoints: BTreeMap<u64, ValidDocuments>,
 }
 
 impl From<Written> for DocumentStore {
     fn from(written: Written) -> Self {
-        let Written { documents, origin, revisions } = written;
-        let mut library = Self { origin, revisions, ..Self::default() };
+        let Written { documents, origin, revisions, checkpoints } = written;
+        let mut library = Self { origin, revisions, checkpoints, ..Self::default() };
         library.set(documents);
         library
     }

@@ -93,6 +93,8 @@ impl MaintenanceWindow {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Ledger {
+    /// The first field, so that a later release can tell how to read the rest of a snapshot.
+    format: crate::types::format::Format,
     position: Position,
     last_at: Timestamp,
     mesh: Option<Mesh>,

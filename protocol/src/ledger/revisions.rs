@@ -1,10 +1,10 @@
-//! Reads earlier revisions of the documents, and restores them.
+//! Reads earlier revisions of the documents, restores them, and drops the oldest ones.
 
 use super::{Ledger, documents::DocumentStore};
 use crate::{
     document::{
         bundle::{Bundle, SignedRevision, Source},
-        diff::{Change, ChangeKind, difference},
+        diff::{Change, difference},
         source_text::{Written, removal, written},
         valid_documents::{SignedList, ValidDocuments},
         validate::read_bundle,
@@ -13,7 +13,28 @@ use crate::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
+/// How many revisions can be compared and restored. Memory would otherwise grow with each one.
+pub const REVISIONS_KEPT: u64 = 100;
+
 impl Ledger {
+    /// Drops old revisions, unless a recent revision, a canary or an open incident needs their texts.
+    pub(super) fn drop_old_revisions(&mut self) {
+        let oldest = (self.library.revision() + 1).saturating_sub(REVISIONS_KEPT);
+        if oldest <= 1 {
+            return;
+        }
+        let in_use = self.open_incidents().map(|incident| incident.revision);
+        let in_use = in_use.chain([self.library.stable_revision()]);
+        let mut needed: BTreeSet<u64> = in_use.filter(|number| *number < oldest).collect();
+        needed.insert(oldest);
+        let library = &mut self.library;
+        library.checkpoints = needed.iter().map(|at| (*at, library.valid_at(*at))).collect();
+        for valid in library.checkpoints.values() {
+            needed.extend(valid.by_revision().into_keys());
+        }
+        library.revisions.retain(|one| one.number > oldest || needed.contains(&one.number));
+    }
+
     /// The revisions whose signatures hosts still verify: those of the current documents, and those of
     /// open incidents.
     pub fn revisions_in_use(&self) -> Vec<SignedRevision> {
@@ -32,11 +53,19 @@ impl Ledger {
 impl DocumentStore {
     /// The documents that are valid after this revision, according to the changes in the ledger.
     pub fn valid_at(&self, revision: u64) -> ValidDocuments {
-        let mut valid = ValidDocuments::default();
-        for earlier in self.revisions().iter().filter(|earlier| earlier.number <= revision) {
+        let checkpoint = self.checkpoints.range(..=revision).next_back();
+        let (from, mut valid) =
+            checkpoint.map(|(at, valid)| (*at, valid.clone())).unwrap_or_default();
+        let since = self.revisions().iter().filter(|earlier| earlier.number > from);
+        for earlier in since.filter(|earlier| earlier.number <= revision) {
             valid.change(earlier.number, &earlier.changes, earlier.files);
         }
         valid
+    }
+
+    /// The oldest revision that can be compared and restored, apart from the empty revision 0.
+    pub fn oldest_revision(&self) -> u64 {
+        self.checkpoints.last_key_value().map_or(1, |(number, _)| *number)
     }
 
     /// The current list of valid documents, with its signature.
@@ -58,35 +87,17 @@ impl DocumentStore {
     }
 
     /// The text of every document at this revision. Revision 0 is the state before the first one.
-    /// `None` if the revision does not exist.
+    /// `None` if the revision does not exist, or not any more.
     pub fn written_at(&self, revision: u64) -> Option<BTreeMap<DocumentKey, Written>> {
-        if revision > self.revision() {
+        let is_dropped = (1..self.oldest_revision()).contains(&revision)
+            && !self.checkpoints.contains_key(&revision);
+        if revision > self.revision() || is_dropped {
             return None;
         }
-        // The revision that each document came from at that time.
-        let mut origin: BTreeMap<&DocumentKey, u64> = BTreeMap::new();
-        for earlier in self.revisions().iter().filter(|earlier| earlier.number <= revision) {
-            for change in &earlier.changes {
-                match change.kind {
-                    ChangeKind::Added | ChangeKind::Changed => {
-                        origin.insert(&change.key, earlier.number);
-                    }
-                    ChangeKind::Removed => {
-                        origin.remove(&change.key);
-                    }
-                }
-            }
-        }
-        let mut read: BTreeMap<u64, BTreeMap<DocumentKey, Written>> = BTreeMap::new();
         let mut texts = BTreeMap::new();
-        for (key, number) in origin {
-            let of_revision = read.entry(number).or_insert_with(|| {
-                let sources = self.revision_numbered(number).map(|r| &r.bundle.bundle.sources);
-                sources.into_iter().flatten().flat_map(written).collect()
-            });
-            if let Some(text) = of_revision.remove(key) {
-                texts.insert(key.clone(), text);
-            }
+        for (number, keys) in self.valid_at(revision).by_revision() {
+            let sources = &self.revision_numbered(number)?.bundle.bundle.sources;
+            texts.extend(sources.iter().flat_map(written).filter(|(key, _)| keys.contains(key)));
         }
         Some(texts)
     }

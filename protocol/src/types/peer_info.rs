@@ -37,6 +37,8 @@ pub struct Run {
     /// Whether the data directory was an old copy. The host may then have forgotten steps that it
     /// has run.
     pub is_restored: bool,
+    /// The newest format that the host supports.
+    pub format: super::format::Format,
     /// The signature of the host, 64 bytes.
     pub signature: Vec<u8>,
 }

@@ -14,7 +14,7 @@ use protocol::{
 
 /// A start of host 2, signed with the key of host `signer`.
 fn start_by(signer: u64, generation: u64, run: u64, is_restored: bool) -> PeerInfo {
-    let run = Run { id: run, is_restored, signature: Vec::new() };
+    let run = Run { id: run, is_restored, ..Run::default() };
     let mut peer = PeerInfo { generation, run, ..card(2) };
     peer.run.signature = peer_key(signer).sign(&peer.signed_start()).to_bytes().to_vec();
     peer

@@ -48,6 +48,7 @@ mod ledger_alerts;
 mod ledger_audit;
 mod ledger_bounds;
 mod ledger_documents;
+mod ledger_formats;
 mod ledger_incidents;
 mod ledger_is_total;
 mod ledger_jobs;

@@ -189,7 +189,7 @@ impl Host {
 
     /// Announces a start with this random ID.
     pub(crate) fn sign_start(&mut self, id: u64) {
-        self.card.run = Run { id, is_restored: self.disk.is_restored, signature: Vec::new() };
+        self.card.run = Run { id, is_restored: self.disk.is_restored, ..Run::default() };
         let signature = self.key.sign(&self.card.signed_start());
         self.card.run.signature = signature.to_bytes().to_vec();
     }

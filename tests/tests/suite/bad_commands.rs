@@ -208,7 +208,7 @@ fn a_newer_format_is_left_alone(mesh: &mut Mesh) -> Result<()> {
     let format = host.data.join("FORMAT");
     let (before, listed) = (fs::read(&format)?, names(&host.data)?);
     fs::write(&format, "99\n")?;
-    host.refused(&["run"], 1, &["has format 99", "reads only format 3"])?;
+    host.refused(&["run"], 1, &["has format 99", "reads only formats"])?;
     host.refused(&["init", "--name", "h3", "--http", "off"], 1, &["has format 99"])?;
     fs::write(&format, "newest\n")?;
     fs::write(host.data.join("FORMAT.spare"), "newest\n")?;

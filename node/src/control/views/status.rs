@@ -74,6 +74,8 @@ pub struct StatusView {
     pub canary: Vec<String>,
     /// How many changes wait for `hearten review`.
     pub proposals: usize,
+    /// The format of messages and stored data. It rises when all hosts support a newer one.
+    pub format: u32,
     /// Only set while the mesh is frozen.
     pub frozen: Option<FrozenView>,
     pub maintenances: Vec<MaintenanceRow>,
@@ -127,6 +129,7 @@ impl StatusView {
                 .proposals()
                 .filter(|open| ledger.check_open(open, at).is_ok())
                 .count(),
+            format: ledger.format().0,
             frozen: ledger
                 .frozen()
                 .map(|freeze| FrozenView { since: freeze.since, reason: freeze.reason.clone() }),

@@ -14,7 +14,7 @@ use crate::{
         documents::Revision,
         outcome::{Context, Effect, Outcome},
     },
-    types::{document_key::DocumentKey, refusal::Refusal},
+    types::{document_key::DocumentKey, format::Feature, refusal::Refusal},
 };
 use std::collections::BTreeMap;
 
@@ -129,6 +129,9 @@ impl Ledger {
         let (at, by) = (context.at, context.by);
         let bundle = bundle.clone();
         library.revisions.push(Revision { number, at, by, bundle, files, changes });
+        if self.format.has(Feature::BoundedHistory) {
+            self.drop_old_revisions();
+        }
         Ok(Effect::Revision(number))
     }
 }

@@ -7,6 +7,7 @@ pub mod approvals;
 pub mod assignments;
 pub mod attempts;
 mod documents;
+mod formats;
 mod hold_notifications;
 pub mod incident_closing;
 pub mod incident_lifecycle;
@@ -65,11 +66,15 @@ impl Ledger {
         if entry.record.author() == Author::Leader && is_stale {
             return Err(Refusal::StaleTerm { decided: entry.term, appended: position.term });
         }
+        self.check_format(&entry.record)?;
         let context = Context { position, at, by: entry.by };
         let change = self.describe_change(&context, &entry.record);
         let outcome = self.apply_record(&context, entry);
         if let Some(change) = change.filter(|_| outcome.is_ok()) {
             self.changes.add(position.index, change);
+        }
+        if outcome.is_ok() {
+            self.raise_format(&entry.record);
         }
         if let Some(id) = entry.record.incident() {
             self.incidents.index_incident(id);

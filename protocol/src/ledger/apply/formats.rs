@@ -1,0 +1,40 @@
+//! Switches the mesh to a newer format when all hosts support it.
+
+use crate::{
+    ledger::Ledger,
+    record::Record,
+    types::{format::Format, refusal::Refusal},
+};
+
+impl Ledger {
+    /// The format that the mesh uses. It never goes back.
+    pub const fn format(&self) -> Format {
+        self.format
+    }
+
+    /// Refuses a host that could not read the log.
+    pub(super) fn check_format(&self, record: &Record) -> Result<(), Refusal> {
+        if let Record::PeerJoined { peer, .. } | Record::PeerStarted { peer } = record
+            && peer.run.format < self.format
+        {
+            let why = format!(
+                "the mesh uses format {}, but {} only supports format {}: install the version of the other hosts",
+                self.format, peer.name, peer.run.format
+            );
+            return Err(Refusal::NotAllowed { by: peer.id, why });
+        }
+        Ok(())
+    }
+
+    /// Stopped hosts count too, because they return with the release that they have.
+    pub(super) fn raise_format(&mut self, record: &Record) {
+        let may_change_hosts = matches!(
+            record,
+            Record::PeerStarted { .. } | Record::PeerLeft { .. } | Record::Ordered { .. }
+        );
+        if may_change_hosts {
+            let common = self.roster.members().map(|(_, member)| member.card.run.format).min();
+            self.format = self.format.max(common.unwrap_or_default());
+        }
+    }
+}
