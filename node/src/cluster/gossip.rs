@@ -12,6 +12,7 @@
 use crate::{
     cluster::{
         gossip_filter::{Filter, Listed, generation_id, highest},
+        gossip_pace::Beat,
         gossip_queue::{REPORT, WAITING_MAX, lock},
     },
     daemon::context::Daemon,
@@ -166,11 +167,13 @@ async fn watch(daemon: &Arc<Daemon>, handle: ChitchatHandle, heard: &mut Heard) 
     }
 }
 
-/// Contacts members that gossip does not know yet. chitchat received its list of seeds when it
-/// started.
+/// Contacts members that gossip does not know yet, or whose heartbeat is overdue. chitchat received
+/// its list of seeds when it started.
 fn meet_newcomers(daemon: &Daemon, handle: &ChitchatHandle, heard: &Heard) {
     let entries = daemon.book.entries();
-    let unknown = entries.iter().filter(|(peer, _)| !heard.alive.contains_key(peer));
+    let (pace, now) = (lock(&daemon.gossip.pace), daemon.now().mono);
+    let is_wanted = |peer: &PeerId| !heard.alive.contains_key(peer) || pace.is_overdue(*peer, now);
+    let unknown = entries.iter().filter(|(peer, _)| is_wanted(peer));
     for (_, host) in unknown.filter(|(peer, _)| **peer != daemon.me) {
         if handle.gossip(host.address).is_err() {
             return;
@@ -183,12 +186,16 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
     let since = *heard.since.get_or_insert_with(Instant::now);
     let live: BTreeSet<&ChitchatId> = chitchat.live_nodes().collect();
     let mut alive: BTreeMap<PeerId, bool> = BTreeMap::new();
+    let mut beats: BTreeMap<PeerId, Beat> = BTreeMap::new();
     for (id, state) in chitchat.node_states() {
         let Ok(peer) = PeerId::parse(&id.node_id) else { continue };
         if peer == daemon.me || !daemon.book.contains(peer) {
             continue;
         }
         *alive.entry(peer).or_default() |= live.contains(id);
+        let beat = beats.entry(peer).or_default();
+        // A sum, because a forged generation must not hide the heartbeat of the real one.
+        *beat = beat.wrapping_add(state.heartbeat().into());
         if let Some(report) = state.get(REPORT)
             && heard.reports.get(&peer).is_none_or(|known| known != report)
         {
@@ -202,6 +209,7 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
             }
         }
     }
+    adapt_pace(daemon, beats, !inputs.is_empty(), &mut alive);
     if since.elapsed() > UNKNOWN_FOR {
         for peer in unknown_members(daemon, &alive) {
             alive.insert(peer, false);
@@ -218,6 +226,34 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
     heard.reports.retain(|peer, _| daemon.book.contains(*peer));
     heard.alive.retain(|peer, _| daemon.book.contains(*peer));
     inputs
+}
+
+/// Sets the pace of gossip. In a large mesh, this also decides which hosts are alive.
+fn adapt_pace(
+    daemon: &Daemon,
+    mut beats: BTreeMap<PeerId, Beat>,
+    has_news: bool,
+    alive: &mut BTreeMap<PeerId, bool>,
+) {
+    let is_healthy = {
+        let agent = daemon.agent();
+        let ledger = agent.ledger();
+        beats.retain(|peer, _| ledger.roster().is_running(*peer));
+        let is_heard = |peer: &PeerId| {
+            agent.view().is_alive(*peer) == Some(true)
+                && !agent.is_suspected(*peer)
+                && !ledger.incident_store().is_silent(*peer)
+        };
+        agent.context().has_quorum() && ledger.brake().is_none() && beats.keys().all(is_heard)
+    };
+    let (mut pace, now) = (lock(&daemon.gossip.pace), daemon.now().mono);
+    pace.observe(daemon.me, &beats, is_healthy, now);
+    if has_news {
+        pace.spread_news(now);
+    }
+    for (peer, alive) in alive {
+        *alive = pace.is_alive(*peer, now).unwrap_or(*alive);
+    }
 }
 
 /// Members that run according to the log, but that gossip has not met in time.
@@ -283,6 +319,8 @@ impl Socket for Port {
             let what = format!("its gossip paused for {} ms", since.as_millis());
             daemon.tell(Input::TaskDelayed { what }).await;
         }
+        let route = || lock(&daemon.gossip.pace).route(peer, daemon.now().mono);
+        let Some(peer) = (if begins { route() } else { Some(peer) }) else { return Ok(()) };
         if begins && !lock(&self.busy).insert(peer) {
             return Ok(());
         }

@@ -4,6 +4,7 @@
 //!   and `rpc_server` answers them.
 //! - `propose` appends what other hosts send to the log, and `log_quota` limits how much.
 //! - `gossip` spreads health reports, and `gossip_filter` checks the messages of other hosts.
+//!   `gossip_pace` slows it down while a large mesh is healthy.
 //! - `peer_watch` and `probe` check whether a host answers.
 //! - `log_follower` receives the committed log from a voter, and `raft_status` the leader's name.
 //!   `voter_search` finds a voter if this host knows none that answers.
@@ -19,6 +20,7 @@ pub(crate) mod evidence_replication;
 pub(crate) mod fuzz_targets;
 pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
+pub(crate) mod gossip_pace;
 pub(crate) mod gossip_queue;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;

@@ -170,6 +170,7 @@ async fn publish(daemon: &Daemon, report: Report) {
     let signature = daemon.key.sign(&report.signed_bytes()).to_vec();
     let signed = SignedReport { report, signature };
     daemon.gossip.publish(&signed).await;
+    crate::cluster::gossip_queue::lock(&daemon.gossip.pace).spread_news(daemon.now().mono);
     tell_leader(daemon, &PeerRequest::Hear(signed)).await;
 }
 

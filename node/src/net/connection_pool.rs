@@ -82,6 +82,7 @@ impl PooledConnection {
 
     /// Sends a ping or its answer. It may get lost.
     pub(crate) fn beat(&self, beat: Beat) {
+        lock(&self.state).used = Instant::now();
         let bytes = beat.bytes().to_vec();
         if let Err(error) = self.connection.send_datagram(bytes.into()) {
             tracing::trace!(host = %self.peer, %error, "a beat was not sent");
