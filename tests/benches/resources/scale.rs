@@ -1,0 +1,81 @@
+//! The cost of idle agents and the time to detect a failure, while one mesh grows.
+
+use crate::usage::{cpu_seconds, load_average, loopback_bytes, mebibytes, median};
+use anyhow::Result;
+use std::{
+    thread::sleep,
+    time::{Duration, Instant},
+};
+use tests::{Mesh, until};
+
+/// Connections from the start of a mesh stay open for two minutes.
+const WARM_UP: Duration = Duration::from_secs(140);
+const WINDOW: Duration = Duration::from_secs(60);
+
+/// The pause before each failure, so that it hits a quiet mesh.
+const PAUSE: Duration = Duration::from_secs(10);
+
+pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
+    println!(
+        "| Hosts | CPU, median | CPU, leader | Memory, median | Memory, leader | Sent per host | `kill -9` | Hang | Load |"
+    );
+    println!("|{}", " --- |".repeat(9));
+    let mut mesh = Mesh::empty()?;
+    for &size in sizes {
+        while mesh.hosts.len() < usize::try_from(size)? {
+            mesh.add("")?;
+        }
+        sleep(WARM_UP);
+        let leader = mesh.leader()?;
+        let cpu = || mesh.hosts.iter().map(cpu_seconds).collect::<Result<Vec<_>>>();
+        let (before, bytes, began) = (cpu()?, loopback_bytes()?, Instant::now());
+        sleep(WINDOW);
+        let (after, seconds) = (cpu()?, began.elapsed().as_secs_f64());
+        let sent = (loopback_bytes()? - bytes) / seconds / f64::from(size) / 1e3;
+        let percent = |host: usize| (after[host] - before[host]) / seconds * 100.0;
+        let memory = mesh.hosts.iter().map(|host| mebibytes(host, "VmRSS"));
+        let (memory, load) = (memory.collect::<Result<Vec<_>>>()?, load_average()?);
+        println!(
+            "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {:.2} s | {:.2} s | {load:.1} |",
+            median((0..after.len()).map(percent)),
+            percent(leader),
+            median(memory.iter().copied()),
+            memory[leader],
+            detection(&mut mesh, leader, false)?,
+            detection(&mut mesh, leader, true)?,
+        );
+    }
+    Ok(())
+}
+
+/// The median of three times from a failure until the log contains it, in seconds.
+fn detection(mesh: &mut Mesh, leader: usize, hangs: bool) -> Result<f64> {
+    let mut times = Vec::new();
+    for victim in (0..mesh.hosts.len()).rev().take(3) {
+        let name = mesh[victim].name.clone();
+        let query = serde_json::to_vec(&node::control::Query::Peers)?;
+        let reaches = |mesh: &Mesh, states: &[&str]| {
+            until(&format!("{name} is one of {states:?}"), || {
+                let answer = mesh[leader].control(&query).ok()?.ok()?;
+                let row = answer["hosts"].as_array()?.iter().find(|row| row["name"] == name)?;
+                states.contains(&row["state"].as_str()?).then_some(())
+            })
+        };
+        sleep(PAUSE);
+        let began = Instant::now();
+        if hangs {
+            mesh[victim].signal("STOP")?
+        } else {
+            mesh.hosts[victim].kill()?
+        }
+        reaches(mesh, &["agent-down", "unreachable"])?;
+        times.push(began.elapsed().as_secs_f64());
+        if hangs {
+            mesh[victim].signal("CONT")?
+        } else {
+            mesh.hosts[victim].start()?
+        }
+        reaches(mesh, &["up"])?;
+    }
+    Ok(median(times))
+}
