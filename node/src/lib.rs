@@ -12,6 +12,7 @@
 //! - [`audit`]: the files with all signed actions and rejected connections.
 //! - `doctor`: finds problems with the installation.
 //! - `recovery`: backups, and the ways back after a loss of data.
+//! - [`upgrade`]: replaces this program with a signed binary, and rolls back.
 //! - [`demo`]: a mesh on one machine that repairs itself while you watch.
 
 pub mod access;
@@ -31,4 +32,5 @@ pub mod integrations;
 pub mod net;
 pub(crate) mod recovery;
 pub mod setup;
+pub mod upgrade;
 pub mod web;

@@ -21,6 +21,8 @@ pub struct Host {
     pub http: Option<u16>,
     /// The program and arguments that run a command in the host's network. Empty on loopback.
     pub through: Vec<String>,
+    /// The binary that is installed on this host.
+    pub program: PathBuf,
     daemon: Option<Child>,
 }
 
@@ -34,7 +36,15 @@ impl Host {
     /// Creates a host that listens on this address. It is not in a mesh yet.
     pub fn at(folder: &Path, name: &str, address: SocketAddr) -> Self {
         let data = folder.join(name);
-        Self { name: name.to_owned(), data, address, http: None, through: Vec::new(), daemon: None }
+        Self {
+            name: name.to_owned(),
+            data,
+            address,
+            http: None,
+            through: Vec::new(),
+            program: hearten(),
+            daemon: None,
+        }
     }
 
     /// Runs a `hearten` command on this host.
@@ -44,7 +54,7 @@ impl Host {
 
     /// Returns a `hearten` command for this host, not started yet.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        self.prepared(Command::new(hearten()), arguments)
+        self.prepared(Command::new(&self.program), arguments)
     }
 
     /// Returns a `hearten` command that runs in the host's network, not started yet.
@@ -53,7 +63,7 @@ impl Host {
             return self.command(arguments);
         };
         let mut command = Command::new(program);
-        command.args(rest).arg(hearten());
+        command.args(rest).arg(&self.program);
         self.prepared(command, arguments)
     }
 

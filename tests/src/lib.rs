@@ -19,6 +19,7 @@ pub mod mesh;
 pub mod monitoring;
 pub mod parts;
 pub mod post_office;
+pub mod releases;
 pub mod sample;
 pub mod shop;
 pub mod stranger;

@@ -54,7 +54,7 @@ calls! {
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
                 Diagnose,
-            Owner => Leave RepairAudit Ledger RecoverySurvey,
+            Owner => Leave RepairAudit Ledger RecoverySurvey Upgrade,
             Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose,
             Operator(Author) => Apply,
@@ -63,7 +63,7 @@ calls! {
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
                 StartMaintenance EndMaintenance RunRunbook EndAlert RejectProposal,
-            Operator(Admin) => CreateToken RemovePeer,
+            Operator(Admin) => CreateToken RemovePeer Upgrade,
         }
         Stream: StreamKind {
             Applicant => Join,
@@ -72,7 +72,8 @@ calls! {
         }
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time Troubles Trust
-                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks,
+                Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
+                Upgrade BinaryPart,
         }
     ]
     Http {

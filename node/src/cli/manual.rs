@@ -26,6 +26,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/troubleshooting.md"
     "guides/packages.md"
     "guides/backup.md"
+    "guides/upgrades.md"
     "guides/checks.md"
     "guides/notifications.md"
     "guides/approvals.md"

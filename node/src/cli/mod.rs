@@ -36,6 +36,7 @@ mod recover;
 mod reference;
 mod review;
 mod revisions;
+mod rollout;
 mod runbooks;
 mod session;
 mod setup;
@@ -45,6 +46,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod top;
+mod upgrade;
 mod valid_documents;
 mod voters;
 
@@ -133,6 +135,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Recover(options) => recover::recover(session, options)?,
         Command::Status(options) => return status::status(session, &options),
         Command::Doctor { bundle, shown } => return doctor::run(session, bundle.as_deref(), shown),
+        Command::Upgrade(options) => upgrade::upgrade(session, options).map_err(failure)?,
         Command::Top(key) => top::run(session, key)?,
         Command::Token { command: TokenCommand::Create(options) } => {
             operator_commands::create_token(session, options)?;
@@ -290,6 +293,12 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Freeze { reason, key } => operator_commands::freeze(session, reason, key)?,
         Command::Unfreeze { key } => operator_commands::unfreeze(session, key)?,
         Command::Debug { command } => match command {
+            DebugCommand::Release => {
+                format::data(&format!(
+                    "{:#}\n",
+                    serde_json::json!(crate::setup::release::Release::own())
+                ))?;
+            }
             DebugCommand::Raft(shown) => session.show(Query::RaftMembers, shown, hosts::members)?,
             DebugCommand::Network(shown) => session.show(Query::Counters, shown, |answer| {
                 let counters = answer["counters"].as_object().into_iter().flatten();

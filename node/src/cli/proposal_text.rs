@@ -129,6 +129,7 @@ fn action(action: &Action, host: impl Fn(&PeerId) -> String) -> String {
             format!("run runbook \"{runbook}\" on {}: {reason}", host(peer))
         }
         Action::EndAlert { alert, reason } => format!("end alert {alert}: {reason}"),
+        Action::Upgrade(binary) => format!("run {binary} as the agent on all hosts"),
         Action::RejectProposal { proposal, reason } => format!("reject {proposal}: {reason}"),
     }
 }

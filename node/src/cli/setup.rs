@@ -31,7 +31,9 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// `hearten up`: prepares this host, unless it already belongs to a mesh. The caller then runs the agent.
 pub(super) fn up(session: &Session, options: UpOptions) -> Result<(), Failure> {
-    if DataDir::create(session.data())?.is_a_peer() {
+    // After an upgrade, only the new binary may be able to open the directory.
+    let is_upgraded = crate::upgrade::binaries::Binaries::of(session.data()).current().is_some();
+    if is_upgraded || DataDir::create(session.data())?.is_a_peer() {
         return Ok(());
     }
     if options.token.token.is_some() || options.token.token_file.is_some() {

@@ -61,6 +61,8 @@ pub(crate) async fn to_leader(
         | PeerResponse::AuditRejections(_)
         | PeerResponse::Evidence(_)
         | PeerResponse::Time(..)
+        | PeerResponse::Upgrade(_)
+        | PeerResponse::BinaryPart(_)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }

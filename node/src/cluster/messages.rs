@@ -3,6 +3,7 @@
 use crate::{
     integrations::kafka::problem::StreamProblem,
     net::{Contacts, JoinBinding},
+    upgrade::messages::{UpgradeRequest, UpgradeState},
 };
 use protocol::{
     agent::Assignment,
@@ -71,6 +72,10 @@ pub enum PeerRequest {
     Epoch,
     /// Send the time of the system and of the agent.
     Clocks,
+    /// Carry out a signed step of an upgrade, or send how far it is.
+    Upgrade(UpgradeRequest),
+    /// Send a part of the binary of an upgrade.
+    BinaryPart { sha256: [u8; 32], offset: u64 },
 }
 
 /// The response to a [`PeerRequest`].
@@ -123,6 +128,9 @@ pub enum PeerResponse {
         system: Timestamp,
         agent: Timestamp,
     },
+    Upgrade(Box<Result<UpgradeState, String>>),
+    /// Empty at the end of the file.
+    BinaryPart(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
 /// The epoch of a host, and how much data it has.

@@ -9,6 +9,7 @@ use crate::{
     daemon::{context::Daemon, old_copy},
     net::{Contact, FrameSink, Handler, JoinBinding, StreamKind, epoch_tag},
     recovery::epoch_watch,
+    upgrade,
 };
 use async_trait::async_trait;
 use protocol::{
@@ -183,6 +184,10 @@ pub(crate) async fn answer_ask(
         PeerRequest::Epoch => Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(daemon)))),
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
         PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(daemon)),
+        PeerRequest::Upgrade(request) => Ok(upgrade::service::answer(daemon, from, request).await),
+        PeerRequest::BinaryPart { sha256, offset } => {
+            upgrade::service::part(daemon, sha256, offset).await
+        }
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_replication::hand_out(daemon, from, hash, &request).await)

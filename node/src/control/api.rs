@@ -4,6 +4,7 @@
 //! passes them on unchanged. An older agent answers an unknown request with an error.
 
 use super::exit_code::Exit;
+use crate::upgrade::messages::UpgradeRequest;
 use protocol::{
     document::{
         bundle::{SignedBundle, Source},
@@ -16,7 +17,7 @@ use protocol::{
     },
     types::{
         document_key::DocumentKey,
-        id::{IncidentId, Name},
+        id::{IncidentId, Name, PeerId},
         refusal::Refusal,
         time::Timestamp,
     },
@@ -138,6 +139,8 @@ pub enum Request {
     PauseJob { name: String, pauses: bool },
     /// Raises or clears an alert from this host.
     ReportAlert { alert: LocalAlert },
+    /// Passes a request of `hearten upgrade` to a host. Default: this one.
+    Upgrade { host: Option<PeerId>, request: UpgradeRequest },
     /// Removes this host from the mesh for good.
     Leave,
     /// The encoded ledger in Base64, for a backup.
@@ -168,6 +171,14 @@ impl Request {
                 | Self::VerifyAudit
                 | Self::RepairAudit
         );
+        if let Self::Upgrade { request, .. } = self {
+            // A hanging agent must not delay a rollback. But a download can be slow.
+            return Duration::from_secs(if matches!(request, UpgradeRequest::State) {
+                5
+            } else {
+                15 * 60
+            });
+        }
         Duration::from_secs(if is_slow { 15 * 60 } else { 60 })
     }
 }

@@ -13,6 +13,7 @@ use crate::{
     identity::PeerKey,
     net::Net,
     setup::pinned_trust::PinnedTrust,
+    upgrade::launcher::Launch,
 };
 use consensus::Consensus;
 use protocol::{
@@ -99,6 +100,11 @@ pub(crate) struct Daemon {
     pub(crate) problems: watch_channel::Sender<BTreeMap<&'static str, String>>,
     pub(crate) invitations: crate::web::invitations::Invitations,
     pub(crate) troubles: crate::integrations::kafka::problem::Troubles,
+    pub(crate) launch: Launch,
+    /// Set when the agent has to stop for an upgrade.
+    pub(crate) upgrades: CancellationToken,
+    /// How this program restarts then. Locked during a step of an upgrade.
+    pub(crate) next_launch: tokio::sync::Mutex<Option<Launch>>,
     /// Stops the agent, which then waits for the tasks in `work`.
     pub(crate) stop: CancellationToken,
     /// Whether an operator of this host asked to leave the mesh for good.

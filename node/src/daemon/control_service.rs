@@ -108,6 +108,9 @@ impl Service for Operators {
                 new_epoch::start(daemon, trust).await?;
                 effect(&Ok(Effect::Done))
             }
+            Request::Upgrade { host, request } => {
+                queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
+            }
             Request::Leave => leave(daemon).await,
             Request::Evidence { request } => {
                 queries::json(&evidence_replication::read(daemon, &request).await?)

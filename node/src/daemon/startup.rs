@@ -21,6 +21,7 @@ use crate::{
         departure_marker, init, known_hosts, peer_info,
         pinned_trust::{self, PinnedTrust},
     },
+    upgrade::{self, launcher::Launch},
 };
 use anyhow::Context;
 use async_trait::async_trait;
@@ -32,7 +33,6 @@ use protocol::{
     types::{id::PeerId, peer_info::PeerInfo},
 };
 use std::{
-    os::unix::process::CommandExt,
     path::Path,
     sync::{
         Arc, Mutex, OnceLock,
@@ -55,22 +55,25 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub async fn run(data: &Path) -> anyhow::Result<()> {
+    if upgrade::launcher::launch(data).await?.is_break() {
+        return Ok(());
+    }
     full_disk::wait_for_space(data).await?;
     match run_once(data).await? {
         Next::Exit => return Ok(()),
         Next::Restart => {}
+        Next::Supervise(launch) => return Err(launch.restart()),
         Next::Rejoin(newest, stranger) => old_copy::rejoin(data, &newest, stranger)?,
     }
-    // A new program image releases the sockets and the store, whichever task still holds them.
-    let program = std::env::current_exe().context("finding this program")?;
-    let error = std::process::Command::new(program).args(std::env::args_os().skip(1)).exec();
-    Err(error).context("the agent could not restart itself: start it again")
+    Err(Launch::own()?.restart())
 }
 
 /// What the process does after the agent has stopped.
 enum Next {
     Exit,
     Restart,
+    /// A new binary runs on trial.
+    Supervise(Launch),
     /// The data directory is an old copy. Contains the newest start of this host, and a host that
     /// knows the mesh.
     Rejoin(Box<PeerInfo>, Option<Contact>),
@@ -92,6 +95,7 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
         _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
         () = async { while hangup.recv().await.is_some() { reload(&daemon).await; } } => {}
         () = full_disk::watch(&daemon) => next = Next::Restart,
+        launch = upgrade::service::stops(&daemon) => next = launch.map_or(Next::Exit, Next::Supervise),
         by_itself = running.ended() => ended = by_itself,
     }
     let outdated = daemon.outdated.borrow().clone();
@@ -318,6 +322,10 @@ async fn assemble(
     let mut card =
         peer_info::card(config, key.public_key(), consensus.raft_id(), generation, Some(bound));
     card.run.id = run;
+    let launch = Launch::own()?;
+    if let Some(fallback) = launch.fallback_format {
+        card.run.format = card.run.format.min(fallback);
+    }
     card.run.is_restored = starts.restored_at.is_some();
     card.run.signature = key.sign(&card.signed_start()).to_vec();
     tracing::info!(name = %card.name, id = %me, address = %card.address, listen = %bound, generation, "this host starts");
@@ -370,6 +378,9 @@ async fn assemble(
         last_loop_at: AtomicU64::new(0),
         troubles: kafka::problem::Troubles::default(),
         stop: CancellationToken::new(),
+        launch,
+        upgrades: CancellationToken::new(),
+        next_launch: tokio::sync::Mutex::default(),
         leaves: AtomicBool::new(false),
         released: CancellationToken::new(),
         cancel_commands: CancellationToken::new(),

@@ -178,6 +178,7 @@ pub(crate) fn describe_action(
         Action::RunRunbook { runbook, peer, reason } => {
             (ChangeKind::RunRunbook, format!("{runbook} on {}", host_name(*peer)), reason)
         }
+        Action::Upgrade(binary) => (ChangeKind::Upgrade, binary.to_string(), ""),
         Action::RejectProposal { proposal, reason } => {
             (ChangeKind::Reject, proposal.clone(), reason)
         }

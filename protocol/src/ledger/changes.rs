@@ -48,6 +48,7 @@ word_enum! {
         Reject = "reject",
         Found = "found",
         Recover = "recover",
+        Upgrade = "upgrade",
     }
 }
 

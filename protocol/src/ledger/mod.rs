@@ -105,6 +105,7 @@ pub struct Ledger {
     stable: Option<DocumentStore>,
     pub(crate) incidents: IncidentStore,
     frozen: Option<Freeze>,
+    approved_upgrade: Option<SignedOrder>,
     proposals: BTreeMap<String, proposals::OpenProposal>,
     spent_orders: BTreeMap<u64, Timestamp>,
     windows: BTreeMap<Name, MaintenanceWindow>,
@@ -168,6 +169,11 @@ impl Ledger {
 
     pub fn settings(&self) -> MeshSettings {
         self.library.settings()
+    }
+
+    /// The latest order that approves a binary.
+    pub const fn approved_upgrade(&self) -> Option<&SignedOrder> {
+        self.approved_upgrade.as_ref()
     }
 
     /// Set while the mesh is frozen.

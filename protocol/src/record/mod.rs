@@ -7,6 +7,7 @@ pub mod proposal;
 mod proposer;
 mod trigger;
 pub mod trust_document;
+pub mod upgrade;
 
 use crate::types::{
     outcome::{Outcome, Part},

@@ -21,7 +21,7 @@ use crate::{
 };
 use ed25519_dalek::SigningKey;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt};
 
 /// The start of the signed bytes.
 pub(crate) const CONTEXT: &[u8] = b"hearten order 1\n";
@@ -96,6 +96,8 @@ pub enum Action {
         proposal: String,
         reason: String,
     },
+    /// Admins can roll this binary out.
+    Upgrade(Binary),
 }
 
 impl Action {
@@ -113,7 +115,7 @@ impl Action {
             | Self::EndMaintenance { .. }
             | Self::RunRunbook { .. }
             | Self::EndAlert { .. } => Risk::Action,
-            Self::CreateToken(_) | Self::RemovePeer { .. } => Risk::Trust,
+            Self::CreateToken(_) | Self::Upgrade(_) | Self::RemovePeer { .. } => Risk::Trust,
         }
     }
 
@@ -133,8 +135,24 @@ impl Action {
             | Self::RemovePeer { .. }
             | Self::Approve { .. }
             | Self::RejectProposal { .. }
+            | Self::Upgrade(_)
             | Self::EndAlert { .. } => false,
         }
+    }
+}
+
+/// A build of Hearten.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Binary {
+    pub sha256: [u8; 32],
+    pub bytes: u64,
+    pub version: String,
+}
+
+impl fmt::Display for Binary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let hash = data_encoding::HEXLOWER.encode(&self.sha256);
+        write!(f, "version {} (SHA-256 {hash})", self.version.escape_debug())
     }
 }
 

@@ -111,6 +111,7 @@ impl Record {
                 | Action::StartMaintenance { .. }
                 | Action::EndMaintenance { .. }
                 | Action::RunRunbook { .. }
+                | Action::Upgrade(_)
                 | Action::RejectProposal { .. }
                 | Action::EndAlert { .. } => None,
             },

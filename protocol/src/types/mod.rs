@@ -2,8 +2,8 @@
 
 pub mod alert;
 pub mod document_key;
-pub mod hash_chain;
 pub mod format;
+pub mod hash_chain;
 pub mod health_report;
 pub mod id;
 pub mod incident_state;

@@ -63,4 +63,5 @@ mod recovery;
 mod rollback;
 mod statistics;
 mod step_privileges;
+mod upgrade_signatures;
 mod why_not;

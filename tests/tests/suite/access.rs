@@ -84,6 +84,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         "Invite" => Request::Invite { code: sample()? },
         "PauseJob" => Request::PauseJob { name: sample()?, pauses: true },
         "ReportAlert" => Request::ReportAlert { alert: sample()? },
+        "Upgrade" => Request::Upgrade { host: None, request: sample()? },
         "Audit" => Request::Audit { filter: sample()? },
         name => {
             let snake_case = regex::Regex::new(r"\B[A-Z]")?.replace_all(name, "_$0").to_lowercase();

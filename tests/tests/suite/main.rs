@@ -66,6 +66,7 @@ mod team;
 mod top;
 mod unusual;
 mod up;
+mod upgrades;
 mod voters;
 mod web_api;
 mod web_pages;

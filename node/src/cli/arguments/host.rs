@@ -168,6 +168,22 @@ pub enum DebugCommand {
     Raft(Shown),
     /// Show the network counters of this agent.
     Network(Shown),
+    /// Print the version of this binary and the formats that it supports, as JSON.
+    Release,
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct UpgradeOptions {
+    /// The new binary of Hearten.
+    pub binary: PathBuf,
+    /// How long each host is watched before the next one is upgraded.
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_some_time)]
+    pub watch: Duration,
+    /// How long a new agent may be unhealthy before its host rolls back.
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_some_time)]
+    pub timeout: Duration,
+    #[command(flatten)]
+    pub key: KeyOption,
 }
 
 #[derive(Debug, Clone, Args)]

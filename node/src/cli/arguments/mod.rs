@@ -19,7 +19,7 @@ pub use documents::{
 pub use host::{
     DebugCommand, DemoOptions, DemoServiceOptions, GuardOptions, HostArguments, HostCommand,
     InitOptions, JoinOptions, NewMesh, StatusOptions, TokenArguments, TokenCommand, TokenOptions,
-    UpOptions,
+    UpOptions, UpgradeOptions,
 };
 pub use incidents::{ExplainOptions, IncidentCommand, IncidentListOptions, Since};
 pub use integrations::{
@@ -93,6 +93,8 @@ pub enum Command {
     Restore(RestoreOptions),
     /// Continue a mesh that has lost its quorum for good, with the data of this host.
     Recover(RecoverOptions),
+    /// Bring a new binary to all hosts, one at a time, and roll back if one becomes unhealthy.
+    Upgrade(UpgradeOptions),
     /// Show the state of the mesh and its hosts.
     Status(StatusOptions),
     /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers.

@@ -133,6 +133,7 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::ChangeTrust => "changed voters or browsers, version",
         ChangeKind::ChangeOperators => "changed the operators, version",
         ChangeKind::Propose => "signed proposal",
+        ChangeKind::Upgrade => "approved an upgrade to",
         ChangeKind::Reject => "rejected proposal",
         ChangeKind::Recover => "recovered the mesh in epoch",
     }

@@ -85,6 +85,7 @@ impl Ledger {
             }
             Action::CreateToken(_)
             | Action::RemovePeer { .. }
+            | Action::Upgrade(_)
             | Action::Freeze { .. }
             | Action::Unfreeze
             | Action::EndAlert { .. } => None,
@@ -170,6 +171,10 @@ impl Ledger {
             Action::EndAlert { alert, reason } => {
                 let reason = bounded(reason)?;
                 self.end_alert(context, *alert, &operator.name, &reason)
+            }
+            Action::Upgrade(_) => {
+                self.approved_upgrade = Some(signed.clone());
+                Ok(Effect::Done)
             }
             Action::RejectProposal { proposal, reason } => {
                 self.reject(proposal, operator, bounded(reason)?)

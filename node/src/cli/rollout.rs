@@ -1,0 +1,211 @@
+//! Rolls a binary out in three rounds: all hosts download it, then try it, and then keep it.
+//!
+//! No host keeps the binary before all are healthy with it. The hosts know how far they are, so the
+//! same command continues an interrupted rollout.
+
+use super::{
+    format,
+    session::{Operator, Session},
+};
+use crate::{
+    control::{Exit, Failure, Request, views::PeerRow},
+    upgrade::messages::{UpgradeRequest, UpgradeState},
+};
+use anyhow::{Context, Result, bail, ensure};
+use protocol::{
+    record::{
+        operator_command::SignedOrder,
+        upgrade::{Instruction, SignedInstruction, TrialLimits, UpgradeStep},
+    },
+    types::id::PeerId,
+};
+use std::time::{Duration, Instant};
+
+const ASK_EVERY: Duration = Duration::from_millis(200);
+
+/// The time for an agent to stop, and for the old binary to start after a failed trial.
+const RESTART_WITHIN: Duration = Duration::from_secs(30);
+
+pub(super) struct Rollout<'a> {
+    pub(super) session: &'a Session,
+    pub(super) operator: Operator,
+    pub(super) approval: SignedOrder,
+    /// The SHA-256 of the binary.
+    pub(super) name: String,
+    pub(super) watch: Duration,
+    pub(super) timeout: Duration,
+}
+
+/// A host, and its state before the rollout.
+type Target<'a> = (&'a PeerRow, UpgradeState);
+
+pub(super) fn state_of(session: &Session, host: Option<PeerId>) -> Result<UpgradeState, Failure> {
+    session.ask_for(Request::Upgrade { host, request: UpgradeRequest::State })
+}
+
+impl Rollout<'_> {
+    pub(super) fn run(&self, hosts: &[&PeerRow]) -> Result<()> {
+        let mut targets = Vec::new();
+        for (place, host) in hosts.iter().enumerate() {
+            progress(place, hosts.len(), host, "downloading");
+            let before = self.prepare(host);
+            let before = before.with_context(|| {
+                format!("the upgrade has not started, because {} is not ready", host.name)
+            })?;
+            if before.is_on_trial || !self.runs_it(&before) {
+                targets.push((*host, before));
+            }
+        }
+        if let Err(error) = self.try_all(&targets) {
+            bail!("{error:#}; {}", self.roll_back(&targets));
+        }
+        for (place, (host, _)) in targets.iter().enumerate() {
+            progress(place, targets.len(), host, "keeping the new version");
+            self.keep(host).with_context(|| {
+                format!(
+                    "the upgrade is incomplete (run this command again to finish it): {}",
+                    host.name
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    fn runs_it(&self, state: &UpgradeState) -> bool {
+        state.binary.as_ref() == Some(&self.name)
+    }
+
+    fn prepare(&self, host: &PeerRow) -> Result<UpgradeState> {
+        let mut state = self.wait(host, |_| None)?;
+        if !self.runs_it(&state) {
+            if state.is_on_trial {
+                // An interrupted upgrade has left another binary.
+                state = self.restart(host, UpgradeStep::RollBack)?;
+            }
+            self.send(host, &state, UpgradeStep::Fetch)
+                .map_err(|failure| anyhow::anyhow!(failure.message))?;
+        }
+        Ok(state)
+    }
+
+    fn try_all(&self, targets: &[Target]) -> Result<()> {
+        let for_one = self.watch.saturating_add(self.timeout).saturating_add(RESTART_WITHIN);
+        let undecided_for = for_one.saturating_mul(u32::try_from(targets.len() + 1)?);
+        let step = UpgradeStep::Try(TrialLimits { unhealthy_for: self.timeout, undecided_for });
+        for (place, target @ (host, before)) in targets.iter().enumerate() {
+            progress(place, targets.len(), host, "trying the new version");
+            if !before.is_on_trial {
+                self.restart(host, step).with_context(|| failed_on(host))?;
+            }
+            let began = Instant::now();
+            while began.elapsed() < self.watch {
+                self.check(target)?;
+                std::thread::sleep(ASK_EVERY);
+            }
+            targets[..=place].iter().try_for_each(|target| self.check(target))?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a host still runs the binary, and is as healthy as before.
+    fn check(&self, (host, before): &Target) -> Result<()> {
+        let state = self.wait(host, |_| None).with_context(|| failed_on(host))?;
+        if !self.runs_it(&state) {
+            let reason = state.failed_trial.as_deref().unwrap_or("the new agent was stopped");
+            bail!("{}: {reason}", failed_on(host));
+        }
+        if let Some(check) = state.failing_checks.intersection(&before.passing_checks).next() {
+            bail!("{}: the check {check} does not pass any more", failed_on(host));
+        }
+        Ok(())
+    }
+
+    fn keep(&self, host: &PeerRow) -> Result<()> {
+        let state = self.restart(host, UpgradeStep::Keep)?;
+        ensure!(
+            self.runs_it(&state) && !state.is_on_trial,
+            "it did not keep the binary: look at its log"
+        );
+        Ok(())
+    }
+
+    /// Ends all trials, and describes the result.
+    fn roll_back(&self, targets: &[Target]) -> String {
+        let mut unknown = Vec::new();
+        for (place, (host, _)) in targets.iter().enumerate().rev() {
+            if state_of(self.session, Some(host.id)).is_ok_and(|state| !state.is_on_trial) {
+                continue;
+            }
+            progress(place, targets.len(), host, "rolling back");
+            if let Err(error) = self.restart(host, UpgradeStep::RollBack) {
+                progress(place, targets.len(), host, &format!("{error:#}"));
+                unknown.push(host.name.as_str());
+            }
+        }
+        if unknown.is_empty() {
+            return "all hosts run their previous version".to_owned();
+        }
+        format!(
+            "these hosts have to roll back by themselves, so check them with `hearten status`: {}",
+            unknown.join(", ")
+        )
+    }
+
+    /// Sends a step, and waits until the next agent of this host is healthy.
+    fn restart(&self, host: &PeerRow, step: UpgradeStep) -> Result<UpgradeState> {
+        let before = if step == UpgradeStep::RollBack {
+            state_of(self.session, Some(host.id))?
+        } else {
+            self.wait(host, |state| state.is_busy.then_some("a repair is still running"))?
+        };
+        match self.send(host, &before, step) {
+            // The restart can cut off the answer.
+            Ok(_) | Err(Failure { exit_code: Exit::Unavailable, .. }) => {}
+            Err(failure) => bail!(failure.message),
+        }
+        self.wait(host, |state| (state.run == before.run).then_some("it has not restarted"))
+    }
+
+    fn send(
+        &self,
+        host: &PeerRow,
+        state: &UpgradeState,
+        step: UpgradeStep,
+    ) -> Result<UpgradeState, Failure> {
+        let approval = self.approval.clone();
+        let instruction = Instruction { approval, host: host.id, run: state.run, step };
+        let signature = self.operator.key.sign(&instruction.signed_bytes())?;
+        let request = UpgradeRequest::Step(Box::new(SignedInstruction { instruction, signature }));
+        self.session.ask_for(Request::Upgrade { host: Some(host.id), request })
+    }
+
+    /// Waits until a host is healthy, and `obstacle` finds nothing.
+    fn wait(
+        &self,
+        host: &PeerRow,
+        obstacle: impl Fn(&UpgradeState) -> Option<&'static str>,
+    ) -> Result<UpgradeState> {
+        let began = Instant::now();
+        loop {
+            let problem = match state_of(self.session, Some(host.id)) {
+                Ok(state) => match obstacle(&state).or(state.problem.as_deref()) {
+                    Some(problem) => problem.to_owned(),
+                    None => return Ok(state),
+                },
+                Err(failure) => failure.message,
+            };
+            ensure!(began.elapsed() < self.timeout.saturating_add(RESTART_WITHIN), problem);
+            std::thread::sleep(ASK_EVERY);
+        }
+    }
+}
+
+fn failed_on(host: &PeerRow) -> String {
+    format!("the upgrade failed on {}", host.name)
+}
+
+fn progress(place: usize, count: usize, host: &PeerRow, text: &str) {
+    // The text can come from another host.
+    let text = format::table::indented(text, "");
+    format::message(&format!("[{}/{count}] {}: {}", place + 1, host.name, text.trim_end()));
+}

@@ -1,0 +1,127 @@
+//! `hearten upgrade`: checks a binary, has admins approve it, and starts the rollout.
+
+use super::{
+    arguments::UpgradeOptions,
+    format,
+    rollout::{Rollout, state_of},
+    session::{Operator, Session},
+};
+use crate::{
+    control::{
+        Exit, Failure, Query,
+        views::{PeerRow, PeerState, Role, StatusView},
+    },
+    upgrade::binaries::{Binaries, digest, release_of},
+};
+use anyhow::{Context, Result, bail};
+use data_encoding::HEXLOWER;
+use protocol::{
+    record::{
+        operator_command::{Action, Binary, SignedOrder},
+        upgrade::APPROVAL_HOLDS,
+    },
+    types::{
+        format::Format,
+        operators::{self, Scope},
+    },
+};
+use std::path::Path;
+
+pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> {
+    let UpgradeOptions { binary: path, watch, timeout, key } = options;
+    let operator = session.operator(key)?;
+    operator.check_role(operators::Role::Admin, &Scope::MESH)?;
+    let status: StatusView = session.ask_for(Query::Status)?;
+    let binary = describe(&path, Format(status.format))?;
+    let (hosts, stopped) = order(&status)?;
+    let approval = approval(session, &operator, &binary)?;
+
+    let (binaries, name) = (Binaries::of(session.data()), HEXLOWER.encode(&binary.sha256));
+    if binaries.verified(&name).is_err() {
+        let file = binaries.new_file()?;
+        std::fs::copy(&path, &file).context("copying the binary to the data directory")?;
+        binaries.add(&name, file)?;
+    }
+    format::message(&format!("upgrading to {binary}"));
+    Rollout { session, operator, approval, name, watch, timeout }.run(&hosts)?;
+
+    let version = binary.version;
+    format::message(&if stopped.is_empty() {
+        format!("all hosts run version {version}")
+    } else {
+        format!(
+            "all hosts run version {version}, except those that are stopped ({}): start them, and run this command again",
+            stopped.join(", ")
+        )
+    });
+    Ok(())
+}
+
+/// Checks that the binary can run in a mesh of this format.
+fn describe(path: &Path, format: Format) -> Result<Binary> {
+    let (sha256, bytes) = digest(path)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let release = runtime.block_on(release_of(path))?;
+    if !release.supports(format) {
+        let advice = if format < release.oldest_format {
+            "upgrade to an earlier version first"
+        } else {
+            "use a newer version"
+        };
+        let message = format!(
+            "version {} does not support format {format}, which the mesh uses: {advice}",
+            release.version
+        );
+        bail!(Failure::new(Exit::Conflict, message));
+    }
+    Ok(Binary { sha256, bytes, version: release.version })
+}
+
+/// The hosts to upgrade, the least important one first, and the names of the stopped ones.
+fn order(status: &StatusView) -> Result<(Vec<&PeerRow>, Vec<&str>), Failure> {
+    let votes = |host: &PeerRow| matches!(host.role, Role::Voter | Role::Leader);
+    let (mut hosts, mut stopped) = (Vec::new(), Vec::new());
+    for host in &status.hosts {
+        match host.state {
+            PeerState::Up | PeerState::Suspect => hosts.push(host),
+            PeerState::Stopped | PeerState::Invited if !votes(host) => {
+                stopped.push(host.name.as_str())
+            }
+            PeerState::Stopped
+            | PeerState::Invited
+            | PeerState::AgentDown
+            | PeerState::Unreachable => {
+                let message = format!(
+                    "nothing was changed, because {} is not up: start or remove it first",
+                    host.name
+                );
+                return Err(Failure::new(Exit::Conflict, message));
+            }
+        }
+    }
+    // The agent of this host passes on a rollback, so it comes last.
+    hosts.sort_by_key(|host| (host.name == status.own, votes(host), host.role == Role::Leader));
+    Ok((hosts, stopped))
+}
+
+/// Finds the approval of this binary in the log, or asks for it.
+fn approval(
+    session: &Session,
+    operator: &Operator,
+    binary: &Binary,
+) -> Result<SignedOrder, Failure> {
+    // It must not expire during the rollout.
+    let (trust, end) = (&operator.verified.trust, operator.mesh.now.plus(APPROVAL_HOLDS / 2));
+    let fits = |order: &SignedOrder| order.approved_binary(trust, end) == Some(binary);
+    if let Some(order) = state_of(session, None)?.approval.filter(fits) {
+        return Ok(order);
+    }
+    if let Err(mut failure) = session.order(operator, Action::Upgrade(binary.clone())) {
+        if failure.exit_code == Exit::Pending {
+            failure.message.push_str("\nand then run this command again");
+        }
+        return Err(failure);
+    }
+    let missing = || Failure::unavailable("the approval has not reached this host yet: try again");
+    state_of(session, None)?.approval.filter(fits).ok_or_else(missing)
+}

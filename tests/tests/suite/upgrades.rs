@@ -1,0 +1,125 @@
+//! `hearten upgrade`, and two releases in one mesh.
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use std::{fs, process::Stdio};
+use tests::{Host, Mesh, releases, until};
+
+fn state(host: &Host) -> Option<Value> {
+    host.control(br#"{"upgrade": {"request": "state"}}"#).ok()?.ok()
+}
+
+fn version(host: &Host) -> Result<Value> {
+    until("its start is in the log", || state(host).filter(|state| state["problem"].is_null()))?;
+    Ok(host.peer(&host.name).context("the host knows itself")?["version"].take())
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()> {
+    let mut mesh = Mesh::empty()?;
+    let new_path = releases::stripped(mesh.folder().join("hearten"))?;
+    let old_path = releases::older(&new_path)?;
+    let (old, new) = (releases::describe(&old_path)?, releases::describe(&new_path)?);
+    for name in ["h1", "h2", "h3", "h4"] {
+        let mut host = Host::new(&mesh.folder(), name)?;
+        host.program.clone_from(&old_path);
+        mesh.add_host(host, "")?;
+    }
+    mesh.settled()?;
+    let key = mesh.key();
+    let upgrade = ["upgrade", &new_path.to_string_lossy(), "--watch", "1ms", "--key", &key];
+
+    // The fourth host stays behind. Writes go through the two other voters in turn.
+    mesh.hosts[3].stop()?;
+    let mut rollout = mesh[0].command(&upgrade).stderr(Stdio::piped()).spawn()?;
+    let mut writes = 0;
+    while rollout.try_wait()?.is_none() {
+        writes += 1;
+        let limits = format!("[limits]\nat_once = {writes}\n");
+        until("a write succeeds", || (1..3).find_map(|host| mesh.apply_at(host, &limits).ok()))?;
+        std::thread::sleep(std::time::Duration::from_millis(200));
+    }
+    let said = String::from_utf8(rollout.wait_with_output()?.stderr)?;
+    ensure!(said.contains("except those that are stopped (h4)"), "{said}");
+    mesh.hosts[3].start()?;
+    mesh.settled()?;
+    until("the old host has all writes", || mesh[3].revision().ok().filter(|has| *has == writes))?;
+    mesh.apply_at(3, "[limits]\nat_once = 1000\n")?;
+    assert_eq!([version(&mesh[0])?, version(&mesh[3])?], [&*new.version, &*old.version]);
+
+    // A host on trial does not raise the format. After a crash, it runs the old binary.
+    let slowly = ["upgrade", upgrade[1], "--watch", "1h", "--key", &key];
+    let mut rollout = mesh[0].command(&slowly).stderr(Stdio::null()).spawn()?;
+    let is_on_trial =
+        until("h4 is on trial", || state(&mesh[3]).filter(|now| now["is_on_trial"] == true));
+    rollout.kill()?;
+    rollout.wait()?;
+    is_on_trial?;
+    assert_eq!(version(&mesh[3])?, new.version);
+    assert_eq!(mesh[3].json(&["status"])?["format"], old.newest_format.0);
+    mesh.hosts[3].kill()?;
+    until("the new agent is gone", || {
+        node::setup::data_dir::DataDir::open(&mesh[3].data).ok().map(drop)
+    })?;
+    mesh.hosts[3].start()?;
+    assert_eq!(version(&mesh[3])?, old.version);
+
+    until("the last host is upgraded", || mesh[0].ok(&upgrade).ok())?;
+    assert_eq!(mesh[3].json(&["status"])?["format"], new.newest_format.0);
+    assert_eq!(mesh[0].logged("this host starts"), 3, "upgraded hosts are left alone");
+    mesh.hosts[3].stop()?;
+    mesh.hosts[3].start()?;
+    assert_eq!(version(&mesh[3])?, new.version, "the installed binary starts the new one");
+
+    if old.newest_format < new.newest_format {
+        let back = ["upgrade", &old_path.to_string_lossy(), "--key", &key];
+        mesh[0].refused(&back, 5, &["does not support format"])?;
+        // A new package replaces the upgrade. The old one then refuses the data directory.
+        mesh.hosts[3].stop()?;
+        mesh.hosts[3].program.clone_from(&new_path);
+        mesh.hosts[3].start()?;
+        assert_eq!(state(&mesh[3]).context("it answers")?["binary"], Value::Null);
+        mesh.hosts[3].stop()?;
+        mesh.hosts[3].program = old_path;
+        mesh[3].refused(&["run"], 1, &["use the version that wrote it"])?;
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "slow"]
+fn all_hosts_roll_back_if_one_crashes_hangs_or_fails_a_check() -> Result<()> {
+    let mesh = Mesh::sized(2)?;
+    let (path, broken, key) = (mesh.folder().join("new"), mesh.folder().join("broken"), mesh.key());
+    let broken = broken.display();
+    mesh.apply(&format!(
+        "[[check]]\nname = 'web'\nevery = '500ms'\ntimeout = '5s'\ncommand = 'test ! -e {broken} || exit 2'\n"
+    ))?;
+    mesh[0].refused(&["upgrade", "/bin/true", "--key", &key], 1, &["not a working binary"])?;
+    for (host, fault, option, reason) in [
+        ("h1", "exit 3", "--watch=1ms", "the new agent ended with exit status: 3"),
+        (
+            "h2",
+            "exec sleep 600",
+            "--timeout=2s",
+            "the new agent was not healthy: it does not answer",
+        ),
+        ("h2", &format!("touch {broken}"), "--watch=1m", "the check web does not pass any more"),
+    ] {
+        mesh.settled()?;
+        until("the check passes", || {
+            state(&mesh[1]).filter(|now| now["passing_checks"][0] == "web")
+        })?;
+        releases::faulty(&path, host, fault)?;
+        let (code, said) =
+            mesh[0].fails(&["upgrade", &path.to_string_lossy(), option, "--key", &key])?;
+        let expected = format!("failed on {host}: {reason}; all hosts run their previous version");
+        ensure!(code == 1 && said.contains(&expected), "{said}");
+        for host in &mesh.hosts {
+            assert_eq!(state(host).context("it answers")?["binary"], Value::Null, "{said}");
+            assert!(fs::read_link(host.data.join("releases/current")).is_err());
+        }
+    }
+    Ok(())
+}
