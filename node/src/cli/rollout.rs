@@ -1,7 +1,7 @@
 //! Rolls a binary out in three rounds: all hosts download it, then try it, and then keep it.
 //!
 //! No host keeps the binary before all are healthy with it. The hosts know how far they are, so the
-//! same command continues an interrupted rollout.
+//! same command finishes an interrupted rollout.
 
 use super::{
     format,
@@ -52,7 +52,7 @@ impl Rollout<'_> {
             let before = before.with_context(|| {
                 format!("the upgrade has not started, because {} is not ready", host.name)
             })?;
-            if before.is_on_trial || !self.runs_it(&before) {
+            if !self.runs_it(&before) {
                 targets.push((*host, before));
             }
         }
@@ -76,12 +76,16 @@ impl Rollout<'_> {
     }
 
     fn prepare(&self, host: &PeerRow) -> Result<UpgradeState> {
-        let mut state = self.wait(host, |_| None)?;
+        let lacks_approval = |state: &UpgradeState| state.approval.as_ref() != Some(&self.approval);
+        let mut state = self
+            .wait(host, |state| lacks_approval(state).then_some("its log has another approval"))?;
+        if state.is_on_trial {
+            // An upgrade was interrupted. Only the old binary shows which checks have to pass.
+            self.restart(host, UpgradeStep::RollBack)?;
+            std::thread::sleep(self.watch);
+            state = self.wait(host, |_| None)?;
+        }
         if !self.runs_it(&state) {
-            if state.is_on_trial {
-                // An interrupted upgrade has left another binary.
-                state = self.restart(host, UpgradeStep::RollBack)?;
-            }
             self.send(host, &state, UpgradeStep::Fetch)
                 .map_err(|failure| anyhow::anyhow!(failure.message))?;
         }
@@ -92,11 +96,9 @@ impl Rollout<'_> {
         let for_one = self.watch.saturating_add(self.timeout).saturating_add(RESTART_WITHIN);
         let undecided_for = for_one.saturating_mul(u32::try_from(targets.len() + 1)?);
         let step = UpgradeStep::Try(TrialLimits { unhealthy_for: self.timeout, undecided_for });
-        for (place, target @ (host, before)) in targets.iter().enumerate() {
+        for (place, target @ (host, _)) in targets.iter().enumerate() {
             progress(place, targets.len(), host, "trying the new version");
-            if !before.is_on_trial {
-                self.restart(host, step).with_context(|| failed_on(host))?;
-            }
+            self.restart(host, step).with_context(|| failed_on(host))?;
             let began = Instant::now();
             while began.elapsed() < self.watch {
                 self.check(target)?;

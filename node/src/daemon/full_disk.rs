@@ -4,7 +4,7 @@
 //! data too. The host then works like one without a vote: it follows a voter, and runs checks and
 //! steps. When there is space again, the agent restarts itself to open the store.
 
-use super::{context::Daemon, replica_cache};
+use super::{context::Daemon, replica_cache, service_manager};
 use crate::{
     control::{Failure, Request, Service, server::Listener},
     durable_file,
@@ -97,17 +97,15 @@ pub(super) async fn wait_for_space(data: &Path) -> anyhow::Result<()> {
             Ok(listener) => listener.serve(Arc::new(Rejection(problem))).await,
             Err(error) => tracing::warn!(%error, "could not open the control socket"),
         }
-        std::future::pending().await
     };
     let waiting = async {
         while shortage(data).is_some() {
             tokio::time::sleep(EVERY).await;
         }
-        Ok(())
     };
     tokio::select! {
-        never = answering => never,
-        done = waiting => done,
+        _never = futures::future::join(answering, service_manager::report_without_agent()) => Ok(()),
+        () = waiting => Ok(()),
     }
 }
 

@@ -36,8 +36,8 @@ pub(crate) mod self_checks;
 pub(crate) mod service_manager;
 pub(crate) mod start_counter;
 pub(crate) mod startup;
-pub(crate) mod supervised_steps;
 pub(crate) mod store_upkeep;
+pub(crate) mod supervised_steps;
 pub(crate) mod test_hooks;
 
 #[doc(hidden)]

@@ -43,6 +43,18 @@ pub(super) async fn report(daemon: Arc<Daemon>) {
     }
 }
 
+/// Keeps systemd from restarting a process that supervises an upgrade, or waits for disk space. Never
+/// returns.
+pub(crate) async fn report_without_agent() {
+    let Some(socket) = env::var_os("NOTIFY_SOCKET") else { return std::future::pending().await };
+    loop {
+        if let Err(error) = send(&socket, "READY=1\nWATCHDOG=1") {
+            tracing::warn!(%error, ?socket, "could not report to systemd");
+        }
+        tokio::time::sleep(watchdog_timeout().unwrap_or(Duration::MAX) / 4).await;
+    }
+}
+
 fn watchdog_timeout() -> Option<Duration> {
     if env::var("WATCHDOG_PID").is_ok_and(|pid| pid != std::process::id().to_string()) {
         return None;

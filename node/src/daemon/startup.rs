@@ -2,7 +2,8 @@
 
 use super::{
     TestHooks, anomaly_store, clock::Clock, control_service, event_loop, full_disk, host_facts,
-    mesh_memory, old_copy, replica_cache, saved_state, self_checks, start_counter, supervised_steps,
+    mesh_memory, old_copy, replica_cache, saved_state, self_checks, start_counter,
+    supervised_steps,
 };
 use crate::{
     cluster::{

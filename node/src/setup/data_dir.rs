@@ -126,7 +126,7 @@ pub(crate) fn raise_format(data: &Path, format: Format) -> Result<(), SetupError
     spare_copy::write(&data.join("FORMAT"), format_text(format.0).as_bytes())
 }
 
-pub(crate) fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
+fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
     let path = data.join("FORMAT");
     let Some(bytes) = durable_file::read_if_present(&path).map_err(SetupError::file(&path))? else {
         return Ok(None);

@@ -4,16 +4,18 @@
 //! the process: after a crash or a power failure, the host runs the old binary.
 
 use super::{
-    binaries::Binaries,
+    binaries::{Binaries, release_of},
     messages::{UpgradeRequest, UpgradeState},
 };
 use crate::{
     control::{Request, client},
-    setup::{SetupError, data_dir, release::Release},
+    daemon::service_manager,
+    setup::release::Release,
 };
 use anyhow::{Context, Result};
 use protocol::{record::upgrade::TrialLimits, types::format::Format};
 use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
+use semver::Version;
 use serde::{Deserialize, Serialize};
 use std::{
     ops::ControlFlow, os::unix::process::CommandExt, path::Path, process::Command, time::Duration,
@@ -87,7 +89,7 @@ pub(crate) async fn launch(data: &Path) -> Result<ControlFlow<()>> {
             tracing::error!(reason, "the upgrade is rolled back");
         }
         return Err(Launch { binary: own.binary, failed_trial, ..Launch::default() }.restart());
-    } else if let Err(error) = run_current(data, own) {
+    } else if let Err(error) = run_current(data, own).await {
         tracing::error!(
             "the binary of the last upgrade cannot run, so this one tries to: {error:#}"
         );
@@ -96,18 +98,21 @@ pub(crate) async fn launch(data: &Path) -> Result<ControlFlow<()>> {
 }
 
 /// Replaces this program with the binary of the last upgrade, if there is one.
-fn run_current(data: &Path, own: Launch) -> Result<()> {
+async fn run_current(data: &Path, own: Launch) -> Result<()> {
     let binaries = Binaries::of(data);
     let Some(name) = binaries.current().filter(|name| Some(name) != own.binary.as_ref()) else {
         return Ok(());
     };
+    let program = binaries.verified(&name).context("copy it from another host")?;
     let is_new_package = own.binary.is_none()
         && binaries.replaced_version().is_some_and(|version| version != Release::own().version);
-    if is_new_package && !matches!(data_dir::format_of(data), Err(SetupError::OtherFormat { .. })) {
-        tracing::info!("another version was installed, which replaces the last upgrade");
+    if is_new_package
+        && Version::parse(&Release::own().version)?
+            >= Version::parse(&release_of(&program).await?.version)?
+    {
+        tracing::info!("the installed version has caught up, and replaces the last upgrade");
         return Ok(binaries.unset_current()?);
     }
-    let program = binaries.verified(&name)?;
     Err(Launch { binary: Some(name), ..own }.command(&program).exec().into())
 }
 
@@ -120,8 +125,9 @@ async fn supervise(data: &Path, name: &str, limits: TrialLimits) -> Result<Contr
     let launch = Launch { binary: Some(name.to_owned()), fallback_format, ..Launch::default() };
     let mut command =
         tokio::process::Command::from(launch.command(&Binaries::of(data).verified(name)?));
-    // The child reports to the watchdog of systemd in place of this process.
-    let child = command.env_remove("WATCHDOG_PID").kill_on_drop(true).spawn();
+    // systemd listens only to this process.
+    tokio::spawn(service_manager::report_without_agent());
+    let child = command.env_remove("NOTIFY_SOCKET").kill_on_drop(true).spawn();
     let mut child = child.context("the new agent could not start")?;
     let mut unhealthy = std::pin::pin!(timeout(limits.undecided_for, unhealthy(data, limits)));
     let result = loop {

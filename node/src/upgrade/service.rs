@@ -28,8 +28,8 @@ use protocol::{
 };
 use std::{fs::File, io::Write, os::unix::fs::FileExt, time::Duration};
 
-/// Bytes of a binary in one answer.
-const PART_BYTES: usize = 1 << 20;
+/// Bytes of a binary in one answer. A member can leave hundreds of answers unread.
+const PART_BYTES: usize = 64 << 10;
 const PART_WITHIN: Duration = Duration::from_secs(60);
 
 const STATE_WITHIN: Duration = Duration::from_secs(2);
@@ -122,6 +122,12 @@ async fn carry_out(daemon: &Daemon, from: PeerId, signed: &SignedInstruction) ->
     let mut next = next.context("another step of an upgrade is in progress: try again later")?;
     let (name, step) = (HEXLOWER.encode(&binary.sha256), signed.instruction.step);
     let (binaries, own) = (Binaries::of(&daemon.data), &daemon.launch);
+    let is_latest =
+        daemon.agent().ledger().approved_upgrade() == Some(&signed.instruction.approval);
+    ensure!(
+        is_latest || step == UpgradeStep::RollBack,
+        "admins have approved another upgrade since"
+    );
     let on_trial = own.fallback_format.and(own.binary.as_ref());
     tracing::info!(?step, %binary, "an admin upgrades this host");
     *next = match (step, on_trial) {

@@ -24,6 +24,9 @@ use std::time::Duration;
 /// For how long an approved binary can be rolled out. Later, it may have known vulnerabilities.
 pub const APPROVAL_HOLDS: Duration = Duration::from_secs(24 * 3_600);
 
+/// An order waits at most an hour for its review. A later expiry would extend the approval.
+const REVIEW_MAX: Duration = Duration::from_secs(2 * 3_600);
+
 /// When a host gives up a new binary by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialLimits {
@@ -74,6 +77,7 @@ impl SignedOrder {
         let Action::Upgrade(binary) = &self.order.action else { return None };
         let is_valid = self.order.mesh == trust.mesh_id()
             && at <= self.order.expires.plus(APPROVAL_HOLDS)
+            && self.order.expires <= at.plus(REVIEW_MAX)
             && self.is_authorised(&trust.newest().trust);
         is_valid.then_some(binary)
     }

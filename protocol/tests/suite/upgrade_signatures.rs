@@ -23,7 +23,7 @@ fn signed(approval: &SignedOrder, by: &SigningKey) -> SignedInstruction {
 
 #[test]
 fn upgrade_needs_enough_admins_and_cannot_be_replayed() {
-    let (colleague, author) = (key(201), key(202));
+    let (colleague, author) = (key(211), key(212));
     let mut trust = Mesh::of(1).ledger.mesh().unwrap().trust.clone();
     let mut next = trust.next();
     for (who, key, role) in [("kim", &colleague, Role::Admin), ("lee", &author, Role::Author)] {
@@ -45,7 +45,9 @@ fn upgrade_needs_enough_admins_and_cannot_be_replayed() {
     let mut changed = valid.clone();
     changed.instruction.step = UpgradeStep::Keep;
     let foreign = Order { mesh: [9; 32], ..order.clone() };
+    let lasting = Order { expires: at(0).plus(APPROVAL_HOLDS), ..order.clone() };
     for (forged, error) in [
+        (signed(&reviewed(&lasting, &colleague), &operator()), NotApproved),
         (changed, NotSigned),
         (signed(&approval, &stranger()), NotSigned),
         (signed(&approval, &author), NotSigned),
