@@ -19,6 +19,8 @@ pub(super) async fn run(daemon: Arc<Daemon>) {
     let release = Release::own();
     while let Some(Ok(())) = daemon.stop.run_until_cancelled(applied.changed()).await {
         let format = daemon.agent().ledger().format();
+        // After a failed trial, the old binary must still start.
+        let format = format.min(daemon.launch.fallback_format.unwrap_or(format));
         if format > recorded {
             recorded = format;
             if !release.supports(format) {

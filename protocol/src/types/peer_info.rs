@@ -47,7 +47,7 @@ impl PeerInfo {
     /// The bytes that a host signs when it starts.
     pub fn signed_start(&self) -> Vec<u8> {
         let mut bytes = b"hearten start 1\n".to_vec();
-        for number in [self.id.bits(), self.generation, self.run.id] {
+        for number in [self.id.bits(), self.generation, self.run.id, self.run.format.0.into()] {
             bytes.extend(number.to_be_bytes());
         }
         bytes

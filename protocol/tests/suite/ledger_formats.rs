@@ -1,6 +1,7 @@
 //! The mesh switches to a new format when all hosts support it, and then drops old revisions.
 
-use crate::common::{Mesh, card, id};
+use crate::common::{Mesh, card, id, peer_key};
+use ed25519_dalek::Signer;
 use protocol::{
     codec,
     ledger::{Ledger, revisions::REVISIONS_KEPT},
@@ -11,6 +12,7 @@ use protocol::{
 fn started(host: u64, format: Format) -> Record {
     let mut peer = card(host);
     peer.run.format = format;
+    peer.run.signature = peer_key(host).sign(&peer.signed_start()).to_vec();
     Record::PeerStarted { peer }
 }
 
@@ -33,6 +35,16 @@ fn format_rises_with_the_last_host_and_never_goes_back() {
     assert_eq!(mesh.ledger.format(), Format::NEWEST);
     let refusal = mesh.refused(2, started(2, Format::OLDEST)).to_string();
     assert!(refusal.contains("install the version of the other hosts"), "{refusal}");
+}
+
+#[test]
+fn leader_cannot_raise_the_format_of_another_host() {
+    let mut mesh = Mesh::of(2);
+    mesh.done(1, started(1, Format::NEWEST));
+    let Record::PeerStarted { mut peer } = started(2, Format::OLDEST) else { unreachable!() };
+    peer.run.format = Format::NEWEST;
+    mesh.done(2, Record::PeerStarted { peer });
+    assert_eq!(mesh.ledger.format(), Format::OLDEST);
 }
 
 #[test]

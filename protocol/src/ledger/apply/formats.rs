@@ -32,9 +32,14 @@ impl Ledger {
             record,
             Record::PeerStarted { .. } | Record::PeerLeft { .. } | Record::Ordered { .. }
         );
-        if may_change_hosts {
-            let common = self.roster.members().map(|(_, member)| member.card.run.format).min();
-            self.format = self.format.max(common.unwrap_or_default());
+        let cards = || self.roster.members().map(|(_, member)| &member.card);
+        if may_change_hosts
+            && let Some(common) = cards().map(|card| card.run.format).min()
+            && common > self.format
+            // Otherwise, a leader could lock all hosts out with a format that does not exist.
+            && cards().all(|card| card.has_signed(card))
+        {
+            self.format = common;
         }
     }
 }
