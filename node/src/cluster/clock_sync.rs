@@ -83,7 +83,9 @@ pub(crate) async fn compare(daemon: &Daemon) -> bool {
     if let Some(last) = &*last {
         (system, agent) = (last.system.followed_by(system), last.agent.followed_by(agent));
     }
-    let wrong = [system, agent].into_iter().find(|verdict| !verdict.may_lead());
+    // Only the agent's clock affects the log, so a mere doubt about the other one blocks nothing.
+    let decided = matches!(system, ClockVerdict::Wrong { .. }).then_some(system);
+    let wrong = decided.into_iter().chain([agent]).find(|verdict| !verdict.may_lead());
     daemon.consensus.set_may_lead(wrong.is_none());
     daemon.set_problem(CLOCK_PROBLEM, wrong.map(describe));
     let again_at = Instant::now() + if is_right { WHILE_RIGHT } else { WHILE_IN_DOUBT };
