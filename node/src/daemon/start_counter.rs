@@ -18,6 +18,10 @@ const FILE: &str = "generation";
 /// How many starts are remembered that the log does not have yet.
 const IDS_MAX: usize = 1_000;
 
+/// How many numbers are skipped after damage. The log can contain starts that are not applied yet, and
+/// a repeated number would look like an old copy.
+const UNKNOWN_STARTS: u64 = 1_000;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Starts {
     pub(super) count: u64,
@@ -69,7 +73,7 @@ pub(super) fn next(data: &Path, id: u64, in_log: u64) -> Result<Starts, SetupErr
 /// knows.
 pub(crate) fn restored(data: &Path, newest: u64) -> Result<(), SetupError> {
     let count = match Starts::load(data) {
-        Err(SetupError::Damaged { .. }) => newest,
+        Err(SetupError::Damaged { .. }) => newest + UNKNOWN_STARTS,
         starts => starts?.count.max(newest),
     };
     Starts { count, restored_at: Some(count + 1), ids: BTreeMap::new() }.store(data)
