@@ -16,10 +16,14 @@ use crate::{
         config::Config,
         data_dir::{self, DataDir},
         known_hosts, pinned_trust,
+        release::Release,
     },
 };
 use anyhow::{Context, ensure};
-use protocol::{codec, ledger::Ledger, record::trust_document::TrustChain, types::time::Timestamp};
+use protocol::{
+    codec, ledger::Ledger, record::trust_document::TrustChain, types::format::Format,
+    types::time::Timestamp,
+};
 use serde::{Deserialize, Serialize};
 use std::{
     fs,
@@ -64,7 +68,7 @@ impl Backup {
     }
 
     pub(crate) fn write(&self, file: &Path, passphrase: &Passphrase) -> anyhow::Result<()> {
-        let mut plain = data_dir::FORMAT.to_be_bytes().to_vec();
+        let mut plain = self.ledger.format().0.to_be_bytes().to_vec();
         zstd::stream::copy_encode(&codec::encode(self)[..], &mut plain, 1)?;
         durable_file::write_durably(file, &passphrase.encrypt(plain)?, PRIVATE)
             .with_context(|| format!("cannot write {}", file.display()))
@@ -73,8 +77,10 @@ impl Backup {
     pub(crate) fn read(file: &Path, passphrase: &Passphrase) -> anyhow::Result<Self> {
         let read = || {
             let plain = passphrase.decrypt(&fs::read(file)?)?;
-            let packed = plain.strip_prefix(&data_dir::FORMAT.to_be_bytes());
-            let packed =
+            let packed = plain.split_first_chunk().filter(|(format, _)| {
+                Release::own().supports(Format(u32::from_be_bytes(**format)))
+            });
+            let (_, packed) =
                 packed.context("it has another data format: use the version that wrote it")?;
             anyhow::Ok(codec::decode(&zstd::decode_all(packed)?)?)
         };
