@@ -21,8 +21,10 @@ use crate::{
 };
 use anyhow::{Context, ensure};
 use protocol::{
-    codec, ledger::Ledger, record::trust_document::TrustChain, types::format::Format,
-    types::time::Timestamp,
+    codec,
+    ledger::Ledger,
+    record::trust_document::TrustChain,
+    types::{format::Format, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 use std::{

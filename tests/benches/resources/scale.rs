@@ -24,6 +24,8 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
     for &size in sizes {
         while mesh.hosts.len() < usize::try_from(size)? {
             mesh.add("")?;
+            // A new host connects to all others, and they share the processors of one machine.
+            sleep(Duration::from_secs(1));
         }
         sleep(WARM_UP);
         let leader = mesh.leader()?;
@@ -35,14 +37,19 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
         let percent = |host: usize| (after[host] - before[host]) / seconds * 100.0;
         let memory = mesh.hosts.iter().map(|host| mebibytes(host, "VmRSS"));
         let (memory, load) = (memory.collect::<Result<Vec<_>>>()?, load_average()?);
+        let [crash, hang] = [false, true].map(|hangs| {
+            // The other figures took minutes, so they are printed in any case.
+            detection(&mut mesh, leader, hangs).unwrap_or_else(|error| {
+                eprintln!("{error:#}; HEARTEN_KEEP=1 keeps the logs");
+                f64::NAN
+            })
+        });
         println!(
-            "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {:.2} s | {:.2} s | {load:.1} |",
+            "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {crash:.2} s | {hang:.2} s | {load:.1} |",
             median((0..after.len()).map(percent)),
             percent(leader),
             median(memory.iter().copied()),
             memory[leader],
-            detection(&mut mesh, leader, false)?,
-            detection(&mut mesh, leader, true)?,
         );
     }
     Ok(())
