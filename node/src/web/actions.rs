@@ -12,7 +12,7 @@ use data_encoding::HEXLOWER;
 use protocol::{
     agent::Agent,
     codec,
-    document::{Selector, bundle::OperatorSignature},
+    document::{Selector, signatures::OperatorSignature},
     record::operator_command::{Action, Order, SignedOrder},
     types::{
         id::{IncidentId, Name},

@@ -12,8 +12,9 @@ use protocol::{
     types::{
         health_report::{CheckState, Report, SignedReport},
         id::{IncidentId, Name, PeerId, RaftId},
+        operators::Trust,
         outcome::{Outcome, Part},
-        peer_info::{PeerInfo, Run, Trust},
+        peer_info::{PeerInfo, Run},
         time::Timestamp,
         verdict::Verdict,
     },

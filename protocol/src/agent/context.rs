@@ -17,7 +17,8 @@ use crate::{
     types::{
         id::{IncidentId, Labels, Name, PeerId},
         member::{Member, MemberStatus},
-        peer_info::{PeerInfo, Trust},
+        operators::Trust,
+        peer_info::PeerInfo,
         refusal::Refusal,
         time::{Now, Timestamp},
     },

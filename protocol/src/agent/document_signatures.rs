@@ -9,7 +9,7 @@ use crate::{
     document::{Document, ladder::is_made_of, parse::parse, signatures::Endorsed},
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
-    types::{peer_info::Trust, refusal::Refusal},
+    types::{operators::Trust, refusal::Refusal},
 };
 use std::collections::BTreeSet;
 

@@ -8,7 +8,8 @@ use crate::{
     types::{
         health_report::SignedReport,
         id::{IncidentId, Labels, Name, PeerId, RaftId},
-        peer_info::{PeerInfo, Trust},
+        operators::Trust,
+        peer_info::PeerInfo,
         verdict::Verdict,
     },
 };

@@ -3,9 +3,7 @@
 //! The signature covers the text as the operator wrote it, not a re-encoding. It includes the mesh
 //! and the revision. So a bundle cannot be replayed later or in another mesh.
 
-pub use super::signatures::{OperatorSignature, SignedRevision};
-
-use super::signatures::{Endorsed, Terms, sign_bytes};
+use super::signatures::{Endorsed, OperatorSignature, SignedRevision, Terms, sign_bytes};
 use crate::{
     codec,
     types::{id::Name, operators::Trust},

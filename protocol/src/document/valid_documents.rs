@@ -9,7 +9,7 @@ use super::{
     diff::{Change, ChangeKind},
     signatures::{Endorsed, SignedRevision},
 };
-use crate::types::{document_key::DocumentKey, peer_info::Trust};
+use crate::types::{document_key::DocumentKey, operators::Trust};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};

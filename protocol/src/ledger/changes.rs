@@ -3,7 +3,7 @@
 //! The ledger only has the newest entries. Each host appends them to its audit log on disk.
 
 use crate::{
-    document::bundle::OperatorSignature,
+    document::signatures::OperatorSignature,
     types::{
         hash_chain::{Head, Hex, Link},
         time::Timestamp,

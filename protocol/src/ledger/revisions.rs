@@ -3,8 +3,9 @@
 use super::{Ledger, documents::DocumentStore};
 use crate::{
     document::{
-        bundle::{Bundle, SignedRevision, Source},
+        bundle::{Bundle, Source},
         diff::{Change, difference},
+        signatures::SignedRevision,
         source_text::{Written, removal, written},
         valid_documents::{SignedList, ValidDocuments},
         validate::read_bundle,

@@ -4,8 +4,6 @@ use crate::types::id::{Labels, Name, PeerId, RaftId};
 use ed25519_dalek::{Signature, VerifyingKey};
 use serde::{Deserialize, Serialize};
 
-pub use super::operators::Trust;
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerInfo {
     pub id: PeerId,

@@ -11,7 +11,7 @@ use protocol::{
     explain,
     ledger::incident::NotificationKind,
     record::operator_command::Action,
-    types::{incident_state::IncidentState, peer_info::Trust, verdict::Verdict},
+    types::{incident_state::IncidentState, operators::Trust, verdict::Verdict},
 };
 
 #[test]

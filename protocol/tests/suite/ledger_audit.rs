@@ -5,7 +5,7 @@ use ed25519_dalek::Signer;
 use protocol::{
     audit::{checkpoint::Checkpoint, signature_check::SignatureCheck},
     codec,
-    document::bundle::OperatorSignature,
+    document::signatures::OperatorSignature,
     ledger::changes::{Change, ChangeKind},
     record::{Record, operator_command::Action},
     types::hash_chain::{Head, Hex},

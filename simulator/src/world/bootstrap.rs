@@ -14,7 +14,8 @@ use protocol::{
     },
     types::{
         id::{Name, PeerId, RaftId},
-        peer_info::{PeerInfo, Run, Trust},
+        operators::Trust,
+        peer_info::{PeerInfo, Run},
     },
 };
 use std::{net::SocketAddr, time::Duration};

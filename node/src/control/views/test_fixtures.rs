@@ -15,7 +15,8 @@ use protocol::{
     types::{
         health_report::{CheckState, Report, SignedReport},
         id::{IncidentId, Labels, Name, PeerId, RaftId},
-        peer_info::{PeerInfo, Run, Trust},
+        operators::Trust,
+        peer_info::{PeerInfo, Run},
         refusal::Refusal,
         silence::Silence,
         time::{Now, Timestamp},

@@ -13,7 +13,8 @@ use protocol::{
     record::{Entry, Position, ProbeResult, Record},
     types::{
         id::{IncidentId, PeerId, RaftId},
-        peer_info::{PeerInfo, Trust},
+        operators::Trust,
+        peer_info::PeerInfo,
         time::{Now, Timestamp},
         verdict::Verdict,
     },

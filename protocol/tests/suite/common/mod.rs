@@ -20,7 +20,8 @@ use protocol::{
     types::{
         health_report::{Report, SignedReport},
         id::{IncidentId, Name, PeerId, RaftId},
-        peer_info::{PeerInfo, Run, Trust},
+        operators::Trust,
+        peer_info::{PeerInfo, Run},
         refusal::Refusal,
         silence::Silence,
         time::Timestamp,
