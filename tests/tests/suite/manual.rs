@@ -14,7 +14,7 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 10] = [
+const ELSEWHERE: [&str; 14] = [
     // `up.rs` and `membership.rs`
     "up",
     "run",
@@ -27,6 +27,12 @@ const ELSEWHERE: [&str; 10] = [
     // `web_pages.rs`
     "operator invite",
     "operator remove",
+    // `recovery.rs`
+    "backup",
+    "restore",
+    "recover",
+    // `upgrade.rs`
+    "upgrade",
     // `top.rs`
     "top",
 ];
