@@ -71,7 +71,7 @@ calls! {
             Voter => Raft,
         }
         Peer: PeerRequest {
-            Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time Troubles Trust
+            Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart,
         }

@@ -76,6 +76,8 @@ pub enum PeerRequest {
     Upgrade(UpgradeRequest),
     /// Send a part of the binary of an upgrade.
     BinaryPart { sha256: [u8; 32], offset: u64 },
+    /// Like `Time`, but only a leader answers, with an index that covers every acknowledged write.
+    ReadIndex,
 }
 
 /// The response to a [`PeerRequest`].

@@ -183,6 +183,11 @@ pub(crate) async fn answer_ask(
         }
         PeerRequest::Epoch => Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(daemon)))),
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(daemon)),
+        PeerRequest::ReadIndex => {
+            let committed =
+                daemon.consensus.confirm_leadership().await.map_err(|error| error.to_string())?;
+            Ok(PeerResponse::Time(daemon.clock.wall(), committed.index))
+        }
         PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(daemon)),
         PeerRequest::Upgrade(request) => Ok(upgrade::service::answer(daemon, from, request).await),
         PeerRequest::BinaryPart { sha256, offset } => {

@@ -355,6 +355,10 @@ async fn released(daemon: &Daemon) {
 pub(crate) async fn wait_applied(daemon: &Daemon, position: Option<Position>) {
     let Some(position) = position else { return };
     let mut applied = daemon.applied.subscribe();
+    // After a start, the channel is empty until the next entry.
+    if daemon.agent().ledger().position().index >= position.index {
+        return;
+    }
     let caught_up = applied.wait_for(|index| *index >= position.index);
     if tokio::time::timeout(SEEN_WITHIN, caught_up).await.is_err() {
         tracing::debug!("this host is behind the log: a command's effect may not be seen yet");

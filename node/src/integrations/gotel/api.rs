@@ -193,9 +193,9 @@ pub(crate) async fn catch_up_with_leader(shared: &Shared) -> Result<(), ApiError
     Ok(())
 }
 
-/// Waits until this host has applied all entries that the leader has.
+/// Waits until this host has applied every acknowledged write.
 async fn catch_up(daemon: &Daemon) -> Result<(), ApiError> {
-    match leader_client::ask_leader(daemon, &PeerRequest::Time, LEADER_WITHIN).await {
+    match leader_client::ask_leader(daemon, &PeerRequest::ReadIndex, LEADER_WITHIN).await {
         Ok(PeerResponse::Time(_, index)) => {
             wait_applied(daemon, Some(Position { index, term: 0 })).await;
             Ok(())
