@@ -99,7 +99,14 @@ fn found(
         Failure::new(Exit::Usage, format!("{error}; choose your name with --operator"))
     })?;
     let founded = init::init_by(session.data(), &new.mesh, &host_options(host)?, || {
-        let key = OperatorKey::open_or_create(&operator_key::path(new.key.key, session.data()))?;
+        let path = operator_key::path(new.key.key, session.data());
+        if path.exists() {
+            format::message(&format!(
+                "using your existing key {}; if it may be stolen, run `hearten operator rotate`",
+                path.display()
+            ));
+        }
+        let key = OperatorKey::open_or_create(&path)?;
         key.prepare()?;
         session.use_key(key.clone());
         let recovery_key = recovery.as_ref().map(RecoveryKey::public_key);

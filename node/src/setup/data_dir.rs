@@ -108,7 +108,7 @@ pub fn host_key_path(data: &Path) -> PathBuf {
     data.join("host.key")
 }
 
-/// The operator's key. Only the first host of a mesh has it.
+/// An optional place for the operator's key. By default, it is in the home directory.
 pub fn operator_key_path(data: &Path) -> PathBuf {
     data.join("operator.key")
 }
