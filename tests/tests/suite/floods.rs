@@ -17,7 +17,7 @@ use tests::{
 use tokio::task::JoinSet;
 
 /// The number of connections in each flood, and how many are opened at once.
-const CALLS: usize = 6_000;
+const CALLS: usize = 2_000;
 const AT_ONCE: usize = 1_000;
 
 /// How much more memory the agent may use during a flood than before, in MiB.
@@ -66,9 +66,10 @@ fn refused_connections_use_little_memory() -> Result<()> {
         flood(host.address, protocol, &papers)?;
         let (took, now, peak) = (began.elapsed(), memory(host, "VmRSS")?, memory(host, "VmHWM")?);
         eprintln!(
-            "{CALLS} calls of {protocol}in {took:.1?}: {idle} MiB before, {peak} at most, {now} after"
+            "{CALLS} calls of {protocol} in {took:.1?}: {idle} MiB before, {peak} at most, {now} after"
         );
-        ensure!(peak <= idle + MORE_MAX, "{protocol}: from {idle} to {peak} MiB");
+        // Without a limit, the connections that are open at once need about 50 MiB.
+        ensure!(peak <= idle + MORE_MAX / 2, "{protocol}: from {idle} to {peak} MiB");
     }
     Ok(())
 }

@@ -31,7 +31,7 @@ const ELSEWHERE: [&str; 14] = [
     "backup",
     "restore",
     "recover",
-    // `upgrade.rs`
+    // `upgrades.rs`
     "upgrade",
     // `top.rs`
     "top",
