@@ -68,9 +68,12 @@ fn refused_connections_use_little_memory() -> Result<()> {
         eprintln!(
             "{CALLS} calls of {protocol} in {took:.1?}: {idle} MiB before, {peak} at most, {now} after"
         );
-        // Without a limit, the connections that are open at once need about 50 MiB.
-        ensure!(peak <= idle + MORE_MAX / 2, "{protocol}: from {idle} to {peak} MiB");
+        ensure!(peak <= idle + MORE_MAX, "{protocol}: from {idle} to {peak} MiB");
     }
+    // A debug build calls too slowly to fill the memory, so also check that the limit has worked.
+    let ignored = host.counter("too_many_handshakes")?;
+    eprintln!("{ignored} calls were ignored");
+    ensure!(ignored > 0, "the agent has started every handshake");
     Ok(())
 }
 
