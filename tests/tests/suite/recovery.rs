@@ -39,9 +39,16 @@ impl Site {
         site.mesh.apply(
             &DOCUMENTS.replace("FOLDER", &site.file("")).replace("HOOK", &site.hook.url()),
         )?;
+        site.has_documents(0..hosts)?;
         fs::copy(site.mesh.key(), site.file("key"))?;
         fs::write(site.file("passphrase"), "a long passphrase\n")?;
         Ok(site)
+    }
+
+    fn has_documents(&self, hosts: std::ops::Range<usize>) -> Result<()> {
+        self.mesh.hosts[hosts].iter().try_for_each(|host| {
+            until("it has the documents", || (host.revision().ok()? >= 1).then_some(()))
+        })
     }
 
     fn file(&self, name: &str) -> String {
@@ -185,6 +192,8 @@ fn two_epochs_stop_repairs_and_notify_until_an_admin_chooses_one() -> Result<()>
     site.mesh.hosts[2].kill()?;
     site.mesh.hosts[..2].iter_mut().try_for_each(Host::start)?;
     site.mesh.leader()?;
+    // After a crash, a host applies its last entry only when the new leader has committed one.
+    site.has_documents(0..2)?;
     site.mesh.apply("[limits]\nat_once = 2\n")?;
     site.mesh.hosts[2].start()?;
     for host in &site.mesh.hosts {
