@@ -24,11 +24,7 @@ pub(crate) mod request;
 pub(crate) mod state;
 pub(crate) mod tls;
 
-use crate::{
-    daemon::context::Daemon,
-    http::state::Shared,
-    integrations::{json_mapping::Mapping, pacehb::anomaly_models::AnomalyModels},
-};
+use crate::{daemon::context::Daemon, http::state::Shared, integrations::json_mapping::Mapping};
 use axum::{Json, Router, extract::State, middleware, routing::get};
 pub(crate) use tls::Files;
 
@@ -112,7 +108,6 @@ pub(crate) async fn serve(
         gatherer,
         jobs,
         fresh: tokio::sync::Mutex::default(),
-        metrics: AnomalyModels::default(),
         surgeons: Semaphore::new(SURGEONS_MAX),
         bodies: body_limit::Bodies::default(),
         alert_quota: Mutex::default(),

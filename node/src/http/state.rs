@@ -3,10 +3,7 @@
 use super::{
     alert_quota::AlertQuota, auth::Authenticator, body_limit::Bodies, commit_batcher::CommitBatcher,
 };
-use crate::{
-    daemon::context::Daemon,
-    integrations::{json_mapping::Mapping, pacehb::anomaly_models::AnomalyModels},
-};
+use crate::{daemon::context::Daemon, integrations::json_mapping::Mapping};
 use protocol::types::{alert::AlertEvent, job::JobEvent};
 use std::{
     sync::{Arc, Mutex},
@@ -22,7 +19,6 @@ pub(crate) struct Shared {
     /// When this host last caught up with the leader. It has to be up to date before it says that
     /// something doesn't exist.
     pub(crate) fresh: tokio::sync::Mutex<Option<Instant>>,
-    pub(crate) metrics: AnomalyModels,
     /// Limits how many surgeons can wait for an operation. This leaves connections for other
     /// clients. Further surgeons get an empty answer and ask again a few seconds later.
     pub(crate) surgeons: Semaphore,

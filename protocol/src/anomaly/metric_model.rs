@@ -8,12 +8,15 @@
 //! large. While values stay unusual, the model doesn't follow them. After [`BELIEVED_AFTER`], it
 //! accepts the new level.
 //!
-//! The state belongs to one host and is never in the ledger, because it uses floating-point
-//! numbers. Hours and days are in UTC.
+//! Hours and days are in UTC.
+//!
+//! **Invariant:** the same values produce the same bits on every machine, because the ledger
+//! contains models. IEEE 754 guarantees this for basic arithmetic, but not for `exp2`, `ln`, `powi`
+//! and similar functions.
 
 use super::{
     FalseAlarmRate, QuantileSketch,
-    fixed_point_log::{HALF_AS_MUCH, OCTAVE},
+    fixed_point_log::{HALF_AS_MUCH, OCTAVE, exp2},
 };
 use crate::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -212,6 +215,11 @@ impl Metric {
         self.kept.iter()
     }
 
+    /// Drops the latest values. Predictions don't depend on them.
+    pub(crate) fn clear_kept(&mut self) {
+        self.kept.clear();
+    }
+
     /// Adjusts level, trend and seasons to an error that is not unusual.
     fn follow(&mut self, at: Timestamp, error: f64, hours: f64) {
         let pull = if self.seen > 10 && self.spread > 0.0 {
@@ -295,9 +303,10 @@ fn logarithm(number: f64) -> i64 {
 
 /// The inverse of `logarithm`.
 fn power(place: i64) -> f64 {
-    let octave = f64::from(i32::try_from(OCTAVE).unwrap_or(1));
-    let place = i32::try_from(place.clamp(-1_000 * OCTAVE, 1_000 * OCTAVE)).unwrap_or(0);
-    (f64::from(place) / octave).exp2()
+    let place = place.clamp(-1_000 * OCTAVE, 1_000 * OCTAVE);
+    let exponent = (place.div_euclid(OCTAVE) + 1_023).unsigned_abs();
+    let mantissa = exp2(place.rem_euclid(OCTAVE), 52) & ((1 << 52) - 1);
+    f64::from_bits(exponent << 52 | mantissa)
 }
 
 #[cfg(test)]

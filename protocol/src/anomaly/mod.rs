@@ -12,9 +12,8 @@
 //! - [`metric_model`] and [`forecast`]: unusual values and future failures of one metric.
 //! - [`check_models`]: all metrics of a host.
 //!
-//! The state of a stream of arrivals can be part of the replicated ledger. It only contains
-//! integers, is the same on every machine and has a maximum size. The state of a metric belongs to
-//! one host.
+//! The models of jobs are part of the replicated ledger. So their state is the same on every machine
+//! and has a maximum size. The models of checks belong to one host.
 
 pub mod check_models;
 pub mod fixed_point_log;

@@ -67,12 +67,11 @@ fn beat(driver: &mut Driver, health: Health) {
     let beat = Beat {
         job: JobRef::Name("orders".to_owned()),
         at: now(driver),
-        health,
+        health: Some(health),
         ttl: None,
         then: None,
         elapsed: None,
         value: None,
-        predicted: None,
         summary: String::new(),
     };
     tell(driver, JobEvent::Beat(beat));

@@ -275,12 +275,11 @@ fn beats(name: &str) -> Vec<job::JobEvent> {
     let beat = Beat {
         job: job(),
         at: moment(700),
-        health: Health::Critical,
+        health: Some(Health::Critical),
         ttl: Some(-1),
         then: Some(Health::Unknown),
         elapsed: Some(110),
         value: Some(42.5.into()),
-        predicted: Some(41.0.into()),
         summary: "slow".to_owned(),
     };
     vec![

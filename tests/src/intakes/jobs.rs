@@ -19,8 +19,7 @@ use protocol::{
     record::{Missing, Record, Trigger},
     types::{
         job::{
-            BODY_BYTES_MAX, Due, Health, JobEvent, JobRef, JobRegistration, JobSchedule, Ping,
-            shortened,
+            BODY_BYTES_MAX, Due, JobEvent, JobRef, JobRegistration, JobSchedule, Ping, shortened,
         },
         refusal::Refusal,
         time::Timestamp,
@@ -122,7 +121,7 @@ fn ping(request: &[u8], at: Timestamp) -> Result<Vec<JobEvent>, ParseError> {
 fn beat(ground: &Ground, body: &[u8], kind: Option<&str>) -> Result<Vec<JobEvent>, ParseError> {
     let told = pacehb::format::heartbeat(body, kind)?;
     let known = ground.ledger.job_store().named(&told.name);
-    Ok(told.words(known, ground.now, (Health::Critical, told.metric), UUID))
+    Ok(told.words(known, ground.now, UUID))
 }
 
 fn vote(ground: &Ground, body: &[u8]) -> Result<Vec<JobEvent>, ParseError> {

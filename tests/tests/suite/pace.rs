@@ -253,3 +253,44 @@ fn invalid_request_gets_an_error_and_changes_nothing() -> Result<()> {
     ensure!(status == 409, "{status} {told}");
     Ok(())
 }
+
+#[test]
+fn metric_is_learned_once_for_the_mesh_and_survives_a_restart() -> Result<()> {
+    let mut mesh = Mesh::with_http(2)?;
+    let send = |port: u16, value: u64| {
+        let body = json!({"api_key": "12", "check": "orders", "metric": value}).to_string();
+        until("the heartbeat is accepted", || {
+            let (status, answer) = post(port, "/", body.as_bytes()).ok()?;
+            (status == 200).then(|| answer["status"].clone())
+        })
+    };
+    let ports = [port(&mesh, 0), port(&mesh, 1)];
+    // A verdict needs 100 values. Each host receives only 60.
+    std::thread::scope(|scope| {
+        for client in 0..40 {
+            scope.spawn(move || {
+                for value in 42..45 {
+                    send(ports[client % 2], value).expect("an answer");
+                }
+            });
+        }
+    });
+    for host in &mut mesh.hosts {
+        host.kill()?;
+    }
+    for host in &mut mesh.hosts {
+        host.start()?;
+    }
+    for host in 0..2 {
+        until("the host has caught up", || {
+            (job(&mesh, host, "orders")?["metric_values"].as_u64()? >= 120).then_some(())
+        })?;
+        assert_eq!(send(port(&mesh, host), 9_000_000_000_000)?, "CRITICAL");
+        assert_eq!(send(port(&mesh, host), 43)?, "OK");
+    }
+    until("both hosts have the same verdicts and predictions", || {
+        let history = |host| get(&mesh, host, "/history?api_key=12&check=orders").ok();
+        let (first, second) = (history(0)?, history(1)?);
+        (first == second && first.1[0]["predicted"].is_number()).then_some(())
+    })
+}

@@ -35,6 +35,8 @@ pub(crate) struct JobRow {
     pub(crate) learned_wait: Option<String>,
     /// The number of check-ins.
     pub(crate) learned_from: Option<u64>,
+    /// The number of values that the metric of its heartbeats was learned from.
+    pub(crate) metric_values: Option<u64>,
     /// When the job counts as missed, if it is expected.
     #[schemars(with = "Option<super::Time>")]
     pub(crate) deadline: Option<Timestamp>,
@@ -117,6 +119,7 @@ pub(crate) fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
         learned_wait: waits_for.map(format_span),
         learned_from: learned.and_then(Learned::arrivals),
         deadline: due.and_then(|due| job.deadline(&due)).map(|deadline| deadline.at),
+        metric_values: job.metric_values(),
         last: job.last,
         ran_for: job.ran_for.map(format_span),
         checkins: job.checkins,

@@ -100,10 +100,7 @@ pub(crate) async fn forget(
     if let Some((_, name, _)) = jobs.iter().find(|(_, _, declared)| *declared) {
         return Err(ApiError::declared_job(name));
     }
-    let out = |(id, name, _): (_, String, _)| {
-        shared.metrics.forget(&name);
-        JobEvent::Checkout { job: JobRef::Id(id) }
-    };
+    let out = |(id, _, _)| JobEvent::Checkout { job: JobRef::Id(id) };
     shared.jobs.commit(&who, jobs.into_iter().map(out).collect()).await?;
     Ok("OK")
 }
@@ -153,18 +150,18 @@ async fn take(
     if find(shared, |job_store| his(job_store, jobs, &told).map(|_| ())).await?.is_none() {
         may_make(shared, jobs, &told.name)?;
     }
-    // Learn the value only now, when it is certain that the client may use this check.
-    let judged = match (told.state, told.metric) {
-        (None, Some(value)) => shared.metrics.judge(jobs, &told.name, at, value),
-        (state, _) => (state.unwrap_or(Health::Unknown), None),
-    };
     let uuid = crate::integrations::healthchecks::format::new_uuid(rand::random());
     let words = {
         let agent = shared.daemon.agent();
-        told.words(his(agent.ledger().job_store(), jobs, &told), at, judged, uuid)
+        told.words(his(agent.ledger().job_store(), jobs, &told), at, uuid)
     };
     shared.jobs.commit(&who.sender, words).await?;
-    Ok(Json(json!({ "status": judged.0.as_str() })))
+    // This host has applied the entry by now, so its ledger contains the verdict on the metric.
+    let health = told.state.or_else(|| {
+        let agent = shared.daemon.agent();
+        his(agent.ledger().job_store(), jobs, &told)?.feed.as_ref()?.verdict_on(told.metric?)
+    });
+    Ok(Json(json!({ "status": health.unwrap_or(Health::Unknown).as_str() })))
 }
 
 /// The job of a heartbeat, if the client can see it.
@@ -217,69 +214,4 @@ fn open(shared: &Shared, caller: &Caller, key: &str) -> Result<AuthenticatedClie
         return shared.door.open(caller);
     }
     shared.door.open_with_key(caller, key)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::integrations::pacehb::anomaly_models::{AnomalyModels, METRICS_MAX};
-    use protocol::types::id::Name;
-    use protocol::types::time::Timestamp;
-
-    fn at(seconds: u64) -> Timestamp {
-        Timestamp::from_millis(1_795_226_400_000 + seconds * 1_000)
-    }
-
-    #[test]
-    fn unusual_metric_value_is_critical() {
-        let metrics = AnomalyModels::default();
-        assert_eq!(metrics.judge(&Namespace::ALL, "a", at(0), 42.0), (Health::Ok, None));
-        for minute in 1..200 {
-            let value = 42.0 + f64::from(u8::try_from(minute % 3).unwrap());
-            let (health, predicted) = metrics.judge(&Namespace::ALL, "a", at(60 * minute), value);
-            assert_eq!(health, Health::Ok, "{minute} {predicted:?}");
-        }
-        let (health, predicted) = metrics.judge(&Namespace::ALL, "a", at(60 * 200), 900.0);
-        assert_eq!(health, Health::Critical);
-        assert!(predicted.is_some_and(|value| (40.0..46.0).contains(&value)), "{predicted:?}");
-        // After more than an hour, the metric is learned again.
-        assert_eq!(metrics.judge(&Namespace::ALL, "a", at(60 * 300), 900.0), (Health::Ok, None));
-    }
-
-    #[test]
-    fn number_of_learned_metrics_is_limited_and_stale_ones_are_removed() {
-        let metrics = AnomalyModels::default();
-        for number in 0..METRICS_MAX {
-            metrics.judge(&Namespace::ALL, &number.to_string(), at(0), 1.0);
-        }
-        assert_eq!(metrics.judge(&Namespace::ALL, "more", at(1), 1.0), (Health::Unknown, None));
-        assert_eq!(metrics.judge(&Namespace::ALL, "7", at(1), 1.0).0, Health::Ok);
-        assert_eq!(metrics.judge(&Namespace::ALL, "more", at(3_601), 1.0), (Health::Ok, None));
-        assert_eq!(metrics.0.lock().unwrap().len(), 2);
-    }
-
-    #[test]
-    fn metric_limit_is_shared_fairly_between_clients() {
-        let metrics = AnomalyModels::default();
-        let team = |name: &str| Namespace::of(Name::parse(name).unwrap());
-        let (a, b) = (team("a"), team("b"));
-        let judge =
-            |whose: &Namespace, name: String, at: Timestamp| metrics.judge(whose, &name, at, 1.0).0;
-        for number in 0..METRICS_MAX {
-            let seconds = u64::try_from(METRICS_MAX - number).unwrap();
-            assert_eq!(judge(&a, format!("a/{number}"), at(seconds)), Health::Ok);
-        }
-        let late = at(2_000);
-        assert_eq!(judge(&a, "a/more".to_owned(), late), Health::Unknown);
-        for number in 0..METRICS_MAX / 2 {
-            assert_eq!(judge(&b, format!("b/{number}"), late), Health::Ok, "{number}");
-        }
-        // Each client has half of the places, so neither loses any more.
-        assert_eq!(judge(&b, "b/more".to_owned(), late), Health::Unknown);
-        assert_eq!(judge(&a, "a/more".to_owned(), late), Health::Unknown);
-        let known = metrics.0.lock().unwrap();
-        assert_eq!(known.len(), METRICS_MAX);
-        // The oldest metric was removed first.
-        assert!(known.contains_key("a/0") && !known.contains_key("a/999"));
-    }
 }

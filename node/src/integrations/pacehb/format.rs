@@ -159,26 +159,18 @@ impl Heartbeat {
         Ok(self)
     }
 
-    /// The events that this heartbeat adds to the log. `known` is its job, if it exists. `health`
-    /// is the verdict on the metric, which counts if the heartbeat reports no state. `uuid` becomes
-    /// the secret of a new job.
-    pub fn words(
-        &self,
-        known: Option<&Job>,
-        at: Timestamp,
-        (health, predicted): (Health, Option<f64>),
-        uuid: u128,
-    ) -> Vec<JobEvent> {
+    /// The events that this heartbeat adds to the log. `known` is its job, if it exists. `uuid`
+    /// becomes the secret of a new job.
+    pub fn words(&self, known: Option<&Job>, at: Timestamp, uuid: u128) -> Vec<JobEvent> {
         let beat = |job: JobRef| {
             JobEvent::Beat(Beat {
                 job,
                 at,
-                health: self.state.unwrap_or(health),
+                health: self.state,
                 ttl: self.ttl,
                 then: self.then,
                 elapsed: self.elapsed,
                 value: self.metric.map(Into::into),
-                predicted: predicted.map(Into::into),
                 summary: self.summary.clone(),
             })
         };

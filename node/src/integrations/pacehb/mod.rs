@@ -1,6 +1,5 @@
 //! PaceHB: heartbeats whose interval is learned.
 
-pub(crate) mod anomaly_models;
 pub(crate) mod api;
 pub mod format;
 #[cfg(test)]

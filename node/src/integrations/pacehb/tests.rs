@@ -14,7 +14,7 @@ fn read(value: &Value) -> Result<format::Heartbeat, String> {
 
 /// The events of a check's first heartbeat.
 fn first(value: &Value) -> (JobRegistration, Beat) {
-    let words = read(value).unwrap().words(None, NOW, (Health::Critical, Some(41.5)), 7);
+    let words = read(value).unwrap().words(None, NOW, 7);
     match words.as_slice() {
         [JobEvent::Reserve(reservation), JobEvent::Beat(beat)] => {
             (reservation.clone(), beat.clone())
@@ -35,24 +35,26 @@ fn all_heartbeat_fields_are_parsed() {
     assert_eq!(reservation.labels["tags"], "blah,web");
     assert!(reservation.only_new && reservation.uuid == Some(7));
     let name = JobRef::Name("https://www.google.com.au".to_owned());
-    assert_eq!((beat.job, beat.at, beat.health, beat.ttl), (name, NOW, Health::Ok, Some(400)));
+    assert_eq!(
+        (beat.job, beat.at, beat.health, beat.ttl),
+        (name, NOW, Some(Health::Ok), Some(400))
+    );
     assert_eq!((beat.then, beat.elapsed), (Some(Health::Critical), Some(110)));
     assert_eq!(beat.summary, "fine");
 }
 
 #[test]
-fn missing_state_is_derived_from_metric_and_type_prefixes_the_name() {
+fn state_is_optional_with_a_metric_and_type_prefixes_the_name() {
     let (reservation, beat) =
         first(&json!({ "check": "a", "metric": 42, "heartbeat_type": "http" }));
     assert_eq!(reservation.name, "http:a");
     assert_eq!(reservation.labels["check"], "a");
-    assert_eq!(beat.health, Health::Critical);
+    assert_eq!(beat.health, None);
     assert_eq!(beat.value.map(f64::from), Some(42.0));
-    assert_eq!(beat.predicted.map(f64::from), Some(41.5));
     let (reservation, beat) = first(&json!({
         "check": "a", "metric": 42, "state": "OK", "one_in": 1_000, "at_least": "90s",
     }));
-    assert_eq!(beat.health, Health::Ok);
+    assert_eq!(beat.health, Some(Health::Ok));
     assert!(matches!(
         reservation.pace.schedule,
         Schedule::Learned { by: DeadlineModel::Arrivals { one_in, at_least } }

@@ -1,6 +1,8 @@
 //! A job that must check in: its schedule, its latest signals and its current problem.
 
-use super::{Failures, Feed, JobProblem, Learned, Quiet, TroubleKind};
+use super::{
+    Failures, Feed, JobProblem, Learned, Quiet, TroubleKind, learned_metric::LearnedMetric,
+};
 use crate::{
     document::{Check, Jobs, Probe},
     fault_injection::{self, InjectedBug},
@@ -75,6 +77,7 @@ pub struct Job {
     pub feed: Option<Box<Feed>>,
     /// How long notifications about the job are muted. `None` before the first notification.
     pub quiet: Option<Quiet>,
+    pub(super) metric: Option<Box<LearnedMetric>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,6 +133,7 @@ impl Job {
             skip_learning: false,
             feed: None,
             quiet: None,
+            metric: None,
         }
     }
 
@@ -242,18 +246,11 @@ impl Job {
 
     /// Handles a `PaceHB` heartbeat, which is a ping with more data. Repeated critical heartbeats
     /// belong to the same problem.
-    pub(super) fn beat(&mut self, beat: &Beat) {
-        // A late heartbeat does not describe the current state.
-        if self.feed.as_ref().is_none_or(|feed| feed.at <= beat.at) {
-            self.feed = Some(Feed::hear(self.feed.take(), beat));
-        }
-        let ping = Ping {
-            job: beat.job.clone(),
-            at: beat.at,
-            signal: beat.signal(),
-            run: None,
-            body: beat.summary.clone(),
-        };
+    pub(super) fn beat(&mut self, beat: &Beat, logged_at: Timestamp) {
+        let (point, body) = self.judge(beat, logged_at);
+        self.feed = Some(Feed::hear(self.feed.take(), beat, point));
+        let signal = point.health.signal();
+        let ping = Ping { job: beat.job.clone(), at: beat.at, signal, run: None, body };
         let kind = self.trouble.as_ref().map(|trouble| trouble.kind);
         self.take(&ping, beat.ttl, matches!(kind, Some(TroubleKind::Failed(_))));
     }

@@ -30,6 +30,7 @@ mod expiry;
 mod failure_counts;
 mod job;
 mod learned_deadline;
+mod learned_metric;
 mod message_text;
 mod pacehb_state;
 pub(crate) mod ping_dedup;
@@ -251,7 +252,7 @@ impl JobStore {
                 job.hear(&Ping { at: ping.at.clamp(earliest, at), ..ping.clone() });
             }
             JobEvent::Beat(beat) => {
-                job.beat(&Beat { at: beat.at.clamp(earliest, at), ..beat.clone() });
+                job.beat(&Beat { at: beat.at.clamp(earliest, at), ..beat.clone() }, at);
             }
             // Without a notification, there is nothing to vote on.
             JobEvent::Vote { up, .. } => job.quiet = job.quiet.map(|quiet| quiet.vote(*up, at)),

@@ -49,13 +49,27 @@ pub struct Point {
 }
 
 impl Feed {
-    /// Adds a heartbeat to the known history.
-    pub(super) fn hear(known: Option<Box<Self>>, beat: &Beat) -> Box<Self> {
-        let history = known.map(|known| known.history).unwrap_or_default();
-        let Beat { at, health, ttl, then, elapsed, value, predicted, .. } = *beat;
-        let mut feed = Self { at, health, ttl, then, elapsed, value, history };
-        feed.add(Point { at, health, value, predicted });
-        Box::new(feed)
+    /// Adds a heartbeat and its verdict to the known history.
+    pub(super) fn hear(known: Option<Box<Self>>, beat: &Beat, point: Point) -> Box<Self> {
+        let Beat { at, ttl, then, elapsed, value, .. } = *beat;
+        let mut feed = match known {
+            // A late heartbeat does not describe the current state. But its sender waits for the
+            // verdict on its metric.
+            Some(known) if known.at > at && beat.health.is_some() => return known,
+            Some(known) if known.at > at => known,
+            known => {
+                let history = known.map(|known| known.history).unwrap_or_default();
+                Box::new(Self { at, health: point.health, ttl, then, elapsed, value, history })
+            }
+        };
+        feed.add(point);
+        feed
+    }
+
+    /// The verdict on the latest heartbeat with this value.
+    pub fn verdict_on(&self, value: f64) -> Option<Health> {
+        let point = self.history.iter().rfind(|point| point.value == Some(value.into()))?;
+        Some(point.health)
     }
 
     pub(super) fn expire(&mut self, at: Timestamp, health: Health) {

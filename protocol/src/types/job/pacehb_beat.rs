@@ -14,6 +14,15 @@ word_enum! {
 }
 
 impl Health {
+    /// The corresponding signal of an ordinary job.
+    pub const fn signal(self) -> Signal {
+        match self {
+            Self::Critical => Signal::Fail(None),
+            // `UNKNOWN` still shows that the job is alive.
+            Self::Ok | Self::Unknown => Signal::Success,
+        }
+    }
+
     pub fn parse(word: &str) -> Option<Self> {
         Self::WORDS.into_iter().find(|(known, _)| *known == word).map(|(_, health)| health)
     }
@@ -40,8 +49,8 @@ pub struct Beat {
     pub job: JobRef,
     /// When the heartbeat arrived: the log's time, as estimated by the peer that received it.
     pub at: Timestamp,
-    /// As reported, or derived from the value.
-    pub health: Health,
+    /// As reported. `None`: the ledger derives it from the value.
+    pub health: Option<Health>,
     /// How many seconds the health is valid. Negative: forever. `None`: learned.
     pub ttl: Option<i64>,
     /// The health after that time, if the heartbeat contains it.
@@ -49,20 +58,10 @@ pub struct Beat {
     /// How long the monitored operation took, as reported.
     pub elapsed: Option<i64>,
     pub value: Option<Number>,
-    pub predicted: Option<Number>,
     pub summary: String,
 }
 
 impl Beat {
-    /// The corresponding signal of an ordinary job.
-    pub const fn signal(&self) -> Signal {
-        match self.health {
-            Health::Critical => Signal::Fail(None),
-            // `UNKNOWN` still shows that the job is alive.
-            Health::Ok | Health::Unknown => Signal::Success,
-        }
-    }
-
     pub(super) fn check_size(&self) -> Result<(), WordError> {
         if self.summary.len() > BODY_BYTES_MAX {
             return Err(WordError::Body);

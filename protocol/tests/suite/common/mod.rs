@@ -2,6 +2,7 @@
 
 pub(crate) mod calls;
 pub(crate) mod driver;
+pub(crate) mod jobs;
 
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{

@@ -6,12 +6,11 @@ fn beat(job_store: &mut JobStore, seconds: u64, say: impl Fn(&mut Beat)) {
     let mut beat = Beat {
         job: JobRef::Name("job".to_owned()),
         at: at(seconds),
-        health: Health::Ok,
+        health: Some(Health::Ok),
         ttl: None,
         then: None,
         elapsed: None,
         value: None,
-        predicted: None,
         summary: String::new(),
     };
     say(&mut beat);
@@ -42,14 +41,14 @@ fn heartbeat_sets_its_ttl_and_the_health_after_it_expires() {
     beat(&mut job_store, 50, |beat| beat.ttl = Some(-1));
     assert_eq!((deadline(&job_store), health(&job_store, 1 << 30)), (None, Health::Ok));
     // A critical job stays critical. Repeated reports belong to one problem.
-    beat(&mut job_store, 60, |beat| beat.health = Health::Critical);
+    beat(&mut job_store, 60, |beat| beat.health = Some(Health::Critical));
     let since = job_store.named("job").unwrap().trouble.as_ref().unwrap().since;
-    beat(&mut job_store, 70, |beat| beat.health = Health::Critical);
+    beat(&mut job_store, 70, |beat| beat.health = Some(Health::Critical));
     assert_eq!(job_store.named("job").unwrap().trouble.as_ref().unwrap().since, since);
     assert_eq!((deadline(&job_store), health(&job_store, 9_000)), (None, Health::Critical));
     // If the heartbeat says that the problem ends by itself, silence ends it.
     beat(&mut job_store, 80, |beat| {
-        (beat.health, beat.ttl, beat.then) = (Health::Critical, Some(60), Some(Health::Ok));
+        (beat.health, beat.ttl, beat.then) = (Some(Health::Critical), Some(60), Some(Health::Ok));
     });
     assert_eq!((deadline(&job_store), job_store.troubled().count()), (Some(at(140)), 1));
     assert!(miss(&mut job_store, 139).is_err());
@@ -68,7 +67,7 @@ fn job_history_keeps_only_the_latest_points() {
         });
     }
     // A delayed heartbeat does not describe the current state.
-    beat(&mut job_store, 250, |beat| beat.health = Health::Ok);
+    beat(&mut job_store, 250, |beat| beat.health = Some(Health::Ok));
     let kept = history(&job_store);
     assert_eq!((kept.len(), kept[0].0, kept[HISTORY_MAX - 1].0), (HISTORY_MAX, 200, 299));
     let bytes = crate::codec::encode(job_store.named("job").unwrap()).len();
@@ -81,7 +80,7 @@ fn vote_mutes_a_job_only_after_a_notification() {
     let vote = || JobEvent::Vote { job: JobRef::Name("job".to_owned()), up: false };
     job_store.take(&vote(), at(1)).unwrap();
     assert_eq!(job_store.named("job").unwrap().quiet, None);
-    beat(&mut job_store, 10, |beat| beat.health = Health::Critical);
+    beat(&mut job_store, 10, |beat| beat.health = Some(Health::Critical));
     assert!(!job_store.named("job").unwrap().is_quiet(at(10)));
     let job = job_store.find_mut(&JobRef::Name("job".to_owned())).unwrap();
     job.quiet = Some(Quiet::told(None, at(11)));
