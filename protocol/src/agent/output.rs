@@ -114,6 +114,8 @@ pub struct Notification {
     pub facts: Facts,
     /// Other incidents with the same problem that this message also reports.
     pub others: Vec<OtherNotice>,
+    /// The unverified addresses that a job has named; see [`crate::document::Mail::job_recipients`].
+    pub job_addresses: String,
 }
 
 /// A notification that is part of a message about several incidents.

@@ -43,6 +43,7 @@ mod evidence_documents;
 mod forwarding;
 mod golden_bytes;
 mod hostile_documents;
+mod job_mail;
 mod job_metrics;
 mod keepers;
 mod ledger_alerts;

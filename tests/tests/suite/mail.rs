@@ -8,9 +8,10 @@ use protocol::{
     ledger::incident::NotificationKind,
     types::id::{IncidentId, Name},
 };
+use serde_json::{Value, json};
 use std::{fs, os::unix::fs::PermissionsExt};
 use tests::{
-    Mesh,
+    Mesh, post,
     post_office::{LOGIN, Manner, PostOffice},
     until,
 };
@@ -28,6 +29,7 @@ fn message() -> Result<Notification> {
         text: "web-1 antwortet nicht mehr.\n.\nEin Punkt allein.".to_owned(),
         facts: Default::default(),
         others: Vec::new(),
+        job_addresses: String::new(),
     })
 }
 
@@ -40,6 +42,7 @@ fn mail(office: &PostOffice, security: Security, to: &[&str]) -> Result<Mail> {
         to: to.iter().map(|&to| to.to_owned()).collect(),
         login: Some(Login { user: LOGIN.0.to_owned(), password: Name::parse("smtp")? }),
         ca: Some(office.ca.clone()),
+        notify_domains: Vec::new(),
     })
 }
 
@@ -61,7 +64,7 @@ fn mail_is_delivered_with_tls_and_with_starttls() -> Result<()> {
         ensure!(said.contains("taken") && said.contains("nobody@example.com: permanent"), "{said}");
         let mail = until("it is taken", || office.taken().first().cloned())?;
         assert_eq!((&mail["tls"], &mail["authenticated"]), (&true.into(), &true.into()), "{mail}");
-        assert_eq!(mail["to"], serde_json::json!(["anna@example.com", "ben@example.com"]));
+        assert_eq!(mail["to"], json!(["anna@example.com", "ben@example.com"]));
         let text = mail["text"].as_str().unwrap_or_default();
         ensure!(text.contains("Message-ID: <INC-42.2.prod@example.com>"), "{text}");
         ensure!(text.contains("Subject: called INC-42 on web-1:"), "{text}");
@@ -177,5 +180,49 @@ fn mail_and_command_notifiers_work_despite_a_broken_notifier() -> Result<()> {
     let over = until("the mail says that it is over", || office.taken().get(1).cloned())?;
     ensure!(over["text"].as_str().is_some_and(|text| text.contains("passes again")), "{over}");
     until("and the program", || paged().contains("\"event\":\"resolved\"").then_some(()))?;
+    Ok(())
+}
+
+const RESERVATIONS: &str = r#"
+[[check]]
+name = "billing"
+job  = { app = "billing" }
+
+[[notifier]]
+name           = "mail"
+kind           = "smtp"
+server         = "127.0.0.1:PORT"
+tls            = "none"
+from           = "hearten@example.com"
+to             = ["ops@example.com"]
+notify_domains = ["example.com"]
+"#;
+
+#[test]
+#[ignore = "needs python3-aiosmtpd"]
+fn notify_addresses_of_a_reservation_get_mail_only_in_allowed_domains() -> Result<()> {
+    let Some(office) = PostOffice::open(Manner::Open)? else { return Ok(()) };
+    let mesh = Mesh::with_http(1)?;
+    mesh.apply(&RESERVATIONS.replace("PORT", &office.port.to_string()))?;
+    let call = |path: &str, mut body: Value| {
+        (body["app"], body["component"]) = (json!("billing"), json!("invoices"));
+        let answer = post(mesh[0].http.unwrap_or_default(), path, body.to_string().as_bytes())?;
+        ensure!(answer.0 == 200, "{answer:?}");
+        Ok(())
+    };
+    let notify = "later@example.com, eve@example.org, anna@example.com";
+    call("/reservation", json!({"frequency": 1, "time_units": "hours", "notify": notify}))?;
+    call("/checkin", json!({"exit_code": 3}))?;
+    let shown = until("the result is recorded", || {
+        let shown = mesh.incident(0, "the job has failed", |_| true).ok()?.to_string();
+        shown.contains("copy to anna@example.com").then_some(shown)
+    })?;
+    ensure!(shown.contains("not in notify_domains") && shown.contains("greylisted"), "{shown}");
+    call("/checkin", json!({}))?;
+    let mails =
+        until("the recovery is sent", || Some(office.taken()).filter(|all| all.len() >= 4))?;
+    let recipients: Value = mails.iter().map(|mail| mail["to"].clone()).collect();
+    let (ops, anna) = (["ops@example.com"], ["anna@example.com"]);
+    assert_eq!(recipients, json!([ops, anna, ops, anna]));
     Ok(())
 }

@@ -338,6 +338,7 @@ mod tests {
                 ("explain".to_owned(), "hearten incident explain INC-42".to_owned()),
             ]),
             others: Vec::new(),
+            job_addresses: String::new(),
         }
     }
 

@@ -5,6 +5,9 @@
 //! to all. The `Message-ID` contains the key of the notification, so that duplicates can be
 //! detected. All mails of an incident refer to the same ID, so that mail programs show them as one
 //! thread.
+//!
+//! The recipients that a job has named get their copies afterwards, each in its own session. So a
+//! bad address cannot keep the mail from the operators. A failed copy is reported, but not retried.
 
 use lettre::{
     Address, Message as Mime,
@@ -22,14 +25,18 @@ use lettre::{
 };
 use protocol::{
     agent::{DeliveryError, Notification, RetryAfter},
-    document::{Mail, Security},
+    document::{Mail, Security, smtp::JobRecipients},
 };
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use std::{error::Error, time::Duration};
+use tokio::time::{Instant, timeout_at};
 
-/// Time limit for the whole SMTP session. It is shorter than the time after which the notification
+/// Time limit for a mail and its copies. It is shorter than the time after which the notification
 /// is sent again.
 const WITHIN: Duration = Duration::from_secs(20);
+
+/// Limits the report about copies, which is stored in the log.
+const REPORT_CHARS_MAX: usize = 400;
 
 /// The name of the step that transfers the mail to the server.
 const THE_MAIL: &str = "the mail itself";
@@ -40,13 +47,37 @@ pub async fn send(
     password: Option<String>,
     message: &Notification,
 ) -> Result<String, DeliveryError> {
+    let deadline = Instant::now() + WITHIN;
+    let mut answer = send_by(deadline, mail, password.clone(), message).await?;
+    let JobRecipients { allowed, mut refused } = mail.job_recipients(&message.job_addresses);
+    for address in allowed {
+        let copy = Mail { to: vec![address.clone()], ..mail.clone() };
+        match send_by(deadline, &copy, password.clone(), message).await {
+            Ok(_) => answer += &format!("; copy to {address}"),
+            Err(error) => refused.push(format!("{address:?}: {}", error.why)),
+        }
+    }
+    if !refused.is_empty() {
+        let refused: String = refused.join("; ").chars().take(REPORT_CHARS_MAX).collect();
+        tracing::warn!(incident = %message.incident, refused, "recipients of a job got no mail");
+        answer += &format!("; no copy to {refused}");
+    }
+    Ok(answer)
+}
+
+async fn send_by(
+    deadline: Instant,
+    mail: &Mail,
+    password: Option<String>,
+    message: &Notification,
+) -> Result<String, DeliveryError> {
     let server = format!("{}:{}", mail.host, mail.port);
     let talk = talk(mail, password, message, &server);
     let late = |_elapsed| {
         let why = format!("{server} did not accept the mail within {WITHIN:?}");
         Err(DeliveryError { perhaps: true, ..DeliveryError::this_time(why) })
     };
-    tokio::time::timeout(WITHIN, talk).await.unwrap_or_else(late)
+    timeout_at(deadline, talk).await.unwrap_or_else(late)
 }
 
 async fn talk(
@@ -226,6 +257,7 @@ mod tests {
             to: vec!["anna@example.com".to_owned(), "ben@example.com".to_owned()],
             login: None,
             ca: None,
+            notify_domains: Vec::new(),
         }
     }
 
@@ -242,6 +274,7 @@ mod tests {
             text: text.to_owned(),
             facts: Default::default(),
             others: Vec::new(),
+            job_addresses: String::new(),
         }
     }
 

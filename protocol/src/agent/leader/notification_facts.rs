@@ -87,6 +87,7 @@ impl AgentContext {
             text,
             facts,
             others: Vec::new(),
+            job_addresses: String::new(),
         })
     }
 

@@ -19,9 +19,10 @@ const FIRST_PAUSE: Duration = Duration::from_secs(30);
 /// before.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
-/// What the notifications of a group have in common: the notifier, the kind, the severity, and
-/// the runbook or check. A silent host without a runbook has neither.
-pub(crate) type GroupKey = (Name, NotificationKind, Severity, Option<Name>);
+/// What the notifications of a group have in common: the notifier, the kind, the severity, the
+/// runbook or check, and the recipients that a job has named. A silent host without a runbook has
+/// neither a runbook nor a check.
+pub(crate) type GroupKey = (Name, NotificationKind, Severity, Option<Name>, Vec<String>);
 
 #[derive(Debug, Clone, Copy)]
 struct Pause {
@@ -89,5 +90,16 @@ pub(super) fn group_of(
         | Trigger::VoterLost { .. } => return None,
     };
     let runbook = incident.plan.as_ref().map(|plan| &plan.name);
-    Some((notice.notifier.clone(), notice.news, incident.severity, runbook.or(problem).cloned()))
+    let copies = if let Channel::Mail(mail) = &notifier.channel {
+        mail.job_recipients(incident.job_addresses()).allowed
+    } else {
+        Vec::new()
+    };
+    Some((
+        notice.notifier.clone(),
+        notice.news,
+        incident.severity,
+        runbook.or(problem).cloned(),
+        copies,
+    ))
 }

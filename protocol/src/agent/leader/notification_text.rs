@@ -99,6 +99,7 @@ impl AgentContext {
             text,
             facts,
             others: others.iter().map(other).collect(),
+            job_addresses: incident.job_addresses().to_owned(),
         })
     }
 

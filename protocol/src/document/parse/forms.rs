@@ -97,6 +97,11 @@ pub(super) const MAILBOX: Value = Value::Text(&Form::new("an email address", |te
     no_reason(fits)
 }));
 
+pub(super) const DOMAIN: Value = Value::Text(&Form::new("a domain name", |text| {
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    no_reason(text.split('.').all(|part| !part.is_empty() && part.bytes().all(is_valid)))
+}));
+
 pub(super) const CERTIFICATE: Value =
     Value::Text(&Form::secret("a certificate in PEM format", |text| {
         let fits = text.contains("-----BEGIN CERTIFICATE-----")

@@ -1,7 +1,9 @@
 //! `[[notifier]]`: how people are notified.
 
 use super::{
-    forms::{CERTIFICATE, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, URL_OR_SECRET},
+    forms::{
+        CERTIFICATE, DOMAIN, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, URL_OR_SECRET,
+    },
     notification_policy::{ESCALATE, QUIET, ROUTE, policy, routes},
     reader::Reader,
     smtp::mail,
@@ -69,6 +71,8 @@ table! {
     from: MAILBOX, needs = "kind=smtp", example = "hearten@example.com";
     /// The recipients.
     to: Value::List(&MAILBOX, 50), needs = "kind=smtp", example = "[\"ops@example.com\"]";
+    /// The `notify` addresses of a GoTel reservation get a copy if they are in one of these domains.
+    notify_domains: Value::List(&DOMAIN, 50), needs = "kind=smtp", example = "[\"example.com\"]";
     /// The account on the mail server.
     user: SHORT_TEXT, needs = "kind=smtp", example = "hearten";
     /// Its password.

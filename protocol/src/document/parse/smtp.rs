@@ -39,6 +39,7 @@ pub(super) fn mail(reader: &mut Reader<'_, '_>) -> Option<Mail> {
         to: reader.texts("to").into_iter().map(str::to_owned).collect(),
         login,
         ca: reader.string("ca"),
+        notify_domains: reader.texts("notify_domains").into_iter().map(str::to_owned).collect(),
     })
 }
 

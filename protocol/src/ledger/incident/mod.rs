@@ -74,6 +74,13 @@ pub struct Incident {
 }
 
 impl Incident {
+    /// The `notify` addresses that the job had when the incident was opened. Empty for other
+    /// incidents.
+    pub fn job_addresses(&self) -> &str {
+        let label = self.source_labels.get("notify").filter(|_| self.trigger.is_about_job());
+        label.map_or("", String::as_str)
+    }
+
     pub fn in_flight(&self) -> Option<&Attempt> {
         self.attempts.last().filter(|attempt| attempt.ended_at.is_none())
     }

@@ -5,7 +5,7 @@ use protocol::{
     ledger::jobs::Job,
     record::Record,
     types::{
-        job::{Beat, Health, JobEvent, JobRef},
+        job::{Beat, Health, JobEvent, JobRef, JobRegistration, JobSchedule, Ping, Signal},
         time::Timestamp,
     },
 };
@@ -22,6 +22,19 @@ pub(crate) fn job(driver: &Driver) -> &Job {
 
 pub(crate) fn send(driver: &mut Driver, event: JobEvent) {
     driver.write(Record::JobEventsReceived { words: vec![event], nonce: None }).expect("accepted");
+}
+
+/// Registers a daily job with the label `app = "shop"`, as a request does.
+pub(crate) fn reserve(driver: &mut Driver, name: &str, notify: &str) {
+    let mut job = JobRegistration::new(name, JobSchedule::USUAL);
+    job.labels.insert("app".to_owned(), "shop".to_owned());
+    job.labels.insert("notify".to_owned(), notify.to_owned());
+    send(driver, JobEvent::Reserve(job));
+}
+
+pub(crate) fn ping(driver: &mut Driver, name: &str, signal: Signal) {
+    let (job, at) = (JobRef::Name(name.to_owned()), Timestamp::from_millis(driver.now));
+    send(driver, JobEvent::Ping(Ping { job, at, signal, run: None, body: String::new() }));
 }
 
 /// Sends a heartbeat with a metric that arrived `delay_ms` ago, and returns the verdict.
