@@ -9,6 +9,7 @@
 //! - [`quantile_sketch`]: the tail of a distribution.
 //! - [`seasonality`]: the influence of hours and days.
 //! - [`interarrival`]: deadlines for arrivals; [`pacehb_ttl`] is the simpler rule of `PaceHB`.
+//! - [`rhythm`] and [`run_times`]: irregular check-ins and long runs of a job.
 //! - [`metric_model`] and [`forecast`]: unusual values and future failures of one metric.
 //! - [`check_models`]: all metrics of a host.
 //!
@@ -22,6 +23,8 @@ pub mod interarrival;
 pub mod metric_model;
 pub mod pacehb_ttl;
 pub mod quantile_sketch;
+pub mod rhythm;
+pub mod run_times;
 pub mod seasonality;
 
 pub use check_models::CheckModels;
@@ -29,4 +32,6 @@ pub use interarrival::Arrivals;
 pub use metric_model::Metric;
 pub use pacehb_ttl::PaceHb;
 pub use quantile_sketch::{FalseAlarmRate, QuantileSketch};
+pub use rhythm::Rhythm;
+pub use run_times::RunTimes;
 pub use seasonality::Seasons;

@@ -57,6 +57,16 @@ pub struct JobProbe {
     /// SHA-256 of the UUID that can ping the declared job. The hashed text is the UUID as in a URL:
     /// 32 lowercase digits with hyphens.
     pub uuid: Option<[u8; 32]>,
+    pub run_time: Option<RunTime>,
+    /// Whether irregular check-ins are a problem.
+    pub regular: bool,
+}
+
+/// How long a job can run after it has reported its start. A declared limit sorts first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum RunTime {
+    AtMost(Duration),
+    Learned,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

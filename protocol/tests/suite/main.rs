@@ -45,6 +45,7 @@ mod golden_bytes;
 mod hostile_documents;
 mod job_mail;
 mod job_metrics;
+mod job_timing;
 mod keepers;
 mod ledger_alerts;
 mod ledger_audit;

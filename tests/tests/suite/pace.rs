@@ -1,6 +1,7 @@
 //! Jobs with learned deadlines, and `PaceHB`'s API. The commands in its README work unchanged.
 
 use anyhow::{Context, Result, ensure};
+use protocol::types::time::parse_span;
 use serde_json::{Value, json};
 use std::{process::Command, time::Duration};
 use tests::{Hook, Mesh, parts::program, post, until, until_within, web::ask};
@@ -293,4 +294,52 @@ fn metric_is_learned_once_for_the_mesh_and_survives_a_restart() -> Result<()> {
         let (first, second) = (history(0)?, history(1)?);
         (first == second && first.1[0]["predicted"].is_number()).then_some(())
     })
+}
+
+const TIMED: &str = r#"
+[[check]]
+name     = "cleanup"
+job      = "cleanup"
+run_time = "1s"
+
+[[check]]
+name    = "worker"
+job     = "worker"
+regular = true
+"#;
+
+#[test]
+#[ignore = "slow"]
+fn long_run_and_irregular_check_ins_open_incidents() -> Result<()> {
+    let mesh = Mesh::with_http(1)?;
+    mesh.apply(TIMED)?;
+    let ping = |path: &str| {
+        let answer = tests::web::get(port(&mesh, 0), &format!("/ping/key/{path}"), "")?;
+        ensure!(answer.status == 200, "{path}: {}", answer.status);
+        Ok(())
+    };
+    ping("cleanup/start")?;
+    // The worker calls without a break until that is usual. Then it takes breaks.
+    until_within(LONG, "the worker is irregular", || {
+        ping("worker").ok()?;
+        let shown = job(&mesh, 0, "worker")?;
+        let (_, longest) = shown["usual_interval"].as_str()?.split_once(" to ")?;
+        std::thread::sleep(parse_span(longest).ok()? + Duration::from_secs(1));
+        (shown["state"] == "irregular").then_some(())
+    })?;
+    let shown = mesh.incident(0, "it is reported", |one| one["trigger"]["job"] == "worker")?;
+    ensure!(shown.to_string().contains("checks in irregularly"), "{shown:#}");
+    mesh.apply(&TIMED.replace("regular = true", ""))?;
+    until_within(LONG, "the cleanup has overrun", || {
+        job(&mesh, 0, "cleanup").filter(|job| job["state"] == "overran")
+    })?;
+    let shown = mesh.incident(0, "it is reported", |one| one["trigger"]["job"] == "cleanup")?;
+    ensure!(shown.to_string().contains("it may run for 1s"), "{shown:#}");
+    ping("cleanup")?;
+    for job in ["worker", "cleanup"] {
+        mesh.incident(0, "it is resolved", |one| {
+            one["trigger"]["job"] == job && one["state"] == "resolved"
+        })?;
+    }
+    Ok(())
 }

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 pub(crate) struct JobRow {
     pub(crate) name: String,
     pub(crate) id: u64,
-    /// `new`, `well`, `running`, `missed`, `overran`, `failed`, `paused` or `snoozed`.
+    /// `new`, `well`, `running`, `missed`, `overran`, `failed`, `irregular`, `paused` or `snoozed`.
     pub(crate) state: &'static str,
     pub(crate) trouble: Option<String>,
     #[schemars(with = "Option<super::Time>")]
@@ -43,6 +43,10 @@ pub(crate) struct JobRow {
     #[schemars(with = "Option<super::Time>")]
     pub(crate) last: Option<Timestamp>,
     pub(crate) ran_for: Option<String>,
+    /// How long a run may take, if a check sets `run_time`.
+    pub(crate) run_limit: Option<String>,
+    /// The learned range of intervals, if a check sets `regular`.
+    pub(crate) usual_interval: Option<String>,
     pub(crate) checkins: u64,
     pub(crate) misses: u32,
     pub(crate) failures: u32,
@@ -122,6 +126,8 @@ pub(crate) fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
         metric_values: job.metric_values(),
         last: job.last,
         ran_for: job.ran_for.map(format_span),
+        run_limit: job.rules.run_time.map(|_| format_span(job.run_limit())),
+        usual_interval: job.usual_interval(),
         checkins: job.checkins,
         misses: job.misses,
         failures: job.failures,
@@ -140,6 +146,7 @@ pub(crate) fn state(job: &Job, at: Timestamp) -> &'static str {
         Some(TroubleKind::Missed { .. }) => "missed",
         Some(TroubleKind::Overran { .. }) => "overran",
         Some(TroubleKind::Failed(_)) => "failed",
+        Some(TroubleKind::Irregular) => "irregular",
         None if job.paused => "paused",
         None if job.snoozed_until > at => "snoozed",
         None if job.run.is_some() => "running",

@@ -163,7 +163,7 @@ fn table(headings: &str, rows: impl Iterator<Item = Vec<String>>) -> String {
     for row in rows {
         text.push_str("<tr>");
         for cell in row {
-            let bad = ["missed", "overran", "failed"].contains(&cell.as_str());
+            let bad = ["missed", "overran", "irregular", "failed"].contains(&cell.as_str());
             let class = if bad { " class=bad" } else { "" };
             text.push_str(&format!("<td{class}>{}", escaped(&cell)));
         }

@@ -4,7 +4,7 @@ use super::{
     anomaly::{AHEAD, UNUSUAL, ahead, unusual},
     forms::{NAME, PATH, PATTERN, SHA256, SHORT_TEXT, TEXT, UNIT, URL},
     host_checks::{DISK, FILE, LOAD, MEMORY, PROCESS, disk, file, load, memory, process},
-    job::{JOB, LEARNED, OF_A_JOB, job},
+    job::{JOB, LEARNED, OF_A_JOB, RUN_TIME, job},
     part::Part,
     probe::{AGGREGATE, BODY, EXPIRY, aggregate, alert, http, plugin},
     reader::Reader,
@@ -102,8 +102,12 @@ table! {
     learned: Value::Either(&super::job::RULE, &Value::Table(&LEARNED)), needs = "job", example = "arrivals";
     /// The time zone of `cron` or `on_calendar`.
     time_zone: TEXT, default = "UTC", needs = "job", example = "Europe/Paris";
-    /// How late the job may be, and how long it may run. Default: `1h`, or `0s` with `learned`.
+    /// How late the job may be. Default: `1h`, or `0s` with `learned`.
     grace: DURATION_OR_ZERO, needs = "job", example = "1h";
+    /// How long the job may run after it has reported its start. Default: `grace`.
+    run_time: RUN_TIME, needs = "job", example = "30m";
+    /// Reports a job whose check-ins become irregular, even if none of them is late.
+    regular: Value::Boolean, default = "false", needs = "job";
     /// The host on which the job runs, and on which it is repaired.
     host: TEXT, needs = "job", example = "db-1";
     /// The text of the notification about the job.

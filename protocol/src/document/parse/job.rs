@@ -1,19 +1,20 @@
 //! `job = "nightly-backup"` and the keys beside it: a job that has to check in.
 
-use super::reader::Reader;
+use super::{forms::no_reason, reader::Reader};
 use crate::{
     anomaly::FalseAlarmRate,
     document::{
         JobProbe, Jobs,
         maintenance::ScheduleError as CronError,
+        probe::RunTime,
         schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
     },
     types::{
         job::{
-            DeadlineModel, JobEvent, JobRegistration, JobSchedule, ONE_IN, Schedule, ScheduleError,
-            WordError, is_slug,
+            DeadlineModel, JobEvent, JobRegistration, JobSchedule, ONE_IN, SPAN_MAX, Schedule,
+            ScheduleError, WordError, is_slug,
         },
-        time::format_span,
+        time::{format_span, parse_span},
     },
 };
 use std::time::Duration;
@@ -44,6 +45,11 @@ pub(super) const JOB: Value = Value::Text(&Form::new("the name of a job", |text|
     if is_slug(text) { Ok(()) } else { Err(reason.to_owned()) }
 }));
 
+pub(super) const RUN_TIME: Value =
+    Value::Text(&Form::new("a duration from 1s to 365d, or \"learned\"", |text| {
+        no_reason(run_time(text).is_some())
+    }));
+
 table! {
     /// How a deadline is learned from the times of earlier check-ins.
     LEARNED = "learned";
@@ -71,7 +77,17 @@ pub(super) fn job(reader: &mut Reader<'_, '_>) -> Option<JobProbe> {
         failing_for: reader.duration("failing_for")?,
         forget_after: reader.duration("forget_after"),
         uuid: reader.sha256("uuid_sha256"),
+        run_time: reader.text("run_time").and_then(run_time),
+        regular: reader.boolean("regular"),
     })
+}
+
+fn run_time(text: &str) -> Option<RunTime> {
+    if text == "learned" {
+        return Some(RunTime::Learned);
+    }
+    let limit = parse_span(text).ok()?;
+    (Duration::from_secs(1)..=SPAN_MAX).contains(&limit).then_some(RunTime::AtMost(limit))
 }
 
 fn registration(reader: &mut Reader<'_, '_>) -> Option<JobRegistration> {

@@ -22,12 +22,17 @@ pub struct Deadline {
 
 impl Job {
     /// Whether the job has a deadline at all. A paused job has none, and neither has a job that
-    /// already has a problem. If silence means that the job is fine, only a failed job has a
+    /// was missed or has failed. If silence means that the job is fine, only a failed job has a
     /// deadline: its failure ends then.
     pub fn is_waited_for(&self) -> bool {
         let kind = self.trouble.as_ref().map(|trouble| trouble.kind);
         let failed = matches!(kind, Some(TroubleKind::Failed(_)));
-        !self.paused && if self.settles() { failed } else { kind.is_none() }
+        !self.paused
+            && if self.settles() {
+                failed
+            } else {
+                matches!(kind, None | Some(TroubleKind::Irregular))
+            }
     }
 
     /// Whether the last heartbeat said that the job is fine if no other heartbeat follows.
@@ -70,7 +75,7 @@ impl Job {
             }
         };
         let expected = expected.map(|expected| Deadline {
-            at: expected.plus(self.pace.grace).plus(self.given_back).max(self.snoozed_until),
+            at: expected.plus(self.grace()).plus(self.given_back).max(self.snoozed_until),
             of_run: false,
         });
         let of_run = self
@@ -92,7 +97,7 @@ impl Job {
     }
 
     fn end_of(&self, run: &Run) -> Timestamp {
-        run.began.plus(self.pace.runs_for()).plus(run.given_back)
+        run.began.plus(self.run_limit()).plus(run.given_back)
     }
 
     /// Whether this is the deadline of the job, as far as every replica can tell. Only the leader

@@ -1,9 +1,11 @@
 //! A job that must check in: its schedule, its latest signals and its current problem.
 
 use super::{
-    Failures, Feed, JobProblem, Learned, Quiet, TroubleKind, learned_metric::LearnedMetric,
+    Failures, Feed, JobProblem, JobRules, Learned, Quiet, TroubleKind,
+    learned_metric::LearnedMetric,
 };
 use crate::{
+    anomaly::{Rhythm, RunTimes},
     document::{Check, Jobs, Probe},
     fault_injection::{self, InjectedBug},
     types::{
@@ -78,6 +80,10 @@ pub struct Job {
     /// How long notifications about the job are muted. `None` before the first notification.
     pub quiet: Option<Quiet>,
     pub(super) metric: Option<Box<LearnedMetric>>,
+    pub rules: JobRules,
+    pub(super) run_times: RunTimes,
+    /// Empty unless a check requires regular check-ins.
+    pub rhythm: Rhythm,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,6 +140,9 @@ impl Job {
             feed: None,
             quiet: None,
             metric: None,
+            rules: JobRules::default(),
+            run_times: RunTimes::default(),
+            rhythm: Rhythm::default(),
         }
     }
 
@@ -162,7 +171,7 @@ impl Job {
 
     fn plainly(&self) -> Health {
         match self.trouble.as_ref().map(|trouble| trouble.kind) {
-            Some(TroubleKind::Failed(_)) => Health::Critical,
+            Some(TroubleKind::Failed(_) | TroubleKind::Irregular) => Health::Critical,
             Some(TroubleKind::Missed { .. } | TroubleKind::Overran { .. }) => Health::Unknown,
             None => Health::Ok,
         }
@@ -184,12 +193,16 @@ impl Job {
     /// Excludes the time until the next check-in from learning, because the job may have tried to
     /// check in without success.
     pub(super) fn learn_nothing(&mut self) {
+        self.rhythm.skip_interval();
         if !fault_injection::is_active(InjectedBug::DeafnessLearned) {
             self.skip_learning = self.learned.is_some();
         }
     }
 
     fn learn(&mut self, at: Timestamp, ttl: Option<i64>) {
+        if self.rules.regular {
+            self.rhythm.observe(at);
+        }
         let Schedule::Learned { by } = &self.pace.schedule else { return };
         // A check-in that is late because a person snoozed the job is not an outage.
         let allowed = self
@@ -212,6 +225,7 @@ impl Job {
                 self.learned = learned;
             }
             self.pace = reservation.pace.clone();
+            self.rhythm = Rhythm::default();
             // Otherwise, a daily job that becomes hourly would be late at once.
             self.waits_from = self.waits_from.max(at);
             self.given_back = Duration::ZERO;
@@ -232,6 +246,7 @@ impl Job {
             return;
         }
         self.paused = pauses;
+        self.rhythm = Rhythm::default();
         self.trouble = None;
         self.run = None;
         self.given_back = Duration::ZERO;
@@ -278,7 +293,7 @@ impl Job {
                 self.learn(at, ttl);
                 self.end_run(ping);
                 self.last = Some(self.last.map_or(at, |last| last.max(at)));
-                self.be_well(at);
+                self.record_success(at);
             }
             Signal::Fail(code) => {
                 self.failures = self.failures.saturating_add(1);
@@ -300,9 +315,8 @@ impl Job {
         self.version += 1;
     }
 
-    fn be_well(&mut self, at: Timestamp) {
-        let trouble = self.trouble.take();
-        if let Some(JobProblem { kind, since, .. }) = trouble
+    fn record_success(&mut self, at: Timestamp) {
+        if let Some(JobProblem { kind, since, .. }) = self.trouble
             && let TroubleKind::Missed { deadline } | TroubleKind::Overran { deadline } = kind
             && at <= deadline
         {
@@ -310,6 +324,11 @@ impl Job {
             // So the miss is taken back.
             self.misses = self.misses.saturating_sub(1);
             self.lately.take_back(since);
+        }
+        if !self.rhythm.is_irregular() || at < self.snoozed_until {
+            self.trouble = None;
+        } else if self.trouble.as_ref().is_none_or(|known| known.kind != TroubleKind::Irregular) {
+            self.fall_into(TroubleKind::Irregular, at);
         }
         self.wait_from(at);
     }
@@ -330,7 +349,12 @@ impl Job {
         let Some(run) = self.run.filter(|run| ping.run.is_none() || run.id == ping.run) else {
             return;
         };
-        self.ran_for = Some(ping.at.since(run.began));
+        let took = ping.at.since(run.began);
+        // A failed run may have ended early, and a gap in the log may have delayed the check-in.
+        if ping.signal == Signal::Success && run.given_back.is_zero() {
+            self.run_times.observe(took);
+        }
+        self.ran_for = Some(took);
         self.run = None;
     }
 }

@@ -52,6 +52,12 @@ impl Job {
         ]
     }
 
+    /// The learned range of intervals between regular check-ins, such as `47s to 1m15s`.
+    pub fn usual_interval(&self) -> Option<String> {
+        let usual = self.rhythm.usual()?;
+        Some(format!("{} to {}", rounded(*usual.start()), rounded(*usual.end())))
+    }
+
     /// Describes the job's problem in one line.
     /// Without a current time, the text does not change as time passes.
     pub fn in_words(&self, at: impl Into<Option<Timestamp>>) -> String {
@@ -66,18 +72,24 @@ impl Job {
         let what = match trouble.kind {
             TroubleKind::Missed { deadline } => format!("did not check in by {deadline}; {last}"),
             TroubleKind::Overran { deadline } => {
-                format!("began and did not end by {deadline}; {last}")
+                let limit = format_span(self.run_limit());
+                format!("began and did not end by {deadline}; it may run for {limit}; {last}")
             }
             TroubleKind::Failed(Some(code)) => format!("failed with exit code {code}"),
             TroubleKind::Failed(None) => "failed".to_owned(),
+            TroubleKind::Irregular => {
+                let recent: Vec<String> = self.rhythm.recent().map(rounded).collect();
+                let details = self.usual_interval().map(|usual| {
+                    format!(
+                        ": the latest intervals are {}, but {usual} is usual",
+                        recent.join(", ")
+                    )
+                });
+                format!("checks in irregularly{}", details.unwrap_or_default())
+            }
         };
-        let said = match (trouble.kind, self.failed_with.lines().next()) {
-            (TroubleKind::Failed(_), Some(line)) => format!(": {}", line.trim()),
-            (
-                TroubleKind::Missed { .. } | TroubleKind::Overran { .. } | TroubleKind::Failed(_),
-                _,
-            ) => String::new(),
-        };
+        let said = self.failed_with.lines().next().filter(|_| trouble.kind.is_failure());
+        let said = said.map(|line| format!(": {}", line.trim())).unwrap_or_default();
         format!("job \"{}\" {what}{said}", self.name)
     }
 }
@@ -102,6 +114,11 @@ fn filled(text: &str, values: &[(String, String)]) -> String {
     }
     out.push_str(rest);
     out
+}
+
+/// Shows milliseconds only for short intervals.
+fn rounded(span: Duration) -> String {
+    format_span(if span.as_secs() < 10 { span } else { whole_seconds(span) })
 }
 
 /// Drops the milliseconds, which are of no use to a person.

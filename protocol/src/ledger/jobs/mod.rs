@@ -35,6 +35,7 @@ mod message_text;
 mod pacehb_state;
 pub(crate) mod ping_dedup;
 mod problem;
+mod rules;
 
 pub use deadline::Deadline;
 pub use expiry::Forgotten;
@@ -44,6 +45,7 @@ pub use learned_deadline::Learned;
 pub use pacehb_state::{Feed, HISTORY_MAX, Point, Quiet};
 pub(super) use problem::Telling;
 pub use problem::{JobProblem, TroubleKind};
+pub use rules::JobRules;
 
 use super::documents::DocumentStore;
 use crate::{
@@ -96,6 +98,7 @@ pub struct JobStore {
     not_before: Timestamp,
     forgets: bool,
     gone: expiry::Gone,
+    rules: rules::RuleIndex,
     pub(crate) carried: ping_dedup::RecentBatches,
 }
 
@@ -280,6 +283,9 @@ impl JobStore {
                 return Err(Refusal::JobDeclared { job: job.name.clone() });
             }
             job.change(reservation, at);
+            self.rules.apply_to(job);
+            let id = job.id;
+            self.index(id);
             return Ok(());
         }
         if !self.has_room() {
@@ -299,7 +305,9 @@ impl JobStore {
         }
         self.gone.is_back(&reservation.name);
         self.by_name.insert(reservation.name.clone(), id);
-        self.jobs.insert(id, Job::new(id, reservation, uuid, at, declared));
+        let mut job = Job::new(id, reservation, uuid, at, declared);
+        self.rules.apply_to(&mut job);
+        self.jobs.insert(id, job);
     }
 
     fn forget(&mut self, id: JobId) {
@@ -336,6 +344,9 @@ impl JobStore {
         for id in gone {
             self.forget(id);
         }
+        self.rules = rules::RuleIndex::of(library);
+        self.jobs.values_mut().for_each(|job| self.rules.apply_to(job));
+        self.troubled.retain(|id| self.jobs.get(id).is_some_and(|job| job.trouble.is_some()));
         self.by_hash = library
             .checks()
             .filter_map(|check| {

@@ -28,6 +28,8 @@ pub enum TroubleKind {
     Overran { deadline: Timestamp },
     /// The job reported a failure, with its exit code if it gave one.
     Failed(Option<u8>),
+    /// The job checks in, but not at its usual intervals.
+    Irregular,
 }
 
 /// The state of a check's report about a job's problem.
@@ -51,7 +53,7 @@ impl TroubleKind {
     pub const fn is_failure(self) -> bool {
         match self {
             Self::Failed(_) => true,
-            Self::Missed { .. } | Self::Overran { .. } => false,
+            Self::Missed { .. } | Self::Overran { .. } | Self::Irregular => false,
         }
     }
 }
