@@ -102,6 +102,7 @@ impl From<&Refusal> for Exit {
             | Refusal::Breaker { .. }
             | Refusal::Repeated { .. }
             | Refusal::Maintenance { .. }
+            | Refusal::ServiceHours { .. }
             | Refusal::Shadow { .. }
             | Refusal::AwaitingApproval { .. }
             | Refusal::NotApprover

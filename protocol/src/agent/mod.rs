@@ -98,6 +98,7 @@ pub struct Agent {
     announced_boot: Option<Position>,
     /// The revision of the documents that the checks come from.
     checks_of: Option<u64>,
+    suspended: checks::planning::SuspendedChecks,
 }
 
 impl Agent {
@@ -137,6 +138,7 @@ impl Agent {
             was_announced: false,
             announced_boot: None,
             checks_of: None,
+            suspended: Default::default(),
         };
         agent.restore(Arc::new(ledger));
         agent.context.let_incidents_finish();

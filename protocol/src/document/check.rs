@@ -1,6 +1,6 @@
 //! Checks: a probe, how often it runs, and how many results change the verdict.
 
-use super::{Ahead, Probe, Selector, Unusual};
+use super::{Ahead, Probe, Selector, ServiceHours, Unusual};
 use crate::types::id::Name;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -10,6 +10,7 @@ pub struct Check {
     pub name: Name,
     pub probe: Probe,
     pub selector: Selector,
+    pub service_hours: Option<Box<ServiceHours>>,
     pub every: Duration,
     pub timeout: Duration,
     pub fail_after: u32,
@@ -35,6 +36,7 @@ impl Check {
             name,
             probe,
             selector: Selector::default(),
+            service_hours: None,
             every,
             timeout,
             fail_after: 2,

@@ -96,7 +96,7 @@ pub(crate) fn read_zone(name: &str) -> Result<TimeZone, ScheduleError> {
         .map_err(|_unknown| ScheduleError::TimeZone(name.chars().take(64).collect()))
 }
 
-fn wall_clock(at: Timestamp, zone: &TimeZone) -> Option<civil::DateTime> {
+pub(crate) fn wall_clock(at: Timestamp, zone: &TimeZone) -> Option<civil::DateTime> {
     let millis = i64::try_from(at.millis()).ok()?;
     Some(zone.to_datetime(jiff::Timestamp::from_millisecond(millis).ok()?))
 }

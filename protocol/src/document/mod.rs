@@ -30,6 +30,7 @@ pub mod schema;
 mod scope;
 pub mod selector;
 pub mod self_check;
+pub mod service_hours;
 pub mod signatures;
 pub mod smtp;
 pub mod source_text;
@@ -64,6 +65,7 @@ pub use runbook::{
 };
 pub use selector::{Condition, Selector};
 pub use self_check::{Measured, MeshProbe};
+pub use service_hours::ServiceHours;
 pub use smtp::{Login, Mail, Security};
 pub use stream::{Begin, Case, Mapping, Mechanism, Stream, Tls};
 pub use template::{Template, TemplateError};

@@ -207,6 +207,7 @@ const fn ends_at(refusal: &Refusal) -> Option<Timestamp> {
     | Refusal::Breaker { until, .. }
     | Refusal::Repeated { until, .. }
     | Refusal::Maintenance { until, .. }
+    | Refusal::ServiceHours { until, .. }
     | Refusal::AwaitingApproval { until, .. }
     | Refusal::Quiescing { until, .. }
     | Refusal::StormBrake { until, .. }

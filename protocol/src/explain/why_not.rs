@@ -56,6 +56,7 @@ word_enum! {
         Flapping = "flapping",
         /// Another check, which this one depends on, fails.
         Muted = "muted",
+        ServiceHours = "service-hours",
     }
 }
 
@@ -117,6 +118,12 @@ impl Agent {
         };
         if let Some(open) = about.filter(|incident| !incident.state.is_over()).or_else(on_ladder) {
             return self.held(open, labels, self.context.clock.now(now));
+        }
+        let library = self.context.ledger.documents_for(peer);
+        let at = self.context.clock.now(now);
+        if let Some(until) = library.check(name).and_then(|own| library.closed_until(own, at)) {
+            let text = Refusal::ServiceHours { check: name.clone(), until }.to_string();
+            return WhyNot { until: Some(until), ..WhyNot::trigger(Reason::ServiceHours, text) };
         }
         if let Some(count) = self.context.count(check) {
             return self.counted(name, &count);
@@ -389,6 +396,8 @@ const fn of_rule(rule: &Refusal) -> Reason {
         Reason::CoolDown
     } else if matches!(rule, Refusal::Maintenance { .. }) {
         Reason::Maintenance
+    } else if matches!(rule, Refusal::ServiceHours { .. }) {
+        Reason::ServiceHours
     } else if matches!(
         rule,
         Refusal::BlastRadius { .. }

@@ -35,6 +35,7 @@ pub mod record_limits;
 pub mod repair_rules;
 pub mod revisions;
 pub mod rollback_proof;
+mod service_hours;
 pub mod statistics;
 pub mod step_facts;
 pub mod storm_brake;

@@ -8,6 +8,7 @@ use super::{
     Ledger,
     blast_radius::within_bounds,
     incident::{Attempt, Incident},
+    service_hours::in_service_hours,
     step_facts,
 };
 use crate::{
@@ -59,11 +60,12 @@ impl Rule {
 }
 
 /// Every rule, in evaluation order.
-pub const RULES: [Rule; 15] = [
+pub const RULES: [Rule; 16] = [
     Rule::always("freeze", not_frozen),
     Rule::always("storm brake", storm_brake_off),
     Rule::to_begin("shadow", shadowed),
     Rule::always("maintenance", under_maintenance),
+    Rule::to_begin("service hours", in_service_hours),
     Rule::always("settling", settled),
     Rule::always("attempt under way", no_attempt_running),
     Rule::always("backoff", waited),

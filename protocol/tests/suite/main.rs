@@ -64,6 +64,7 @@ mod ledger_streams;
 mod ledger_trust;
 mod recovery;
 mod rollback;
+mod service_hours;
 mod statistics;
 mod step_privileges;
 mod upgrade_signatures;

@@ -2,7 +2,7 @@
 
 use super::{Observed, is_there};
 use protocol::{
-    document::Quiet,
+    document::{Check, Quiet},
     ledger::{incident::Incident, repair_rules::maintenance},
     record::Trigger,
     types::{
@@ -18,7 +18,8 @@ pub(super) enum Problem {
     Job(String),
 }
 
-/// Returns everything that is wrong now, except for checks that another failing check explains.
+/// Returns everything that is wrong now, except for checks that another failing check explains,
+/// and problems outside their service hours.
 pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let ledger = world.truth();
     let ailing = world.ailing();
@@ -28,14 +29,20 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
             check.depends_on.iter().any(|parent| ailing.contains(&(peer, parent.clone())))
         })
     };
+    let library = ledger.library();
+    let is_closed = |check: &Check| library.closed_until(check, world.now()).is_some();
     let checks = ailing
         .iter()
+        .filter(|(_, check)| !library.check(check).is_some_and(is_closed))
         .filter(|(peer, check)| is_there(world, *peer) && !is_explained(*peer, check))
         .map(|(peer, check)| Problem::Check(*peer, check.clone()));
     let is_silent =
         |peer: &&PeerId| !world.runs(**peer) && ledger.roster().member(**peer).is_some();
     let silent = world.peers().iter().filter(is_silent).map(|peer| Problem::Silence(*peer));
-    let missed = ledger.job_store().jobs().filter(|job| job.trouble.is_some());
+    let missed =
+        ledger.job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
+            !library.checks().any(|check| job.is_subject_of(check) && is_closed(check))
+        });
     checks.chain(silent).chain(missed.map(|job| Problem::Job(job.name.clone()))).collect()
 }
 

@@ -54,6 +54,7 @@ mod pace;
 mod plugins;
 mod prometheus;
 mod recovery;
+mod service_hours;
 mod service_manager;
 mod signals;
 mod silence;

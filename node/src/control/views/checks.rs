@@ -27,6 +27,7 @@ pub(crate) struct CheckRow {
     pub(crate) name: Name,
     pub(crate) kind: &'static str,
     pub(crate) every: String,
+    pub(crate) service_hours: Option<String>,
     #[serde(rename = "where")]
     pub(crate) selector: String,
     /// Whether it runs on the host that answers.
@@ -43,6 +44,7 @@ pub(crate) fn checks(agent: &Agent) -> Value {
             name: check.name.clone(),
             kind: check.probe.kind(),
             every: format_span(check.every),
+            service_hours: check.service_hours.as_ref().map(ToString::to_string),
             selector: check.selector.to_string(),
             here: check.selector.fits(&labels),
             depends_on: check.depends_on.iter().map(ToString::to_string).collect(),

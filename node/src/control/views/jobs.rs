@@ -29,6 +29,7 @@ pub(crate) struct JobRow {
     pub(crate) schedule: String,
     pub(crate) time_zone: Option<String>,
     pub(crate) grace: String,
+    pub(crate) service_hours: Option<String>,
     /// The median time between check-ins, or how long the latest heartbeat of PaceHB is valid.
     pub(crate) learned_pace: Option<String>,
     /// How long the job may stay silent.
@@ -119,6 +120,7 @@ pub(crate) fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
         schedule,
         time_zone: time_zone.cloned(),
         grace: format_span(job.pace.grace),
+        service_hours: job.rules.service_hours.as_ref().map(ToString::to_string),
         learned_pace: learned.and_then(Learned::pace).map(format_span),
         learned_wait: waits_for.map(format_span),
         learned_from: learned.and_then(Learned::arrivals),

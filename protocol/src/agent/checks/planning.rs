@@ -4,17 +4,48 @@ use crate::{
     agent::{Agent, Output, context::AgentContext, environment},
     document::{Check, Document, Probe},
     record::Trigger,
-    types::{incident_state::IncidentState, time::Now},
+    types::{id::Name, incident_state::IncidentState, time::Now},
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
+
+/// How often the service hours are evaluated.
+const HOURS_EVERY: Duration = Duration::from_secs(1);
+
+/// The checks that this host doesn't run now, because of their service hours.
+#[derive(Debug, Clone, Default)]
+pub(in crate::agent) struct SuspendedChecks {
+    names: BTreeSet<Name>,
+    due: Duration,
+}
+
+impl SuspendedChecks {
+    /// Returns whether a check was suspended or resumed.
+    fn update(&mut self, context: &AgentContext, now: Now) -> bool {
+        self.due = now.mono + HOURS_EVERY;
+        let (me, at) = (context.card.id, context.clock.now(now));
+        let names = context
+            .ledger
+            .documents_for(me)
+            .checks()
+            .filter(|check| check.service_hours.is_some() && !matches!(check.probe, Probe::Job(_)))
+            .filter(|check| context.ledger.is_suspended(check, Some(me), at))
+            .map(|check| check.name.clone());
+        std::mem::replace(&mut self.names, names.collect()) != self.names
+    }
+}
 
 impl Agent {
     pub(in crate::agent) fn run_checks(&mut self, now: Now, out: &mut Vec<Output>) {
         let revision = self.context.ledger.library().revision();
         let mut removed = false;
-        if self.checks_of != Some(revision) {
+        let mut changed = self.checks_of != Some(revision);
+        if changed || self.suspended.due <= now.mono {
+            changed |= self.suspended.update(&self.context, now);
+        }
+        if changed {
             self.checks_of = Some(revision);
-            let mine = self.context.own_checks();
+            let mut mine = self.context.own_checks();
+            mine.retain(|check| !self.suspended.names.contains(&check.name));
             removed = self.checks.set(mine.into_iter(), now.mono, self.context.card.id.bits());
         }
         let at = self.context.clock.now(now);

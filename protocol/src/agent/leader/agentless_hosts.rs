@@ -79,7 +79,9 @@ impl AgentContext {
         for check in self.ledger.library().checks() {
             let Probe::Alert(probe) = &check.probe else { continue };
             for (agentless_host, member) in self.ledger.roster().agentless_hosts() {
-                if !check.selector.fits(&member.labels) {
+                if !check.selector.fits(&member.labels)
+                    || self.ledger.is_suspended(check, Some(agentless_host), at)
+                {
                     continue;
                 }
                 let (verdict, summary, since) = self.alerts_about(member, probe, at);

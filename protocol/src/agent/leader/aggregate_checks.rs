@@ -178,6 +178,7 @@ impl Leader {
             // `count` returns `None` for other kinds of checks, which avoids cloning thousands of
             // them each time.
             .filter_map(|check| context.count(check).map(|count| (check.clone(), count)))
+            .filter(|(check, _)| !context.ledger.is_suspended(check, None, at))
             .collect();
         let before = std::mem::take(&mut self.aggregates);
         for (check, count) in counts {

@@ -18,7 +18,7 @@ use crate::{
         time::{Now, Timestamp, format_span},
     },
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// How long after its deadline a job counts as missed. By then, a leader without a quorum knows it,
 /// and check-ins that arrived on time are in the log.
@@ -116,13 +116,14 @@ impl Leader {
         if troubled.peek().is_none() {
             return;
         }
+        let at = context.clock.now(now);
         let checks: Vec<&Check> = context
             .ledger
             .library()
             .checks()
             .filter(|check| matches!(check.probe, Probe::Job(_)))
             .collect();
-        let at = context.clock.now(now);
+        let mut closed: BTreeMap<&Name, bool> = BTreeMap::new();
         let server = context.card.address.ip().to_string();
         let open = context.ledger.open_incidents();
         let open =
@@ -141,6 +142,11 @@ impl Leader {
                     continue;
                 }
                 if context.ledger.job_store().lacks(job, check, at).is_some() {
+                    continue;
+                }
+                // The problem is reported when the service hours begin, if it still exists.
+                let is_closed = || context.ledger.library().closed_until(check, at).is_some();
+                if *closed.entry(&check.name).or_insert_with(is_closed) {
                     continue;
                 }
                 // An incident about an earlier problem of this job is still open.

@@ -9,6 +9,7 @@ use super::{
     probe::{AGGREGATE, BODY, EXPIRY, aggregate, alert, http, plugin},
     reader::Reader,
     self_check::{PARTS, mesh},
+    service_hours::{SERVICE_HOURS, service_hours},
 };
 use crate::{
     document::{
@@ -121,6 +122,8 @@ table! {
         needs = "job", example = "7d";
     /// The hosts on which the check runs. Default: all hosts.
     where: Value::Selector, example = "{ role = \"web\" }";
+    /// The times at which the check applies. Default: always.
+    service_hours: Value::Table(&SERVICE_HOURS), example = "{ times = [\"Mon..Fri 08:00-18:00\"] }";
     /// The time between two runs. Default: `30s`, or `5s` for alerts.
     every: DURATION, example = "30s";
     /// A run that takes longer is ended and counts as `unknown`.
@@ -240,6 +243,7 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, BTreeMap<Part
         name: name?,
         probe: probe?,
         selector: reader.selector("where"),
+        service_hours: service_hours(reader),
         every,
         timeout,
         fail_after: reader.number("fail_after").unwrap_or(if of_alert { 1 } else { 2 }),

@@ -32,6 +32,7 @@ mod reader;
 mod runbook;
 mod selector;
 mod self_check;
+mod service_hours;
 mod smtp;
 mod step;
 mod stream;

@@ -13,6 +13,9 @@ use std::time::Duration;
 /// How early a job with a calendar schedule may check in, because the clocks of hosts differ.
 const EARLY_MAX: Duration = Duration::from_secs(60);
 
+/// How many breaks in the service hours a job with a calendar schedule can skip.
+const BREAKS_MAX: usize = 32;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline {
     pub at: Timestamp,
@@ -74,6 +77,7 @@ impl Job {
                 due.after(self.waits_from.plus(early))
             }
         };
+        let expected = expected.map(|at| self.postponed(due, at).unwrap_or(at));
         let expected = expected.map(|expected| Deadline {
             at: expected.plus(self.grace()).plus(self.given_back).max(self.snoozed_until),
             of_run: false,
@@ -83,6 +87,24 @@ impl Job {
             .as_ref()
             .map(|run| Deadline { at: self.end_of(run).max(self.snoozed_until), of_run: true });
         expected.into_iter().chain(of_run).min()
+    }
+
+    /// Replaces a check-in that is due outside the service hours. An interval starts again when
+    /// they begin. A calendar skips to its next run within them. If it has none, nothing is
+    /// skipped, because the job would never be missed.
+    fn postponed(&self, due: &Due, expected: Timestamp) -> Option<Timestamp> {
+        let mut opens = self.closed_until(expected).filter(|_| !self.settles())?;
+        if matches!(due, Due::Every(_) | Due::Learned) {
+            // A job that was silent from one break to another is missed, such as a nightly one.
+            let same_break = self.closed_until(self.waits_from).is_none_or(|first| first == opens);
+            return same_break.then(|| opens.plus(expected.since(self.waits_from)));
+        }
+        for _ in 0..BREAKS_MAX {
+            let run = due.after(Timestamp::from_millis(opens.millis() - 1))?;
+            let Some(later) = self.closed_until(run) else { return Some(run) };
+            opens = later;
+        }
+        None
     }
 
     /// The latest time at which a learned schedule expects the job. `None` while too little is

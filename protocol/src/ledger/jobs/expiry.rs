@@ -61,9 +61,12 @@ impl Gone {
 
 impl Job {
     /// When the silence of the job started. `None` for a job that is never forgotten, because a
-    /// document declares it or a person paused it.
+    /// document declares it or a person paused it. A problem that waits for the service hours also
+    /// keeps the job.
     pub fn silent_since(&self) -> Option<Timestamp> {
-        let stays = self.declared || self.paused;
+        let unreported = self.trouble.as_ref().is_some_and(|trouble| trouble.told.is_empty());
+        let stays =
+            self.declared || self.paused || (unreported && self.rules.service_hours.is_some());
         (!stays).then(|| self.told_at.max(self.waits_from).max(self.snoozed_until))
     }
 }

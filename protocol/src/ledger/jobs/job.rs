@@ -200,6 +200,9 @@ impl Job {
     }
 
     fn learn(&mut self, at: Timestamp, ttl: Option<i64>) {
+        if !self.was_in_service_until(at) {
+            self.learn_nothing();
+        }
         if self.rules.regular {
             self.rhythm.observe(at);
         }

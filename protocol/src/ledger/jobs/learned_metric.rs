@@ -52,6 +52,9 @@ impl Job {
             return (point, beat.summary.clone());
         };
         point.health = Health::Ok;
+        if self.closed_until(beat.at).is_some() {
+            return (point, beat.summary.clone());
+        }
         let value = value.clamp(-VALUE_MAX, VALUE_MAX);
         let model = &mut self.metric.get_or_insert_default().0;
         let expected = model.observe(logged_at, value, &QUESTION);

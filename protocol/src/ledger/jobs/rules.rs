@@ -4,8 +4,9 @@
 use super::{Job, TroubleKind};
 use crate::{
     anomaly::Rhythm,
-    document::{Jobs, Probe, Selector, probe::RunTime},
+    document::{Jobs, Probe, Selector, ServiceHours, probe::RunTime},
     ledger::documents::DocumentStore,
+    types::time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
@@ -14,6 +15,8 @@ use std::{collections::BTreeMap, time::Duration};
 pub struct JobRules {
     pub run_time: Option<RunTime>,
     pub regular: bool,
+    /// Only set if all checks of the job have the same service hours.
+    pub service_hours: Option<Box<ServiceHours>>,
 }
 
 impl JobRules {
@@ -22,6 +25,9 @@ impl JobRules {
         Self {
             run_time: self.run_time.into_iter().chain(other.run_time).min(),
             regular: self.regular || other.regular,
+            service_hours: self
+                .service_hours
+                .filter(|own| Some(own) == other.service_hours.as_ref()),
         }
     }
 }
@@ -38,10 +44,15 @@ impl RuleIndex {
         let mut index = Self::default();
         for check in library.checks() {
             let Probe::Job(probe) = &check.probe else { continue };
-            let rules = JobRules { run_time: probe.run_time, regular: probe.regular };
+            let rules = JobRules {
+                run_time: probe.run_time,
+                regular: probe.regular,
+                service_hours: check.service_hours.clone(),
+            };
             match &probe.jobs {
                 Jobs::Job(job) => {
-                    index.by_name.insert(job.name.clone(), rules);
+                    let earlier = index.by_name.remove(&job.name).into_iter();
+                    index.by_name.insert(job.name.clone(), earlier.fold(rules, JobRules::and));
                 }
                 Jobs::Those(selector) => index.by_labels.push((selector.clone(), rules)),
             }
@@ -67,6 +78,17 @@ impl RuleIndex {
 }
 
 impl Job {
+    /// When the service hours of the job begin, if `at` is outside of them.
+    pub fn closed_until(&self, at: Timestamp) -> Option<Timestamp> {
+        self.rules.service_hours.as_ref()?.closed_until(at)
+    }
+
+    /// Whether the time since the last check-in is completely within the service hours.
+    pub(super) fn was_in_service_until(&self, at: Timestamp) -> bool {
+        let hours = self.rules.service_hours.as_ref();
+        hours.is_none_or(|hours| hours.cover(self.waits_from.min(at), at))
+    }
+
     /// How long a run can take after it has reported its start.
     pub fn run_limit(&self) -> Duration {
         let default = self.pace.runs_for();

@@ -105,6 +105,7 @@ words! {
     Forbidden => "forbidden",
     ProposalRefused => "proposal-refused",
     TwoEpochs => "two-epochs",
+    ServiceHours => "service-hours",
 }
 
 #[cfg(test)]

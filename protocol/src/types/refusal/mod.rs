@@ -296,6 +296,8 @@ pub enum Refusal {
     ProposalRefused { why: String },
     #[error("the mesh has two epochs, so nothing is repaired: see `hearten recover`")]
     TwoEpochs,
+    #[error("check \"{check}\" is outside its service hours until {until}")]
+    ServiceHours { check: Name, until: Timestamp },
 }
 
 impl Refusal {

@@ -150,7 +150,7 @@ impl Calendar {
         None
     }
 
-    fn is_on(&self, date: civil::Date) -> bool {
+    pub(crate) fn is_on(&self, date: civil::Date) -> bool {
         let weekday = i16::from(date.weekday().to_monday_zero_offset());
         self.years.contains(&date.year())
             && self.months.contains(&i16::from(date.month()))
