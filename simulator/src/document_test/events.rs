@@ -4,7 +4,7 @@
 use super::to_scenario::WARM_UP;
 use crate::world::{execution::Happened, host::EPOCH, state::World};
 use protocol::{
-    document::test::{About, Fate, Given, Happens, OperatorAction, Test, Turn},
+    document::test::{About, Fate, Given, Happens, JobCall, OperatorAction, Test, Turn},
     explain,
     ledger::incident::{self, Incident, NotificationKind, Subject},
     types::{
@@ -134,6 +134,19 @@ fn given(given: &Given) -> Moment {
         }
         Happens::Deed(OperatorAction::Deny) => {
             format!("given: an operator denies the waiting steps for {peers}")
+        }
+        Happens::Job { job, call, times, every } => {
+            let text = match call {
+                JobCall::Signal(signal) => {
+                    format!("given: job \"{job}\" sends {}", signal.as_str())
+                }
+                JobCall::Metric(value) => format!("given: job \"{job}\" sends the metric {value}"),
+            };
+            if *times > 1 {
+                format!("{text}, {times} times, every {}", format_span(*every))
+            } else {
+                text
+            }
         }
         Happens::Maintenance { lasts } => {
             format!("given: {peers} is under maintenance for {}", format_span(*lasts))

@@ -44,6 +44,7 @@ pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) ->
                 Some(_) | None => Duration::ZERO,
             }
         }
+        Happens::Job { times, every, .. } => *every * (times - 1),
         Happens::Fate(_) | Happens::Deed(_) | Happens::Maintenance { .. } => Duration::ZERO,
     };
     test.lasts.unwrap_or_else(|| {
@@ -78,8 +79,10 @@ pub(super) fn story(test: &Test, suite: &Suite, lasts: Duration) -> Scenario {
         chance_percent: 100,
     });
     let events = test.given.iter().flat_map(|given| {
-        deeds(given, place).into_iter().map(|deed| Event {
-            at: given.at + WARM_UP,
+        let apart =
+            if let Happens::Job { every, .. } = given.what { every } else { Duration::ZERO };
+        deeds(given, place).into_iter().zip(0_u32..).map(move |(deed, number)| Event {
+            at: given.at + WARM_UP + apart * number,
             when: None,
             after: Duration::ZERO,
             deed,
@@ -159,6 +162,9 @@ fn deeds(given: &Given, place: impl Fn(&Name) -> Option<usize>) -> Vec<ScenarioA
         Happens::Deed(OperatorAction::Unfreeze) => return vec![ScenarioAction::Unfreeze],
         Happens::Maintenance { lasts } => {
             return vec![ScenarioAction::Maintenance(places.collect(), *lasts)];
+        }
+        Happens::Job { job, call, times, .. } => {
+            return (0..*times).map(|_| ScenarioAction::JobCall(job.clone(), *call)).collect();
         }
         Happens::Check { check, says: Verdict::Pass } => HostAction::Mend(check.clone()),
         Happens::Check { check, says } => HostAction::Break(check.clone(), *says),

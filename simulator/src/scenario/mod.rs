@@ -7,7 +7,7 @@ pub(crate) mod file;
 pub(crate) mod parse;
 
 use protocol::{
-    document::bundle::Source,
+    document::{bundle::Source, test::JobCall},
     types::{
         id::{Labels, Name},
         outcome::Outcome,
@@ -123,6 +123,8 @@ pub(crate) enum ScenarioAction {
     Weather(NetworkConditions),
     /// A job starts to check in at this interval. `None` means that it stops.
     Job(String, Option<Duration>),
+    /// A job calls once. The call is lost if there is no leader.
+    JobCall(String, JobCall),
     /// Messages start to arrive in a stream's topic at this interval. `None` means that they stop.
     Messages(Name, Option<Duration>),
     Freeze,

@@ -75,6 +75,7 @@ impl World<'_> {
                 }
             }
             ScenarioAction::Job(name, every) => self.job(name, *every),
+            ScenarioAction::JobCall(name, call) => self.job_calls(name, *call),
             ScenarioAction::Messages(stream, every) => self.messages(stream, *every),
             ScenarioAction::Maintenance(peers, lasts) => {
                 let name = Name::parse("work").unwrap_or_else(|_| unreachable!("it is a name"));

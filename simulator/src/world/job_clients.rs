@@ -8,8 +8,9 @@ use super::{
 };
 use crate::{invariants::CallingJob, scenario};
 use protocol::{
+    document::test::JobCall,
     record::Record,
-    types::job::{JobEvent, JobRef, JobRegistration, JobSchedule, Ping, Schedule, Signal},
+    types::job::{Beat, JobEvent, JobRef, JobRegistration, JobSchedule, Ping, Schedule, Signal},
 };
 use std::time::Duration;
 
@@ -38,6 +39,27 @@ impl World<'_> {
             }
         };
         self.tell("", &what);
+    }
+
+    pub(super) fn job_calls(&mut self, name: &str, call: JobCall) {
+        let Some(leader) = self.working_leader() else { return };
+        let (job, at) = (JobRef::Name(name.to_owned()), self.hosts[&leader].log_now(self.time));
+        let event = match call {
+            JobCall::Signal(signal) => {
+                JobEvent::Ping(Ping { job, at, signal, run: None, body: String::new() })
+            }
+            JobCall::Metric(value) => JobEvent::Beat(Beat {
+                job,
+                at,
+                health: None,
+                ttl: None,
+                then: None,
+                elapsed: None,
+                value: Some(f64::from(value).into()),
+                summary: String::new(),
+            }),
+        };
+        self.submit(Record::JobEventsReceived { words: vec![event], nonce: None });
     }
 
     /// Sends a check-in, or repeats it.

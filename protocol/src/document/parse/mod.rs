@@ -38,6 +38,7 @@ mod step;
 mod stream;
 mod table;
 mod test;
+mod test_job;
 
 use super::{
     Document,

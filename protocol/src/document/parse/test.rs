@@ -3,6 +3,7 @@
 use super::{
     forms::{NAME, TEXT, is_printable, no_reason},
     reader::Reader,
+    test_job::{SIGNALS, calls},
 };
 use crate::{
     document::{
@@ -96,8 +97,8 @@ table! {
 }
 
 table! {
-    /// Something that happens to hosts.
-    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator"];
+    /// Something that happens to hosts or jobs.
+    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator", "job"];
     /// The time since the beginning of the test.
     at: Value::Duration { min: Duration::ZERO, max: LASTS_MAX }, required = true, example = "5s";
     /// The host, or a list of hosts.
@@ -112,6 +113,16 @@ table! {
     operator: Value::Choice(&words(&OPERATOR)), example = "freeze";
     /// How long a maintenance lasts.
     for: DURATION, needs = "operator=maintenance", example = "10m";
+    /// A job calls the mesh. A check must declare it.
+    job: super::job::JOB, example = "nightly-backup";
+    /// The signal of the job.
+    sends: Value::Choice(&words(&SIGNALS)), default = "success", needs = "job";
+    /// The job sends a heartbeat with this value instead.
+    metric: Value::Number { min: 0, max: u32::MAX }, needs = "job", example = "42";
+    /// The number of calls.
+    times: Value::Number { min: 1, max: 1_000 }, default = "1", needs = "job";
+    /// The time between these calls.
+    every: DURATION, default = "1m", needs = "times";
 }
 
 table! {
@@ -279,6 +290,10 @@ impl Hosts {
 }
 
 fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option<Given> {
+    if reader.has("job") {
+        let what = calls(reader, LASTS_MAX)?;
+        return Some(Given { place, at: reader.duration("at")?, peers: Vec::new(), what });
+    }
     let peers: Vec<Name> = reader.names("host");
     for name in &peers {
         hosts.check(reader, "host", name);

@@ -11,6 +11,7 @@ use super::By;
 use crate::types::{
     id::{Labels, Name},
     incident_state::IncidentState,
+    job::Signal,
     outcome::Outcome,
     verdict::Verdict,
 };
@@ -42,7 +43,7 @@ pub struct Place {
 pub struct Given {
     pub place: Place,
     pub at: Duration,
-    /// The affected hosts. Empty if an operator freezes the whole mesh.
+    /// The affected hosts. Empty for a job, and if an operator freezes the whole mesh.
     pub peers: Vec<Name>,
     pub what: Happens,
 }
@@ -60,6 +61,20 @@ pub enum Happens {
     Maintenance {
         lasts: Duration,
     },
+    /// A job calls the mesh `times` times, at this interval.
+    Job {
+        job: String,
+        call: JobCall,
+        times: u32,
+        every: Duration,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JobCall {
+    Signal(Signal),
+    /// A heartbeat with this value.
+    Metric(u32),
 }
 
 word_enum! {

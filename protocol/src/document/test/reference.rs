@@ -4,7 +4,7 @@
 use super::{About, Expected, Happens, Place, Test, What};
 use crate::{
     document::{
-        Check, Document, Runbook, Step,
+        Check, Document, Jobs, Probe, Runbook, Step,
         bundle::Source,
         parse::parse_tests,
         problem::{Problem, Problems, did_you_mean, quoted},
@@ -58,6 +58,9 @@ impl<'a> Reference<'a> {
     fn look_up(&mut self) {
         let test = self.test;
         for given in &test.given {
+            if let Happens::Job { job, .. } = &given.what {
+                self.job(given.place, job);
+            }
             if let Happens::Check { check, .. } = &given.what
                 && let Some(known) = self.check(given.place, "check", check)
             {
@@ -111,6 +114,23 @@ impl<'a> Reference<'a> {
     fn check(&mut self, place: Place, key: &str, name: &Name) -> Option<&'a Check> {
         let found = self.has(place, key, DocumentKind::Check, name)?;
         if let Document::Check(check) = found { Some(check) } else { None }
+    }
+
+    fn job(&mut self, place: Place, name: &str) {
+        let declared = self.documents.values().filter_map(|document| {
+            let Document::Check(Check { probe: Probe::Job(probe), .. }) = document else {
+                return None;
+            };
+            if let Jobs::Job(job) = &probe.jobs { Some(job.name.as_str()) } else { None }
+        });
+        if !declared.clone().any(|job| job == name) {
+            let message = format!("no check declares the job {}", quoted(name));
+            self.complain(place, "job", &message, did_you_mean(name, declared));
+        }
+        if self.test.peers.is_empty() {
+            let hint = "write hosts = { web-1 = {} }".to_owned();
+            self.complain(place, "job", "the job has no host to call", Some(hint));
+        }
     }
 
     fn runs_on(&mut self, place: Place, check: &Check, peer: &Name) {
