@@ -9,7 +9,7 @@ use crate::{
     cluster::{
         evidence_replication, leader_client,
         messages::{PeerRequest, PeerResponse},
-        removal,
+        removal, voter_search,
     },
     control::{
         self, Exit, Failure, Query, Request, Service, queries,
@@ -263,16 +263,18 @@ pub(crate) async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Va
 }
 
 async fn change_trust(
-    daemon: &Daemon,
+    daemon: &Arc<Daemon>,
     trust: SignedTrust,
     record: Record,
 ) -> Result<Value, Failure> {
     let (position, outcome) = commit(daemon, record).await?;
     wait_applied(daemon, position).await;
-    let is_newest = {
-        let agent = daemon.agent();
-        agent.ledger().mesh().is_some_and(|mesh| *mesh.trust.newest() == *trust.document)
-    };
+    let chain = daemon.agent().ledger().mesh().map(|mesh| mesh.trust.clone());
+    let is_newest = chain.as_ref().is_some_and(|chain| *chain.newest() == *trust.document);
+    // The event loop may still be writing the file. A removed key must not work after the answer.
+    if let Some(chain) = chain {
+        voter_search::pin(daemon, chain).await;
+    }
     match outcome {
         // The first answer was lost, and the document was sent again.
         Err(Refusal::TrustRefused(_)) if is_newest => effect(&Ok(Effect::Done)),
