@@ -59,8 +59,13 @@ impl Watch {
                 return;
             }
             let wait = self.look(&inner).await;
+            let mut status = inner.standing.clone();
             drop(inner);
             tokio::time::sleep(wait).await;
+            // Most hosts are never part of the group, and need not wake up.
+            if status.wait_for(|status| !status.voters.is_empty()).await.is_err() {
+                return;
+            }
         }
     }
 

@@ -81,11 +81,12 @@ pub(crate) fn keep(
     let first = standing(&metrics.borrow_and_update(), &options, &heard);
     let (standings, followed) = watch::channel(first);
     let task = tokio::spawn(async move {
-        let mut tick = tokio::time::interval(options.heartbeat);
         loop {
+            // Only a quorum can end without an event.
+            let has_quorum = standings.borrow().quorum;
             let ended = tokio::select! {
                 changed = metrics.changed() => changed.is_err(),
-                _ = tick.tick() => false,
+                () = tokio::time::sleep(options.heartbeat), if has_quorum => false,
             };
             let mut now = standing(&metrics.borrow_and_update(), &options, &heard);
             if ended && now.fatal.is_none() {

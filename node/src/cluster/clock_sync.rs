@@ -46,7 +46,7 @@ pub(crate) struct Comparison {
 
 /// Compares the clocks whenever the result may have changed.
 pub(crate) async fn run(daemon: Arc<Daemon>) {
-    while daemon.stop.run_until_cancelled(tokio::time::sleep(LOOK_EVERY)).await.is_some() {
+    while daemon.stop.run_until_cancelled(daemon.clock.tick(LOOK_EVERY)).await.is_some() {
         let is_due = daemon.clocks.lock().await.as_ref().is_none_or(|last| {
             Instant::now() >= last.again_at
                 || last.gap_millis.abs_diff(gap_millis(&daemon)) > STEP_MILLIS

@@ -141,7 +141,7 @@ async fn watch(daemon: &Arc<Daemon>, handle: ChitchatHandle, heard: &mut Heard) 
     let mut live = chitchat.lock().await.live_nodes_watcher();
     let ended = handle.termination_watcher();
     tokio::pin!(ended);
-    let mut tick = tokio::time::interval(Duration::from_secs(1));
+    meet_newcomers(daemon, &handle, heard);
     loop {
         tokio::select! {
             () = daemon.stop.cancelled() => {
@@ -155,7 +155,7 @@ async fn watch(daemon: &Arc<Daemon>, handle: ChitchatHandle, heard: &mut Heard) 
                 return;
             }
             changed = live.changed() => if changed.is_err() { return; },
-            _ = tick.tick() => meet_newcomers(daemon, &handle, heard),
+            () = daemon.clock.tick(Duration::from_secs(1)) => meet_newcomers(daemon, &handle, heard),
         }
         let inputs = {
             let chitchat = chitchat.lock().await;

@@ -54,9 +54,8 @@ enum Answer {
 
 /// Waits until the log says that this host is no longer a member. Returns since when.
 pub(crate) async fn left(daemon: &Daemon) -> Timestamp {
-    let mut tick = tokio::time::interval(Duration::from_secs(1));
     loop {
-        tick.tick().await;
+        daemon.clock.tick(Duration::from_secs(1)).await;
         let agent = daemon.agent();
         let own = agent.ledger().roster().current_or_former(daemon.me);
         if let Some(member) = own.filter(|member| member.standing == Running::Left) {

@@ -6,7 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 /// The system time at the agent's start, continued by the monotonic clock. Adjustments of the
@@ -32,6 +32,17 @@ impl Clock {
         let mono = self.start.elapsed();
         let start = Timestamp::from_millis(self.start_millis.load(Ordering::Relaxed));
         Now { wall: start.plus(mono), mono }
+    }
+
+    /// The time until the next multiple of `period`. Regular tasks that sleep for this long wake up
+    /// together. That matters, because waking up is most of the work of an idle agent.
+    pub(crate) fn until_next(&self, period: Duration) -> Duration {
+        period - Duration::from_nanos_u128(self.start.elapsed().as_nanos() % period.as_nanos())
+    }
+
+    /// Sleeps [until the next multiple](Self::until_next) of `period`.
+    pub(crate) fn tick(&self, period: Duration) -> tokio::time::Sleep {
+        tokio::time::sleep(self.until_next(period))
     }
 
     /// Corrects the time of the agent. The system time does not change.

@@ -12,7 +12,7 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
     loop {
         let sleep = {
             let now = daemon.now();
-            daemon.agent().sleep(now).min(TICK)
+            daemon.agent().sleep(now).min(daemon.clock.until_next(TICK))
         };
         let input = tokio::select! {
             () = daemon.stop.cancelled() => return,

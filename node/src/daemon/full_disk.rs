@@ -83,7 +83,7 @@ pub(super) async fn watch(daemon: &Daemon) {
                 return;
             }
         }
-        tokio::time::sleep(EVERY).await;
+        daemon.clock.tick(EVERY).await;
     }
 }
 

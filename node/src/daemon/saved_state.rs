@@ -39,7 +39,7 @@ pub(super) async fn keep<T: Serialize + Send + 'static, V: PartialEq>(
     loop {
         let stopping = tokio::select! {
             () = daemon.stop.cancelled() => true,
-            () = tokio::time::sleep(wait) => false,
+            () = daemon.clock.tick(wait) => false,
         };
         let (version, value) = current(&daemon);
         if saved.as_ref() != Some(&version) {

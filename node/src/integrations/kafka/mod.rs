@@ -39,11 +39,17 @@ const AGAIN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_
 /// Reads all streams while this host is the leader, until the agent stops.
 pub(crate) async fn run(daemon: Arc<Daemon>) {
     let mut readers: BTreeMap<Name, (Stream, AbortOnDropHandle<()>)> = BTreeMap::new();
-    let mut tick = tokio::time::interval(LOOK_EVERY);
+    let mut group = daemon.consensus.standing();
     loop {
-        tokio::select! {
-            () = daemon.stop.cancelled() => return,
-            _ = tick.tick() => {}
+        let waiting = async {
+            if readers.is_empty() {
+                // After an error, the store has stopped, and no stream is wanted.
+                drop(group.wait_for(|group| group.is_leader).await);
+            }
+            daemon.clock.tick(LOOK_EVERY).await;
+        };
+        if daemon.stop.run_until_cancelled(waiting).await.is_none() {
+            return;
         }
         let wanted = wanted(&daemon);
         readers.retain(|name, (stream, _)| {
