@@ -18,7 +18,7 @@ use std::{
 };
 
 /// sled's page cache. It can be small, because mostly the end of the log is read.
-const CACHE_BYTES: u64 = 8 << 20;
+const CACHE_BYTES: u64 = 1 << 20;
 /// About how many keys are removed in one batch.
 const REMOVED_TOGETHER: usize = 512;
 

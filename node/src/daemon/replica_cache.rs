@@ -13,7 +13,7 @@ const EVERY: Duration = Duration::from_secs(30);
 
 pub(super) async fn keep_replica(daemon: Arc<Daemon>) {
     let current = |daemon: &Daemon| {
-        let ledger = daemon.agent().ledger().clone();
+        let ledger = Arc::clone(daemon.agent().context().shared_ledger());
         (ledger.position().index, ledger)
     };
     saved_state::keep(daemon, LEDGER, EVERY, current).await;

@@ -51,7 +51,7 @@ impl Applied {
 }
 
 impl AgentContext {
-    /// This agent's ledger, to share it with other agents at the same position.
+    /// This agent's ledger. The agent copies it only if it has to change it while it is shared.
     pub const fn shared_ledger(&self) -> &Arc<Ledger> {
         &self.ledger
     }

@@ -120,6 +120,10 @@ impl Ledger {
         for notifier in told.difference(&silent).cloned() {
             incident.tell_the_end(at, notifier);
         }
+        // Closed incidents are most of the ledger.
+        incident.attempts.shrink_to_fit();
+        incident.notices.shrink_to_fit();
+        incident.timeline.shrink_to_fit();
     }
 }
 
