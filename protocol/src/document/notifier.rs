@@ -164,6 +164,7 @@ pub struct MeshSettings {
     pub notify_on_hold: Duration,
     pub signed_labels: bool,
     pub web_url: Option<String>,
+    pub keep_incidents: u32,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they
@@ -197,6 +198,7 @@ impl Default for MeshSettings {
             notify_on_hold: Duration::from_secs(300),
             signed_labels: false,
             web_url: None,
+            keep_incidents: 100_000,
         }
     }
 }

@@ -6,10 +6,7 @@ use protocol::{
     codec,
     ledger::{
         Ledger,
-        apply::{
-            attempts::{OUTPUT_BYTES_MAX, OUTPUT_CUT_BYTES, OUTPUTS_KEPT_MAX},
-            incident_lifecycle::INCIDENTS_KEPT_MAX,
-        },
+        apply::attempts::{OUTPUT_BYTES_MAX, OUTPUT_CUT_BYTES, OUTPUTS_KEPT_MAX},
         incident::Subject,
     },
     record::{self, Record},
@@ -27,19 +24,29 @@ fn restless(size: u64) -> Mesh {
 }
 
 #[test]
-fn oldest_closed_incidents_are_dropped_above_the_limit() {
+fn oldest_closed_incidents_are_dropped_above_the_default_limit() {
+    keeps(restless(3), 100_000);
+}
+
+#[test]
+fn operators_can_lower_the_limit() {
     let mut mesh = restless(3);
+    mesh.documents("[mesh]\nkeep_incidents = 100").expect("valid");
+    keeps(mesh, 100);
+}
+
+fn keeps(mut mesh: Mesh, keep: usize) {
     // This incident stays open and is the oldest.
     let open = mesh.open(3);
     let mut opened = Vec::new();
-    for _ in 0..INCIDENTS_KEPT_MAX + 20 {
+    for _ in 0..keep + 20 {
         mesh.now += 1;
         let incident = mesh.open(2);
         mesh.resolve(incident);
         opened.push(incident);
     }
     let incidents = mesh.ledger.incidents();
-    assert_eq!(incidents.len(), INCIDENTS_KEPT_MAX);
+    assert_eq!(incidents.len(), keep);
     assert!(incidents.contains_key(&open), "what is open is never forgotten");
     let gone = opened.iter().filter(|incident| !incidents.contains_key(incident)).count();
     assert_eq!(gone, 21, "the oldest, and no more than it takes");

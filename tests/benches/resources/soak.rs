@@ -16,6 +16,10 @@ use std::{
 use tests::{Mesh, until};
 
 const DOCUMENTS: &str = r#"
+# The history must be full early in the run. Otherwise, its growth would hide a leak.
+[mesh]
+keep_incidents = 100
+
 [[check]]
 name    = "web"
 every   = "1s"
@@ -35,8 +39,7 @@ run  = "echo $HEARTEN_INCIDENT/$HEARTEN_ATTEMPT >> FOLDER/executions; rm FOLDER/
 /// The hosts that are never killed.
 const WATCHED: [usize; 2] = [0, 3];
 
-/// The heap may grow by this much from the third quarter of the run to the last. Closed incidents
-/// take some of it, because the ledger keeps them.
+/// The heap may grow by this much from the third quarter of the run to the last.
 const GROWTH_MIB_MAX: f64 = 1.0;
 
 pub(crate) fn measure(minutes: u32) -> Result<()> {

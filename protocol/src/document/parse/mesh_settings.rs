@@ -55,6 +55,8 @@ table! {
     storm_calm: Value::Duration { min: Duration::from_millis(1), max: DAY }, example = "5m";
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
+    /// How many incidents every host keeps in memory. Above it, the oldest closed ones are deleted.
+    keep_incidents: Value::Number { min: 100, max: 100_000 }, default = "100000";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
     /// The address of the web interface. Notifications and invitations link to it.
@@ -111,6 +113,7 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         storm_calm,
         check_in: reader.table("check_in").and_then(|table| check_in(&table)),
         notify_on_hold: reader.duration("notify_on_hold")?,
+        keep_incidents: reader.number("keep_incidents")?,
         signed_labels: reader.boolean("signed_labels"),
         web_url: reader.string("web_url").map(|url| url.trim_end_matches('/').to_owned()),
     })

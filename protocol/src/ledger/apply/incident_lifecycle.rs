@@ -18,13 +18,11 @@ use crate::{
         member::MemberStatus,
         outcome::Part,
         refusal::Refusal,
+        time::Timestamp,
         verdict::Verdict,
     },
 };
 use std::{collections::BTreeSet, time::Duration};
-
-/// The maximum number of stored incidents. Above it, the oldest ones that are over are deleted.
-pub const INCIDENTS_KEPT_MAX: usize = 100_000;
 
 impl IncidentStore {
     /// The latest incident about a subject, whether it is open or not.
@@ -75,12 +73,15 @@ impl IncidentStore {
         Ok(Effect::Done)
     }
 
-    fn forget_old_incidents(&mut self) {
-        while self.all.len() > INCIDENTS_KEPT_MAX {
+    fn forget_old_incidents(&mut self, keep: u32, at: Timestamp) {
+        while self.all.len() > usize::try_from(keep).unwrap_or(usize::MAX) {
             let over = self.all.values().find(|incident| {
-                incident.state.is_over() && incident.notices_due().next().is_none()
+                // An attempt that may still act counts for the limits.
+                let acts = incident.in_flight().is_some_and(|attempt| attempt.until > at);
+                incident.state.is_over() && !acts && incident.notices_due().next().is_none()
             });
             let Some(id) = over.map(|incident| incident.id) else { return };
+            self.repairing.remove(&id);
             if let Some(gone) = self.all.remove(&id) {
                 let about = (gone.peer, Subject::of(&gone.trigger));
                 if self.latest.get(&about) == Some(&id) {
@@ -209,7 +210,7 @@ impl Ledger {
         incident.note(context.at, context.by, Fact::Opened);
         self.incidents.all.insert(id, incident);
         self.incidents.open.insert(id);
-        self.incidents.forget_old_incidents();
+        self.incidents.forget_old_incidents(self.library.settings().keep_incidents, context.at);
         self.incidents.latest.insert((peer, Subject::of(trigger)), id);
         match trigger {
             Trigger::Silent { .. } if !trigger.is_shutdown() => self.count_silence(context.at),
