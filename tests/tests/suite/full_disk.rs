@@ -112,3 +112,27 @@ fn leader_with_a_full_disk_runs_the_step_that_cleans_it_and_votes_again() -> Res
     mesh.hosts[2].kill()?;
     until("its vote counts", || mesh.apply("[limits]\nat_once = 101\n").ok()).map(drop)
 }
+
+#[test]
+#[ignore = "needs root"]
+fn step_that_fills_the_disk_of_its_agent_ends_at_its_timeout_and_runs_once() -> Result<()> {
+    let mut mesh = Mesh::empty()?;
+    let disk = Disk::found(&mut mesh)?;
+    mesh.add("")?;
+    mesh.add("")?;
+    mesh.settled()?;
+    let fill = "echo $$ >> FOLDER/started; cat /dev/zero > FOLDER/disk/filler; exec sleep 600";
+    let documents = DOCUMENTS.replace("rm FOLDER/disk/filler FOLDER/noticed", fill);
+    let documents = documents.replace("FOLDER", &mesh.folder().to_string_lossy());
+    mesh.apply(&format!("{documents}timeout = '5s'\n"))?;
+    fs::write(mesh.folder().join("noticed"), "")?;
+    until("others know", || mesh[1].problems().filter(|all| all.contains("h1: the disk with")))?;
+    let ended = mesh.incident(1, "it ends", |one| one["attempts"][0]["outcome"].is_string())?;
+    assert_eq!(ended["attempts"][0]["outcome"], "timed-out");
+    disk.clean()?;
+    until("the problem is over", || mesh[1].problems().filter(|all| all == "[]"))?;
+    mesh.settled()?;
+    let only_process: u32 = fs::read_to_string(mesh.folder().join("started"))?.trim().parse()?;
+    ensure!(!fs::exists(format!("/proc/{only_process}"))?, "the step still runs");
+    Ok(())
+}
