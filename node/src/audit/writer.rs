@@ -60,12 +60,7 @@ pub(super) async fn write_actions(daemon: &Daemon) -> Result<(), Failure> {
     let (queued, changes, index) = {
         let agent = daemon.agent();
         let ledger = agent.ledger();
-        // A ledger that knows this start is newer than everything that was written before.
-        let is_current = ledger
-            .roster()
-            .member(daemon.me)
-            .is_some_and(|own| own.card.run.id == agent.card().run.id);
-        let index = if is_current { u64::MAX } else { ledger.position().index };
+        let index = if agent.is_start_in_ledger() { u64::MAX } else { ledger.position().index };
         (daemon.audit.take_actions(), ledger.changes().clone(), index)
     };
     daemon.audit.with_archive(move |archive| archive.append_actions(&queued, &changes, index)).await

@@ -125,6 +125,10 @@ impl Service for Operators {
 }
 
 async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
+    // Every signed change begins with this query, and builds on what this host knows.
+    if query == Query::Mesh {
+        catch_up(daemon).await;
+    }
     let (asked, is_status) = (Arc::clone(daemon), query == Query::Status);
     // Listing a large mesh takes a tenth of a second, which must not block the network tasks.
     let looking = tokio::task::spawn_blocking(move || {
@@ -139,6 +143,16 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
         answer["audit_problem"] = json!(daemon.audit.problem());
     }
     Ok(answer)
+}
+
+/// After a start, waits until the ledger has everything that was acknowledged before.
+async fn catch_up(daemon: &Daemon) {
+    let mut applied = daemon.applied.subscribe();
+    let waiting =
+        async { while !daemon.agent().is_start_in_ledger() && applied.changed().await.is_ok() {} };
+    if tokio::time::timeout(SEEN_WITHIN, waiting).await.is_err() {
+        tracing::debug!("this host has not caught up since its start, so its answer may be old");
+    }
 }
 
 /// Shows how far event streams are read. Only the leader knows why reading fails.

@@ -171,6 +171,12 @@ impl Agent {
         self.context.clock.now(now)
     }
 
+    /// Whether the ledger knows this start. It then has all entries from before the start.
+    pub fn is_start_in_ledger(&self) -> bool {
+        let own = self.ledger().roster().member(self.card().id);
+        own.is_some_and(|own| own.card.run.id == self.card().run.id)
+    }
+
     /// Whether no attempt is running and all outcomes are in the log.
     pub fn has_reported(&self) -> bool {
         self.worker.is_idle()
