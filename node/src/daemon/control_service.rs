@@ -45,7 +45,7 @@ const SEEN_WITHIN: Duration = Duration::from_secs(3);
 
 /// After leaving the mesh, the agent waits this long before it stops, so that the operator gets an
 /// answer.
-const ANSWER_FIRST: Duration = Duration::from_millis(200);
+pub(super) const ANSWER_FIRST: Duration = Duration::from_millis(200);
 
 /// How often a leaving host asks the voters whether it has left, in case the log entry does not
 /// arrive.

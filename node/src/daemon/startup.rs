@@ -83,12 +83,12 @@ enum Next {
 async fn run_once(data: &Path) -> anyhow::Result<Next> {
     let mut running = Running::begin(data, TestHooks::default()).await?;
     let daemon = Arc::clone(&running.daemon);
-    if daemon.outdated.borrow().is_none() {
-        running.answer_others()?;
-    }
     let mut terminate = signal(SignalKind::terminate()).context("listening for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("listening for SIGINT")?;
     let mut hangup = signal(SignalKind::hangup()).context("listening for SIGHUP")?;
+    if daemon.outdated.borrow().is_none() {
+        running.answer_others()?;
+    }
     daemon.work.spawn(super::service_manager::report(Arc::clone(&daemon)));
     let (mut ended, mut next) = (Ok(()), Next::Exit);
     tokio::select! {
@@ -213,6 +213,9 @@ impl Running {
                 )
             }
             Some(ended) = self.parts.join_next() => ended.context("a part of the agent failed")?,
+        }
+        if self.daemon.leaves.load(Ordering::Relaxed) {
+            tokio::time::sleep(control_service::ANSWER_FIRST).await;
         }
         Ok(())
     }
