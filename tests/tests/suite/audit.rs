@@ -205,7 +205,7 @@ fn compromised_voter_cannot_rewrite_the_log_unnoticed() -> Result<()> {
     until("the honest voters answer", || {
         has_problem(&mesh[absent], "voter h1 has signed ANOTHER log").ok()
     })?;
-    has_problem(&mesh[absent], "that this host lacks")?;
+    until("both answer", || has_problem(&mesh[absent], "that this host lacks").ok())?;
     mesh[absent].refused(&["audit", "repair"], 6, &["nothing was changed"])?;
     mesh[0].ok(&["audit", "verify"]).map(drop)
 }

@@ -114,8 +114,9 @@ fn member_gets_evidence_only_with_the_request_of_an_operator() -> Result<()> {
         let answer = ask(request)?;
         ensure!(matches!(&answer, Reply::Refused(why) if why.contains(reason)), "{answer:?}");
     }
-    ensure!(mesh[0].json(&["audit"])?.to_string().contains("evidence has expired"));
     ensure!(matches!(ask(unrelated)?, Reply::Evidence(None)));
     ensure!(matches!(ask(valid.sign(&operator))?, Reply::Evidence(Some(_))));
+    // Last, because the agent may disconnect the attacker while this waits for the dead member.
+    ensure!(mesh[0].json(&["audit"])?.to_string().contains("evidence has expired"));
     Ok(())
 }

@@ -168,7 +168,10 @@ fn highest_heartbeat_does_not_make_a_voter_look_dead() -> Result<()> {
 #[test]
 #[ignore = "slow"]
 fn large_records_of_a_member_are_not_stored_and_use_up_its_quota() -> Result<()> {
-    let mut mesh = Mesh::sized(2)?;
+    // A voter would be asked for its clock, and lose its connection for not answering.
+    let mut mesh = Mesh::sized(1)?;
+    mesh.add_member()?;
+    mesh.settled()?;
     mesh.hosts[1].stop()?;
     let (host, papers) = (&mesh[0], stolen(&mesh[1].data)?);
     let line = Stranger::call(host.address, MEMBER, papers.clone())?;

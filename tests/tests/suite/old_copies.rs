@@ -100,6 +100,13 @@ fn copy_of_a_running_voter_returns_with_a_new_store() -> Result<()> {
 /// Copies the data directory at one moment, like the snapshot of a disk.
 fn snapshot(host: &mut Host, backup: &Path) -> Result<()> {
     host.signal("STOP")?;
+    let threads = format!("/proc/{}/task", host.pid()?);
+    until("all threads have stopped", || {
+        std::fs::read_dir(&threads).ok()?.try_for_each(|thread| {
+            let status = std::fs::read_to_string(thread.ok()?.path().join("status")).ok()?;
+            status.contains("(stopped)").then_some(())
+        })
+    })?;
     copy(&host.data, backup);
     host.signal("CONT")
 }
@@ -124,6 +131,7 @@ fn restore_first_host(back_up: fn(&mut Host, &Path) -> Result<()>) -> Result<()>
     eprintln!("the old copy stopped leading {:.2?} after its start", began.elapsed());
     mesh.settled()?;
     assert!(data.join("raft.quarantine-1").exists());
+    until("it has the documents", || (mesh[0].revision().ok()? == 1).then_some(()))?;
     mesh.apply("[limits]\nat_once = 2\n")?;
     until("all have the same documents", || {
         mesh.hosts.iter().all(|host| host.revision().ok() == Some(2)).then_some(())

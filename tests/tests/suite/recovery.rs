@@ -276,17 +276,20 @@ fn scheduled_backups_are_rotated_and_failures_are_reported() -> Result<()> {
     let foreign = PathBuf::from(site.file("backups/by-hand.backup"));
     site.mesh[0].ok(&["backup", &foreign.to_string_lossy()])?;
     let mut seen = BTreeSet::new();
-    let kept = until("the oldest backup is deleted", || {
+    let backups = || -> Option<BTreeSet<_>> {
         let files = fs::read_dir(&directory).ok()?.flatten().map(|file| file.path());
-        let files: BTreeSet<_> =
-            files.filter(|file| file.extension() == foreign.extension()).collect();
+        Some(files.filter(|file| file.extension() == foreign.extension()).collect())
+    };
+    let kept = until("the oldest backup is deleted", || {
+        let files = backups()?;
         seen.extend(files.clone());
         (seen.len() > 3 && files.len() == 3).then_some(files)
     })?;
     assert!(kept.contains(&foreign));
     status(&site.mesh[0], "the alarm ends", |status| status["alarms"]["backup-fails"].is_null())?;
     site.mesh.hosts[0].kill()?;
-    let newest = kept.last().context("a backup")?.to_string_lossy();
+    let files = backups().context("the directory")?;
+    let newest = files.last().context("a backup")?.to_string_lossy();
     site.mesh[0].ok(&["restore", &newest, "--dry-run"])?;
     fs::write(passphrase, "another passphrase")?;
     site.mesh[0].refused(&["restore", &newest], 1, &["passphrase is wrong"]).map(drop)

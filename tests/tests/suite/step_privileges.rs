@@ -59,7 +59,7 @@ fn step_runs_as_its_user_and_cannot_read_the_data_directory() -> Result<()> {
 #[ignore = "needs root and cgroup v2"]
 fn process_that_hides_is_found_through_its_cgroup() -> Result<()> {
     // The process leaves the session, empties its environment and loses its parent.
-    let keys = "user = 'nobody'\ntimeout = '1s'\n\
+    let keys = "user = 'nobody'\ntimeout = '3s'\n\
                 run = '(setsid env -i sleep 100 & echo $!); sleep 100'";
     let mesh = Mesh::sized(1)?;
     let output = run(&mesh, keys, "timed-out")?;

@@ -60,7 +60,10 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
     assert_eq!(mesh[3].json(&["status"])?["format"], old.newest_format.0);
     mesh.hosts[3].kill()?;
     until("the new agent is gone", || {
-        node::setup::data_dir::DataDir::open(&mesh[3].data).ok().map(drop)
+        let lock = fs::File::open(mesh[3].data.join("lock")).ok()?;
+        lock.try_lock().ok()?;
+        // Closing is not enough, because a child of a parallel test can have a copy.
+        lock.unlock().ok()
     })?;
     mesh.hosts[3].start()?;
     assert_eq!(version(&mesh[3])?, old.version);

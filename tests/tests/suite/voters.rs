@@ -173,6 +173,7 @@ fn hosts_return_and_join_after_all_first_voters_were_replaced() -> anyhow::Resul
         &["up", token.trim(), "--name", "h6", "--listen", &address, "--http", "off"],
         &[],
     )?;
+    until("the neighbor follows a new voter", || mesh[neighbor].peer("h6"))?;
     mesh.apply_at(neighbor, &note("later"))?;
     for host in [&mesh[absent], &new] {
         until("it follows the new voters", || (host.revision().ok()? == 1).then_some(()))?;

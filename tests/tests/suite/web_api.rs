@@ -119,6 +119,7 @@ fn wrong_calls_get_a_clear_answer_and_change_nothing() -> Result<()> {
     fs::write(&config, format!("intake_tokens = {tokens:?}\n{}", fs::read_to_string(&config)?))?;
     host.stop()?;
     host.start()?;
+    tests::until("it listens", || get(port, "/livez", "").ok())?;
     for path in ["/hosts", "/v1/status", "/metrics"] {
         for (token, status) in [("wrong", 401), ("limited", 401), ("right", 200)] {
             let answer = get(port, path, &format!("authorization: Bearer {token}\r\n"))?;

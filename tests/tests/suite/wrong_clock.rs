@@ -19,6 +19,9 @@ fn host_with_a_wrong_clock_does_not_lead_until_the_clock_is_set() -> Result<()> 
     let library = Command::new(faketime).args(["-m", "now", "printenv", "LD_PRELOAD"]).output()?;
     let library = String::from_utf8(library.stdout)?;
     let mut mesh = Mesh::sized(3)?;
+    // A change of voters takes two log entries, and needs the founder until both are committed.
+    mesh[0].ok(&["freeze", "--reason", "test"])?;
+    mesh[0].ok(&["unfreeze"])?;
     let (wrong, clock) = (mesh.leader()?, mesh.folder().join("clock"));
     let others = [(wrong + 1) % 3, (wrong + 2) % 3];
     let variables = [
