@@ -36,6 +36,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/web-interface.md"
     "guides/metrics.md"
     "guides/limits-and-maintenance.md"
+    "guides/rollouts.md"
     "guides/fencing.md"
     "guides/address-takeover.md"
     "guides/jobs.md"

@@ -100,6 +100,9 @@ impl From<&Refusal> for Exit {
             | Refusal::MinHealthy { .. }
             | Refusal::Zone { .. }
             | Refusal::Breaker { .. }
+            | Refusal::Locked { .. }
+            | Refusal::Rollout { .. }
+            | Refusal::RolloutStopped { .. }
             | Refusal::Repeated { .. }
             | Refusal::Maintenance { .. }
             | Refusal::ServiceHours { .. }

@@ -61,7 +61,7 @@ pub use probe::{
 pub use regex::Pattern;
 pub use runbook::{
     Action, Approve, Breaker, By, Effect, HttpCall, Mode, On, OnUnknown, Param, ParamKind,
-    ParamSource, Repeat, Retry, Runbook, SignalField, Step,
+    ParamSource, Repeat, Retry, Rollout, Runbook, SignalField, Step,
 };
 pub use selector::{Condition, Selector};
 pub use self_check::{Measured, MeshProbe};

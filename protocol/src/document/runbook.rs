@@ -54,6 +54,18 @@ pub struct Runbook {
     pub breaker: Option<Breaker>,
     pub repeat: Repeat,
     pub params: Vec<Param>,
+    pub rollout: Rollout,
+    pub lock: Option<Name>,
+}
+
+word_enum! {
+    /// How a runbook repairs many hosts that have the same fault.
+    pub enum Rollout {
+        /// As many hosts at once as the limits allow. This is the default.
+        Parallel = "parallel",
+        /// One host first, then growing batches.
+        Canary = "canary",
+    }
 }
 
 word_enum! {

@@ -406,6 +406,9 @@ const fn of_rule(rule: &Refusal) -> Reason {
             | Refusal::MinHealthy { .. }
             | Refusal::Zone { .. }
             | Refusal::Breaker { .. }
+            | Refusal::Locked { .. }
+            | Refusal::Rollout { .. }
+            | Refusal::RolloutStopped { .. }
     ) {
         Reason::Limit
     } else {

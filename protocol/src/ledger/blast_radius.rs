@@ -11,7 +11,7 @@ use super::{
     repair_rules::check_of_others,
 };
 use crate::{
-    document::{Bounds, GROUP_MIN, Probe, Runbook, Selector},
+    document::{Bounds, GROUP_MIN, Probe, Rollout, Runbook, Selector},
     record::Trigger,
     types::{
         id::{Name, PeerId},
@@ -202,7 +202,9 @@ fn well_enough(
         let has_own = incident.plan.as_ref().is_some_and(|plan| {
             plan.bounds.min_healthy_percent.is_some() && plan.bounds != *bounds
         });
-        if is_small || is_wanted || has_begun || is_for_group || has_own {
+        // A canary rollout exists for the case that most hosts have the same fault.
+        let is_canary = incident.plan.as_ref().is_some_and(|plan| plan.rollout == Rollout::Canary);
+        if is_small || is_wanted || has_begun || is_for_group || has_own || is_canary {
             return Ok(());
         }
     }

@@ -4,9 +4,10 @@ use crate::{
     ledger::{
         incident::{CooldownKey, Incident, Notice, Subject},
         recent_repairs,
+        rollout::Batch,
     },
     types::{
-        id::{IncidentId, PeerId},
+        id::{IncidentId, Name, PeerId},
         refusal::Refusal,
         time::Timestamp,
     },
@@ -32,6 +33,8 @@ pub struct IncidentStore {
     pub(crate) repairing: BTreeSet<IncidentId>,
     /// Recent repairs, for limits that look back.
     pub(crate) memory: recent_repairs::Memory,
+    /// The latest batch of each runbook with a canary rollout and open incidents.
+    pub(super) batches: BTreeMap<Name, Batch>,
 }
 
 impl IncidentStore {

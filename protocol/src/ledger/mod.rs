@@ -8,7 +8,7 @@
 //!   wrote. `canary` tries a revision on a few hosts. `voting` tells which hosts may vote.
 //! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them.
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
-//! - [`repair_rules`], [`storm_brake`]: whether a repair may start.
+//! - [`repair_rules`], [`storm_brake`], `rollout`, `locks`: whether a repair may start.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
 //! - [`apply`]: one file for each family of records.
@@ -26,6 +26,7 @@ mod host_names;
 pub mod incident;
 pub mod incident_store;
 pub mod jobs;
+mod locks;
 pub mod members;
 pub mod outcome;
 mod permissions;
@@ -35,6 +36,7 @@ pub mod record_limits;
 pub mod repair_rules;
 pub mod revisions;
 pub mod rollback_proof;
+mod rollout;
 mod service_hours;
 pub mod statistics;
 pub mod step_facts;

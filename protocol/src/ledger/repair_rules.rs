@@ -8,6 +8,7 @@ use super::{
     Ledger,
     blast_radius::within_bounds,
     incident::{Attempt, Incident},
+    locks, rollout,
     service_hours::in_service_hours,
     step_facts,
 };
@@ -60,7 +61,7 @@ impl Rule {
 }
 
 /// Every rule, in evaluation order.
-pub const RULES: [Rule; 16] = [
+pub const RULES: [Rule; 18] = [
     Rule::always("freeze", not_frozen),
     Rule::always("storm brake", storm_brake_off),
     Rule::to_begin("shadow", shadowed),
@@ -76,6 +77,8 @@ pub const RULES: [Rule; 16] = [
     Rule::to_begin("circuit breaker", unbroken),
     Rule::to_begin("repeat", repeated),
     Rule::to_begin("parameters", resolved),
+    Rule::to_begin("rollout", rollout::in_batch),
+    Rule::to_begin("lock", locks::is_free),
     Rule::to_begin("blast radius", within_bounds),
 ];
 

@@ -64,6 +64,7 @@ mod ledger_streams;
 mod ledger_trust;
 mod recovery;
 mod rollback;
+mod rollouts;
 mod service_hours;
 mod statistics;
 mod step_privileges;

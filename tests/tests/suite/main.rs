@@ -55,6 +55,7 @@ mod pace;
 mod plugins;
 mod prometheus;
 mod recovery;
+mod rollouts;
 mod service_hours;
 mod service_manager;
 mod signals;

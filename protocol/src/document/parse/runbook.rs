@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     document::{
-        Breaker, Mode, On, OnUnknown, Repeat, Runbook, Step,
+        Breaker, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Step,
         problem::{did_you_mean, quoted},
         schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
     },
@@ -43,6 +43,10 @@ table! {
     priority: Value::Number { min: 0, max: 1_000 }, default = "0";
     /// Limits for this runbook, in addition to those of the mesh.
     limits: Value::Table(&BOUNDS), example = "{ at_once = 1 }";
+    /// `canary` repairs one host first, then growing batches, and stops if a repair doesn't help.
+    rollout: Value::Choice(&words(&Rollout::WORDS)), default = "parallel";
+    /// The runbooks with the same lock run one repair at a time, in the whole mesh.
+    lock: NAME, example = "database";
     /// Stops the runbook after too many failures, until a person looks at it.
     breaker: Value::Table(&BREAKER), example = "{ failures = 5, within = \"1h\" }";
     /// When a step is skipped because it ran too often on the same host. Default: 5 times in 10 minutes.
@@ -104,6 +108,12 @@ pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<
     }
     let steps: Vec<Step> = found.into_iter().filter_map(|(step, _)| step).collect();
     check_steps(reader, &steps);
+    for key in ["rollout", "lock"] {
+        if matches!(on, Some(On::Ladder(_))) && reader.has(key) {
+            let message = format!("\"{key}\" has no effect in the runbook of a ladder");
+            reader.complain(key, &message, Some("remove it: a ladder runs one step at a time"));
+        }
+    }
     let runbook = Runbook {
         evidence: evidence::items(reader),
         params: params::params(reader),
@@ -120,6 +130,8 @@ pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<
         mode: reader.choice("mode", &Mode::WORDS)?,
         sequence: reader.boolean("sequence"),
         priority: reader.number("priority")?,
+        rollout: reader.choice("rollout", &Rollout::WORDS)?,
+        lock: reader.name("lock"),
     };
     Some((runbook, parts))
 }

@@ -178,6 +178,7 @@ impl Ledger {
         let peer = incident.peer;
         if let Some(runbook) = begun {
             self.incidents.memory.begin(context.at, &runbook, peer);
+            self.incidents.join_batch(id);
         }
         Ok(Effect::Done)
     }

@@ -92,6 +92,7 @@ impl Ledger {
     /// Ends an incident, and notifies everyone who may have heard of it.
     pub(in crate::ledger) fn end(&mut self, id: IncidentId, at: Timestamp, state: IncidentState) {
         self.incidents.open.remove(&id);
+        self.incidents.end_rollout(id);
         let Some(incident) = self.incidents.all.get(&id) else { return };
         let waits = |notice: &&Notice| {
             notice.done.is_none() && !self.library.may_be_out(notice, incident, at)

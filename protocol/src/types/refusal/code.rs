@@ -106,6 +106,9 @@ words! {
     ProposalRefused => "proposal-refused",
     TwoEpochs => "two-epochs",
     ServiceHours => "service-hours",
+    Locked => "locked",
+    Rollout => "rollout",
+    RolloutStopped => "rollout-stopped",
 }
 
 #[cfg(test)]

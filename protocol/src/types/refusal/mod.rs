@@ -298,6 +298,14 @@ pub enum Refusal {
     TwoEpochs,
     #[error("check \"{check}\" is outside its service hours until {until}")]
     ServiceHours { check: Name, until: Timestamp },
+    #[error("lock \"{lock}\" is held by {incident} on {host}")]
+    Locked { lock: Name, incident: IncidentId, host: String },
+    #[error("rollout: the next batch starts when the repair of {host} ({incident}) has helped")]
+    Rollout { incident: IncidentId, host: String },
+    #[error(
+        "rollout stopped: the repair did not help on {host}; repair that host, or try the next one with `hearten incident close {incident} --reason …`"
+    )]
+    RolloutStopped { incident: IncidentId, host: String },
 }
 
 impl Refusal {

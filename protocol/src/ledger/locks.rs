@@ -1,0 +1,31 @@
+//! Named locks: the runbooks that share a lock run one repair at a time.
+//!
+//! The holder follows from the incidents, so a lock can't be left behind. A runbook has at most one
+//! lock, so two repairs can't wait for each other's locks.
+
+use super::{Ledger, incident::Incident};
+use crate::types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::Timestamp};
+
+impl Incident {
+    pub(super) fn lock(&self) -> Option<&Name> {
+        self.plan.as_ref()?.lock.as_ref()
+    }
+}
+
+/// An incident holds its lock from its first attempt until it ends or is handed over to a person.
+/// A closed incident holds it while its last attempt may still act.
+pub(super) fn is_free(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
+    let Some(lock) = incident.lock() else { return Ok(()) };
+    let begun = ledger
+        .open_incidents()
+        .filter(|other| !other.attempts.is_empty() && other.state != IncidentState::HandedOver);
+    let mut repairs = ledger.incidents.under_repair(at).chain(begun);
+    match repairs.find(|other| other.id != incident.id && other.lock() == Some(lock)) {
+        Some(holder) => Err(Refusal::Locked {
+            lock: lock.clone(),
+            incident: holder.id,
+            host: ledger.roster().name(holder.peer),
+        }),
+        None => Ok(()),
+    }
+}
