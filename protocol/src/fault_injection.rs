@@ -27,6 +27,7 @@ word_enum! {
         DeafnessLearned = "a pace is learned without a leader",
         /// A voter that has lost its store leaves the group before another host replaces it.
         LostVoterForgotten = "a lost voter leaves the group at once",
+        BudgetsNotCounted = "the leader's repairs ignore budgets",
     }
 }
 

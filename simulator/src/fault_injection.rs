@@ -54,5 +54,6 @@ const fn known_to_find(mistake: InjectedBug) -> &'static str {
         InjectedBug::DeafnessForgotten => "jobs-check-in",
         InjectedBug::DeafnessLearned => "learned-jobs",
         InjectedBug::LostVoterForgotten => "bad-disk",
+        InjectedBug::BudgetsNotCounted => "chaos-budgets",
     }
 }

@@ -37,6 +37,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/metrics.md"
     "guides/limits-and-maintenance.md"
     "guides/rollouts.md"
+    "guides/without-quorum.md"
     "guides/fencing.md"
     "guides/address-takeover.md"
     "guides/jobs.md"

@@ -207,7 +207,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Explain(options) => incidents::why_not(session, options)?,
         Command::Runbook { command } => match command {
             RunbookCommand::List(shown) => {
-                let columns = "name on mode hosts revision open steps";
+                let columns = "name on mode hosts revision open budgets steps";
                 session.list(Query::Runbooks, shown, columns, "no runbooks")?;
             }
             RunbookCommand::Show { name, output } => {

@@ -103,6 +103,8 @@ impl From<&Refusal> for Exit {
             | Refusal::Locked { .. }
             | Refusal::Rollout { .. }
             | Refusal::RolloutStopped { .. }
+            | Refusal::Reserved { .. }
+            | Refusal::NoBudget { .. }
             | Refusal::Repeated { .. }
             | Refusal::Maintenance { .. }
             | Refusal::ServiceHours { .. }

@@ -51,6 +51,10 @@ impl Finished {
             candidates.partition(|one| one.state.is_over() && one.notices_due().next().is_none());
         self.unfinished = rest.iter().map(|incident| incident.id).collect();
         self.next = all.keys().next_back().map_or(self.next, |last| last.0 + 1);
+        // A repair without a quorum appears later, with the ID of its budget.
+        let budgets = agent.ledger().budgets().flat_map(|budget| budget.ids());
+        self.unfinished.extend(budgets.filter(|id| id.0 < self.next));
+        self.unfinished.sort_unstable();
         finished
     }
 }

@@ -22,6 +22,8 @@ impl Agent {
             return;
         };
         let (forwarding, record) = match self.stopping {
+            // Otherwise, other repairs would have to wait until the budgets expire.
+            Some(_) if self.local.is_returning() => return,
             Some(true) => (PendingFact::Leave, Record::PeerLeft { peer: self.context.card.id }),
             Some(false) if member.standing == Running::Stopped => return,
             Some(false) => (PendingFact::Stop, Record::PeerStopped { peer: self.context.card.id }),
@@ -115,8 +117,12 @@ impl Agent {
                     self.worker.drop_report(*incident, *attempt);
                 }
                 PendingFact::Evidence(incident) => self.worker.drop_evidence(*incident),
-                PendingFact::Start | PendingFact::Stop | PendingFact::Leave | PendingFact::Boot => {
-                }
+                PendingFact::Start
+                | PendingFact::Stop
+                | PendingFact::Leave
+                | PendingFact::Boot
+                | PendingFact::BudgetRequest(_)
+                | PendingFact::BudgetReturn(_) => {}
             },
             Err(_not_reached) => {
                 let again = now.mono + FORWARD_AGAIN / 4;

@@ -42,12 +42,12 @@ enum Phase {
 /// The attempts that this host runs or has run.
 #[derive(Debug, Clone, Default)]
 pub struct Worker {
-    started: BTreeSet<(IncidentId, u32)>,
+    pub(super) started: BTreeSet<(IncidentId, u32)>,
     under_way: BTreeMap<(IncidentId, u32), Phase>,
     /// Outcomes that are not in the log yet.
-    reports: BTreeMap<(IncidentId, u32), AttemptReport>,
+    pub(super) reports: BTreeMap<(IncidentId, u32), AttemptReport>,
     taking_evidence: BTreeSet<IncidentId>,
-    evidence: BTreeMap<IncidentId, EvidenceSummary>,
+    pub(super) evidence: BTreeMap<IncidentId, EvidenceSummary>,
 }
 
 impl Worker {
@@ -60,6 +60,15 @@ impl Worker {
     pub(super) fn is_idle(&self) -> bool {
         self.under_way.values().all(|phase| matches!(phase, Phase::Detached))
             && self.reports.is_empty()
+    }
+
+    /// Expects the `Finished` input of an attempt that needs no confirmation.
+    pub(super) fn expect_report(&mut self, key: (IncidentId, u32)) {
+        self.under_way.insert(key, Phase::Executing);
+    }
+
+    pub(super) fn is_running(&self, key: (IncidentId, u32)) -> bool {
+        self.under_way.contains_key(&key)
     }
 
     /// When a voter has to be asked again.
@@ -271,6 +280,10 @@ impl Agent {
 
     pub(super) fn send_reports(&mut self, now: Now, out: &mut Vec<Output>) {
         for ((id, attempt), report) in self.worker.reports.clone() {
+            // The results of a repair without a quorum are sent with its journal.
+            if self.context.ledger.budget(id).is_some() {
+                continue;
+            }
             let forwarding = PendingFact::Report(id, attempt);
             let known = self.context.ledger.incidents().get(&id).is_none_or(|incident| {
                 incident.attempts.iter().any(|a| a.number == attempt && a.report.is_some())
@@ -284,6 +297,9 @@ impl Agent {
             }
         }
         for (id, evidence) in self.worker.evidence.clone() {
+            if self.context.ledger.budget(id).is_some() {
+                continue;
+            }
             let forwarding = PendingFact::Evidence(id);
             let incident = self.context.ledger.incidents().get(&id);
             if incident.is_none_or(|i| i.evidence.is_some() || i.state.is_over()) {
@@ -381,7 +397,7 @@ impl AgentContext {
 }
 
 impl Worker {
-    fn conclude(
+    pub(super) fn conclude(
         &mut self,
         context: &AgentContext,
         now: Now,

@@ -10,6 +10,7 @@
 //! - [`executor`]: runs the attempts that the log assigns to this host, at most once each.
 //! - [`confirmation`]: a majority of the voters has to confirm each attempt.
 //! - [`leader`]: opens incidents, chooses steps and workers, and notifies people.
+//! - `local_repair`: repairs this host while the mesh has no quorum.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
 //! - [`alarms`]: notifies people of problems with the data of the mesh itself.
 //! - [`clock_check`]: whether the clock of this host is good enough to lead.
@@ -30,6 +31,7 @@ pub mod failure_detector;
 mod input;
 mod known_leader;
 pub mod leader;
+mod local_repair;
 pub mod log_clock;
 pub mod output;
 pub mod peer_view;
@@ -83,6 +85,7 @@ pub struct Agent {
     pub(crate) worker: Worker,
     pub(crate) leader: Leader,
     quorum: QuorumWatch,
+    local: local_repair::LocalRepairs,
     alarm_notices: alarms::AlarmNotices,
     facts: BTreeMap<String, String>,
     facts_told: BTreeMap<String, String>,
@@ -128,6 +131,7 @@ impl Agent {
             worker: Worker::new(started),
             leader: Leader::default(),
             quorum: QuorumWatch::default(),
+            local: local_repair::LocalRepairs::default(),
             alarm_notices: BTreeMap::new(),
             facts: BTreeMap::new(),
             facts_told: BTreeMap::new(),
@@ -323,6 +327,8 @@ impl Agent {
 
     /// Performs the duties that are due, whatever the input was.
     fn duties(&mut self, now: Now, out: &mut Vec<Output>) {
+        self.repair_locally(now, out);
+        self.manage_budgets(now, out);
         self.announce(now, out);
         if self.stopping.is_some() {
             // No new work starts while the agent stops, but outcomes are still reported.
@@ -376,6 +382,9 @@ impl Agent {
         }
         if applied.is_ok() && matches!(entry.record, Record::Assigned { .. }) {
             self.leader.watch_attempts(&self.context, now);
+        }
+        if applied.is_ok() && matches!(entry.record, Record::BudgetRequested { .. }) {
+            self.leader.watch_budgets(&self.context, now);
         }
         if applied.is_ok() {
             self.look_at_alerts(&entry.record, now);

@@ -49,6 +49,7 @@ pub enum Proposal {
     Step(IncidentId),
     Notice(IncidentId, u32),
     CallAgain(IncidentId, Name),
+    ExpireBudget(IncidentId),
 }
 
 /// The key of a fact that is being forwarded to the leader.
@@ -60,6 +61,8 @@ pub enum PendingFact {
     Report(IncidentId, u32),
     Evidence(IncidentId),
     Boot,
+    BudgetRequest(Name),
+    BudgetReturn(IncidentId),
 }
 
 /// One attempt of a step, as the worker runs it.

@@ -215,8 +215,9 @@ impl AgentContext {
         let voters = self.standing.voters.len();
         let needed = voters / 2 + 1;
         let title = format!("{names}: the mesh has no quorum");
+        let local = self.ledger.reserved().next().map_or("", |_| ", except by hosts with a budget");
         let text = format!(
-            "{title}.{missing} Nothing is repaired until {needed} of {voters} voters reach each other."
+            "{title}.{missing} Nothing is repaired until {needed} of {voters} voters reach each other{local}."
         );
         Content { number, news: NotificationKind::Called, about, title, text, explain }
     }

@@ -172,6 +172,7 @@ pub struct Step {
     pub count: u32,
     pub privileges: Privileges,
     pub secrets: StepSecrets,
+    pub without_quorum: bool,
 }
 
 impl Step {
@@ -256,6 +257,9 @@ impl Retry {
     }
 }
 
+/// How many steps of a runbook can run without a quorum. Their reports share one log record.
+pub const LOCAL_STEPS_MAX: usize = 8;
+
 /// The longest waiting time between two attempts.
 pub const BACKOFF_MAX: Duration = Duration::from_secs(3_600);
 
@@ -321,6 +325,11 @@ word_enum! {
 }
 
 impl Runbook {
+    /// The steps that a host with a budget may run without a quorum. They are the first ones.
+    pub fn local_steps(&self) -> impl Iterator<Item = &Step> {
+        self.steps.iter().take_while(|step| step.without_quorum && self.mode == Mode::Auto)
+    }
+
     /// Whether the runbook handles this verdict. It never handles `unknown`, because then the probe
     /// itself failed and nothing is known about the service.
     pub fn answers(&self, verdict: Verdict) -> bool {

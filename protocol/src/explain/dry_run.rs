@@ -59,6 +59,7 @@ pub fn planned(step: &Step) -> PlannedStep {
     }
     notes.extend(step.privileges.user.iter().map(|user| format!("as user {user}")));
     notes.extend(step.secrets.all().map(|secret| format!("with secret \"{secret}\"")));
+    notes.extend(step.without_quorum.then(|| "also without a quorum".to_owned()));
     if let Some(approve) = &step.approve {
         notes.push(format!("needs approval within {}", format_span(approve.within)));
     }

@@ -21,6 +21,7 @@ use crate::{
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::PeerId,
+        incident_state::IncidentState,
         outcome::{Outcome, Part},
         time::{Timestamp, format_span},
     },
@@ -54,6 +55,8 @@ pub const fn fact_name(fact: &Fact) -> &'static str {
         Fact::Acknowledged(_) => "acknowledged",
         Fact::Skipped(..) => "skipped",
         Fact::ApprovedInBrowser(_) => "approved-in-browser",
+        Fact::StartedLocally(_) => "started-locally",
+        Fact::Merged => "merged",
         Fact::Restarted => "restarted",
         Fact::Rebooted(_) => "rebooted",
         Fact::NotRebooted(_) => "not-rebooted",
@@ -115,6 +118,15 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Skipped(place, refusal) => {
             format!("step {} is skipped: {refusal}", step(incident, *place))
         }
+        Fact::StartedLocally(number) => format!(
+            "attempt {number}: {} starts step {} without a quorum",
+            ledger.roster().name(line.by),
+            step(incident, number.saturating_sub(1)),
+        ),
+        Fact::Merged if incident.state == IncidentState::Closed => {
+            "closed: the repair without a quorum did not help; a new incident follows if the check still fails".to_owned()
+        }
+        Fact::Merged => "the quorum is back, and the host has reported this repair".to_owned(),
         Fact::Restarted => "the ladder is started again from its first step".to_owned(),
         Fact::Rebooted(number) | Fact::NotRebooted(number) => reboot(ledger, incident, *number),
         Fact::Claimed(number) => {

@@ -204,6 +204,7 @@ const fn ends_at(refusal: &Refusal) -> Option<Timestamp> {
     | Refusal::AwaitingEvidence { until }
     | Refusal::Backoff { until }
     | Refusal::PerHour { until, .. }
+    | Refusal::Reserved { until, .. }
     | Refusal::Breaker { until, .. }
     | Refusal::Repeated { until, .. }
     | Refusal::Maintenance { until, .. }

@@ -160,7 +160,7 @@ impl Agent {
         let state = current.and_then(|report| report.checks.get(name));
         match state {
             Some(state) if matches!(state.verdict, Verdict::Warn | Verdict::Fail) => {
-                self.unopened(peer, check, state, about)
+                self.unopened(now, peer, check, state, about)
             }
             Some(_) | None => self.well(peer, check, state),
         }
@@ -284,6 +284,7 @@ impl Agent {
     /// Explains a check that warns or fails but has no open incident.
     fn unopened(
         &self,
+        now: Now,
         peer: PeerId,
         check: &Check,
         state: &CheckState,
@@ -329,7 +330,11 @@ impl Agent {
             return WhyNot { incident, ..WhyNot::trigger(Reason::ClosedIncident, text) };
         }
         if self.context.acting_leader().is_none() {
-            return WhyNot::trigger(Reason::NoLeader, NO_QUORUM.to_owned());
+            let text = match self.explain_local_repair(now, peer, &trigger) {
+                Some(text) => format!("the mesh has no quorum; {text}"),
+                None => NO_QUORUM.to_owned(),
+            };
+            return WhyNot::trigger(Reason::NoLeader, text);
         }
         if let Some(cause) = &state.muted_by {
             let text =
@@ -409,6 +414,7 @@ const fn of_rule(rule: &Refusal) -> Reason {
             | Refusal::Locked { .. }
             | Refusal::Rollout { .. }
             | Refusal::RolloutStopped { .. }
+            | Refusal::Reserved { .. }
     ) {
         Reason::Limit
     } else {

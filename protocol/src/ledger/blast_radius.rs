@@ -34,6 +34,8 @@ struct Counted<'a> {
     peers_in_words: String,
     others: Vec<&'a Incident>,
     begun: Vec<&'a Begun>,
+    /// The repairs that may run without a quorum. Their hosts don't count as healthy.
+    reserved: &'a [&'a Incident],
     /// Computed only if a limit needs it, because it visits thousands of peers.
     peers: &'a dyn Fn() -> &'a BTreeSet<PeerId>,
 }
@@ -45,13 +47,30 @@ pub(super) fn within_bounds(
     incident: &Incident,
     at: Timestamp,
 ) -> Result<(), Refusal> {
+    within_bounds_with(ledger, incident, at, &[])
+}
+
+/// Like [`within_bounds`], as if the `reserved` repairs had just started.
+pub(super) fn within_bounds_with(
+    ledger: &Ledger,
+    incident: &Incident,
+    at: Timestamp,
+    reserved: &[&Incident],
+) -> Result<(), Refusal> {
     let Some(plan) = &incident.plan else { return Ok(()) };
     let limits = ledger.library().limits();
-    let others: Vec<&Incident> =
-        ledger.incidents.under_repair(at).filter(|other| other.id != incident.id).collect();
+    let running = ledger.incidents.under_repair(at).filter(|other| other.id != incident.id);
+    let others: Vec<&Incident> = running.chain(reserved.iter().copied()).collect();
+    let may_begin: Vec<Begun> = reserved
+        .iter()
+        .filter_map(|one| {
+            Some(Begun { at, runbook: one.plan.as_ref()?.name.clone(), peer: one.peer })
+        })
+        .collect();
     let mut all = [&limits.mesh, &plan.bounds].into_iter().chain(limits.per_label.values());
     let first = incident.attempts.is_empty() && all.any(|bounds| bounds.per_hour.is_some());
-    let begun: Vec<&Begun> = if first { ledger.memory().begun(at).collect() } else { Vec::new() };
+    let begun: Vec<&Begun> =
+        if first { ledger.memory().begun(at).chain(&may_begin).collect() } else { Vec::new() };
     let counted = OnceCell::new();
     let scope = || counted.get_or_init(|| peers_in_scope(ledger, plan));
     let for_this = || "that this runbook is for".to_owned();
@@ -61,6 +80,7 @@ pub(super) fn within_bounds(
             peers_in_words: for_this(),
             others: others.clone(),
             begun: begun.clone(),
+            reserved,
             peers: &scope,
         };
         permitted(ledger, &limits.mesh, incident, &mesh)?;
@@ -74,6 +94,7 @@ pub(super) fn within_bounds(
             peers_in_words: for_this(),
             others: others.iter().filter(of_this).copied().collect(),
             begun: begun.iter().copied().filter(|begun| begun.runbook == plan.name).collect(),
+            reserved,
             peers: &scope,
         };
         permitted(ledger, &plan.bounds, incident, &own)?;
@@ -88,6 +109,7 @@ pub(super) fn within_bounds(
             peers_in_words: format!("with {label}={value}"),
             others: others.iter().copied().filter(|o| of_group().contains(&o.peer)).collect(),
             begun: begun.iter().copied().filter(|b| of_group().contains(&b.peer)).collect(),
+            reserved,
             peers: &of_group,
         };
         permitted(ledger, bounds, incident, &group)?;
@@ -119,6 +141,7 @@ fn within_the_shares_of_others(
             peers_in_words: format!("that runbook \"{name}\" is for"),
             others: others.to_vec(),
             begun: Vec::new(),
+            reserved: &[],
             peers: &|| &peers,
         };
         within_share(bounds, incident.next_target(), &theirs)?;
@@ -208,8 +231,8 @@ fn well_enough(
             return Ok(());
         }
     }
-    let ill: BTreeSet<PeerId> =
-        ledger.open_incidents().flat_map(|incident| ill_peers(ledger, incident)).collect();
+    let ill = ledger.open_incidents().flat_map(|incident| ill_peers(ledger, incident));
+    let ill: BTreeSet<PeerId> = ill.chain(counted.reserved.iter().map(|one| one.peer)).collect();
     let runs = |peer: &PeerId| {
         let member = ledger.roster().member(*peer);
         member.is_some_and(|m| {

@@ -9,6 +9,7 @@
 //! - [`incident`], [`incident_store`], [`recent_repairs`]: incidents, and what was done about them.
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`], `rollout`, `locks`: whether a repair may start.
+//! - [`budgets`]: which hosts may repair themselves without a quorum.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
 //! - [`apply`]: one file for each family of records.
@@ -17,6 +18,7 @@ pub mod agentless_hosts;
 pub mod alerts;
 pub mod apply;
 mod blast_radius;
+pub mod budgets;
 mod canary;
 pub(crate) mod change_description;
 pub mod change_impact;
@@ -121,6 +123,8 @@ pub struct Ledger {
     streams: stream_offsets::Streams,
     agentless_hosts: agentless_hosts::AgentlessHosts,
     changes: changes::Changes,
+    /// By host and check.
+    budgets: BTreeMap<(PeerId, Name), budgets::Budget>,
 }
 
 impl Ledger {

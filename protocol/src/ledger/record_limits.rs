@@ -5,16 +5,24 @@
 
 use crate::{
     codec,
-    document::bundle::{BUNDLE_BYTES_MAX, MESSAGE_BYTES_MAX, SignedBundle},
+    document::{
+        LOCAL_STEPS_MAX,
+        bundle::{BUNDLE_BYTES_MAX, MESSAGE_BYTES_MAX, SignedBundle},
+    },
     ledger::{
         alerts,
         apply::{attempts::OUTPUT_BYTES_MAX, reboots::BOOT_ID_BYTES_MAX},
         incident::CANDIDATES_MAX,
         jobs,
     },
-    record::{Record, proposal::Proposal},
+    record::{
+        Record,
+        budget::{JOURNAL_OUTPUT_BYTES_MAX, Journal},
+        proposal::Proposal,
+    },
     types::{
         alert::{self, AlertEvent},
+        health_report::SUMMARY_BYTES_MAX,
         id::{LABEL_BYTES_MAX, LABELS_MAX},
         peer_info::PeerInfo,
     },
@@ -87,8 +95,12 @@ pub fn check_size(record: &Record) -> Result<(), String> {
             limit("the order", order.reviews.len(), "signatures", SIGNATURES_MAX)?;
             limit("the order", codec::encode(order).len(), "bytes", ORDER_BYTES_MAX)
         }
+        Record::BudgetReturned { journal, .. } => journal.as_deref().map_or(Ok(()), check_journal),
         // All their fields have a fixed size.
-        Record::PeerStopped { .. } | Record::PeerLeft { .. } | Record::Claimed { .. } => Ok(()),
+        Record::PeerStopped { .. }
+        | Record::PeerLeft { .. }
+        | Record::Claimed { .. }
+        | Record::BudgetRequested { .. } => Ok(()),
         // Only the leader writes these.
         Record::Founded(_)
         | Record::Opened { .. }
@@ -106,6 +118,7 @@ pub fn check_size(record: &Record) -> Result<(), String> {
         | Record::LogKeepalive
         | Record::CalledAgain { .. }
         | Record::Streamed { .. }
+        | Record::BudgetExpired { .. }
         | Record::Withdrawn { .. }
         | Record::Forgotten { .. } => Ok(()),
     }
@@ -120,6 +133,16 @@ pub(super) fn check_host(host: &PeerInfo) -> Result<(), String> {
     }
     limit("the signature of the start", host.run.signature.len(), "bytes", SIGNATURE_BYTES)?;
     limit("the version", host.version.len(), "bytes", VERSION_BYTES_MAX)
+}
+
+pub(super) fn check_journal(journal: &Journal) -> Result<(), String> {
+    limit("the summary of the check", journal.summary.len(), "bytes", SUMMARY_BYTES_MAX)?;
+    let copies = journal.evidence.as_ref().map_or(0, |evidence| evidence.keepers.len());
+    limit("the evidence", copies, "copies", CANDIDATES_MAX)?;
+    limit("the journal", journal.reports.len(), "attempts", LOCAL_STEPS_MAX)?;
+    journal.reports.iter().try_for_each(|report| {
+        limit("the output of the attempt", report.output.len(), "bytes", JOURNAL_OUTPUT_BYTES_MAX)
+    })
 }
 
 fn check_alert(event: &AlertEvent) -> Result<(), String> {

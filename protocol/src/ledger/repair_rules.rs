@@ -7,6 +7,7 @@
 use super::{
     Ledger,
     blast_radius::within_bounds,
+    budgets,
     incident::{Attempt, Incident},
     locks, rollout,
     service_hours::in_service_hours,
@@ -61,7 +62,7 @@ impl Rule {
 }
 
 /// Every rule, in evaluation order.
-pub const RULES: [Rule; 18] = [
+pub const RULES: [Rule; 19] = [
     Rule::always("freeze", not_frozen),
     Rule::always("storm brake", storm_brake_off),
     Rule::to_begin("shadow", shadowed),
@@ -80,6 +81,7 @@ pub const RULES: [Rule; 18] = [
     Rule::to_begin("rollout", rollout::in_batch),
     Rule::to_begin("lock", locks::is_free),
     Rule::to_begin("blast radius", within_bounds),
+    Rule::to_begin("budgets", budgets::unreserved),
 ];
 
 /// Checks whether all rules allow the next step of this incident at `at`.

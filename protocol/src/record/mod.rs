@@ -1,5 +1,6 @@
 //! The records of the Raft log. Each one is a fact, with the time and the peer that proposed it.
 
+pub mod budget;
 pub mod epoch;
 pub mod evidence_request;
 pub mod operator_command;
@@ -232,6 +233,19 @@ pub enum Record {
     /// An operator proposes a change, or adds a signature that is not the last one.
     Proposed {
         proposal: Box<proposal::Proposal>,
+    },
+    /// A host asks for the right to repair itself once without a quorum.
+    BudgetRequested {
+        request: budget::BudgetRequest,
+    },
+    /// A host gives up its budget. If it was used, the journal becomes an incident.
+    BudgetReturned {
+        budget: IncidentId,
+        journal: Option<Box<budget::Journal>>,
+    },
+    /// No step can run on this budget anymore.
+    BudgetExpired {
+        budget: IncidentId,
     },
 }
 

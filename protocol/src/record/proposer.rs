@@ -42,6 +42,8 @@ impl Record {
             | Self::Reported { .. }
             | Self::AlertEventsReceived { .. }
             | Self::JobEventsReceived { .. }
+            | Self::BudgetRequested { .. }
+            | Self::BudgetReturned { .. }
             | Self::Claimed { .. }
             | Self::Operated { .. } => Author::Anyone,
             Self::PeerJoined { .. }
@@ -60,6 +62,7 @@ impl Record {
             | Self::Missed { .. }
             | Self::Forgotten { .. }
             | Self::LogKeepalive
+            | Self::BudgetExpired { .. }
             | Self::Withdrawn { .. }
             | Self::NotRebooted { .. } => Author::Leader,
         }
@@ -117,6 +120,9 @@ impl Record {
             },
             // An operation has a number of its own.
             Self::Operated { .. }
+            | Self::BudgetRequested { .. }
+            | Self::BudgetReturned { .. }
+            | Self::BudgetExpired { .. }
             | Self::Founded(_)
             | Self::PeerJoined { .. }
             | Self::PeerStarted { .. }

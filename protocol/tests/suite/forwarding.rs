@@ -84,6 +84,9 @@ fn table() -> Vec<(Record, bool, bool)> {
         (Record::Restarted { incident }, false, true),
         (Record::CalledAgain { incident, notifier: name("ops") }, false, true),
         (Record::HostRebooted { peer: id(2), boot_id: "b".to_owned() }, true, false),
+        (crate::common::budget_request(None), true, false),
+        (crate::common::journal(incident, 1), true, false),
+        (Record::BudgetExpired { budget: incident }, false, true),
         (Record::NotRebooted { incident, attempt }, false, true),
         (Record::AlertEventsReceived { words: Vec::new() }, true, false),
         (Record::JobEventsReceived { words: Vec::new(), nonce: None }, true, false),
@@ -128,6 +131,9 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::Skipped { .. }
             | Record::Restarted { .. }
             | Record::CalledAgain { .. }
+            | Record::BudgetRequested { .. }
+            | Record::BudgetReturned { .. }
+            | Record::BudgetExpired { .. }
             | Record::HostRebooted { .. }
             | Record::AlertEventsReceived { .. }
             | Record::Streamed { .. }

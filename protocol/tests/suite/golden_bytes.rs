@@ -145,6 +145,9 @@ fn records() -> Vec<(&'static str, Record)> {
         ("skipped", Record::Skipped { incident, step: 1, refusal: Refusal::NoRunbook }),
         ("restarted", Record::Restarted { incident }),
         ("booted", Record::HostRebooted { peer: id(2), boot_id: "3f-a".to_owned() }),
+        ("budget-requested", crate::common::budget_request(Some(incident))),
+        ("budget-returned", crate::common::journal(incident, 1)),
+        ("budget-expired", Record::BudgetExpired { budget: incident }),
         ("not-rebooted", Record::NotRebooted { incident, attempt }),
         ("opened-storm", Record::Opened { peer: id(1), trigger: a_storm() }),
         (

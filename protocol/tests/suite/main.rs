@@ -70,3 +70,4 @@ mod statistics;
 mod step_privileges;
 mod upgrade_signatures;
 mod why_not;
+mod without_quorum;

@@ -1,5 +1,5 @@
 //! Limits are never exceeded. Counts both the executions on the hosts and the attempts that are
-//! assigned in the log.
+//! assigned in the log. A budget counts as assigned, because its host can use it at any time.
 
 use super::{AgentStep, Invariant, Observed};
 use protocol::{
@@ -20,8 +20,14 @@ impl Invariant for Limits {
     fn after(&mut self, world: &dyn Observed, _step: &AgentStep<'_>) -> Result<(), String> {
         let ledger = world.truth();
         let limits = ledger.library().limits();
+        let assigned = ledger.open_incidents().filter(|incident| incident.in_flight().is_some());
         let given_out: Vec<&Incident> =
-            ledger.open_incidents().filter(|incident| incident.in_flight().is_some()).collect();
+            assigned.chain(ledger.reserved().map(|budget| &budget.incident)).collect();
+        let mut locks = BTreeSet::new();
+        let mut held = given_out.iter().filter_map(|one| one.plan.as_ref()?.lock.as_ref());
+        if let Some(lock) = held.find(|lock| !locks.insert(*lock)) {
+            return Err(format!("two repairs hold lock \"{lock}\""));
+        }
         let executed = world.executions().count();
         if let Some(limit) = limits.mesh.at_once.and_then(|limit| usize::try_from(limit).ok()) {
             if executed > limit {

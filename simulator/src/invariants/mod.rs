@@ -8,6 +8,7 @@
 mod agentless_hosts;
 mod at_most_once;
 mod authorised;
+mod budgets;
 mod confirmed;
 mod cooldown;
 mod equal_ledgers;
@@ -81,6 +82,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         Box::new(at_most_once::Once::default()),
         Box::new(limits::Limits),
+        Box::new(budgets::Budgets::default()),
         Box::new(confirmed::Confirmed),
         Box::new(evidence_first::EvidenceFirst),
         Box::new(witnessed_silence::Attested),
@@ -105,14 +107,14 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
 }
 
 /// Returns the incident and attempt of every execution that starts in this step, as they are in the
-/// committed log.
+/// committed log. Those without a quorum are not in it yet: `budgets` checks them.
 fn executions<'w>(
     world: &'w dyn Observed,
     agent_step: &AgentStep<'_>,
 ) -> Vec<Result<(&'w Incident, &'w Attempt), String>> {
     let orders = agent_step.outputs.iter().filter_map(|output| {
         let Output::Execute(order) = output else { return None };
-        Some(order)
+        world.truth().budget(order.incident).is_none().then_some(order)
     });
     orders
         .map(|order| {

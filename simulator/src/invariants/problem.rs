@@ -3,7 +3,10 @@
 use super::{Observed, is_there};
 use protocol::{
     document::{Check, Quiet},
-    ledger::{incident::Incident, repair_rules::maintenance},
+    ledger::{
+        incident::{Fact, Incident},
+        repair_rules::maintenance,
+    },
     record::Trigger,
     types::{
         id::{Name, PeerId},
@@ -68,7 +71,9 @@ pub(super) fn incidents<'w>(
         (Problem::Job(name), Trigger::Job { job, .. }) => job == name,
         (Problem::Silence(_) | Problem::Job(_), _) => false,
     };
-    world.truth().incidents().values().filter(is_about)
+    // A repair without a quorum can be closed, although no operator has seen the problem.
+    let is_local = |one: &Incident| one.timeline.iter().any(|line| line.fact == Fact::Merged);
+    world.truth().incidents().values().filter(is_about).filter(move |one| !is_local(one))
 }
 
 pub(super) fn is_under_maintenance(world: &dyn Observed, problem: &Problem) -> bool {

@@ -66,7 +66,11 @@ impl Verified {
 
 /// Returns the incident and its check, if the check still applies to the host.
 fn watched<'w>(world: &dyn Observed, incident: &'w Incident) -> Option<(&'w Incident, &'w Name)> {
-    let Trigger::Check { check, .. } = &incident.trigger else { return None };
+    // An incident about an unclear result also ends if the check fails. A new one follows.
+    let Trigger::Check { check, verdict: Verdict::Warn | Verdict::Fail, .. } = &incident.trigger
+    else {
+        return None;
+    };
     let member = world.truth().roster().member(incident.peer)?;
     let known = world.truth().library().check(check)?;
     known.selector.fits(&member.labels).then_some((incident, check))

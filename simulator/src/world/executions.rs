@@ -87,6 +87,7 @@ impl World<'_> {
         let part = self.raft.truth.incidents().get(&incident).and_then(|incident| {
             Some(incident.attempts.iter().find(|attempt| attempt.number == number)?.part)
         });
+        let part = part.or_else(|| self.raft.truth.budget(incident).map(|_| Part::Act));
         let effect = self.story.steps.iter().filter(|_| part == Some(Part::Act)).find(|effect| {
             effect.runbook.as_ref().is_none_or(|runbook| runbook == told("HEARTEN_RUNBOOK"))
                 && effect.step == told("HEARTEN_STEP")

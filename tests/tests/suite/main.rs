@@ -73,5 +73,6 @@ mod upgrades;
 mod voters;
 mod web_api;
 mod web_pages;
+mod without_quorum;
 mod workflow;
 mod wrong_clock;

@@ -28,6 +28,8 @@ pub(crate) struct RunbookRow {
     pub(crate) revision: u64,
     #[schemars(with = "Vec<String>")]
     pub(crate) open: Vec<IncidentId>,
+    /// The hosts that may run it without a quorum.
+    pub(crate) budgets: Vec<String>,
 }
 
 impl RunbookRow {
@@ -55,6 +57,11 @@ impl RunbookRow {
                 .count(),
             revision: ledger.library().origin(&key).unwrap_or(0),
             open: open.map(|incident| incident.id).collect(),
+            budgets: ledger
+                .reserved()
+                .filter(|budget| budget.incident.plan.as_ref().is_some_and(uses_it))
+                .map(|budget| ledger.roster().name(budget.incident.peer))
+                .collect(),
         }
     }
 }

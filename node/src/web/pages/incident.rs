@@ -139,7 +139,7 @@ fn approval(view: &View<'_>, incident: &Incident, request: ApprovalRequest, step
 
 fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
     let text = || html! { p { (sentence(&explain::line(view.ledger, incident, line))) } };
-    let (mark, content) = if let Fact::Assigned(number) = line.fact {
+    let (mark, content) = if let Fact::Assigned(number) | Fact::StartedLocally(number) = line.fact {
         let found = incident.attempts.iter().find(|attempt| attempt.number == number);
         found.map_or_else(|| (Mark::Off, text()), |one| attempt(view, incident, one))
     } else if let Fact::Reported(_) | Fact::Called(_) = line.fact {

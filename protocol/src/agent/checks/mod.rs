@@ -259,6 +259,15 @@ impl CheckScheduler {
         self.tracked.get(name).map_or(0, |tracked| tracked.bad_in_row)
     }
 
+    pub(super) fn state(&self, name: &Name) -> Option<&CheckState> {
+        self.tracked.get(name)?.state.as_ref()
+    }
+
+    /// Whether this host runs the check, but has no verdict yet.
+    pub(super) fn is_pending(&self, name: &Name) -> bool {
+        self.tracked.get(name).is_some_and(|tracked| tracked.state.is_none())
+    }
+
     /// The state of each check, for the health report.
     pub fn states(&self) -> BTreeMap<Name, CheckState> {
         self.tracked

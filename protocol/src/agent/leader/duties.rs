@@ -30,6 +30,7 @@ impl Agent {
         self.leader.step_down(&mut self.context, now, out);
         self.leader.watch_attempts(&self.context, now);
         self.leader.watch_for_storms(&self.context, now, out);
+        self.leader.expire_budgets(&self.context, now, out);
         self.leader.step_incidents(&self.context, now, out);
         self.leader.call_again(&self.context, now, out);
         self.send_notices(now, out);

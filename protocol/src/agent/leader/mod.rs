@@ -9,6 +9,7 @@ mod agentless_hosts;
 mod aggregate_checks;
 mod appoint_voters;
 mod attempt_timers;
+mod budget_expiry;
 mod check_incidents;
 mod dead_man_switch;
 mod duties;
@@ -43,7 +44,7 @@ use crate::{
     record::Position,
     types::{
         health_report::CheckState,
-        id::{Name, PeerId},
+        id::{IncidentId, Name, PeerId},
         member::MemberStatus as Running,
         time::{Now, Timestamp},
     },
@@ -84,6 +85,8 @@ pub struct Leader {
     /// The timers of running attempts. They are kept on all hosts, because any voter may become the
     /// leader.
     pub(super) watch: Watch,
+    /// When this host first saw each budget. All hosts keep this too.
+    budgets_seen: BTreeMap<IncidentId, Duration>,
     under_way: BTreeMap<Proposal, PendingProposal>,
     /// The latest result of each aggregate check.
     aggregates: BTreeMap<Name, Counted>,

@@ -57,6 +57,9 @@ table! {
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
     /// How many incidents every host keeps in memory. Above it, the oldest closed ones are deleted.
     keep_incidents: Value::Number { min: 100, max: 100_000 }, default = "100000";
+    /// How long a budget for steps with `without_quorum` is valid. Other repairs may have to wait this long for
+    /// the budget of an unreachable host.
+    budget_lifetime: Value::Duration { min: Duration::from_secs(10), max: DAY }, default = "15m";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
     /// The address of the web interface. Notifications and invitations link to it.
@@ -114,6 +117,7 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         check_in: reader.table("check_in").and_then(|table| check_in(&table)),
         notify_on_hold: reader.duration("notify_on_hold")?,
         keep_incidents: reader.number("keep_incidents")?,
+        budget_lifetime: reader.duration("budget_lifetime")?,
         signed_labels: reader.boolean("signed_labels"),
         web_url: reader.string("web_url").map(|url| url.trim_end_matches('/').to_owned()),
     })

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     document::{
-        Breaker, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Step,
+        Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Step,
         problem::{did_you_mean, quoted},
         schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
     },
@@ -133,7 +133,28 @@ pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<
         rollout: reader.choice("rollout", &Rollout::WORDS)?,
         lock: reader.name("lock"),
     };
+    check_local_steps(reader, &runbook);
     Some((runbook, parts))
+}
+
+/// A host without a quorum knows only its own checks, and must not skip a gentler step.
+fn check_local_steps(reader: &mut Reader<'_, '_>, runbook: &Runbook) {
+    let Some(last) = runbook.steps.iter().rposition(|step| step.without_quorum) else { return };
+    let (key, problem) = if runbook.on.check().is_none() {
+        ("step", "need a runbook with on = { check = \"…\" }".to_owned())
+    } else if runbook.sequence {
+        ("sequence", "cannot be part of a sequence".to_owned())
+    } else if runbook.rollout == Rollout::Canary {
+        ("rollout", "cannot wait for a canary".to_owned())
+    } else if !runbook.steps[..last].iter().all(|step| step.without_quorum) {
+        ("step", "must come before all other steps".to_owned())
+    } else if last >= LOCAL_STEPS_MAX {
+        ("step", format!("are limited to {LOCAL_STEPS_MAX} in a runbook"))
+    } else {
+        return;
+    };
+    let message = format!("steps with \"without_quorum\" {problem}");
+    reader.complain(key, &message, Some("change the runbook, or remove \"without_quorum\""));
 }
 
 /// Steps need different names, and can only refer to earlier ones.

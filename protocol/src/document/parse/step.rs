@@ -53,6 +53,9 @@ table! {
     settle: DURATION_OR_ZERO, default = "0s", example = "10s";
     /// `idempotent` steps can safely run twice. Steps that run `once` never run again in the same incident.
     effect: Value::Choice(&words(&EFFECTS)), example = "idempotent";
+    /// The step is idempotent and only acts on its own host. A host with a budget may run it while the mesh has
+    /// no quorum.
+    without_quorum: Value::Boolean, default = "false";
     /// What happens if the outcome is unknown, for example because the worker crashed. Default: the
     /// runbook's `on_unknown`.
     on_unknown: Value::Choice(&words(&OnUnknown::WORDS)), example = "retry";
@@ -136,7 +139,12 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
     let action = action(reader);
     let by = worker(reader, action.as_ref());
     let settle = reader.duration("settle")?;
-    let effect = reader.choice("effect", &EFFECTS).unwrap_or(Effect::Unsaid);
+    let without_quorum = reader.boolean("without_quorum");
+    let usual = if without_quorum { Effect::Idempotent } else { Effect::Unsaid };
+    let effect = reader.choice("effect", &EFFECTS).unwrap_or(usual);
+    if without_quorum {
+        check_local(reader, by, effect);
+    }
     let on_unknown = reader.choice("on_unknown", &OnUnknown::WORDS);
     let retry = retry(reader);
     let count = reader.number("count")?;
@@ -194,7 +202,25 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
         count,
         privileges: privileges::privileges(reader),
         secrets: privileges::secrets(reader),
+        without_quorum,
     })
+}
+
+/// Without a quorum, a host can only run a command once and look at its check.
+fn check_local(reader: &mut Reader<'_, '_>, by: By, effect: Effect) {
+    let mut keys =
+        ["http", "approve", "reboot", "undo", "verify", "retries", "every", "needs"].into_iter();
+    let problem = if by != By::Affected {
+        "must run on the affected host".to_owned()
+    } else if effect != Effect::Idempotent {
+        "must be idempotent".to_owned()
+    } else if let Some(key) = keys.find(|key| reader.has(key)) {
+        format!("cannot have \"{key}\"")
+    } else {
+        return;
+    };
+    let message = format!("a step with \"without_quorum\" {problem}");
+    reader.complain("without_quorum", &message, Some("change the step, or remove this key"));
 }
 
 fn action(reader: &mut Reader<'_, '_>) -> Option<Action> {

@@ -73,7 +73,7 @@ impl IncidentStore {
         Ok(Effect::Done)
     }
 
-    fn forget_old_incidents(&mut self, keep: u32, at: Timestamp) {
+    pub(super) fn forget_old_incidents(&mut self, keep: u32, at: Timestamp) {
         while self.all.len() > usize::try_from(keep).unwrap_or(usize::MAX) {
             let over = self.all.values().find(|incident| {
                 // An attempt that may still act counts for the limits.
@@ -104,12 +104,13 @@ impl IncidentStore {
 }
 
 impl Ledger {
-    pub(in crate::ledger) fn open(
-        &mut self,
+    /// The incident that this trigger would open.
+    pub(in crate::ledger) fn draft(
+        &self,
         context: &Context,
         peer: PeerId,
         trigger: &Trigger,
-    ) -> Outcome {
+    ) -> Result<Incident, Refusal> {
         let member = self.roster.known(peer)?;
         self.incidents.can_open(peer, trigger)?;
         let job_check = trigger.check().filter(|_| trigger.is_about_job());
@@ -208,6 +209,17 @@ impl Ledger {
             asked: None,
         };
         incident.note(context.at, context.by, Fact::Opened);
+        Ok(incident)
+    }
+
+    pub(in crate::ledger) fn open(
+        &mut self,
+        context: &Context,
+        peer: PeerId,
+        trigger: &Trigger,
+    ) -> Outcome {
+        let incident = self.draft(context, peer, trigger)?;
+        let id = incident.id;
         self.incidents.all.insert(id, incident);
         self.incidents.open.insert(id);
         self.incidents.forget_old_incidents(self.library.settings().keep_incidents, context.at);

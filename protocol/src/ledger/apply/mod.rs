@@ -6,6 +6,7 @@ mod alerts;
 pub mod approvals;
 pub mod assignments;
 pub mod attempts;
+mod budgets;
 mod documents;
 mod formats;
 mod hold_notifications;
@@ -165,6 +166,11 @@ impl Ledger {
                 self.change_trust(trust, Some(endorsed))
             }
             Record::Proposed { proposal } => self.propose(context, proposal),
+            Record::BudgetRequested { request } => self.grant_budget(context, request),
+            Record::BudgetReturned { budget, journal } => {
+                self.take_back_budget(context, *budget, journal.as_deref())
+            }
+            Record::BudgetExpired { budget } => self.expire_budget(context, *budget),
         }
     }
 

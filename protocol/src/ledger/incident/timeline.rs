@@ -50,6 +50,24 @@ pub enum Reboot {
 }
 
 impl Attempt {
+    /// An attempt that a host starts without a quorum. Each step has one, and no leader assigns it.
+    pub(crate) const fn local(number: u32, worker: PeerId, at: Timestamp) -> Self {
+        Self {
+            number,
+            step: number - 1,
+            part: Part::Act,
+            worker,
+            assigned_at: at,
+            term: 0,
+            start_by: at,
+            until: at,
+            report: None,
+            ended_at: None,
+            boot_id: None,
+            reboot: Reboot::NotMeant,
+        }
+    }
+
     /// `None` while the attempt may still act, and `Unknown` if it was given up.
     pub fn outcome(&self) -> Option<Outcome> {
         match (&self.report, self.ended_at) {
@@ -149,6 +167,10 @@ pub enum Fact {
     AlertEnded(AlertId, String, String),
     /// This person approved the next step, but it also needs a signature from the command line.
     ApprovedInBrowser(String),
+    /// The host started this attempt by itself, while the mesh had no quorum.
+    StartedLocally(u32),
+    /// The journal of a repair without a quorum reached the log.
+    Merged,
 }
 
 /// The approval that a step requests before it runs.

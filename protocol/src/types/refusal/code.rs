@@ -109,6 +109,8 @@ words! {
     Locked => "locked",
     Rollout => "rollout",
     RolloutStopped => "rollout-stopped",
+    Reserved => "reserved",
+    NoBudget => "no-budget",
 }
 
 #[cfg(test)]

@@ -306,9 +306,19 @@ pub enum Refusal {
         "rollout stopped: the repair did not help on {host}; repair that host, or try the next one with `hearten incident close {incident} --reason …`"
     )]
     RolloutStopped { incident: IncidentId, host: String },
+    #[error(
+        "reserved: {host} may repair itself without a quorum; this repair starts when that host returns its budget, or the budget expires at {until}"
+    )]
+    Reserved { host: String, until: Timestamp },
+    #[error("no budget for a repair without a quorum: {why}")]
+    NoBudget { why: String },
 }
 
 impl Refusal {
+    pub(crate) fn no_budget(why: &str) -> Self {
+        Self::NoBudget { why: why.to_owned() }
+    }
+
     pub fn too_large(what: &str, limit: usize) -> Self {
         let limit_bytes = u64::try_from(limit).unwrap_or(u64::MAX);
         Self::TooLarge { what: what.to_owned(), limit_bytes }

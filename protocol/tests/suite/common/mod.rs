@@ -15,6 +15,7 @@ use protocol::{
     record::{
         AttemptReport, Entry, EvidenceSummary, Founding, Position, ProbeResult, Record, TokenGrant,
         TokenId, Trigger, WitnessReport,
+        budget::{BudgetRequest, Journal},
         operator_command::{Action, Order, SignedOrder},
         trust_document::{SignedTrust, TrustDocument},
     },
@@ -264,6 +265,24 @@ pub(crate) fn ended(outcome: protocol::types::outcome::Outcome) -> AttemptReport
         finished_at: at(2),
         output: "done".to_owned(),
     }
+}
+
+pub(crate) fn budget_request(renews: Option<IncidentId>) -> Record {
+    let request = BudgetRequest { check: name("web"), renews, agent: (1, 0), asked_at: seconds(1) };
+    Record::BudgetRequested { request }
+}
+
+/// Returns a budget after this many steps have solved the problem.
+pub(crate) fn journal(budget: IncidentId, steps: usize) -> Record {
+    let journal = Journal {
+        verdict: Verdict::Fail,
+        since: at(1),
+        summary: "no such file".to_owned(),
+        evidence: None,
+        reports: vec![ended(protocol::types::outcome::Outcome::Succeeded); steps],
+        is_solved: true,
+    };
+    Record::BudgetReturned { budget, journal: Some(Box::new(journal)) }
 }
 
 pub(crate) fn sign_report(n: u64, report: Report) -> SignedReport {

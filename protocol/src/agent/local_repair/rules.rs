@@ -1,0 +1,117 @@
+//! Decides whether this host may start a step without a quorum.
+//!
+//! No voter confirms such a step. So the host relies on its own check, and on documents whose
+//! signatures it has verified itself.
+
+use crate::{
+    agent::{Agent, context::AgentContext, executor::as_signed},
+    ledger::{budgets::Budget, incident::Incident, repair_rules},
+    record::Trigger,
+    types::{id::PeerId, refusal::Refusal, time::Now, verdict::Verdict},
+};
+
+impl AgentContext {
+    pub(super) const fn this_agent(&self) -> (u64, u64) {
+        (self.card.generation, self.card.run.id)
+    }
+
+    pub(super) fn check_budget(&self, now: Now, budget: &Budget) -> Result<(), Refusal> {
+        let why = if budget.request.agent != self.this_agent() {
+            // This agent can't tell how old the budget is, or whether it was returned.
+            "the agent has restarted"
+        } else if budget.incident.revision != self.ledger.revision_for(self.card.id) {
+            "the documents have changed"
+        } else if budget.is_expired
+            || now.mono.saturating_sub(budget.request.asked_at) >= budget.lifetime
+            || self.clock.now(now).since(budget.incident.opened_at) >= budget.lifetime
+        {
+            "it has expired"
+        } else {
+            return Ok(());
+        };
+        Err(Refusal::no_budget(why))
+    }
+
+    /// Checks that operators signed the runbook for this host, and that its own policy allows it.
+    pub(super) fn check_runbook(&self, incident: &Incident) -> Result<(), Refusal> {
+        self.check_one_epoch()?;
+        as_signed(self, incident)?;
+        self.check_own_labels(incident)?;
+        match incident.plan.as_ref().and_then(|plan| self.policy.refusal(&plan.name)) {
+            Some(why) => Err(Refusal::LocalPolicy { why: why.to_owned() }),
+            None => Ok(()),
+        }
+    }
+}
+
+impl Agent {
+    /// The repair that this budget allows now. `None` if its check needs no repair.
+    pub(super) fn due_repair(
+        &self,
+        now: Now,
+        budget: &Budget,
+    ) -> Result<Option<Incident>, Refusal> {
+        let Some(state) = self.checks.state(&budget.request.check).filter(|state| {
+            matches!(state.verdict, Verdict::Warn | Verdict::Fail) && !state.is_left_alone()
+        }) else {
+            return Ok(None);
+        };
+        let trigger = Trigger::Check {
+            check: budget.request.check.clone(),
+            verdict: state.verdict,
+            since: state.since,
+            summary: state.summary.clone(),
+        };
+        let (me, at) = (self.context.card.id, self.context.clock.now(now));
+        let incident = self.context.ledger.local_incident(budget.incident.id, me, &trigger, at)?;
+        self.may_start(now, budget, &incident)?;
+        Ok(Some(incident))
+    }
+
+    pub(super) fn may_start(
+        &self,
+        now: Now,
+        budget: &Budget,
+        incident: &Incident,
+    ) -> Result<(), Refusal> {
+        self.context.check_budget(now, budget)?;
+        let is_covered = incident.plan == budget.incident.plan
+            && incident.next_step().is_some_and(|step| step.without_quorum);
+        if !is_covered {
+            return Err(Refusal::no_budget("it is not for this step"));
+        }
+        if self.local.has_spent(budget) {
+            return Err(Refusal::no_budget("it was already used or returned"));
+        }
+        if self.stopping.is_some() {
+            return Err(Refusal::PeerNotRunning);
+        }
+        self.context.check_runbook(incident)?;
+        repair_rules::permit(&self.context.ledger, incident, self.context.clock.now(now))
+    }
+
+    /// Explains whether a host repairs this problem by itself. `None` if no step allows that.
+    pub(crate) fn explain_local_repair(
+        &self,
+        now: Now,
+        peer: PeerId,
+        trigger: &Trigger,
+    ) -> Option<String> {
+        let ledger = &self.context.ledger;
+        let member = ledger.roster().member(peer)?;
+        ledger.documents_for(peer).runbook_for(trigger, &member.labels)?.local_steps().next()?;
+        let host = &member.card.name;
+        Some(match ledger.budget_for(peer, trigger.check()?) {
+            None => format!("{host} has no budget to repair itself"),
+            Some(_) if peer != self.context.card.id => {
+                format!("{host} got a budget to repair itself: run this command there for details")
+            }
+            Some(budget) if self.local.uses(budget) => format!("{host} is repairing itself"),
+            Some(budget) => match self.due_repair(now, budget) {
+                Ok(Some(_)) => format!("{host} is about to repair itself"),
+                Ok(None) => "the check flaps, or depends on one that fails".to_owned(),
+                Err(refusal) => refusal.to_string(),
+            },
+        })
+    }
+}
