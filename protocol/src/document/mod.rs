@@ -55,8 +55,8 @@ pub use notifier::{
 };
 pub use probe::{
     AggregateProbe, AlertProbe, DiskProbe, Expiry, FactKind, FileProbe, HostLabel, HttpProbe,
-    JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting, TextMatch,
-    Thresholds,
+    IcmpProbe, JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting,
+    SmartProbe, TextMatch, Thresholds,
 };
 pub use regex::Pattern;
 pub use runbook::{

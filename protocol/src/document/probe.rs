@@ -46,6 +46,10 @@ pub enum Probe {
     Alert(AlertProbe),
     /// Jobs that must check in by a deadline. Only the leader evaluates it, from the ledger.
     Job(JobProbe),
+    /// Echo requests, as `ping` sends them.
+    Icmp(IcmpProbe),
+    /// The health that a drive reports about itself.
+    Smart(SmartProbe),
 }
 
 /// Jobs that must check in, and when a problem with them is reported.
@@ -94,6 +98,8 @@ impl Probe {
             Self::Mesh(_) => "mesh",
             Self::Alert(_) => "alert",
             Self::Job(_) => "job",
+            Self::Icmp(_) => "icmp",
+            Self::Smart(_) => "smart",
         }
     }
 
@@ -107,6 +113,8 @@ impl Probe {
                 | Self::Memory(_)
                 | Self::Load(_)
                 | Self::File(_)
+                | Self::Icmp(_)
+                | Self::Smart(_)
         )
     }
 }
@@ -249,6 +257,25 @@ pub struct FileProbe {
     pub path: String,
     pub max_age: Option<Duration>,
     pub min_bytes: u32,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IcmpProbe {
+    pub host: String,
+    pub count: u32,
+    pub loss_percent: Thresholds,
+    /// The average round-trip time.
+    pub rtt_millis: Thresholds,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SmartProbe {
+    pub device: String,
+    /// The value of `smartctl --device`.
+    pub device_type: String,
+    pub defects: Thresholds,
+    pub wear_percent: Thresholds,
+    pub temperature_celsius: Thresholds,
 }
 
 /// An executable that scans, analyzes and heals.

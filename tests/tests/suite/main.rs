@@ -16,6 +16,7 @@ mod bad_network;
 mod bad_removed;
 mod bad_voter;
 mod canary;
+mod check_kinds;
 mod churn;
 mod crontabs;
 mod crowds;

@@ -3,15 +3,17 @@
 //! A service that does not answer in time is unhealthy, so a timeout is `fail`. If the probe itself
 //! cannot run (no such program, invalid URL), the verdict is `unknown`.
 //!
-//! - `command`, `http` and `tcp` test a service.
-//! - `host_checks` and `systemd_unit` test the host itself.
+//! - `command`, `http`, `tcp` and `icmp` test a service.
+//! - `host_checks`, `smart` and `systemd_unit` test the host itself.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`super::plugin`] runs plugins.
 
 mod command;
 mod host_checks;
 mod http;
+mod icmp;
 pub(crate) mod result;
+mod smart;
 mod systemd_unit;
 mod tcp;
 pub(crate) mod tools;
@@ -46,6 +48,8 @@ pub async fn run_check(check: &Check, environment: &Environment, tools: &Tools) 
         Probe::Command(command) => command::run(command, environment, limit).await,
         Probe::Http(probe) => in_time(limit, http::probe(&tools.http, probe)).await,
         Probe::Tcp { address } => in_time(limit, tcp::probe(address, limit)).await,
+        Probe::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
+        Probe::Smart(probe) => smart::probe(probe, environment, limit).await,
         Probe::Process(probe) => in_time(limit, host_checks::processes(&tools.facts, probe)).await,
         Probe::Unit(name) => in_time(limit, systemd_unit::probe(&tools.facts, name)).await,
         Probe::Disk(probe) => in_time(limit, host_checks::disk(&tools.facts, probe)).await,

@@ -27,6 +27,13 @@ pub(super) fn host_and_maybe_port(text: &str) -> Result<(), String> {
     address(text, fault)
 }
 
+pub(super) fn host(text: &str) -> Result<(), String> {
+    let is_name =
+        !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
+    let fits = is_name || text.parse::<std::net::IpAddr>().is_ok();
+    address(text, (!fits).then_some("a URL, a port or a variable is not possible here"))
+}
+
 /// The host without its brackets, and the port if there is one.
 pub(super) fn split(address: &str) -> (&str, Option<u16>) {
     let (host, port) = match address.rsplit_once(':') {

@@ -3,7 +3,10 @@
 use super::{
     anomaly::{AHEAD, UNUSUAL, ahead, unusual},
     forms::{NAME, PATH, PATTERN, SHA256, SHORT_TEXT, TEXT, UNIT, URL},
-    host_checks::{DISK, FILE, LOAD, MEMORY, PROCESS, disk, file, load, memory, process},
+    host_checks::{
+        DISK, FILE, ICMP, LOAD, MEMORY, PROCESS, SMART, disk, file, icmp, load, memory, process,
+        smart,
+    },
     job::{JOB, LEARNED, OF_A_JOB, RUN_TIME, job},
     part::Part,
     probe::{AGGREGATE, BODY, EXPIRY, aggregate, alert, http, plugin},
@@ -21,13 +24,15 @@ use crate::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// The keys that say what to check.
-const PROBES: [&str; 14] = [
+const PROBES: [&str; 16] = [
     "command",
     "http",
     "tcp",
+    "icmp",
     "process",
     "unit",
     "disk",
+    "smart",
     "memory",
     "load",
     "file",
@@ -57,12 +62,16 @@ table! {
         example = "21d";
     /// A TCP connection that must be accepted.
     tcp: super::forms::HOST_AND_PORT, example = "127.0.0.1:5432";
+    /// A host that must answer echo requests (ping).
+    icmp: Value::Either(&super::forms::HOST_OR_IP, &Value::Table(&ICMP)), example = "192.0.2.1";
     /// The number of processes with this name.
     process: Value::Either(&super::host_checks::PROCESS_NAME, &Value::Table(&PROCESS)), example = "nginx";
     /// A systemd unit that must be active.
     unit: UNIT, example = "nginx.service";
     /// The used space of a file system.
     disk: Value::Either(&PATH, &Value::Table(&DISK)), example = "/";
+    /// A drive that must be healthy. The host needs `smartctl` 7.0 or newer.
+    smart: Value::Either(&PATH, &Value::Table(&SMART)), example = "/dev/sda";
     /// The used memory. Memory that the kernel can free counts as free.
     memory: Value::Table(&MEMORY), example = "{ warn = 90, fail = 95 }";
     /// The load average per processor.
@@ -166,12 +175,16 @@ fn probe(reader: &mut Reader<'_, '_>) -> Option<Probe> {
         http(reader).map(Probe::Http)
     } else if reader.has("tcp") {
         reader.string("tcp").map(|address| Probe::Tcp { address })
+    } else if reader.has("icmp") {
+        icmp(reader).map(Probe::Icmp)
     } else if reader.has("process") {
         process(reader).map(Probe::Process)
     } else if reader.has("unit") {
         reader.string("unit").map(Probe::Unit)
     } else if reader.has("disk") {
         disk(reader).map(Probe::Disk)
+    } else if reader.has("smart") {
+        smart(reader).map(Probe::Smart)
     } else if reader.has("memory") {
         memory(reader).map(Probe::Memory)
     } else if reader.has("load") {

@@ -37,6 +37,9 @@ pub(super) const NAME: Value = Value::Text(&Form::new("a name", |text| {
 
 pub(super) const URL: Value = Value::Text(&Form::new("an HTTP address", address::url));
 
+pub(super) const HOST_OR_IP: Value =
+    Value::Text(&Form::new("a host name or an IP address", address::host));
+
 pub(super) const HOST_AND_PORT: Value =
     Value::Text(&Form::new("an address, HOST:PORT", address::host_and_port));
 

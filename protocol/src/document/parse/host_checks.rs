@@ -1,11 +1,11 @@
-//! Checks of the host itself: processes, file systems, memory, load and files.
+//! Checks of the host itself: processes, file systems, drives, memory, load, files and its network.
 
 use super::{
-    forms::{PATH, PATTERN, SHORT_TEXT, is_printable, no_reason},
+    forms::{HOST_OR_IP, PATH, PATTERN, SHORT_TEXT, is_printable, no_reason},
     reader::Reader,
 };
 use crate::document::{
-    DiskProbe, FileProbe, LoadProbe, ProcessProbe, Thresholds,
+    DiskProbe, FileProbe, IcmpProbe, LoadProbe, ProcessProbe, SmartProbe, Thresholds,
     schema::{DURATION, Form, Value, table},
 };
 
@@ -14,6 +14,8 @@ pub(super) const PROCESS_NAME: Value = Value::Text(&Form::new("the name of a pro
 }));
 
 const PERCENT: Value = Value::Number { min: 1, max: 100 };
+const POSITIVE: Value = Value::Number { min: 1, max: 1_000_000 };
+const CELSIUS: Value = Value::Number { min: 1, max: 150 };
 const COUNT: Value = Value::Number { min: 0, max: 1_000_000 };
 
 table! {
@@ -75,6 +77,44 @@ table! {
     max_age: DURATION, example = "26h";
     /// The check fails if the file is smaller.
     min_bytes: Value::Number { min: 0, max: u32::MAX }, default = "0";
+}
+
+table! {
+    /// Echo requests to a host. The check always fails if none is answered.
+    ICMP = "icmp";
+    /// The host that has to answer.
+    host: HOST_OR_IP, required = true, example = "192.0.2.1";
+    /// The number of requests in each run. They share the `timeout` of the check.
+    count: Value::Number { min: 1, max: 20 }, default = "3";
+    /// The share of lost requests that leads to a warning. Default: 50, if `loss_fail` is missing too.
+    loss_warn: PERCENT, example = "50";
+    /// The share of lost requests that leads to a failure.
+    loss_fail: PERCENT, example = "100";
+    /// The average round-trip time that leads to a warning.
+    rtt_warn: DURATION, example = "100ms";
+    /// The average round-trip time that leads to a failure.
+    rtt_fail: DURATION, example = "500ms";
+}
+
+table! {
+    /// The health of a drive. The check always fails if the drive predicts its own failure.
+    SMART = "smart";
+    /// The drive.
+    device: PATH, required = true, example = "/dev/sda";
+    /// How to reach the drive, as in `smartctl --device`.
+    type: SHORT_TEXT, default = "auto", example = "megaraid,0";
+    /// The number of bad sectors or media errors that leads to a warning. Default: 1.
+    defects_warn: POSITIVE, example = "1";
+    /// The number of bad sectors or media errors that leads to a failure.
+    defects_fail: POSITIVE, example = "100";
+    /// The used endurance of an NVMe or SAS drive that leads to a warning, in percent. Default: 90.
+    wear_warn: PERCENT, example = "90";
+    /// The used endurance that leads to a failure.
+    wear_fail: PERCENT, example = "100";
+    /// The temperature that leads to a warning, in degrees Celsius.
+    temperature_warn: CELSIUS, example = "55";
+    /// The temperature that leads to a failure.
+    temperature_fail: CELSIUS, example = "70";
 }
 
 pub(super) fn process(reader: &mut Reader<'_, '_>) -> Option<ProcessProbe> {
@@ -159,4 +199,45 @@ pub(super) fn file(reader: &mut Reader<'_, '_>) -> Option<FileProbe> {
     };
     let (max_age, min_bytes) = (table.duration("max_age"), table.number("min_bytes")?);
     Some(FileProbe { path: table.string("path")?, max_age, min_bytes })
+}
+
+pub(super) fn icmp(reader: &mut Reader<'_, '_>) -> Option<IcmpProbe> {
+    const LOSS: (u32, u32) = (50, 100);
+    let Some(mut table) = reader.table("icmp") else {
+        let loss_percent = Thresholds { warn: Some(LOSS.0), fail: Some(LOSS.1) };
+        let host = reader.string("icmp")?;
+        return Some(IcmpProbe { host, count: 3, loss_percent, rtt_millis: Thresholds::default() });
+    };
+    let loss_percent = thresholds(&mut table, "loss_warn", "loss_fail", LOSS);
+    let millis = |key| Some(u32::try_from(table.duration(key)?.as_millis()).unwrap_or(u32::MAX));
+    let rtt_millis = Thresholds { warn: millis("rtt_warn"), fail: millis("rtt_fail") };
+    check_order(&mut table, rtt_millis, "rtt_warn", "rtt_fail");
+    Some(IcmpProbe {
+        host: table.string("host")?,
+        count: table.number("count")?,
+        loss_percent,
+        rtt_millis,
+    })
+}
+
+pub(super) fn smart(reader: &mut Reader<'_, '_>) -> Option<SmartProbe> {
+    let (device, device_type) = match reader.table("smart") {
+        Some(table) => (table.string("device")?, table.string("type")?),
+        None => (reader.string("smart")?, "auto".to_owned()),
+    };
+    let mut limits = |warn, fail, usual_warn| {
+        let found = reader.table("smart").map_or_else(Thresholds::default, |mut table| {
+            let found = Thresholds { warn: table.number(warn), fail: table.number(fail) };
+            check_order(&mut table, found, warn, fail);
+            found
+        });
+        Thresholds { warn: found.warn.or(usual_warn), ..found }
+    };
+    Some(SmartProbe {
+        device,
+        device_type,
+        defects: limits("defects_warn", "defects_fail", Some(1)),
+        wear_percent: limits("wear_warn", "wear_fail", Some(90)),
+        temperature_celsius: limits("temperature_warn", "temperature_fail", None),
+    })
 }

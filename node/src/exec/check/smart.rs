@@ -1,0 +1,94 @@
+//! The `smart` check: `smartctl` asks an ATA, NVMe or SCSI drive about its health.
+//!
+//! A drive that can't be opened is `unknown`, so a mistyped path never starts a disk replacement.
+
+use super::{
+    OUTPUT_MAX_BYTES,
+    result::{CheckRun, timed_out},
+};
+use crate::exec::{
+    environment::Environment,
+    process::{self, ExitReason, RunOptions, bounded_output::beginning},
+};
+use protocol::{
+    document::{SmartProbe, command::Command},
+    types::verdict::Verdict,
+};
+use serde_json::Value;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+const NVME_LOG: &str = "nvme_smart_health_information_log";
+/// The ATA attribute that counts reallocated sectors. Its name depends on the vendor.
+const REALLOCATED: u64 = 5;
+
+pub(super) async fn probe(
+    probe: &SmartProbe,
+    environment: &Environment,
+    timeout: Duration,
+) -> CheckRun {
+    let kind = format!("--device={}", probe.device_type);
+    let argv = ["smartctl", "--json", "--health", "--attributes", &kind, &probe.device];
+    let argv = argv.map(str::to_owned).to_vec();
+    let options = RunOptions { apart: true, ..RunOptions::new(timeout) };
+    let command = Command::Argv(argv.clone());
+    let ran = process::run(&command, environment, options, &CancellationToken::new()).await;
+    // The exit code is a bit mask that also reports old errors, so only the report counts.
+    let run = match serde_json::from_str(&ran.output) {
+        Ok(report) => judge(probe, &report),
+        Err(_) if ran.end == ExitReason::TimedOut => {
+            CheckRun::new(Verdict::Fail, timed_out(timeout))
+        }
+        Err(_) => {
+            let hint = "install smartmontools 7.0 or newer";
+            CheckRun::new(
+                Verdict::Unknown,
+                format!("no report from smartctl ({}): {hint}", ran.end),
+            )
+        }
+    };
+    let errors = beginning(&ran.errors, OUTPUT_MAX_BYTES).to_owned();
+    CheckRun { errors, command: argv, end: Some(ran.end), ..run }
+}
+
+fn judge(probe: &SmartProbe, report: &Value) -> CheckRun {
+    let device = &probe.device;
+    let mut run = match report["smart_status"]["passed"].as_bool() {
+        Some(true) => CheckRun::new(Verdict::Pass, format!("{device} passes its self-assessment")),
+        Some(false) => CheckRun::new(Verdict::Fail, format!("{device} fails its self-assessment")),
+        None => {
+            let why = report["smartctl"]["messages"][0]["string"].as_str();
+            let why = why.unwrap_or("SMART is unavailable or disabled");
+            CheckRun::new(Verdict::Unknown, format!("{device} reports no health: {why}"))
+        }
+    };
+    let wear = report[NVME_LOG]["percentage_used"].as_u64();
+    let wear = wear.or(report["scsi_percentage_used_endurance_indicator"].as_u64());
+    for (label, value, unit, limits) in [
+        ("defects", defects(report), "", probe.defects),
+        ("wear", wear, "%", probe.wear_percent),
+        ("temperature", report["temperature"]["current"].as_u64(), "C", probe.temperature_celsius),
+    ] {
+        let Some(value) = value else { continue };
+        let value = u32::try_from(value).unwrap_or(u32::MAX);
+        let verdict = limits.judge(value);
+        let remark = if verdict == Verdict::Pass { "" } else { " (too high)" };
+        run.verdict = run.verdict.worse(verdict);
+        run.summary.push_str(&format!(", {label} {value}{unit}{remark}"));
+        let limits = [limits.warn, limits.fail].map(|limit| limit.map(f64::from));
+        run = run.with(label, f64::from(value), unit, limits);
+    }
+    run
+}
+
+/// Reallocated and pending sectors (ATA), media errors (NVMe), or grown defects (SCSI).
+fn defects(report: &Value) -> Option<u64> {
+    let attributes = report["ata_smart_attributes"]["table"].as_array().into_iter().flatten();
+    attributes
+        .filter(|one| one["id"] == REALLOCATED || one["name"] == "Current_Pending_Sector")
+        // Some vendors pack several counters into the raw value. Its text begins with the count.
+        .filter_map(|one| one["raw"]["string"].as_str()?.split([' ', '/']).next()?.parse().ok())
+        .chain(report[NVME_LOG]["media_errors"].as_u64())
+        .chain(report["scsi_grown_defect_list"].as_u64())
+        .reduce(u64::saturating_add)
+}

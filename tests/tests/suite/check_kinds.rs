@@ -1,0 +1,70 @@
+//! The `icmp` and `smart` checks on real agents.
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use std::{fs, os::unix::fs::PermissionsExt};
+use tests::{Host, Mesh, until};
+
+/// Runs a check once, and returns its verdict and its summary.
+fn result(host: &Host, check: &str) -> Result<String> {
+    until("the host knows the check", || {
+        let output = host.hearten(&["check", "run", check, "--json"]).ok()?;
+        let run: Value = serde_json::from_slice(&output.stdout).ok()?;
+        Some(format!("{}: {}", run["verdict"].as_str()?, run["summary"].as_str()?))
+    })
+}
+
+/// Test machines have no failing drives. So the drive is a file with the report of `smartctl`.
+#[test]
+fn smart_check_judges_ata_nvme_and_scsi_reports() -> Result<()> {
+    let mut mesh = Mesh::sized(1)?;
+    let folder = mesh.folder();
+    mesh.hosts[0].stop()?;
+    mesh.hosts[0].start_with(&["run"], &[("PATH", &folder.to_string_lossy())])?;
+    mesh.leader()?;
+    let drive = folder.join("sda").display().to_string();
+    mesh.apply(&format!(
+        r#"
+[[check]]
+name     = "drive"
+smart    = {{ device = "{drive}", type = "sat", defects_fail = 50, temperature_warn = 60 }}
+every    = "200ms"
+flapping = false
+"#
+    ))?;
+    let missing = result(&mesh[0], "drive")?;
+    assert!(missing.starts_with("unknown") && missing.contains("smartmontools"), "{missing}");
+
+    let program = folder.join("smartctl");
+    fs::write(&program, "#!/bin/sh\n[ $4 = --device=sat ] && /bin/cat $5\nexit 64\n")?;
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o755))?;
+    let passed =
+        |key: &str, value: Value| json!({ "smart_status": { "passed": true }, key: value });
+    let ata = |reallocated: &str, pending: &str| {
+        let table = json!([
+            { "id": 5, "name": "Reallocated_Sector_Ct", "raw": { "string": reallocated } },
+            { "id": 9, "name": "Power_On_Hours", "raw": { "string": "31000" } },
+            { "id": 197, "name": "Current_Pending_Sector", "raw": { "string": pending } },
+        ]);
+        passed("ata_smart_attributes", json!({ "table": table }))
+    };
+    let nvme = |log| passed("nvme_smart_health_information_log", log);
+    let absent = json!({ "smartctl": { "messages": [{ "string": "No such device" }] } });
+    for (report, verdict, words) in [
+        (ata("0 (2000 0)", "0"), "pass", "defects 0"),
+        (ata("3 (2000 0)", "4"), "warn", "defects 7 (too high)"),
+        (nvme(json!({ "media_errors": 0, "percentage_used": 89 })), "pass", "defects 0, wear 89%"),
+        (nvme(json!({ "percentage_used": 90 })), "warn", "wear 90% (too high)"),
+        (passed("temperature", json!({ "current": 60 })), "warn", "temperature 60C (too high)"),
+        (absent, "unknown", "No such device"),
+        (passed("scsi_grown_defect_list", json!(50)), "fail", "defects 50 (too high)"),
+        (json!({ "smart_status": { "passed": false } }), "fail", "fails its self-assessment"),
+    ] {
+        fs::write(&drive, report.to_string())?;
+        until(&format!("the result is {verdict}: {words}"), || {
+            let found = result(&mesh[0], "drive").ok()?;
+            (found.starts_with(verdict) && found.ends_with(words)).then_some(())
+        })?;
+    }
+    mesh.incident(0, "the drive is reported", |one| one["trigger"]["check"] == "drive").map(drop)
+}
