@@ -60,7 +60,7 @@ fn trigger(trigger: &Value) -> String {
 pub(super) fn incident(incident: &Value) -> String {
     let [id, host, state] = ["id", "host", "state"].map(|key| table::text(&incident[key]));
     let mut shown = format!("{id} on {host}: {}, {state}\n", trigger(&incident["trigger"]));
-    let keys = "waiting_for failed_notification runbook opened_at closed_at";
+    let keys = "waiting_for failed_notification severity owner runbook opened_at closed_at";
     shown.push_str(&table::lines(incident, keys));
     shown.push_str(&table::lines(&incident["evidence"], "taken_by keepers"));
     for attempt in table::list(&incident["attempts"]) {

@@ -1,6 +1,6 @@
 //! Checks: a probe, how often it runs, and how many results change the verdict.
 
-use super::{Ahead, Probe, Selector, ServiceHours, Unusual};
+use super::{Ahead, Probe, Selector, ServiceHours, Severity, Unusual};
 use crate::types::id::Name;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
@@ -11,6 +11,9 @@ pub struct Check {
     pub probe: Probe,
     pub selector: Selector,
     pub service_hours: Option<Box<ServiceHours>>,
+    /// Replaces the severity that its incidents would have.
+    pub severity: Option<Severity>,
+    pub owner: Option<String>,
     pub every: Duration,
     pub timeout: Duration,
     pub fail_after: u32,
@@ -37,6 +40,8 @@ impl Check {
             probe,
             selector: Selector::default(),
             service_hours: None,
+            severity: None,
+            owner: None,
             every,
             timeout,
             fail_after: 2,

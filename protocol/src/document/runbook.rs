@@ -1,7 +1,7 @@
 //! Runbooks: which triggers they handle, what evidence they collect, and their steps from gentle to
 //! drastic.
 
-use super::{Bounds, EvidenceItem, Fence, Power, Selector, Ssh, Wake};
+use super::{Bounds, EvidenceItem, Fence, Power, Selector, Severity, Ssh, Wake};
 use crate::{
     document::{
         command::Command,
@@ -41,6 +41,9 @@ pub struct Runbook {
     /// The mildest verdict that it handles: `warn` or `fail`. Default: `warn`.
     pub mildest: Verdict,
     pub selector: Selector,
+    /// Replaces the severity that its incidents would have.
+    pub severity: Option<Severity>,
+    pub owner: Option<String>,
     pub cooldown: Duration,
     pub evidence: Vec<EvidenceItem>,
     /// From gentle to drastic. There is at least one.

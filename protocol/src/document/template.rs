@@ -38,7 +38,7 @@ pub const PLACES: [(&str, &str); 31] = [
     ("jobid", "what the incident is about: a check, a ladder, `silence`, or the number of a job"),
     ("app", "the label `app` of the affected host or job"),
     ("component", "its label `component`"),
-    ("owner", "its label `owner`"),
+    ("owner", "the owner of the runbook or check, or else the label `owner`"),
     ("notify", "the notifier"),
     ("frequency", "how often the check runs"),
     ("last", "when the problem began"),

@@ -6,7 +6,7 @@
 use super::{Ledger, documents::DocumentStore};
 use crate::{
     document::{
-        Document, Probe,
+        Check, Document, Probe,
         bundle::{Bundle, Canary},
         diff::difference,
         validate::parse_bundle,
@@ -41,6 +41,11 @@ impl Ledger {
     /// The checks and runbooks of this host.
     pub fn documents_for(&self, peer: PeerId) -> &DocumentStore {
         if self.keeps_stable(peer) { self.stable_documents() } else { &self.library }
+    }
+
+    /// A check as this host runs it.
+    pub fn check_for(&self, peer: PeerId, name: &Name) -> Option<&Check> {
+        self.documents_for(peer).check(name)
     }
 
     pub fn revision_for(&self, peer: PeerId) -> u64 {

@@ -317,3 +317,38 @@ proptest! {
         }
     }
 }
+
+/// A mesh whose alert check and runbooks have these additional lines.
+fn declaring(check: &str, runbook: &str) -> Driver {
+    let notifiers = ["storage", "phone", "chat", "mail"].map(|name| notifier(name, "")).concat();
+    let routes = ROUTES.replace("team =", "owner =");
+    let text = documents(&format!("{runbook}\n{CALL}"), &(notifiers + &routes));
+    Driver::with(3, &text.replace("fail_after = 1", check))
+}
+
+#[test]
+fn declared_severity_wins_over_alert_labels_and_the_runbook_over_the_check() {
+    for (runbook, severity, route) in
+        [("", Severity::Info, "mail"), ("severity = 'warning'", Severity::Warning, "chat")]
+    {
+        let mut driver = declaring("severity = 'info'", runbook);
+        fires(&mut driver, &[("severity", "critical")]);
+        is_called(&mut driver);
+        fires(&mut driver, &[("severity", "critical"), ("device", "sdb")]);
+        assert_eq!(driver.incident().severity, severity);
+        assert_eq!(told(&driver), [(route.to_owned(), NotificationKind::Called)]);
+    }
+}
+
+#[test]
+fn owner_selects_the_route_and_is_named_in_the_message() {
+    for (check, runbook) in [("owner = 'storage'", ""), ("owner = 'web'", "owner = 'storage'")] {
+        let mut driver = declaring(check, runbook);
+        fires(&mut driver, &[("owner", "sender")]);
+        is_called(&mut driver);
+        assert_eq!(told(&driver), [("storage".to_owned(), NotificationKind::Called)]);
+        let message = &messages(&driver)[0];
+        assert!(message.text.ends_with("Owner: storage."), "{}", message.text);
+        assert_eq!(message.facts["owner"], "storage");
+    }
+}

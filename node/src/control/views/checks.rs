@@ -32,6 +32,8 @@ pub(crate) struct CheckRow {
     pub(crate) selector: String,
     /// Whether it runs on the host that answers.
     pub(crate) here: bool,
+    pub(crate) severity: Option<&'static str>,
+    pub(crate) owner: Option<String>,
     pub(crate) depends_on: Vec<String>,
     pub(crate) revision: u64,
 }
@@ -47,6 +49,8 @@ pub(crate) fn checks(agent: &Agent) -> Value {
             service_hours: check.service_hours.as_ref().map(ToString::to_string),
             selector: check.selector.to_string(),
             here: check.selector.fits(&labels),
+            severity: check.severity.map(|severity| severity.as_str()),
+            owner: check.owner.clone(),
             depends_on: check.depends_on.iter().map(ToString::to_string).collect(),
             revision: library.origin(&key).unwrap_or(0),
         }

@@ -29,6 +29,9 @@ pub(crate) struct IncidentRow {
     pub(crate) acknowledged_by: Option<String>,
     pub(crate) failed_notification: Option<String>,
     pub(crate) host: String,
+    /// `critical`, `warning` or `info`.
+    pub(crate) severity: &'static str,
+    pub(crate) owner: Option<String>,
     #[schemars(with = "Option<String>")]
     pub(crate) runbook: Option<Name>,
     /// The cause. Its other fields depend on `kind`.
@@ -125,6 +128,8 @@ impl IncidentRow {
             }),
             failed_notification: failed_notification(agent, incident),
             host: agent.ledger().roster().name(incident.peer),
+            severity: incident.severity.as_str(),
+            owner: incident.owner.clone(),
             runbook: incident.plan.as_ref().map(|plan| plan.name.clone()),
             trigger: trigger(agent, &incident.trigger),
             opened_at: incident.opened_at,

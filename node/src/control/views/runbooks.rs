@@ -25,6 +25,8 @@ pub(crate) struct RunbookRow {
     pub(crate) steps: Vec<String>,
     /// The number of hosts that it can repair.
     pub(crate) hosts: usize,
+    pub(crate) severity: Option<&'static str>,
+    pub(crate) owner: Option<String>,
     pub(crate) revision: u64,
     #[schemars(with = "Vec<String>")]
     pub(crate) open: Vec<IncidentId>,
@@ -55,6 +57,8 @@ impl RunbookRow {
                 .selected(&runbook.selector)
                 .filter(|(_, host)| check.is_none_or(|check| check.selector.fits(&host.labels)))
                 .count(),
+            severity: runbook.severity.map(|severity| severity.as_str()),
+            owner: runbook.owner.clone(),
             revision: ledger.library().origin(&key).unwrap_or(0),
             open: open.map(|incident| incident.id).collect(),
             budgets: ledger

@@ -230,6 +230,7 @@ fn plain(message: &Notification) -> Value {
         "runbook": message.runbook.as_ref().map(|name| name.as_str()),
         "notifier": message.notifier.as_str(),
         "severity": message.facts.get("severity"),
+        "owner": message.facts.get("owner").filter(|owner| !owner.is_empty()),
         "check": message.facts.get("check"),
         "why": message.facts.get("why"),
         "since": message.facts.get("last"),

@@ -76,6 +76,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                         }
                     }
                     dt { "Severity" } dd { (incident.severity.as_str()) }
+                    @if let Some(owner) = &incident.owner { dt { "Owner" } dd { (owner) } }
                     dt { "Opened" } dd { (date(row.opened_at)) }
                     dt { "In a terminal" } dd { code { "hearten incident explain " (row.id) } }
                 }

@@ -190,6 +190,9 @@ impl AgentContext {
             }
             set("tags", job.labels.get("tags").cloned().unwrap_or_default());
         }
+        if let Some(owner) = &incident.owner {
+            set("owner", owner.clone());
+        }
         facts
     }
 }

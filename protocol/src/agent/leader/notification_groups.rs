@@ -20,9 +20,10 @@ const FIRST_PAUSE: Duration = Duration::from_secs(30);
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
 /// What the notifications of a group have in common: the notifier, the kind, the severity, the
-/// runbook or check, and the recipients that a job has named. A silent host without a runbook has
-/// neither a runbook nor a check.
-pub(crate) type GroupKey = (Name, NotificationKind, Severity, Option<Name>, Vec<String>);
+/// owner, the runbook or check, and the recipients that a job has named. A silent host without a
+/// runbook has neither a runbook nor a check.
+pub(crate) type GroupKey =
+    (Name, NotificationKind, Severity, Option<String>, Option<Name>, Vec<String>);
 
 #[derive(Debug, Clone, Copy)]
 struct Pause {
@@ -95,11 +96,6 @@ pub(super) fn group_of(
     } else {
         Vec::new()
     };
-    Some((
-        notice.notifier.clone(),
-        notice.news,
-        incident.severity,
-        runbook.or(problem).cloned(),
-        copies,
-    ))
+    let (owner, subject) = (incident.owner.clone(), runbook.or(problem).cloned());
+    Some((notice.notifier.clone(), notice.news, incident.severity, owner, subject, copies))
 }

@@ -76,6 +76,9 @@ impl AgentContext {
         }
         let title = words.title();
         let mut text = format!("{title}{}", words.rest);
+        if let Some(owner) = &incident.owner {
+            text = format!("{text} Owner: {owner}.");
+        }
         if let Some(url) = self.ledger.settings().web_url {
             let link = format!("{url}/incidents/{}", incident.id);
             text = format!("{text} {link}");

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     document::{
-        Check, FactKind, Probe,
+        Check, FactKind, Probe, Severity,
         schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
     },
     types::time::format_span,
@@ -133,6 +133,10 @@ table! {
     where: Value::Selector, example = "{ role = \"web\" }";
     /// The times at which the check applies. Default: always.
     service_hours: Value::Table(&SERVICE_HOURS), example = "{ times = [\"Mon..Fri 08:00-18:00\"] }";
+    /// The severity of its incidents. Default: it follows from the verdict, or from the labels of the alert or job.
+    severity: Value::Choice(&words(&Severity::WORDS)), example = "warning";
+    /// The team or person that is responsible for its incidents. Routes see it as the label `owner`.
+    owner: SHORT_TEXT, example = "storage";
     /// The time between two runs. Default: `30s`, or `5s` for alerts.
     every: DURATION, example = "30s";
     /// A run that takes longer is ended and counts as `unknown`.
@@ -257,6 +261,8 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, BTreeMap<Part
         probe: probe?,
         selector: reader.selector("where"),
         service_hours: service_hours(reader),
+        severity: reader.choice("severity", &Severity::WORDS),
+        owner: reader.string("owner"),
         every,
         timeout,
         fail_after: reader.number("fail_after").unwrap_or(if of_alert { 1 } else { 2 }),

@@ -44,7 +44,7 @@ table! {
     ROUTE = "[[notifier.route]]";
     /// The notifiers that the route selects.
     notify: Value::OneOrMore(&NAME), required = true, example = "phone";
-    /// Labels of the affected host, alert or job.
+    /// Labels of the affected host, alert or job, and the `owner` of the incident.
     where: Value::Selector, example = "{ role = \"db\" }";
     /// The severities of the incident.
     severity: SEVERITY, example = "critical";

@@ -2,7 +2,7 @@
 
 use super::{
     evidence::{self, EVIDENCE, REDACT},
-    forms::NAME,
+    forms::{NAME, SHORT_TEXT},
     limits::{BOUNDS, bounds},
     params::{self, PARAM},
     part::Part,
@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     document::{
-        Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Step,
+        Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Severity, Step,
         problem::{did_you_mean, quoted},
         schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
     },
@@ -30,6 +30,10 @@ table! {
     on: Value::Table(&ON), required = true, example = "{ check = \"web-alive\" }";
     /// The hosts that the runbook can repair. Default: all hosts.
     where: Value::Selector, example = "{ role = \"web\" }";
+    /// The severity of its incidents. Default: the severity of the check or other trigger.
+    severity: Value::Choice(&words(&Severity::WORDS)), example = "critical";
+    /// The team or person that is responsible for its incidents. Default: the owner of the check.
+    owner: SHORT_TEXT, example = "storage";
     /// The shortest time between two repairs of the same host. A crashed agent and an unreachable host count
     /// separately.
     cooldown: DURATION_OR_ZERO, default = "60s";
@@ -124,6 +128,8 @@ pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<
         on: on?,
         mildest: mildest?,
         selector: reader.selector("where"),
+        severity: reader.choice("severity", &Severity::WORDS),
+        owner: reader.string("owner"),
         cooldown: reader.duration("cooldown")?,
         steps,
         on_unknown: reader.choice("on_unknown", &OnUnknown::WORDS)?,

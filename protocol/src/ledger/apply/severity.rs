@@ -1,23 +1,49 @@
-//! The severity and the labels of an incident.
+//! The severity, the owner and the labels of an incident.
 //!
 //! Alerts and jobs can carry a label with their severity. It is read when the incident is opened,
 //! and stored with it. So the notification about the end has the same severity as the first one,
 //! even if the alert is gone by then. A worse alert of the same check raises the severity. Nothing
-//! lowers it.
+//! lowers it. A severity in a runbook or check wins over all labels, because operators signed it.
 
 use crate::{
-    document::{AlertProbe, Probe, Severity},
+    document::{AlertProbe, Probe, Runbook, Severity},
     ledger::{Ledger, documents::DocumentStore, incident::Incident, members::Roster},
     record::Trigger,
     types::{
         alert::{Alert, AlertEvent},
-        id::{IncidentId, Labels, Name},
+        id::{IncidentId, Labels, Name, PeerId},
         member::Member,
         time::Timestamp,
     },
 };
 
 impl Ledger {
+    /// The severity in the runbook, or else in the check. A ladder has several checks: the highest
+    /// severity counts, and only if all of them have one.
+    pub(in crate::ledger) fn declared_severity(
+        &self,
+        peer: PeerId,
+        trigger: &Trigger,
+        plan: Option<&Runbook>,
+    ) -> Option<Severity> {
+        plan.and_then(|plan| plan.severity).or_else(|| {
+            let all = trigger.checks(peer).map(|(peer, name)| self.check_for(peer, name)?.severity);
+            all.collect::<Option<Vec<_>>>()?.into_iter().max()
+        })
+    }
+
+    /// The owner of the runbook, or else of the first check that has one.
+    pub(in crate::ledger) fn declared_owner(
+        &self,
+        peer: PeerId,
+        trigger: &Trigger,
+        plan: Option<&Runbook>,
+    ) -> Option<String> {
+        plan.and_then(|plan| plan.owner.clone()).or_else(|| {
+            trigger.checks(peer).find_map(|(peer, name)| self.check_for(peer, name)?.owner.clone())
+        })
+    }
+
     /// Returns the severity of a trigger, and its source labels: those of its job, or those that
     /// all its alerts share.
     pub(in crate::ledger) fn weighed(
@@ -61,6 +87,10 @@ impl Ledger {
             let Trigger::Check { check, .. } = &incident.trigger else { continue };
             let Some(probe) = self.library.probe_of_alerts(check) else { continue };
             let Some(member) = self.roster.current_or_former(incident.peer) else { continue };
+            let plan = incident.plan.as_ref();
+            if self.declared_severity(incident.peer, &incident.trigger, plan).is_some() {
+                continue;
+            }
             let about = told.clone().filter(|alert| probe.fits(alert, member)).filter(fires);
             let severity = about.map(severity_of).max();
             worse.extend(
@@ -77,13 +107,15 @@ impl Ledger {
 
 impl Roster {
     /// The labels of an incident: those of its alerts or job, and the affected peer's own labels.
-    /// The peer's own labels win, because external systems cannot set them.
+    /// The peer's own labels win, because external systems cannot set them. The owner of the
+    /// incident wins over both.
     pub fn labels_of(&self, incident: &Incident) -> Labels {
         let mut labels = incident.source_labels.clone();
         if let Some(member) = self.current_or_former(incident.peer) {
             let own = &member.labels;
             labels.extend(own.iter().map(|(key, value)| (key.clone(), value.clone())));
         }
+        labels.extend(incident.owner.clone().map(|owner| ("owner".to_owned(), owner)));
         labels
     }
 }

@@ -39,6 +39,8 @@ pub struct Incident {
     pub peer: PeerId,
     pub trigger: Trigger,
     pub severity: Severity,
+    /// The owner of its runbook or check when the incident was opened.
+    pub owner: Option<String>,
     /// The labels of its job, or those that all its alerts shared when the incident was opened.
     pub source_labels: Labels,
     pub opened_by: PeerId,
