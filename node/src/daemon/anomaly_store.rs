@@ -25,7 +25,7 @@ pub(super) async fn keep(daemon: Arc<Daemon>) {
     let current = |daemon: &Daemon| {
         let checks: BTreeSet<Name> = {
             let agent = daemon.agent();
-            let checks = agent.ledger().library().checks();
+            let checks = agent.ledger().library().checks().flat_map(Check::variants);
             let asking = checks.filter(|check| check.unusual.is_some() || check.ahead.is_some());
             asking.map(|check| check.name.clone()).collect()
         };

@@ -380,7 +380,9 @@ impl AgentContext {
                 // operators signed the check.
                 let document = Document::Check(check.clone());
                 let signed = self.is_authorised(&document);
-                signed.then(|| Work::Heal(check.clone())).ok_or(nothing)
+                signed
+                    .then(|| Work::Heal(Box::new(check.for_host(&self.labels()).clone())))
+                    .ok_or(nothing)
             }
             (Part::Act, Action::Fence(fence)) => {
                 let (agent, power) = (fence.agent.clone(), fence.power);

@@ -81,7 +81,7 @@ pub struct WorkOrder {
 pub enum Work {
     Command(Command),
     /// Run the `heal` phase of this check's plugin.
-    Heal(Check),
+    Heal(Box<Check>),
     Http(HttpCall),
     /// Switch the affected host off or on with a fence agent.
     Fence {

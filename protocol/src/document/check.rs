@@ -1,7 +1,7 @@
 //! Checks: a probe, how often it runs, and how many results change the verdict.
 
 use super::{Ahead, Probe, Selector, ServiceHours, Severity, Unusual};
-use crate::types::id::Name;
+use crate::types::id::{Labels, Name};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -14,6 +14,8 @@ pub struct Check {
     /// Replaces the severity that its incidents would have.
     pub severity: Option<Severity>,
     pub owner: Option<String>,
+    /// Use [`Self::for_host`] to read a value that an override can change.
+    pub overrides: Vec<Override>,
     pub every: Duration,
     pub timeout: Duration,
     pub fail_after: u32,
@@ -24,6 +26,14 @@ pub struct Check {
     pub stale_after: Duration,
     pub unusual: Option<Unusual>,
     pub ahead: Option<Box<Ahead>>,
+}
+
+/// A check with other values for a group of hosts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Override {
+    pub selector: Selector,
+    /// The complete check. It has the same name, kind, hosts and dependencies, and no overrides.
+    pub check: Check,
 }
 
 impl Check {
@@ -42,6 +52,7 @@ impl Check {
             service_hours: None,
             severity: None,
             owner: None,
+            overrides: Vec::new(),
             every,
             timeout,
             fail_after: 2,
@@ -53,6 +64,21 @@ impl Check {
             unusual: None,
             ahead: None,
         }
+    }
+
+    /// The first override that matches a host with these labels.
+    pub fn override_for(&self, labels: &Labels) -> Option<&Override> {
+        self.overrides.iter().find(|one| one.selector.fits(labels))
+    }
+
+    /// The check with the values for a host with these labels.
+    pub fn for_host(&self, labels: &Labels) -> &Self {
+        self.override_for(labels).map_or(self, |one| &one.check)
+    }
+
+    /// The check itself, and the result of each override.
+    pub fn variants(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(self.overrides.iter().map(|one| &one.check))
     }
 
     /// The default for `stale_after`: three intervals with their timeouts, plus the time to kill a

@@ -94,6 +94,7 @@ impl Agent {
             return WhyNot::trigger(Reason::NotRunning, text);
         };
         let labels = &member.labels;
+        let check = check.for_host(labels);
         if !check.selector.fits(labels) {
             let misfit = misfit(&check.selector, labels);
             let text = format!("check \"{name}\" is not for {called}: it is for {misfit}");

@@ -45,7 +45,8 @@ impl Ledger {
 
     /// A check as this host runs it.
     pub fn check_for(&self, peer: PeerId, name: &Name) -> Option<&Check> {
-        self.documents_for(peer).check(name)
+        let check = self.documents_for(peer).check(name)?;
+        Some(self.roster.current_or_former(peer).map_or(check, |host| check.for_host(&host.labels)))
     }
 
     pub fn revision_for(&self, peer: PeerId) -> u64 {

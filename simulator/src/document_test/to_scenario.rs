@@ -40,7 +40,9 @@ pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) ->
         Happens::Check { check, .. } => {
             let key = DocumentKey { kind: DocumentKind::Check, name: check.clone() };
             match documents.get(&key) {
-                Some(Document::Check(check)) => to_verdict(check),
+                Some(Document::Check(check)) => {
+                    check.variants().map(to_verdict).max().unwrap_or_default()
+                }
                 Some(_) | None => Duration::ZERO,
             }
         }

@@ -138,7 +138,8 @@ impl Writer<'_> {
         for key in table.keys {
             let Value::Tables(below, _) = key.value else { continue };
             let is_for_kind = key.needs.is_empty() || kind.contains("route");
-            if !is_for_kind || (key.name == "evidence" && !self.random.percent(density)) {
+            let is_optional = ["evidence", "override"].contains(&key.name);
+            if !is_for_kind || (is_optional && !self.random.percent(density)) {
                 continue;
             }
             let count = 1 + self.random.below(3);

@@ -65,7 +65,7 @@ fn commands(world: &dyn Observed) -> Vec<Command> {
     let mut commands = Vec::new();
     for document in parsed.map(|parsed| parsed.document) {
         if let Document::Check(check) = document {
-            commands.extend(of_check(&check).cloned());
+            commands.extend(check.variants().filter_map(of_check).cloned());
         } else if let Document::Runbook(runbook) = document {
             commands.extend(of_evidence(&runbook.evidence).cloned());
             for step in runbook.steps {

@@ -111,7 +111,7 @@ fn within(world: &dyn Observed, problem: &Problem, plan: Option<&Runbook>) -> Du
         Problem::Check(peer, name) => {
             let fails = world.broken().get(&(*peer, name.clone())) == Some(&Verdict::Fail);
             let unclear = if fails { Duration::ZERO } else { NOTICED_AFTER };
-            ledger.library().check(name).map_or(unclear, |check| {
+            ledger.check_for(*peer, name).map_or(unclear, |check| {
                 let runs = check.fail_after.max(check.pass_after) + 1;
                 (check.every + check.jitter + check.timeout) * runs + unclear
             })

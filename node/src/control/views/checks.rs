@@ -32,6 +32,8 @@ pub(crate) struct CheckRow {
     pub(crate) selector: String,
     /// Whether it runs on the host that answers.
     pub(crate) here: bool,
+    /// The `where` of the override that this host uses. The row shows the values of the override.
+    pub(crate) overridden_for: Option<String>,
     pub(crate) severity: Option<&'static str>,
     pub(crate) owner: Option<String>,
     pub(crate) depends_on: Vec<String>,
@@ -42,13 +44,17 @@ pub(crate) fn checks(agent: &Agent) -> Value {
     let (library, labels) = (agent.ledger().library(), agent.context().labels());
     let row = |check: &Check| {
         let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
+        let here = check.selector.fits(&labels);
+        let used = check.override_for(&labels).filter(|_| here);
+        let check = used.map_or(check, |used| &used.check);
         CheckRow {
             name: check.name.clone(),
             kind: check.probe.kind(),
             every: format_span(check.every),
             service_hours: check.service_hours.as_ref().map(ToString::to_string),
             selector: check.selector.to_string(),
-            here: check.selector.fits(&labels),
+            here,
+            overridden_for: used.map(|used| used.selector.to_string()),
             severity: check.severity.map(|severity| severity.as_str()),
             owner: check.owner.clone(),
             depends_on: check.depends_on.iter().map(ToString::to_string).collect(),

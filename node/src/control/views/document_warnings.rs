@@ -90,7 +90,14 @@ fn missing_facts(
 /// The selectors of a document that choose hosts, each with the name of what they belong to.
 fn selectors(document: &Document) -> Vec<(String, &Selector)> {
     match document {
-        Document::Check(check) => vec![(format!("check \"{}\"", check.name), &check.selector)],
+        Document::Check(check) => {
+            let title = format!("check \"{}\"", check.name);
+            let mut all = vec![(title.clone(), &check.selector)];
+            for (number, one) in (1..).zip(&check.overrides) {
+                all.push((format!("override {number} of {title}"), &one.selector));
+            }
+            all
+        }
         Document::Ladder(ladder) => vec![(format!("ladder \"{}\"", ladder.name), &ladder.selector)],
         Document::Maintenance(window) => {
             vec![(format!("maintenance \"{}\"", window.name), &window.selector)]

@@ -36,6 +36,7 @@ impl Agent {
         if !self.context.is_authorised(&document) {
             return Err(ManualRunError::NotAuthorised { check: name.clone() });
         }
+        let check = check.for_host(&self.context.labels());
         Ok((check.clone(), environment::for_check(&self.context, check)))
     }
 }

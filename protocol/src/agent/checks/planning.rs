@@ -115,7 +115,7 @@ impl AgentContext {
                 let document = Document::Check((*check).clone());
                 self.is_authorised(&document)
             })
-            .cloned()
+            .map(|check| check.for_host(&labels).clone())
             .collect()
     }
 }

@@ -161,9 +161,8 @@ impl AgentContext {
             }
             Trigger::Operator { check: None, .. } => true,
             Trigger::Check { .. } | Trigger::Ladder { .. } | Trigger::Operator { .. } => {
-                let library = self.ledger.library();
                 let checks = || incident.trigger.checks(incident.peer);
-                let runs = checks().filter_map(|(_, check)| library.check(check));
+                let runs = checks().filter_map(|(peer, check)| self.ledger.check_for(peer, check));
                 let runs = runs.map(time_to_pass).max().unwrap_or_default();
                 at >= ended_at.plus(settle).plus(runs).plus(VERIFY_GRACE)
                     || checks().any(|check| self.still_fails(incident, check, attempt))

@@ -8,6 +8,7 @@ use super::{
         smart,
     },
     job::{JOB, LEARNED, OF_A_JOB, RUN_TIME, job},
+    overrides::{OVERRIDE, overrides},
     part::Part,
     probe::{AGGREGATE, BODY, EXPIRY, aggregate, alert, http, plugin},
     reader::Reader,
@@ -157,6 +158,8 @@ table! {
     unusual: Value::Either(&super::anomaly::VERDICT, &Value::Table(&UNUSUAL)), example = "warn";
     /// Warns if a value is going to reach its failure threshold within this time.
     ahead: Value::Either(&DURATION, &Value::Table(&AHEAD)), example = "4h";
+    /// Other values for groups of hosts. Each host uses the first override that matches it.
+    override: Value::Tables(&OVERRIDE, 16);
 }
 
 /// Keys without a meaning for checks that no host runs.
@@ -256,6 +259,7 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, BTreeMap<Part
         (Part::Aggregate, reader.offset_of("aggregate")),
         (Part::Uuid, reader.offset_of("uuid_sha256")),
     ]);
+    let overrides = overrides(reader, |changed| Some(check(changed)?.0));
     let check = Check {
         name: name?,
         probe: probe?,
@@ -263,6 +267,7 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, BTreeMap<Part
         service_hours: service_hours(reader),
         severity: reader.choice("severity", &Severity::WORDS),
         owner: reader.string("owner"),
+        overrides,
         every,
         timeout,
         fail_after: reader.number("fail_after").unwrap_or(if of_alert { 1 } else { 2 }),

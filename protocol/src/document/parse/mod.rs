@@ -23,6 +23,7 @@ mod maintenance;
 mod mesh_settings;
 mod notification_policy;
 mod notifier;
+mod overrides;
 mod params;
 pub mod part;
 mod plugin;

@@ -5,7 +5,7 @@
 
 use super::{
     selector::condition,
-    table::{decimal_text, hundredths, is_valid, number},
+    table::{check_table, decimal_text, hundredths, is_valid, number},
 };
 use crate::{
     document::{
@@ -89,6 +89,27 @@ impl<'a, 'r> Reader<'a, 'r> {
     pub(super) fn complain(&mut self, key: &str, message: &str, hint: Option<&str>) {
         let message = format!("{}: {message}", self.title);
         self.report.add(self.offset_of(key), Some(key), message, hint.map(str::to_owned));
+    }
+
+    /// Whether the file has a problem so far.
+    pub(super) fn has_problems(&self) -> bool {
+        !self.report.is_empty()
+    }
+
+    /// The keys and values as they are written, and their description.
+    pub(super) const fn raw(&self) -> (&'a DeTable<'a>, &'static Table) {
+        (self.table.entries, self.schema)
+    }
+
+    /// Validates a table that was derived from this one. Its problems are reported under this title.
+    pub(super) fn derived<'d>(
+        &mut self,
+        entries: &'d DeTable<'d>,
+        schema: &'static Table,
+    ) -> Reader<'d, '_> {
+        let table = TomlTable { entries, offset: self.offset() };
+        check_table(schema, table, &self.title, self.report);
+        Reader::new(schema, table, self.title.clone(), self.report)
     }
 
     fn key(&self, name: &str) -> &'static Key {

@@ -1,0 +1,79 @@
+//! Overrides change single values of a check for a group of hosts.
+
+use crate::common::{
+    WEB,
+    calls::{messages, notifier},
+    card,
+    driver::Driver,
+};
+use protocol::{
+    document::{Check, Document, bundle::Source, parse::parse},
+    types::verdict::Verdict,
+};
+
+fn check(lines: &str) -> Result<Check, String> {
+    let source = Source { file: "f".to_owned(), text: format!("[[check]]\nname = 'c'\n{lines}") };
+    let mut parsed = parse(&source).map_err(|problems| problems.to_string())?;
+    let Document::Check(check) = parsed.remove(0).document else { panic!("a check") };
+    Ok(check)
+}
+
+/// Hosts 1, 2 and 3 are in the zones b, c and a.
+fn in_zones(zones: &[&str], values: &str) -> String {
+    format!("\n[[check.override]]\nwhere = {{ zone = {zones:?} }}\nset = {{ {values} }}")
+}
+
+#[test]
+fn override_acts_as_if_its_values_were_written_in_the_check() {
+    for (original, values, expected) in [
+        ("tcp = 'a:1'", "every = '1h'", "tcp = 'a:1'\nevery = '1h'"),
+        ("memory = { warn = 5, fail = 6 }", "memory.fail = 7", "memory = { warn = 5, fail = 7 }"),
+        ("disk = '/'", "disk.fail = 97", "disk = { path = '/', fail = 97 }"),
+        ("icmp = '::1'", "icmp.count = 3", "icmp = '::1'"),
+        ("smart = '/dev/sda'", "smart.type = 'auto'", "smart = '/dev/sda'"),
+        ("command = ['a', 'b']", "command = ['c']", "command = ['c']"),
+        (
+            "plugin = '/p'\nsettings.a = { b = 1, c = 2 }",
+            "settings.a.c = 3",
+            "plugin = '/p'\nsettings.a = { b = 1, c = 3 }",
+        ),
+    ] {
+        let found = check(&(original.to_owned() + &in_zones(&["b"], values))).unwrap();
+        assert_eq!(found.for_host(&card(1).labels), &check(expected).unwrap());
+        assert_eq!(found.for_host(&card(2).labels), &found);
+        assert_eq!(Check { overrides: Vec::new(), ..found }, check(original).unwrap());
+    }
+}
+
+#[test]
+fn invalid_override_is_reported_once() {
+    for (original, values, expected) in [
+        ("tcp = 'a:1'", "evry = '1s'", r#"f:6: check "c", override 1: unknown key "evry""#),
+        ("tcp = 'a:1'", "name = 'd'", r#""name" cannot be overridden"#),
+        ("tcp = 'a:1'", "where = {}", r#""where" cannot be overridden"#),
+        ("tcp = 'a:1'", "override = []", r#""override" cannot be overridden"#),
+        ("tcp = 'a:1'", "disk = '/'", "cannot be combined"),
+        ("memory.fail = 50", "memory.warn = 60", r#""warn" must not be more than "fail""#),
+        ("alert.a = 'b'", "alert.a = 'c'", "can only override"),
+        ("job = 'j'", "owner = 'o'", "no host runs this check"),
+        ("icmp = 'a:1'", "owner = 'o'", r#"f:3: check "c": "icmp" must be a host name"#),
+    ] {
+        let error = check(&(original.to_owned() + &in_zones(&["b"], values))).unwrap_err();
+        assert!(error.contains(expected) && error.lines().count() == 1, "{error}");
+    }
+}
+
+#[test]
+fn first_matching_override_decides_and_each_owner_gets_a_message() {
+    let overrides = in_zones(&["b"], "owner = 'anna'") + &in_zones(&["b", "c"], "owner = 'ben'");
+    let text = format!("{WEB}owner = 'carl'{overrides}\n{}", notifier("ops", ""));
+    let mut driver = Driver::with(3, &text);
+    (1..=3).for_each(|n| driver.host(n).verdict = Verdict::Fail);
+    driver.until("three messages", |driver| messages(driver).len() == 3);
+    let mut owners: Vec<_> = messages(&driver)
+        .iter()
+        .map(|one| format!("{} {}", one.peer, one.facts["owner"]))
+        .collect();
+    owners.sort();
+    assert_eq!(owners, ["web-1 anna", "web-2 ben", "web-3 carl"]);
+}
