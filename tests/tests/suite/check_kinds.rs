@@ -3,7 +3,14 @@
 use anyhow::Result;
 use serde_json::{Value, json};
 use std::{fs, os::unix::fs::PermissionsExt};
-use tests::{Host, Mesh, until};
+use tests::{
+    Host, Lab, Mesh,
+    lab::{
+        bed::{feed, run},
+        ready,
+    },
+    until,
+};
 
 /// Runs a check once, and returns its verdict and its summary.
 fn result(host: &Host, check: &str) -> Result<String> {
@@ -67,4 +74,46 @@ flapping = false
         })?;
     }
     mesh.incident(0, "the drive is reported", |one| one["trigger"]["check"] == "drive").map(drop)
+}
+
+#[test]
+#[ignore = "needs root and Debian packages"]
+fn icmp_check_counts_replies_with_raw_and_unprivileged_sockets() -> Result<()> {
+    if !ready(&[]) {
+        return Ok(());
+    }
+    let lab = Lab::sized(1)?;
+    let (space, hub) = (lab.bed.host(0), lab.bed.hub_address());
+    lab.apply(&format!(
+        r#"check = [
+    {{ name = "hub", icmp = "{hub}", every = "200ms" }},
+    {{ name = "v6", icmp = "::1" }},
+    {{ name = "lossy", icmp = {{ host = "127.0.0.2", count = 2 }}, timeout = "1s" }},
+    {{ name = "mute", icmp = "127.0.0.1", timeout = "500ms" }},
+]"#
+    ))?;
+    let firewall = |rules: &str| {
+        let table = format!(
+            "table ip ping {{\nchain out {{\ntype filter hook output priority 0\n{rules}\n}}\n}}\n"
+        );
+        feed("ip", &["netns", "exec", &space, "nft", "-f", "-"], &table)
+    };
+    let expect = |check: &str, words: &str| {
+        until(words, || result(&lab[0], check).ok()?.starts_with(words).then_some(()))
+    };
+    // On loopback, a raw socket also receives its own requests. They must not count as replies.
+    firewall("ip saddr 127.0.0.1 icmp type echo-reply drop")?;
+    firewall("ip saddr 127.0.0.2 icmp type echo-reply numgen inc mod 2 == 0 drop")?;
+    let has_v6 = run("ip", &["-n", &space, "address"])?.contains("::1/128");
+    for groups in ["1 0", "0 0"] {
+        lab.bed.inside(&space, || fs::write("/proc/sys/net/ipv4/ping_group_range", groups))??;
+        expect("hub", &format!("pass: {hub} answered 3 of 3 pings"))?;
+        expect("lossy", "warn: 127.0.0.2 answered 1 of 2 pings")?;
+        expect("mute", "fail: 127.0.0.1 answered 0 of 3 pings")?;
+        if has_v6 {
+            expect("v6", "pass: ::1 answered 3 of 3 pings")?;
+        }
+    }
+    firewall(&format!("ip daddr {hub} drop"))?;
+    lab.incident(0, "the hub is reported", |one| one["trigger"]["check"] == "hub").map(drop)
 }
