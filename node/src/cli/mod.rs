@@ -174,7 +174,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         },
         Command::Check { command } => match command {
             CheckCommand::List(shown) => {
-                let columns = "name kind every where here revision";
+                let columns = "name kind every where here overridden_for owner revision";
                 session.list(Query::Checks, shown, columns, "no checks")?;
             }
             CheckCommand::Run { name, output } => return checks::run(session, name, output),
