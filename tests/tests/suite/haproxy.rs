@@ -70,7 +70,7 @@ fn queue_of_a_hanging_server_is_emptied() -> Result<()> {
     assert_eq!(attempts[0]["worker"], "h1");
     assert_eq!(attempts[0]["outcome"], "succeeded", "{incident:#}");
     let summary = incident["trigger"]["summary"].as_str().unwrap_or_default();
-    assert!(summary.starts_with("CRITICAL: ") && summary.contains(" requests wait"), "{summary}");
+    assert!(summary.ends_with(" requests wait"), "{summary}");
 
     // The evidence has the statistics from before the repair.
     let bundle = evidence(&mesh[0], &incident)?;
@@ -90,44 +90,12 @@ fn queue_of_a_hanging_server_is_emptied() -> Result<()> {
     Ok(())
 }
 
-/// The check, and the runbook with an operator's usual steps.
+/// The shipped example, with the socket and the limits of this test.
 fn documents(proxy: &Proxy) -> String {
-    let (check, ask) = (proxy.folder.join("check_queue"), proxy.folder.join("ask"));
-    let (check, ask) = (check.display(), ask.display());
-    format!(
-        r#"
-[[check]]
-name    = "queue"
-every   = "500ms"
-timeout = "5s"
-command = ["/bin/sh", "{check}", "{QUEUE_MAX}"]
-where   = {{ role = "proxy" }}
-
-[[runbook]]
-name     = "empty-the-queue"
-on       = {{ check = "queue" }}
-cooldown = "0s"
-
-[[runbook.evidence]]
-run     = "sh {ask} show info"
-timeout = "5s"
-
-[[runbook.evidence]]
-run     = "sh {ask} show stat"
-timeout = "5s"
-
-[[runbook.step]]
-name    = "let the spare server in"
-run     = '''
-set -e
-sh {ask} set server app/s1 state maint
-sh {ask} set server app/s2 state ready
-sh {ask} shutdown sessions server app/s1
-'''
-timeout = "10s"
-settle  = "10s"
-"#
-    )
+    include_str!("../../../node/documents/haproxy-queue.toml")
+        .replace("/run/haproxy/admin.sock", &proxy.folder.join("stats.sock").to_string_lossy())
+        .replace("every   = \"10s\"", "every = \"500ms\"")
+        .replace("-le 100", &format!("-le {QUEUE_MAX}"))
 }
 
 /// HAProxy with two servers. The second one is a spare.
@@ -172,23 +140,6 @@ backend app
         std::fs::write(folder.join("haproxy.cfg"), configuration)?;
         let ask = format!("echo \"$*\" | {socat} -t 5 - UNIX-CONNECT:{socket}\n");
         std::fs::write(folder.join("ask"), ask)?;
-        let ask = folder.join("ask");
-        let check = format!(
-            r#"waiting=$(sh {} show stat | awk -F, '
-    NR == 1 {{ for (i = 1; i <= NF; i++) if ($i == "qcur") column = i }}
-    $1 == "app" && $2 == "BACKEND" {{ print $column }}')
-case $waiting in
-    "" | *[!0-9]*) echo "UNKNOWN: HAProxy does not say how many wait"; exit 3 ;;
-esac
-if [ "$waiting" -gt "$1" ]; then
-    echo "CRITICAL: $waiting requests wait, more than $1"
-    exit 2
-fi
-echo "OK: $waiting requests wait"
-"#,
-            ask.display()
-        );
-        std::fs::write(folder.join("check_queue"), check)?;
         let log = std::fs::File::create(folder.join("haproxy.log"))?;
         let process = Command::new(haproxy)
             .args(["-db", "-f"])

@@ -1,8 +1,11 @@
 //! Plugins and built-in checks in a real mesh: findings, repairs and trial runs.
 
 use serde_json::json;
-use std::fs;
-use tests::{Mesh, until};
+use std::{
+    fs,
+    time::{Duration, SystemTime},
+};
+use tests::{Hook, Mesh, parts::program, until};
 
 const DOCUMENTS: &str = r#"
 [[check]]
@@ -96,4 +99,38 @@ fn plugin_detects_and_repairs_a_failure_and_can_be_tried_out() {
 
     let (code, shown) = mesh[0].fails(&["check", "run", "after-flag"]).unwrap();
     assert_eq!(code, 7, "{shown}");
+}
+
+/// Both hosts see the same file. It is too old only with the settings of the override.
+#[test]
+#[ignore = "needs python3"]
+fn stuck_files_example_uses_its_override_severity_and_owner() -> anyhow::Result<()> {
+    if program("python3", "python3").is_none() {
+        return Ok(());
+    }
+    let (hook, mesh) = (Hook::listen()?, Mesh::of(&["role=mail", "role=mail,queue=express"])?);
+    let folder = mesh.folder();
+    fs::create_dir(folder.join("app"))?;
+    let earlier = SystemTime::now() - Duration::from_secs(120);
+    fs::File::create(folder.join("app/letter"))?.set_modified(earlier)?;
+    let example = include_str!("../../../node/documents/stuck-files.toml")
+        .replace("/usr/local/lib/hearten", concat!(env!("CARGO_MANIFEST_DIR"), "/../node/plugins"))
+        .replace("/var/spool", &folder.to_string_lossy())
+        .replace("\"1m\"", "\"500ms\"")
+        // A failing check is critical by default, so that would prove nothing.
+        .replace("\"critical\"", "\"info\"");
+    let notifier = "[[notifier]]\nname = 'chat'\nkind = 'webhook'\nrepairs = true";
+    mesh.apply(&format!("{example}{notifier}\nurl = '{}'", hook.url()))?;
+
+    let incident = mesh.incident(1, "the file is moved", |one| one["state"] == "resolved")?;
+    assert!(folder.join("app.stuck/letter").exists());
+    let message = until("the repair is reported", || hook.taken().first().cloned())?;
+    for one in [incident, message] {
+        let found = json!([one["host"], one["severity"], one["owner"]]);
+        assert_eq!(found, json!(["h2", "info", "mail-team"]));
+    }
+    assert_eq!(mesh.incidents(1)?.len(), 1);
+    let listed = mesh[1].ok(&["check", "list"])?;
+    assert!(listed.contains("queue=express") && listed.contains("mail-team"), "{listed}");
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use tests::{Desk, Hook, Mesh, until};
 
-/// The shipped disk replacement runbook, with the same keys but other addresses and times.
+/// The steps of the shipped disk replacement, with HTTP requests instead of programs.
 const REPLACE: &str = r#"
 [[check]]
 name    = "disk-healthy"
