@@ -32,6 +32,7 @@ mod fencing;
 mod floods;
 mod forged_log;
 mod full_disk;
+mod gotel_pages;
 mod guarded;
 mod haproxy;
 mod healing;
