@@ -9,7 +9,7 @@ use crate::{
     document::{Document, ladder::is_made_of, parse::parse, signatures::Endorsed},
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
-    types::{operators::Trust, refusal::Refusal},
+    types::{id::PeerId, operators::Trust, refusal::Refusal},
 };
 use std::collections::BTreeSet;
 
@@ -90,7 +90,12 @@ impl AgentContext {
     /// Whether exactly this document is valid now. This host has verified that enough operators
     /// signed it, and that they did not remove or replace it later.
     pub(crate) fn is_authorised(&self, document: &Document) -> bool {
-        let current = self.authorised.get(&self.ledger.revision_for(self.card.id));
+        self.is_authorised_for(self.card.id, document)
+    }
+
+    /// Like [`Self::is_authorised`], for a host that may have another revision because of a canary.
+    pub(crate) fn is_authorised_for(&self, host: PeerId, document: &Document) -> bool {
+        let current = self.authorised.get(&self.ledger.revision_for(host));
         current.is_some_and(|documents| documents.contains(document))
     }
 

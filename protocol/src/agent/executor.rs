@@ -373,16 +373,14 @@ impl AgentContext {
             (Part::Act, Action::Http(call)) => Ok(Work::Http(call.clone())),
             (Part::Act, Action::Heal) => {
                 let check = incident.trigger.check();
-                let check =
-                    check.and_then(|check| self.ledger.documents_for(self.card.id).check(check));
+                let check = check.and_then(|check| self.ledger.documents_for(worker).check(check));
                 let Some(check) = check else { return Err(nothing) };
                 // The `heal` phase of a plugin is a command too, so it runs only if enough
                 // operators signed the check.
                 let document = Document::Check(check.clone());
-                let signed = self.is_authorised(&document);
-                signed
-                    .then(|| Work::Heal(Box::new(check.for_host(&self.labels()).clone())))
-                    .ok_or(nothing)
+                let signed = self.is_authorised_for(worker, &document);
+                let check = check.for_host(self.facts(worker, worker)?.labels);
+                signed.then(|| Work::Heal(Box::new(check.clone()))).ok_or(nothing)
             }
             (Part::Act, Action::Fence(fence)) => {
                 let (agent, power) = (fence.agent.clone(), fence.power);

@@ -5,9 +5,18 @@ use crate::common::{
     calls::{messages, notifier},
     card,
     driver::Driver,
+    name, next_revision, operator,
 };
 use protocol::{
-    document::{Check, Document, bundle::Source, parse::parse},
+    agent::{Output, Work},
+    document::{
+        Check, Document,
+        bundle::{Canary, Source},
+        diff::difference,
+        parse::parse,
+        validate::read_bundle,
+    },
+    record::Record,
     types::verdict::Verdict,
 };
 
@@ -76,4 +85,29 @@ fn first_matching_override_decides_and_each_owner_gets_a_message() {
         .collect();
     owners.sort();
     assert_eq!(owners, ["web-1 anna", "web-2 ben", "web-3 carl"]);
+}
+
+#[test]
+fn voters_confirm_a_heal_step_with_the_override_or_the_canary_of_its_worker() {
+    const RUNBOOK: &str =
+        "[[runbook]]\nname = 'r'\non.check = 'c'\nstep = [{ name = 's', heal = true }]";
+    let documents = |more: &str| format!("{RUNBOOK}\n[[check]]\nname = 'c'\nplugin = '/p'\n{more}");
+    let overridden = Driver::with(3, &documents(&in_zones(&["c"], "every = '1s'")));
+    let mut canary = Driver::with(3, &documents(""));
+    let mut next = next_revision(&canary.ledger, &documents("every = '1s'")).bundle;
+    next.canary = Some(Canary { hosts: [name("web-2")].into(), stable: 1 });
+    let library = canary.ledger.library();
+    let after = read_bundle(&next, library.documents()).unwrap();
+    let mut valid = library.signed_list().valid;
+    valid.change(2, &difference(library.documents(), &after), next.files_hash());
+    next.valid = valid.hash();
+    canary.write(Record::DocumentsApplied { bundle: next.sign(&operator()) }).unwrap();
+    let work = Work::Heal(Box::new(check("plugin = '/p'\nevery = '1s'").unwrap()));
+    for mut driver in [overridden, canary] {
+        driver.host(2).verdict = Verdict::Fail;
+        driver.until("the step runs", |driver| {
+            driver.count(|output| matches!(output, Output::Execute(order) if order.work == work))
+                == 1
+        });
+    }
 }
