@@ -1,7 +1,7 @@
 //! Overrides change single values of a check for a group of hosts.
 
 use crate::common::{
-    WEB,
+    WEB, bundle,
     calls::{messages, notifier},
     card,
     driver::Driver,
@@ -37,7 +37,11 @@ fn override_acts_as_if_its_values_were_written_in_the_check() {
     for (original, values, expected) in [
         ("tcp = 'a:1'", "every = '1h'", "tcp = 'a:1'\nevery = '1h'"),
         ("memory = { warn = 5, fail = 6 }", "memory.fail = 7", "memory = { warn = 5, fail = 7 }"),
-        ("disk = '/'", "disk.fail = 97", "disk = { path = '/', fail = 97 }"),
+        (
+            "disk = '/'",
+            "disk = { warn = 9, fail = 97 }",
+            "disk = { path = '/', warn = 9, fail = 97 }",
+        ),
         ("icmp = '::1'", "icmp.count = 3", "icmp = '::1'"),
         ("smart = '/dev/sda'", "smart.type = 'auto'", "smart = '/dev/sda'"),
         ("command = ['a', 'b']", "command = ['c']", "command = ['c']"),
@@ -63,6 +67,8 @@ fn invalid_override_is_reported_once() {
         ("tcp = 'a:1'", "override = []", r#""override" cannot be overridden"#),
         ("tcp = 'a:1'", "disk = '/'", "cannot be combined"),
         ("memory.fail = 50", "memory.warn = 60", r#""warn" must not be more than "fail""#),
+        ("disk = '/'", "disk.warn = 85", "turns off the default"),
+        ("mesh = 'clock'", "fail = '9s'", "turns off the default"),
         ("alert.a = 'b'", "alert.a = 'c'", "can only override"),
         ("job = 'j'", "owner = 'o'", "no host runs this check"),
         ("icmp = 'a:1'", "owner = 'o'", r#"f:3: check "c": "icmp" must be a host name"#),
@@ -110,4 +116,13 @@ fn voters_confirm_a_heal_step_with_the_override_or_the_canary_of_its_worker() {
                 == 1
         });
     }
+}
+
+#[test]
+fn overrides_count_toward_the_size_of_a_bundle() {
+    let rest = format!("command = '{}'{}", "x".repeat(60_000), in_zones(&["b"], "").repeat(16));
+    let checks = [1, 2, 3, 4, 5].map(|n| format!("[[check]]\nname = 'c{n}'\n{rest}\n"));
+    let read = |text: &str| read_bundle(&bundle(1, text), &Default::default()).map(drop);
+    assert!(read(&checks[0]).is_ok());
+    assert!(read(&checks.concat()).unwrap_err().to_string().contains("with their overrides"));
 }

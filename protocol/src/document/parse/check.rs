@@ -259,7 +259,7 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(Check, BTreeMap<Part
         (Part::Aggregate, reader.offset_of("aggregate")),
         (Part::Uuid, reader.offset_of("uuid_sha256")),
     ]);
-    let overrides = overrides(reader, |changed| Some(check(changed)?.0));
+    let overrides = overrides(reader, probe.as_ref(), |changed| Some(check(changed)?.0));
     let check = Check {
         name: name?,
         probe: probe?,

@@ -5,7 +5,7 @@
 
 use super::reader::Reader;
 use crate::document::{
-    Check,
+    Check, MeshProbe, Probe, Thresholds,
     check::Override,
     problem::quoted,
     schema::{Table, Value, table},
@@ -31,6 +31,7 @@ table! {
 /// Reads the overrides of a check. `read` reads the check that results from one of them.
 pub(super) fn overrides(
     check: &mut Reader<'_, '_>,
+    probe: Option<&Probe>,
     read: fn(&mut Reader<'_, '_>) -> Option<Check>,
 ) -> Vec<Override> {
     if check.has("override") && (check.has("job") || check.has("aggregate")) {
@@ -60,9 +61,46 @@ pub(super) fn overrides(
         merged.remove("override");
         merge(&mut merged, values, Some(schema));
         let check = read(&mut reader.derived(&merged, schema))?;
+        if probe.is_some_and(|probe| threshold_count(&check.probe) < threshold_count(probe)) {
+            let hint =
+                "write the thresholds for both the warning and the failure, here or in the check";
+            reader.complain(
+                "set",
+                "a single threshold turns off the default of the other one",
+                Some(hint),
+            );
+        }
         Some(Override { selector: reader.selector("where"), check })
     });
     all.into_iter().flatten().collect()
+}
+
+/// Counts the thresholds whose defaults apply only if neither of a pair is written.
+fn threshold_count(probe: &Probe) -> usize {
+    let count = |pair: &Thresholds| pair.warn.iter().chain(&pair.fail).count();
+    match probe {
+        Probe::Disk(disk) => count(&disk.used) + count(&disk.inodes),
+        Probe::Load(load) => count(&load.per_cpu_hundredths),
+        Probe::Icmp(icmp) => usize::from(icmp.loss_percent.warn.is_some()),
+        Probe::Memory(pair) | Probe::Mesh(MeshProbe::Disk(pair) | MeshProbe::Leader(pair)) => {
+            count(pair)
+        }
+        Probe::Mesh(MeshProbe::Voters(pair)) => usize::from(pair.fail.is_some()),
+        Probe::Mesh(MeshProbe::Clock(pair) | MeshProbe::Follower(pair)) => {
+            pair.warn.iter().chain(&pair.fail).count()
+        }
+        Probe::Command(_)
+        | Probe::Http(_)
+        | Probe::Tcp { .. }
+        | Probe::Process(_)
+        | Probe::Unit(_)
+        | Probe::File(_)
+        | Probe::Plugin(_)
+        | Probe::Aggregate(_)
+        | Probe::Alert(_)
+        | Probe::Job(_)
+        | Probe::Smart(_) => 0,
+    }
 }
 
 /// Merges tables key by key, and replaces all other values.

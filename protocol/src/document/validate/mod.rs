@@ -18,6 +18,7 @@ use super::{
     problem::{Problem, Problems, shown},
 };
 use crate::{
+    codec,
     document::{
         parse::part::Parsed,
         validate::change::{Change, Signal, near, problem, title},
@@ -69,7 +70,23 @@ pub fn parse_bundle(bundle: &Bundle) -> Result<Vec<Parsed>, Problems> {
             (Err(found), none @ None) => *none = Some(found),
         }
     }
-    problems.map_or(Ok(parsed), Err)
+    if let Some(problems) = problems {
+        return Err(problems);
+    }
+    // A short override is stored as a complete check, so it counts with that size.
+    for one in &parsed {
+        let Document::Check(check) = &one.document else { continue };
+        for copy in &check.overrides {
+            bytes = bytes.saturating_add(codec::encode(copy).len());
+            if bytes > BUNDLE_BYTES_MAX {
+                let message =
+                    format!("with their overrides the documents exceed {BUNDLE_BYTES_MAX} bytes");
+                let hint = Some("each override counts as a copy of its check".to_owned());
+                return Err(Problems::one(problem(one, None, Some("override"), message, hint)));
+            }
+        }
+    }
+    Ok(parsed)
 }
 
 /// Validates changed documents against each other and against the existing ones. Returns the
