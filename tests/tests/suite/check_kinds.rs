@@ -37,13 +37,21 @@ name     = "drive"
 smart    = {{ device = "{drive}", type = "sat", defects_fail = 50, temperature_warn = 60 }}
 every    = "200ms"
 flapping = false
+
+[[check]]
+name    = "slow"
+smart   = "{drive}"
+timeout = "100ms"
 "#
     ))?;
     let missing = result(&mesh[0], "drive")?;
     assert!(missing.starts_with("unknown") && missing.contains("smartmontools"), "{missing}");
 
     let program = folder.join("smartctl");
-    fs::write(&program, "#!/bin/sh\n[ $4 = --device=sat ] && /bin/cat $5\nexit 64\n")?;
+    fs::write(
+        &program,
+        "#!/bin/sh\n[ $4 = --device=sat ] || exec /bin/sleep 60\n/bin/cat $5\nexit 64\n",
+    )?;
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755))?;
     let passed =
         |key: &str, value: Value| json!({ "smart_status": { "passed": true }, key: value });
@@ -73,6 +81,7 @@ flapping = false
             (found.starts_with(verdict) && found.ends_with(words)).then_some(())
         })?;
     }
+    assert_eq!(result(&mesh[0], "slow")?, "unknown: timed out after 100ms");
     mesh.incident(0, "the drive is reported", |one| one["trigger"]["check"] == "drive").map(drop)
 }
 

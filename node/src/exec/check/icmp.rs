@@ -50,8 +50,8 @@ pub(super) async fn probe(probe: &IcmpProbe, timeout: Duration) -> CheckRun {
     for _ in 0..probe.count {
         match time::timeout(share, echo(&socket, types)).await {
             Ok(Ok(took)) => times.push(took),
-            Ok(Err(error)) => reason = format!(": {error}"),
-            Err(_lost) => {}
+            Ok(Err(error)) => reason = format!("; {error}"),
+            Err(_lost) => reason = format!("; no reply within {} ms", share.as_millis()),
         }
     }
     let mut run = judge(probe, &times);

@@ -1,6 +1,7 @@
 //! The `smart` check: `smartctl` asks an ATA, NVMe or SCSI drive about its health.
 //!
-//! A drive that can't be opened is `unknown`, so a mistyped path never starts a disk replacement.
+//! A drive that can't be opened or is slow is `unknown`. So neither a mistyped path nor a sleeping
+//! drive starts a disk replacement.
 
 use super::{
     OUTPUT_MAX_BYTES,
@@ -37,7 +38,7 @@ pub(super) async fn probe(
     let run = match serde_json::from_str(&ran.output) {
         Ok(report) => judge(probe, &report),
         Err(_) if ran.end == ExitReason::TimedOut => {
-            CheckRun::new(Verdict::Fail, timed_out(timeout))
+            CheckRun::new(Verdict::Unknown, timed_out(timeout))
         }
         Err(_) => {
             let hint = "install smartmontools 7.0 or newer";
