@@ -4,7 +4,9 @@
 //! lock, so two repairs can't wait for each other's locks.
 
 use super::{Ledger, incident::Incident};
-use crate::types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::Timestamp};
+use crate::types::{
+    id::Name, incident_state::IncidentState, outcome::Part, refusal::Refusal, time::Timestamp,
+};
 
 impl Incident {
     pub(super) fn lock(&self) -> Option<&Name> {
@@ -19,7 +21,14 @@ pub(super) fn is_free(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Re
     let begun = ledger
         .open_incidents()
         .filter(|other| !other.attempts.is_empty() && other.state != IncidentState::HandedOver);
-    let mut repairs = ledger.incidents.under_repair(at).chain(begun);
+    // A holder whose host fell silent between two steps can't continue until that host is back.
+    let is_rescued = |other: &Incident| {
+        incident.trigger.is_silence()
+            && other.peer == incident.peer
+            && other.in_flight().is_none()
+            && other.next_part == Part::Act
+    };
+    let mut repairs = ledger.incidents.under_repair(at).chain(begun).filter(|one| !is_rescued(one));
     match repairs.find(|other| other.id != incident.id && other.lock() == Some(lock)) {
         Some(holder) => Err(Refusal::Locked {
             lock: lock.clone(),

@@ -4,11 +4,11 @@ use crate::common::{
     Mesh, WEB,
     calls::{messages, notifier},
     driver::{Driver, Effect},
-    id, name,
+    id, name, silent,
 };
 use protocol::{
     ledger::outcome,
-    record::{Record, operator_command::Action},
+    record::{ProbeResult, Record, operator_command::Action},
     types::{id::IncidentId, outcome::Outcome},
 };
 
@@ -140,4 +140,28 @@ fn lock_is_shared_by_name_and_held_until_no_attempt_can_act() {
     assert_eq!(mesh.assign_refused(incidents[1], 2).word(), "locked");
     close(&mut mesh, same);
     mesh.assign(incidents[1], 2);
+}
+
+#[test]
+fn corrected_runbook_replaces_the_old_one_and_starts_with_one_host() {
+    let (mut mesh, incidents) = broken(6, CANARY);
+    assert_eq!(batches(&mut mesh), [1, 2]);
+    mesh.documents(&documents(CANARY).replace("restart", "reload")).expect("valid");
+    let waiting = mesh.incident(incidents[5]);
+    assert_eq!((waiting.revision, waiting.next_step().expect("one").name.as_str()), (2, "reload"));
+    assert_eq!(batches(&mut mesh), [1, 2]);
+}
+
+#[test]
+fn lock_does_not_block_the_rescue_of_its_holder() {
+    let (mut mesh, incidents) = broken(3, "lock = 'db'");
+    let rescue = "[[runbook]]\nname = 'rescue'\non = { host = 'silent' }\nlock = 'db'\n\
+                  step = [{ name = 'power', by = 'neighbor', run = 'power' }]\n";
+    mesh.documents(rescue).expect("valid");
+    mesh.assign(incidents[1], 2);
+    let silence = mesh.opened(2, silent(900, &[1, 3].map(|host| (host, ProbeResult::NoAnswer))));
+    assert_eq!(mesh.assign_refused(silence, 3).word(), "locked");
+    mesh.report(incidents[1], 2, Outcome::Failed);
+    mesh.wait(5);
+    mesh.assign(silence, 3);
 }

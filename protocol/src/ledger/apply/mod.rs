@@ -93,7 +93,9 @@ impl Ledger {
             Record::PeerStarted { peer } => self.start(context, peer),
             Record::PeerStopped { peer } => self.roster.stop(context, *peer),
             Record::PeerLeft { peer } => self.roster.leave(context, *peer),
-            Record::DocumentsApplied { bundle } => self.apply_documents(context, bundle),
+            Record::DocumentsApplied { bundle } => {
+                self.apply_documents(context, bundle).inspect(|_| self.update_rollouts(context.at))
+            }
             // Only a signed order proves that an operator wants this.
             Record::Opened { trigger: Trigger::Operator { .. }, .. } => {
                 Err(Refusal::OrderNotSigned)
