@@ -53,6 +53,15 @@ fn hold_against(world: &World<'_>, expectation: &Expectation) -> Result<(), Stri
             which()
         ));
     }
+    if let Some(wanted) = expected.without_quorum {
+        let lines = found.iter().flat_map(|incident| &incident.timeline);
+        let merged = lines.filter(|line| line.fact == Fact::Merged).count();
+        if merged != wanted {
+            return Err(format!(
+                "{wanted} repairs without a quorum expected, but there are {merged}"
+            ));
+        }
+    }
     if let Some(calls) = expected.calls {
         let of_found = found.iter().flat_map(|incident| {
             let called =

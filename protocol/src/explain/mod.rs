@@ -124,7 +124,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
             step(incident, number.saturating_sub(1)),
         ),
         Fact::Merged if incident.state == IncidentState::Closed => {
-            "closed: the repair without a quorum did not help; a new incident follows if the check still fails".to_owned()
+            "closed: the check did not pass after the repair without a quorum; a new incident follows if it still fails".to_owned()
         }
         Fact::Merged => "the quorum is back, and the host has reported this repair".to_owned(),
         Fact::Restarted => "the ladder is started again from its first step".to_owned(),

@@ -9,7 +9,7 @@ use super::{
     incident::Incident, outcome::Context, repair_rules,
 };
 use crate::{
-    document::{Runbook, Step},
+    document::{By, Probe, Runbook, Step},
     fault_injection::{self, InjectedBug},
     record::{Position, Trigger, budget::BudgetRequest},
     types::{
@@ -33,7 +33,7 @@ pub struct Budget {
     /// For how long steps may start.
     pub lifetime: Duration,
     /// An expired budget reserves nothing. It is kept until the host says whether it was used.
-    pub is_expired: bool,
+    pub expired_at: Option<Timestamp>,
 }
 
 impl Budget {
@@ -69,7 +69,7 @@ impl Ledger {
 
     /// The budgets that count toward the limits.
     pub fn reserved(&self) -> impl Iterator<Item = &Budget> {
-        self.budgets().filter(|budget| !budget.is_expired)
+        self.budgets().filter(|budget| budget.expired_at.is_none())
     }
 
     pub fn budget(&self, id: IncidentId) -> Option<&Budget> {
@@ -85,9 +85,14 @@ impl Ledger {
         self.budgets.get(&(peer, check.clone()))
     }
 
-    /// Whether a repair waits until hosts return their budgets.
+    /// Whether a repair waits until hosts return their budgets. This would not help a repair that
+    /// the budgets of silent hosts block anyway.
     pub fn recalls_budgets(&self) -> bool {
-        self.open_incidents().any(|one| matches!(one.held, Some(Refusal::Reserved { .. })))
+        let is_lost = |budget: &Budget| self.incidents.is_silent(budget.incident.peer);
+        self.open_incidents().any(|one| {
+            matches!(one.held, Some(Refusal::Reserved { .. }))
+                && obstacle(self, one, self.last_at, is_lost).is_none()
+        })
     }
 
     /// The incident that a host would work on without a quorum.
@@ -100,7 +105,10 @@ impl Ledger {
     ) -> Result<Incident, Refusal> {
         let position = Position { index: id.0, ..self.position };
         let incident = self.draft(&Context { position, at, by: peer }, peer, trigger)?;
-        if incident.local_steps().next().is_none() {
+        let check = trigger.check().and_then(|check| self.documents_for(peer).check(check));
+        let needs_leader =
+            check.is_none_or(|check| matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_)));
+        if needs_leader || incident.local_steps().next().is_none() {
             return Err(Refusal::no_budget("no step may run without a quorum"));
         }
         match self.incidents.under_repair(at).find(|other| other.latest_target() == peer) {
@@ -128,7 +136,7 @@ impl Ledger {
         let incident = self.local_incident(id, peer, &trigger, at)?;
         let old = self.budget_for(peer, &request.check);
         let is_outdated = |old: &Budget| {
-            old.is_expired
+            old.expired_at.is_some()
                 || old.request.agent != request.agent
                 || (old.incident.revision, &old.incident.plan)
                     != (incident.revision, &incident.plan)
@@ -141,7 +149,7 @@ impl Ledger {
         }
         repair_rules::permit(self, &incident, at)?;
         let lifetime = self.settings().budget_lifetime;
-        Ok(Budget { incident, request: request.clone(), lifetime, is_expired: false })
+        Ok(Budget { incident, request: request.clone(), lifetime, expired_at: None })
     }
 }
 
@@ -151,28 +159,52 @@ pub(super) fn unreserved(
     incident: &Incident,
     at: Timestamp,
 ) -> Result<(), Refusal> {
-    let is_local = !ledger.incidents().contains_key(&incident.id);
-    if !is_local && fault_injection::is_active(InjectedBug::BudgetsNotCounted) {
-        return Ok(());
-    }
-    let is_on_target = |budget: &Budget| budget.incident.peer == incident.next_target();
-    let is_own = |budget: &Budget| {
-        is_local && is_on_target(budget) && incident.trigger.check() == Some(&budget.request.check)
+    let own = incident.trigger.check().and_then(|check| ledger.budget_for(incident.peer, check));
+    let found = if is_local(ledger, incident) {
+        let own = own.map(|own| own.incident.id);
+        obstacle(ledger, incident, at, |budget| Some(budget.incident.id) != own)
+    } else if incident.needs_approval().is_some()
+        || fault_injection::is_active(InjectedBug::BudgetsNotCounted)
+    {
+        // Hosts keep their budgets until a person has approved the step.
+        None
+    } else if own.is_some_and(|own| own.expired_at.is_some())
+        && incident.next_step().is_some_and(|step| step.by == By::Affected)
+    {
+        // The journal may start a cooldown, or show that this step does not help.
+        let why = "its host has not reported yet whether it repaired itself".to_owned();
+        return Err(Refusal::WrongState { incident: incident.id, why });
+    } else {
+        obstacle(ledger, incident, at, |_| true)
     };
-    let others = || ledger.reserved().filter(|budget| !is_own(budget));
-    // A host must not be repaired from two sides. But a silent host can't return its budget.
-    let needs_target = !is_local && !incident.trigger.is_silence();
-    let conflict = others().find(|budget| {
-        (needs_target && is_on_target(budget))
-            || incident.lock().is_some_and(|lock| budget.incident.lock() == Some(lock))
-    });
-    let over_limit = || {
-        let first = others().min_by_key(|budget| budget.until())?;
-        let reserved: Vec<&Incident> = others().map(|budget| &budget.incident).collect();
-        within_bounds_with(ledger, incident, at, &reserved).is_err().then_some(first)
-    };
-    conflict.or_else(over_limit).map_or(Ok(()), |budget| {
+    found.map_or(Ok(()), |budget| {
         let host = ledger.roster().name(budget.incident.peer);
         Err(Refusal::Reserved { host, until: budget.until() })
     })
+}
+
+/// A budget that keeps this repair from starting, among those that `counts` selects.
+fn obstacle<'a>(
+    ledger: &'a Ledger,
+    incident: &Incident,
+    at: Timestamp,
+    counts: impl Fn(&Budget) -> bool,
+) -> Option<&'a Budget> {
+    let budgets = || ledger.reserved().filter(|budget| counts(budget));
+    let first = budgets().min_by_key(|budget| budget.until())?;
+    // A host must not be repaired from two sides. But a silent host can't return its budget.
+    let needs_target = !is_local(ledger, incident) && !incident.trigger.is_silence();
+    let conflict = budgets().find(|budget| {
+        (needs_target && budget.incident.peer == incident.next_target())
+            || incident.lock().is_some_and(|lock| budget.incident.lock() == Some(lock))
+    });
+    conflict.or_else(|| {
+        let reserved: Vec<&Incident> = budgets().map(|budget| &budget.incident).collect();
+        within_bounds_with(ledger, incident, at, &reserved).is_err().then_some(first)
+    })
+}
+
+/// The incident of a budget is not in the log before its journal is merged.
+fn is_local(ledger: &Ledger, incident: &Incident) -> bool {
+    !ledger.incidents().contains_key(&incident.id)
 }

@@ -58,6 +58,14 @@ impl Memory {
         }
     }
 
+    /// Takes back a repair that was counted as a precaution, but never started.
+    pub(super) fn refund(&mut self, at: Timestamp, runbook: &Name, peer: PeerId) {
+        let counted = Begun { at, runbook: runbook.clone(), peer };
+        if let Some(place) = self.begun.iter().position(|begun| *begun == counted) {
+            self.begun.remove(place);
+        }
+    }
+
     /// The repairs that started within the hour before `at`, oldest first.
     pub fn begun(&self, at: Timestamp) -> impl Iterator<Item = &Begun> {
         self.begun.iter().filter(move |begun| at.since(begun.at) < HOUR)

@@ -3,11 +3,11 @@
 use crate::common::{
     Mesh, WEB, at, budget_request,
     driver::{Driver, Effect},
-    id, journal, name, ordered, trust,
+    id, journal, name, ordered, silent, trust,
 };
 use protocol::{
     agent::LocalPolicy,
-    record::{Record, operator_command::Action},
+    record::{ProbeResult, Record, operator_command::Action},
     types::{id::IncidentId, incident_state::IncidentState, outcome::Outcome},
 };
 
@@ -94,6 +94,35 @@ fn journal_is_merged_once_even_after_an_unseen_renewal_has_expired() {
     mesh.refused(2, journal(budget, 1));
     assert!(mesh.incident(used).was_repaired());
     assert_eq!(mesh.ledger.memory().begun(at(mesh.now)).count(), 1);
+}
+
+#[test]
+fn expired_budget_blocks_its_check_and_counts_until_it_is_returned_unused() {
+    let mut mesh = mesh("", "per_hour = 2");
+    let budget = grant(&mut mesh, 2, None);
+    mesh.wait(60);
+    mesh.done(1, Record::BudgetExpired { budget });
+    let incident = mesh.open(2);
+    assert!(mesh.assign_refused(incident, 2).to_string().contains("has not reported yet"));
+    mesh.done(2, Record::BudgetReturned { budget, journal: None });
+    mesh.assign(incident, 2);
+    grant(&mut mesh, 3, None);
+}
+
+#[test]
+fn budgets_are_not_recalled_if_that_cannot_help() {
+    let mut mesh = mesh("", "at_once_per_zone = 1");
+    grant(&mut mesh, 2, None);
+    let incident = mesh.open(5);
+    let refusal = mesh.assign_refused(incident, 5);
+    mesh.done(1, Record::Held { incident, refusal });
+    assert!(mesh.ledger.recalls_budgets());
+    mesh.opened(2, silent(900, &[1, 3, 4].map(|host| (host, ProbeResult::NoAnswer))));
+    assert!(!mesh.ledger.recalls_budgets());
+
+    mesh.documents(&documents("mode = 'ask'", "at_once_per_zone = 1")).expect("valid");
+    let incident = mesh.open(8);
+    assert_eq!(mesh.assign_refused(incident, 8).word(), "awaiting-approval");
 }
 
 #[test]

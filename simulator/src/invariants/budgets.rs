@@ -37,7 +37,7 @@ impl Invariant for Budgets {
         }
         for ((id, _), host) in world.executions().filter(|(key, _)| self.executed.contains_key(key))
         {
-            if ledger.budget(id).is_none_or(|budget| budget.is_expired) {
+            if ledger.budget(id).is_none_or(|budget| budget.expired_at.is_some()) {
                 return Err(format!(
                     "{} still uses budget {id}, which has ended",
                     world.name(host)

@@ -199,6 +199,8 @@ pub(crate) struct Expect {
     pub(crate) count: Option<usize>,
     /// How many calls about these incidents were delivered. Repetitions count once.
     pub(crate) calls: Option<usize>,
+    /// How many of these incidents ran without a quorum.
+    pub(crate) without_quorum: Option<usize>,
 }
 
 /// A duration such as `"90s"`.

@@ -21,7 +21,7 @@ impl AgentContext {
             "the agent has restarted"
         } else if budget.incident.revision != self.ledger.revision_for(self.card.id) {
             "the documents have changed"
-        } else if budget.is_expired
+        } else if budget.expired_at.is_some()
             || now.mono.saturating_sub(budget.request.asked_at) >= budget.lifetime
             || self.clock.now(now).since(budget.incident.opened_at) >= budget.lifetime
         {
@@ -56,6 +56,10 @@ impl Agent {
         }) else {
             return Ok(None);
         };
+        // A forged snapshot could bring back a budget that was returned.
+        if budget.ids().any(|id| self.worker.started.contains(&(id, 1))) {
+            return Err(Refusal::no_budget("it was already used"));
+        }
         let trigger = Trigger::Check {
             check: budget.request.check.clone(),
             verdict: state.verdict,

@@ -36,7 +36,12 @@ impl Agent {
             }
             phase = next;
         }
-        self.spend(incident.id, &incident.trigger);
+        if self.worker.reports.contains_key(&(incident.id, 1)) {
+            self.spend(incident.id, &incident.trigger);
+        } else {
+            // No step has started, so the budget is still good for the next failure.
+            self.worker.drop_evidence(incident.id);
+        }
     }
 
     fn begin_repair(&self, now: Now, out: &mut Vec<Output>) -> Option<Repair> {

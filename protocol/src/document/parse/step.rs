@@ -209,7 +209,8 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
 /// Without a quorum, a host can only run a command once and look at its check.
 fn check_local(reader: &mut Reader<'_, '_>, by: By, effect: Effect) {
     let mut keys =
-        ["http", "approve", "reboot", "undo", "verify", "retries", "every", "needs"].into_iter();
+        ["http", "approve", "reboot", "undo", "verify", "retries", "every", "needs", "on_unknown"]
+            .into_iter();
     let problem = if by != By::Affected {
         "must run on the affected host".to_owned()
     } else if effect != Effect::Idempotent {

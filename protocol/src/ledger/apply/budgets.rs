@@ -22,17 +22,19 @@ impl Ledger {
         let id = IncidentId(context.position.index);
         let budget = self.grantable(id, context.by, request, context.at)?;
         // A host that was removed never sends its journal.
-        self.budgets
-            .retain(|(peer, _), old| !old.is_expired || self.roster.member(*peer).is_some());
+        self.budgets.retain(|(peer, _), old| {
+            old.expired_at.is_none() || self.roster.member(*peer).is_some()
+        });
         self.budgets.insert((context.by, request.check.clone()), budget);
         Ok(Effect::Done)
     }
 
     pub(super) fn expire_budget(&mut self, context: &Context, id: IncidentId) -> Outcome {
         let found = self.budgets.values_mut().find(|budget| budget.incident.id == id);
-        let due = found.filter(|budget| !budget.is_expired && context.at >= budget.until());
+        let due =
+            found.filter(|budget| budget.expired_at.is_none() && context.at >= budget.until());
         let budget = due.ok_or_else(|| Refusal::no_budget("none with this ID is due to expire"))?;
-        budget.is_expired = true;
+        budget.expired_at = Some(context.at);
         // It may have been used, so it still counts toward the repairs per hour.
         if let Some(plan) = &budget.incident.plan {
             self.incidents.memory.begin(context.at, &plan.name, budget.incident.peer);
@@ -54,10 +56,14 @@ impl Ledger {
         }
         let check = budget.request.check;
         self.budgets.remove(&(context.by, check.clone()));
-        let Some(journal) = journal else { return Ok(Effect::Done) };
-        if let Some(plan) = budget.incident.plan.as_ref().filter(|_| !budget.is_expired) {
-            self.incidents.memory.begin(context.at, &plan.name, context.by);
+        if let Some(plan) = &budget.incident.plan {
+            match (journal, budget.expired_at) {
+                (Some(_), None) => self.incidents.memory.begin(context.at, &plan.name, context.by),
+                (None, Some(at)) => self.incidents.memory.refund(at, &plan.name, context.by),
+                (Some(_), Some(_)) | (None, None) => {}
+            }
         }
+        let Some(journal) = journal else { return Ok(Effect::Done) };
         let since = journal.since.max(budget.incident.opened_at).min(context.at);
         let (verdict, summary) = (journal.verdict, journal.summary.clone());
         let incident = Incident {
