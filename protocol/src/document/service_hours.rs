@@ -1,7 +1,7 @@
 //! Service hours: the times at which a service or a job is expected to work.
 //!
 //! They follow local time. Like maintenance, they use the time zones that are built into this
-//! program, so all hosts get the same result.
+//! program, so all hosts with the same release get the same result.
 
 use super::maintenance::{read_zone, wall_clock};
 use crate::types::{schedule::systemd_calendar::Calendar, time::Timestamp};

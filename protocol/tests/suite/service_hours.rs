@@ -15,7 +15,7 @@ use protocol::{
     explain::why_not::Reason,
     types::{
         incident_state::IncidentState,
-        job::{Due, Signal},
+        job::{Due, Health, Signal},
         time::Timestamp,
         verdict::Verdict,
     },
@@ -180,4 +180,35 @@ fn breaks_and_metrics_after_hours_are_not_learned() {
     }
     let intervals: Vec<u64> = job(&driver).rhythm.recent().map(|one| one.as_secs()).collect();
     assert_eq!((intervals, job(&driver).metric_values()), (vec![300, 300], Some(4)));
+}
+
+#[test]
+fn daily_job_keeps_its_time_after_a_day_off() {
+    let mut driver =
+        declared("period = '1d'\nservice_hours = { times = ['Mon..Thu 00:00-08:00'] }");
+    wait_until(&mut driver, 0, 30);
+    ping(&mut driver, "work", Signal::Success);
+    assert_eq!(deadline(&driver), "1970-01-05T01:30:00.000Z");
+}
+
+#[test]
+fn job_that_only_calls_after_hours_still_learns_a_deadline() {
+    let mut driver = declared(&format!("{HOURS}learned = 'arrivals'"));
+    for minute in 1..12 {
+        wait_until(&mut driver, 0, minute);
+        ping(&mut driver, "work", Signal::Success);
+    }
+    assert!(deadline(&driver).starts_with("1970-01-01T01:0"), "{}", deadline(&driver));
+}
+
+#[test]
+fn unusual_metric_does_not_recover_because_the_hours_end() {
+    let mut driver = declared("service_hours = { times = ['00:00-00:10'] }");
+    for _ in 0..120 {
+        metric(&mut driver, 42.0, 0);
+    }
+    assert_eq!(metric(&mut driver, 0.0, 0), Health::Critical);
+    wait_until(&mut driver, 0, 11);
+    let verdicts = [0.0, 42.0, 0.0].map(|value| metric(&mut driver, value, 0));
+    assert_eq!(verdicts, [Health::Critical, Health::Ok, Health::Ok]);
 }

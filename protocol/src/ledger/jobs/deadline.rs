@@ -16,6 +16,8 @@ const EARLY_MAX: Duration = Duration::from_secs(60);
 /// How many breaks in the service hours a job with a calendar schedule can skip.
 const BREAKS_MAX: usize = 32;
 
+const DAY: Duration = Duration::from_secs(86_400);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Deadline {
     pub at: Timestamp,
@@ -97,7 +99,14 @@ impl Job {
         if matches!(due, Due::Every(_) | Due::Learned) {
             // A job that was silent from one break to another is missed, such as a nightly one.
             let same_break = self.closed_until(self.waits_from).is_none_or(|first| first == opens);
-            return same_break.then(|| opens.plus(expected.since(self.waits_from)));
+            let interval = expected.since(self.waits_from);
+            let mut next = opens.plus(interval);
+            if matches!(due, Due::Every(_)) && interval >= DAY {
+                // A daily or weekly job keeps its time of day.
+                let skipped = opens.since(expected).as_millis().div_ceil(interval.as_millis());
+                next = expected.plus(interval.saturating_mul(u32::try_from(skipped).ok()?));
+            }
+            return same_break.then_some(next);
         }
         for _ in 0..BREAKS_MAX {
             let run = due.after(Timestamp::from_millis(opens.millis() - 1))?;

@@ -200,8 +200,9 @@ impl Job {
     }
 
     fn learn(&mut self, at: Timestamp, ttl: Option<i64>) {
-        if !self.was_in_service_until(at) {
-            self.learn_nothing();
+        let has_break = !self.was_in_service_until(at);
+        if has_break {
+            self.rhythm.skip_interval();
         }
         if self.rules.regular {
             self.rhythm.observe(at);
@@ -211,7 +212,9 @@ impl Job {
         let allowed = self
             .expected(by)
             .is_some_and(|expected| at > expected && self.snoozed_until > expected);
-        let teaches = !(self.skip_learning || self.paused || allowed);
+        // Every interval of a daily job has a break, but the job still needs a deadline.
+        let skips_break = has_break && self.expected(by).is_some();
+        let teaches = !(self.skip_learning || skips_break || self.paused || allowed);
         self.skip_learning = false;
         if let Some(learned) = &mut self.learned {
             learned.hear(at, ttl, teaches);

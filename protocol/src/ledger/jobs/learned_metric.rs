@@ -52,12 +52,18 @@ impl Job {
             return (point, beat.summary.clone());
         };
         point.health = Health::Ok;
-        if self.closed_until(beat.at).is_some() {
+        // The end of the service hours is no recovery, so a failing job is still judged.
+        let is_closed = self.closed_until(beat.at).is_some();
+        if is_closed && !self.trouble.as_ref().is_some_and(|trouble| trouble.kind.is_failure()) {
             return (point, beat.summary.clone());
         }
         let value = value.clamp(-VALUE_MAX, VALUE_MAX);
         let model = &mut self.metric.get_or_insert_default().0;
-        let expected = model.observe(logged_at, value, &QUESTION);
+        let expected = if is_closed {
+            model.expect(logged_at, &QUESTION)
+        } else {
+            model.observe(logged_at, value, &QUESTION)
+        };
         // The job has its own history.
         model.clear_kept();
         point.predicted = expected.map(|expected| expected.value.into());
