@@ -107,10 +107,13 @@ fn single_delays_and_elections_are_not_irregular() {
 }
 
 #[test]
-fn irregular_job_can_still_be_missed() {
+fn irregular_job_that_stops_is_reported_again() {
     let mut driver = regular();
     check_in(&mut driver, &[5; 8]);
-    wait(&mut driver, 400);
+    wait(&mut driver, 500);
+    let texts: Vec<String> = messages(&driver).into_iter().map(|message| message.text).collect();
+    let [_, ended, missed] = texts.as_slice() else { panic!("{texts:?}") };
+    assert!(ended.contains("another problem") && missed.contains("did not check in"), "{texts:?}");
     assert!(matches!(problem(&driver), Some(TroubleKind::Missed { .. })));
 }
 

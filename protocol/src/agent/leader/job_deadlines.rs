@@ -220,6 +220,9 @@ impl AgentContext {
         let well = job.trouble.as_ref().is_none_or(|trouble| !trouble.lasts_since(since));
         well.then(|| match job.last {
             _ if job.paused => format!("job \"{name}\" pauses"),
+            _ if job.trouble.is_some() && job.rhythm.is_irregular() => {
+                format!("job \"{name}\" has another problem now, which is a new incident")
+            }
             Some(last) if last >= since => format!("job \"{name}\" checked in at {last}"),
             _ if job.snoozed_until > since => {
                 format!("job \"{name}\" is snoozed until {}", job.snoozed_until)

@@ -60,6 +60,11 @@ impl TroubleKind {
 
 impl Job {
     pub(super) fn fall_into(&mut self, kind: TroubleKind, at: Timestamp) {
+        // People may have accepted irregular check-ins, so anything worse is a new problem.
+        let milder = self
+            .trouble
+            .take_if(|one| one.kind == TroubleKind::Irregular && one.began == one.since);
+        let at = milder.map_or(at, |milder| at.max(milder.since.plus(Duration::from_millis(1))));
         let Some(before) = self.trouble.take() else {
             let (told, closed) = (BTreeSet::new(), BTreeSet::new());
             let (since, began, unbroken_since) = (at, at, at);
