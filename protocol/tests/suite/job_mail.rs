@@ -3,7 +3,7 @@
 use crate::common::{
     calls::messages,
     driver::Driver,
-    jobs::{ping, reserve},
+    jobs::{ping, reserve, wait},
     name,
 };
 use protocol::{
@@ -65,4 +65,19 @@ fn only_jobs_with_the_same_recipients_share_a_mail() {
     let sent = messages(&driver);
     let sent: Vec<_> = sent.iter().map(|one| (&*one.job_addresses, one.others.len())).collect();
     assert_eq!(sent, [(anna, 0), (ben, 0), (anna, 1)]);
+}
+
+#[test]
+fn many_different_recipients_do_not_flood_the_mail_server() {
+    let mut driver = Driver::with(1, DOCUMENTS);
+    for job in (0..60).map(|number| number.to_string()) {
+        reserve(&mut driver, &job, &format!("anna+{job}@example.com"));
+        ping(&mut driver, &job, Signal::Fail(None));
+    }
+    wait(&mut driver, 60);
+    let (plain, copied): (Vec<_>, Vec<_>) =
+        messages(&driver).into_iter().partition(|one| one.job_addresses.is_empty());
+    assert_eq!(copied.len(), 50);
+    assert_eq!(plain.iter().map(|one| 1 + one.others.len()).sum::<usize>(), 10);
+    assert!(plain.len() <= 2 && plain[0].text.contains("got no copy"), "{plain:?}");
 }

@@ -19,6 +19,10 @@ const FIRST_PAUSE: Duration = Duration::from_secs(30);
 /// before.
 pub const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
+/// The maximum number of groups with their own recipients within [`LONGEST_PAUSE`]. Requests name
+/// these recipients, and must not be able to flood the mail server.
+const WITH_COPIES_MAX: usize = 50;
+
 /// What the notifications of a group have in common: the notifier, the kind, the severity, the
 /// owner, the runbook or check, and the recipients that a job has named. A silent host without a
 /// runbook has neither a runbook nor a check.
@@ -36,11 +40,26 @@ struct Pause {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NotificationGroups {
     pauses: BTreeMap<GroupKey, Pause>,
+    /// When each group with its own recipients was last used.
+    with_copies: BTreeMap<GroupKey, Duration>,
     /// The notifications in each message that was sent, by the first of them.
     messages: BTreeMap<(IncidentId, u32), Vec<(IncidentId, u32)>>,
 }
 
 impl NotificationGroups {
+    /// Removes the recipients from a key if too many groups have their own. Returns whether it did.
+    pub(super) fn limit_copies(&mut self, key: &mut GroupKey, mono: Duration) -> bool {
+        if key.4.is_empty() {
+            return false;
+        }
+        if self.with_copies.len() >= WITH_COPIES_MAX && !self.with_copies.contains_key(key) {
+            key.4.clear();
+            return true;
+        }
+        self.with_copies.insert(key.clone(), mono);
+        false
+    }
+
     /// When this notification may be sent, if it has to wait.
     pub(super) fn waits(&self, key: &GroupKey, id: IncidentId, mono: Duration) -> Option<Duration> {
         let pause = self.pauses.get(key)?;
@@ -67,6 +86,7 @@ impl NotificationGroups {
 
     /// Forgets the groups that had nothing to report since their last pause.
     pub(super) fn forget_old(&mut self, mono: Duration) {
+        self.with_copies.retain(|_, used| mono < *used + LONGEST_PAUSE);
         self.pauses.retain(|_, pause| mono < pause.until + pause.length);
     }
 }

@@ -126,12 +126,16 @@ impl Leader {
         let at = context.clock.now(now);
         // A notification without a group is alone in its own.
         let mut messages: BTreeMap<_, Vec<(&Incident, &Notice)>> = BTreeMap::new();
+        let mut without_copies = BTreeSet::new();
         for (id, notice) in ready {
             let Some(incident) = context.ledger.incidents().get(id) else { continue };
             let Some(notifier) = context.ledger.library().notifier(&notice.notifier) else {
                 continue;
             };
-            let group = group_of(incident, notice, notifier);
+            let mut group = group_of(incident, notice, notifier);
+            if group.as_mut().is_some_and(|key| self.notices.groups.limit_copies(key, now.mono)) {
+                without_copies.insert((*id, notice.number));
+            }
             let sending = self.notices.on_their_way.entry((*id, notice.number)).or_default();
             // A message that was not delivered is repeated without a pause.
             let new = group.as_ref().filter(|_| sending.tries == 0);
@@ -155,7 +159,12 @@ impl Leader {
             let Some(notifier) = context.ledger.library().notifier(&first.1.notifier) else {
                 continue;
             };
-            if let Some(message) = context.message(*first, others, notifier, at) {
+            if let Some(mut message) = context.message(*first, others, notifier, at) {
+                if keys.iter().any(|key| without_copies.contains(key)) {
+                    message.job_addresses.clear();
+                    message.text +=
+                        " Too many jobs name their own recipients, so these got no copy.";
+                }
                 out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
             }
         }
