@@ -262,7 +262,8 @@ fn metric_is_learned_once_for_the_mesh_and_survives_a_restart() -> Result<()> {
         let body = json!({"api_key": "12", "check": "orders", "metric": value}).to_string();
         until("the heartbeat is accepted", || {
             let (status, answer) = post(port, "/", body.as_bytes()).ok()?;
-            (status == 200).then(|| answer["status"].clone())
+            // A host that lags behind doesn't know the verdict yet.
+            (status == 200 && answer["status"] != "UNKNOWN").then(|| answer["status"].clone())
         })
     };
     let ports = [port(&mesh, 0), port(&mesh, 1)];

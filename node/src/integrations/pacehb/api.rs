@@ -156,7 +156,8 @@ async fn take(
         told.words(his(agent.ledger().job_store(), jobs, &told), at, uuid)
     };
     shared.jobs.commit(&who.sender, words).await?;
-    // This host has applied the entry by now, so its ledger contains the verdict on the metric.
+    // The commit waits until this host has applied the entry. If the host lags too far behind, the
+    // answer is unknown or about an earlier heartbeat with this value. Incidents are not affected.
     let health = told.state.or_else(|| {
         let agent = shared.daemon.agent();
         his(agent.ledger().job_store(), jobs, &told)?.feed.as_ref()?.verdict_on(told.metric?)
