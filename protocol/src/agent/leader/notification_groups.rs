@@ -49,11 +49,11 @@ pub(crate) struct NotificationGroups {
 impl NotificationGroups {
     /// Removes the recipients from a key if too many groups have their own. Returns whether it did.
     pub(super) fn limit_copies(&mut self, key: &mut GroupKey, mono: Duration) -> bool {
-        if key.4.is_empty() {
+        if key.5.is_empty() {
             return false;
         }
         if self.with_copies.len() >= WITH_COPIES_MAX && !self.with_copies.contains_key(key) {
-            key.4.clear();
+            key.5.clear();
             return true;
         }
         self.with_copies.insert(key.clone(), mono);
