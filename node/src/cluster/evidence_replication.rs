@@ -49,6 +49,9 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 /// Time limit for fetching a copy from another host.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
 
+/// How long copies are still accepted after the repair has stopped waiting for them.
+const COPIED_WITHIN: Duration = Duration::from_secs(10 * 60);
+
 /// How often expired evidence is deleted.
 const PRUNE_EVERY: Duration = Duration::from_secs(60 * 60);
 
@@ -160,6 +163,7 @@ pub(crate) async fn keep(
     if !daemon.trust.chain().may_vote(daemon.me) {
         return refused("this host may not vote, so it stores no evidence of other hosts");
     }
+    let now = daemon.log_now();
     let expected = async {
         let mut tick = tokio::time::interval(Duration::from_millis(10));
         loop {
@@ -167,8 +171,8 @@ pub(crate) async fn keep(
             // The bundle may arrive before the log entry that opens the incident.
             if let Some(found) = daemon.agent().ledger().incidents().get(&incident) {
                 let taken = found.evidence.as_ref().map(|evidence| evidence.hash);
-                let is_wanted = !found.state.is_over()
-                    && found.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
+                let is_wanted =
+                    found.wants_evidence() && now < found.evidence_until.plus(COPIED_WITHIN);
                 return found.evidence_taker() == from
                     && taken.map_or(is_wanted, |taken| taken == hash);
             }
@@ -260,7 +264,7 @@ fn summary(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> 
     let Some(incident) = agent.ledger().incidents().get(&id) else {
         return Err(Refusal::UnknownIncident { incident: id }.into());
     };
-    let wanted = incident.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
+    let wanted = incident.wants_evidence();
     let why = match &incident.evidence {
         Some(evidence) if evidence.bytes > 0 => return Ok(evidence.clone()),
         Some(_) => "it could not be stored when it was taken".to_owned(),

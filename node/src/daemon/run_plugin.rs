@@ -4,19 +4,23 @@ use crate::{
     daemon::context::Daemon,
     exec::{
         environment::Environment,
+        evidence,
         plugin::{Answer, PhaseRun, phase::Phase, run_phase},
         process::ExitReason,
     },
 };
 use protocol::{
     document::{Check, PluginProbe, Probe},
-    types::{id::Name, outcome::Outcome},
+    ledger::incident::ANALYSIS_MAX,
+    types::{
+        id::{IncidentId, Name},
+        outcome::Outcome,
+    },
 };
 use std::time::{Duration, Instant};
 
-/// Time limit for an analysis. The repair waits only this much longer than the time limits of the
-/// evidence items.
-const ANALYSE_WITHIN: Duration = Duration::from_secs(5);
+/// How much of a repeated analysis is added to the output of a step.
+const REPEATED_ANALYSIS_MAX_BYTES: usize = 16 << 10;
 
 /// The outcome, exit code (if any) and output of an attempt.
 type Ended = (Outcome, Option<i32>, String);
@@ -24,9 +28,11 @@ type Ended = (Outcome, Option<i32>, String);
 /// Runs the heal phase of a check's plugin, within the step's time limit.
 ///
 /// The plugin receives its earlier answers. If they are missing, for example after a restart of the
-/// agent, the earlier phases run first.
+/// agent, the earlier phases run first. The evidence is complete by then, so such an analysis is
+/// kept with the output of the step.
 pub(super) async fn heal(
     daemon: &Daemon,
+    incident: IncidentId,
     check: &Check,
     environment: &Environment,
     timeout: Duration,
@@ -37,18 +43,22 @@ pub(super) async fn heal(
         return (Outcome::Refused, None, text);
     };
     let ends_at = Instant::now() + timeout;
+    let mut analysis = String::new();
     for phase in [Phase::Scan, Phase::Analyse] {
         let left = ends_at.saturating_duration_since(Instant::now());
         if daemon.plugins.answer(&check.name, phase).is_none() {
             let before = run(daemon, phase, (check, probe), environment, left).await;
+            if phase == Phase::Analyse {
+                analysis = repeated_analysis(daemon, incident, &before);
+            }
             if let Err(fault) = before.answer {
-                return ended(&before.end, format!("{}: {fault}\n", phase.as_str()));
+                return ended(&before.end, format!("{}: {fault}\n{analysis}", phase.as_str()));
             }
         }
     }
     let said = [Phase::Analyse, Phase::Scan].map(|phase| daemon.plugins.answer(&check.name, phase));
     if said.into_iter().flatten().find_map(|answer| answer.wants_heal) == Some(false) {
-        let text = "the plugin says that healing would not help".to_owned();
+        let text = format!("the plugin says that healing would not help{analysis}");
         return (Outcome::Failed, None, text);
     }
     let left = ends_at.saturating_duration_since(Instant::now());
@@ -60,6 +70,7 @@ pub(super) async fn heal(
     if !healed.errors.is_empty() {
         text.push_str(&healed.errors);
     }
+    text.push_str(&analysis);
     match &healed.answer {
         Err(_) => ended(&healed.end, text),
         // If the plugin still finds problems, healing has failed.
@@ -76,12 +87,29 @@ pub(crate) async fn analyse(daemon: &Daemon, environment: &Environment) -> Strin
     let tried = named.and_then(|name| daemon.agent().trial(&name).ok());
     let Some((check, _)) = tried else { return String::new() };
     let Probe::Plugin(probe) = &check.probe else { return String::new() };
-    let within = check.timeout.min(ANALYSE_WITHIN);
+    let within = check.timeout.min(ANALYSIS_MAX);
     let run = run(daemon, Phase::Analyse, (&check, probe), environment, within).await;
-    match &run.answer {
+    report(&run)
+}
+
+/// All that an analysis has printed, even if it then crashed or timed out.
+fn report(run: &PhaseRun) -> String {
+    let answer = match &run.answer {
         Ok(answer) => told(answer),
-        Err(fault) => format!("{fault}\n{}", run.errors),
-    }
+        Err(fault) => format!("{fault}\n{}\n", run.output.trim_end()),
+    };
+    answer + &run.errors
+}
+
+fn repeated_analysis(daemon: &Daemon, incident: IncidentId, run: &PhaseRun) -> String {
+    let plan = daemon.agent().ledger().incidents().get(&incident).and_then(|it| it.plan.clone());
+    let items = plan.map(|plan| plan.evidence).unwrap_or_default();
+    evidence::analysis_section(
+        &report(run),
+        &items,
+        &daemon.secrets.mask(),
+        REPEATED_ANALYSIS_MAX_BYTES,
+    )
 }
 
 async fn run(
@@ -112,9 +140,15 @@ fn told(answer: &Answer) -> String {
     }
     for finding in &answer.findings {
         text.push_str(&format!("found: {}\n", finding.text));
+        for (key, value) in &finding.details {
+            text.push_str(&format!("  {key}: {value}\n"));
+        }
     }
     for evidence in &answer.evidence {
         text.push_str(&format!("{}:\n{}\n", evidence.name, evidence.text.trim_end()));
+    }
+    if let Some(wants) = answer.wants_heal {
+        text.push_str(&format!("wants_heal: {wants}\n"));
     }
     text
 }

@@ -99,7 +99,7 @@ pub(super) static ENDPOINTS: [Endpoint; 10] = [
         parameters: &[
             (
                 "by",
-                "`runbook` (default), `step`, `check`, `host`, `zone`, `label`, `problem`, `day`",
+                "`runbook` (default), `step`, `check`, `plugin`, `host`, `zone`, `label`, `problem`, `day`",
             ),
             ("days", "The period, up to 30 days. Default: 30."),
         ],

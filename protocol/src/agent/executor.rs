@@ -261,15 +261,18 @@ impl Agent {
             .collect();
         for id in wanted {
             let Some(incident) = self.context.ledger.incidents().get(&id) else { continue };
-            let Some(plan) = &incident.plan else { continue };
             // Evidence items are commands, so they need the same signatures as steps.
-            if !self.context.plan_is_authorised(incident)
-                || self.context.policy.refusal(&plan.name).is_some()
-                || self.context.check_newest_revision().is_err()
-            {
+            let is_allowed = match &incident.plan {
+                Some(plan) => {
+                    self.context.plan_is_authorised(incident)
+                        && self.context.policy.refusal(&plan.name).is_none()
+                }
+                None => !self.context.policy.observe_only,
+            };
+            if !is_allowed || self.context.check_newest_revision().is_err() {
                 continue;
             }
-            let items = plan.evidence.clone();
+            let items = incident.plan.iter().flat_map(|plan| plan.evidence.clone()).collect();
             let variables = environment::for_incident(&self.context, incident, None);
             self.worker.taking_evidence.insert(id);
             let mut keepers = keepers(&self.context.ledger, incident, self.context.card.id);
@@ -302,7 +305,7 @@ impl Agent {
             }
             let forwarding = PendingFact::Evidence(id);
             let incident = self.context.ledger.incidents().get(&id);
-            if incident.is_none_or(|i| i.evidence.is_some() || i.state.is_over()) {
+            if incident.is_none_or(|incident| incident.evidence.is_some()) {
                 self.worker.evidence.remove(&id);
                 self.worker.taking_evidence.remove(&id);
                 self.forget_forwarding(&forwarding);
@@ -417,7 +420,7 @@ fn wants_evidence_from(incident: &Incident, peer: PeerId) -> bool {
     incident.evidence_taker() == peer
         && incident.evidence.is_none()
         && incident.attempts.is_empty()
-        && incident.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty())
+        && incident.wants_evidence()
 }
 
 /// Returns the reason why this host must not start the current attempt, if there is one.

@@ -7,6 +7,7 @@ use super::{
     Ledger,
     incident::{Attempt, Fact, Incident, Subject},
 };
+use crate::document::Action;
 use crate::types::{
     incident_state::IncidentState,
     outcome::{Outcome, Part},
@@ -30,10 +31,12 @@ word_enum! {
         /// The same problem on the same host.
         Problem = "problem",
         Day = "day",
+        /// The `heal` steps, by the check that names the plugin.
+        Plugin = "plugin",
     }
 }
 
-/// The figures of one group. They count attempts for steps, and incidents for everything else.
+/// The figures of one group. They count attempts for steps and plugins, and incidents for everything else.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
     pub count: u32,
@@ -119,15 +122,17 @@ impl Ledger {
                 let span = (incident.opened_at, incident.closed_at);
                 groups.entry(name).or_default().add(span, incident.was_repaired(), notified);
             }
-            let Some(plan) = incident.plan.as_ref().filter(|_| by == Grouping::Step) else {
-                continue;
-            };
+            let Some(plan) = &incident.plan else { continue };
             let ran =
                 |one: &&Attempt| one.part == Part::Act && one.outcome() != Some(Outcome::Refused);
             for attempt in incident.attempts.iter().filter(ran) {
                 let Some(step) = incident.step(attempt.step) else { continue };
-                let tally = groups.entry(format!("{}/{}", plan.name, step.name)).or_default();
-                tally.add(
+                let name = match (by, &step.action, incident.trigger.check()) {
+                    (Grouping::Step, _, _) => format!("{}/{}", plan.name, step.name),
+                    (Grouping::Plugin, Action::Heal, Some(check)) => check.to_string(),
+                    _ => continue,
+                };
+                groups.entry(name).or_default().add(
                     (attempt.assigned_at, attempt.ended_at),
                     incident.was_helped_by(attempt),
                     notified,
@@ -142,7 +147,7 @@ impl Ledger {
         let host = || self.roster.name(incident.peer);
         match by {
             Grouping::Runbook => incident.plan.iter().map(|plan| plan.name.to_string()).collect(),
-            Grouping::Step => Vec::new(),
+            Grouping::Step | Grouping::Plugin => Vec::new(),
             Grouping::Check => incident.trigger.check().iter().map(ToString::to_string).collect(),
             Grouping::Host => vec![host()],
             Grouping::Zone => member.map(|member| member.zone().to_owned()).collect(),

@@ -393,3 +393,15 @@ fn log_time_never_goes_back() {
     let facts: Vec<&Fact> = mesh.incident(second).timeline.iter().map(|line| &line.fact).collect();
     assert_eq!(facts, [&Fact::Opened]);
 }
+
+#[test]
+fn analysis_of_a_plugin_delays_the_repair_and_may_arrive_after_the_end() {
+    let mut mesh = Mesh::ready(3);
+    mesh.documents("[[check]]\nname = 'web'\nplugin = '/p'\ntimeout = '20s'").expect("valid");
+    let incident = mesh.open(2);
+    mesh.wait(20);
+    assert!(matches!(mesh.assign_refused(incident, 2), Refusal::AwaitingEvidence { .. }));
+    mesh.resolve(incident);
+    mesh.done(2, Record::EvidenceTaken { incident, evidence: evidence_by(2) });
+    assert_eq!(mesh.incident(incident).evidence, Some(evidence_by(2)));
+}

@@ -36,6 +36,7 @@ fn steps_get_no_credit_for_what_a_person_repaired() {
         assert_eq!((tally.count, tally.helped, tally.notified), expected, "{name}");
         assert!(driver.ledger.statistics(by, now.plus(DAY * 30), 30).is_empty());
     }
+    assert!(driver.ledger.statistics(Grouping::Plugin, now, 30).is_empty(), "no plugin has run");
     let mean = driver.ledger.statistics(Grouping::Host, now, 30)["web-3"].mean();
     assert_eq!(mean.map(|mean| mean.as_secs()), Some(2), "the first step settles for two seconds");
 }

@@ -14,7 +14,7 @@ impl Invariant for EvidenceFirst {
     fn after(&mut self, world: &dyn Observed, agent_step: &AgentStep<'_>) -> Result<(), String> {
         for execution in executions(world, agent_step) {
             let (incident, attempt) = execution?;
-            let wanted = incident.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
+            let wanted = incident.wants_evidence();
             let too_late = attempt.assigned_at >= incident.evidence_until;
             if wanted && incident.evidence.is_none() && !too_late {
                 return Err(format!(

@@ -11,7 +11,7 @@ use super::{
 };
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::{Retry, Runbook},
+    document::{Probe, Retry, Runbook},
     ledger::incident::{EVIDENCE_MARGIN, Incident},
     types::{
         incident_state::IncidentState, member::RETURNS_WITHIN, refusal::Refusal, verdict::Verdict,
@@ -113,7 +113,10 @@ fn within(world: &dyn Observed, problem: &Problem, plan: Option<&Runbook>) -> Du
             let unclear = if fails { Duration::ZERO } else { NOTICED_AFTER };
             ledger.check_for(*peer, name).map_or(unclear, |check| {
                 let runs = check.fail_after.max(check.pass_after) + 1;
-                (check.every + check.jitter + check.timeout) * runs + unclear
+                let analyses = u32::from(matches!(check.probe, Probe::Plugin(_)));
+                (check.every + check.jitter + check.timeout) * runs
+                    + unclear
+                    + check.timeout * analyses
             })
         }
         Problem::Silence(peer) if world.is_stopped(*peer) => RETURNS_WITHIN,

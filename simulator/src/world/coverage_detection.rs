@@ -69,7 +69,7 @@ impl World<'_> {
             Record::Assigned { incident, .. } => {
                 let incidents = self.raft.truth.incidents();
                 let without = incidents.get(incident).is_some_and(|known| {
-                    let wanted = known.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
+                    let wanted = known.wants_evidence();
                     wanted && known.evidence.is_none()
                 });
                 self.saw_if(CoverageGoal::EvidenceMissing, without);

@@ -1,5 +1,6 @@
 //! Plugins and built-in checks in a real mesh: findings, repairs and trial runs.
 
+use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use std::{
     fs,
@@ -94,7 +95,12 @@ fn plugin_detects_and_repairs_a_failure_and_can_be_tried_out() {
     assert!(flag.exists());
     let attempt = &healed["attempts"][0];
     assert_eq!(attempt["outcome"], "succeeded");
-    assert_eq!(attempt["output"], format!("done: made {}\n", flag.display()));
+    assert!(
+        attempt["output"]
+            .as_str()
+            .unwrap()
+            .starts_with(&format!("done: made {}\n", flag.display()))
+    );
     assert_eq!(healed["trigger"]["check"], "flag");
 
     let (code, shown) = mesh[0].fails(&["check", "run", "after-flag"]).unwrap();
@@ -104,7 +110,7 @@ fn plugin_detects_and_repairs_a_failure_and_can_be_tried_out() {
 /// Both hosts see the same file. It is too old only with the settings of the override.
 #[test]
 #[ignore = "needs python3"]
-fn stuck_files_example_uses_its_override_severity_and_owner() -> anyhow::Result<()> {
+fn stuck_files_example_uses_its_override_severity_and_owner() -> Result<()> {
     if program("python3", "python3").is_none() {
         return Ok(());
     }
@@ -132,5 +138,74 @@ fn stuck_files_example_uses_its_override_severity_and_owner() -> anyhow::Result<
     assert_eq!(mesh.incidents(1)?.len(), 1);
     let listed = mesh[1].ok(&["check", "list"])?;
     assert!(listed.contains("queue=express") && listed.contains("mail-team"), "{listed}");
+    Ok(())
+}
+
+/// Finds a problem while the file `$1` exists. With a second argument, its analysis crashes.
+const PLUGIN: &str = r#"
+case $(cat) in
+*'"phase":"scan"'*) test ! -e "$1" || echo '{"finding": "stuck"}' ;;
+*'"phase":"analyse"'*)
+    echo "{\"evidence\": \"spool\", \"text\": \"$(cat "$1")\"}"
+    echo 'a remark' >&2
+    exit "${2:-0}" ;;
+*) rm "$1" ;;
+esac
+"#;
+
+#[test]
+fn analysis_is_kept_without_evidence_items_and_repairs_are_counted() -> Result<()> {
+    let mesh = Mesh::sized(1)?;
+    let folder = mesh.folder();
+    fs::write(folder.join("plugin"), PLUGIN)?;
+    fs::write(folder.join("a"), "traces of healed")?;
+    fs::write(folder.join("b"), "traces of uncovered")?;
+    let documents = r#"
+        [[check]]
+        name       = "healed"
+        plugin     = ["/bin/sh", "FOLDER/plugin", "FOLDER/a"]
+        every      = "500ms"
+        timeout    = "20s"
+        fail_after = 1
+
+        [[check]]
+        name       = "uncovered"
+        plugin     = ["/bin/sh", "FOLDER/plugin", "FOLDER/b", "3"]
+        every      = "500ms"
+        timeout    = "20s"
+        fail_after = 1
+
+        [[runbook]]
+        name = "heal"
+        on   = { check = "healed" }
+        step = [{ name = "heal", heal = true, settle = "500ms" }]
+    "#;
+    mesh.apply(&documents.replace("FOLDER", &folder.to_string_lossy()))?;
+    for (check, state) in [("healed", "resolved"), ("uncovered", "waiting")] {
+        let incident =
+            mesh.incident(0, check, |it| it["trigger"]["check"] == check && it["state"] == state)?;
+        let id = incident["id"].as_str().context("an id")?;
+        let text = until("it has evidence", || mesh[0].ok(&["incident", "evidence", id]).ok())?;
+        ensure!(
+            text.contains(&format!("traces of {check}")) && text.contains("a remark"),
+            "{text}"
+        );
+    }
+    let stats = mesh[0].json(&["stats", "--by", "plugin"])?["stats"].take();
+    ensure!(stats[0]["name"] == "healed" && stats[1].is_null(), "{stats}");
+    ensure!(stats[0]["count"] == 1 && stats[0]["helped"] == 1, "{stats}");
+
+    // After a crashed analysis, the step runs it again.
+    mesh.apply(
+        "[[runbook]]\nname = 'again'\non = { check = 'uncovered' }\nredact = ['uncov.red']\n\
+         evidence = [{ run = 'true' }]\nstep = [{ name = 'heal', heal = true }]",
+    )?;
+    mesh[0].ok(&["runbook", "run", "again", "--host", "h1", "--reason", "test"])?;
+    let incident =
+        mesh.incident(0, "the step fails", |it| it["attempts"][0]["outcome"] == "failed")?;
+    ensure!(
+        incident["attempts"][0]["output"].to_string().contains("traces of [redacted]"),
+        "{incident}"
+    );
     Ok(())
 }

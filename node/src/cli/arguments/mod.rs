@@ -147,7 +147,7 @@ pub enum Command {
     },
     /// Show how often repairs ran, how often they helped, and how long they took.
     Stats {
-        /// runbook, step, check, host, zone, label, day, or problem for recurring problems.
+        /// runbook, step, check, plugin, host, zone, label, day, or problem for recurring problems.
         #[arg(long, default_value = "runbook", value_parser = crate::control::views::grouping)]
         by: Grouping,
         /// The period, up to 30 days.

@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 #[derive(Debug, Serialize, JsonSchema)]
 pub(crate) struct StatsRow {
     pub(crate) name: String,
-    /// The number of incidents, or of attempts for a step.
+    /// The number of incidents, or of attempts for a step or a plugin.
     pub(crate) count: u32,
     /// How many of them solved the problem.
     pub(crate) helped: u32,

@@ -18,7 +18,7 @@ mod safe_open;
 pub mod store;
 mod tables;
 
-use crate::exec::{environment::Environment, secrets::Mask};
+use crate::exec::{environment::Environment, process::bounded_output::Output, secrets::Mask};
 use protocol::{
     document::EvidenceItem,
     types::{id::IncidentId, time::Timestamp},
@@ -74,7 +74,7 @@ pub struct Taken {
 }
 
 /// Collects the items one after the other into a bundle. It starts with the analysis of the check's
-/// plugin, if there is one, which is redacted with the patterns of all items.
+/// plugin, if there is one.
 ///
 /// Items that fail or time out are counted, and their partial results are kept.
 pub async fn take_with(
@@ -86,15 +86,7 @@ pub async fn take_with(
     let Taking { incident, taken_by, at, private } = taking;
     let peer = environment.get("HEARTEN_HOST").unwrap_or("?");
     let mut text = format!("Evidence for {incident} on {peer}, taken at {at} by {taken_by}.\n");
-    if !analysis.is_empty() {
-        let patterns: Vec<String> = items.iter().flat_map(|item| item.redact.clone()).collect();
-        let shown = match redact::Redaction::new(&patterns) {
-            Ok(redaction) => redaction.apply(&private.secrets.apply(analysis.to_owned())),
-            Err(fault) => format!("left out: {fault}\n"),
-        };
-        let shown = &shown[..shown.floor_char_boundary(ITEM_MAX_BYTES)];
-        text.push_str(&format!("\n==== what the check's plugin says ====\n{shown}"));
-    }
+    text.push_str(&analysis_section(analysis, items, &private.secrets, ITEM_MAX_BYTES));
     let mut items_failed = 0;
     for (place, item) in items.iter().enumerate() {
         let place = format!("{} of {}", place + 1, items.len());
@@ -117,6 +109,26 @@ pub async fn take_with(
         Ok(packed) => Ok(Taken { bundle: packed?, items_failed }),
         Err(_not_run) => Err(EvidenceError::Stopped),
     }
+}
+
+/// Formats the analysis of a plugin, and redacts it with the patterns of all items.
+pub(crate) fn analysis_section(
+    analysis: &str,
+    items: &[EvidenceItem],
+    secrets: &Mask,
+    max_bytes: usize,
+) -> String {
+    if analysis.is_empty() {
+        return String::new();
+    }
+    let patterns: Vec<String> = items.iter().flat_map(|item| item.redact.clone()).collect();
+    let shown = match redact::Redaction::new(&patterns) {
+        Ok(redaction) => redaction.apply(&secrets.apply(analysis.to_owned())),
+        Err(fault) => format!("left out: {fault}\n"),
+    };
+    let mut output = Output::new(max_bytes);
+    output.push(shown.as_bytes());
+    format!("\n==== what the check's plugin says ====\n{}", output.into_text())
 }
 
 #[cfg(test)]

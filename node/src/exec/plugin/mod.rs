@@ -98,11 +98,13 @@ pub async fn run_phase(
         Err(_) if phase == Phase::Scan => tools.plugins.forget(&check.name),
         Err(_) => {}
     }
+    // All that an analysis prints is evidence.
+    let kept_bytes = if phase == Phase::Analyse { usize::MAX } else { SHOWN_MAX_BYTES };
     PhaseRun {
         answer,
         end: ran.end,
-        output: beginning(&ran.output, SHOWN_MAX_BYTES).to_owned(),
-        errors: beginning(&ran.errors, SHOWN_MAX_BYTES).to_owned(),
+        output: beginning(&ran.output, kept_bytes).to_owned(),
+        errors: beginning(&ran.errors, kept_bytes).to_owned(),
         leftovers: ran.leftovers,
         survivors: ran.survivors.len(),
         took: started.elapsed(),

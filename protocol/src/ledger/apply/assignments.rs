@@ -72,8 +72,8 @@ impl Ledger {
         if step.tells().is_some() {
             return Err(wrong("the next step notifies a person"));
         }
-        let waits = incident.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty());
-        if waits && incident.evidence.is_none() && at < incident.evidence_until {
+        if incident.wants_evidence() && incident.evidence.is_none() && at < incident.evidence_until
+        {
             return Err(Refusal::AwaitingEvidence { until: incident.evidence_until });
         }
         let target = incident.target_of(step);

@@ -2,10 +2,13 @@
 //! step skipped.
 
 use crate::{
-    document::Step,
+    document::{Probe, Step},
     ledger::{
         Ledger,
-        incident::{CANDIDATES_MAX, EVIDENCE_MARGIN, Fact, Incident, NotificationKind, Subject},
+        incident::{
+            ANALYSIS_MAX, CANDIDATES_MAX, EVIDENCE_MARGIN, Fact, Incident, NotificationKind,
+            Subject,
+        },
         incident_store::IncidentStore,
         jobs::Telling,
         outcome::{Context, Effect, Outcome},
@@ -55,7 +58,12 @@ impl IncidentStore {
         id: IncidentId,
         evidence: &EvidenceSummary,
     ) -> Outcome {
-        let incident = self.still_open(id)?;
+        let incident = self.known_mut(id)?;
+        // A short problem can be over before its evidence is complete.
+        let is_awaited = incident.wants_evidence() && incident.evidence.is_none();
+        if incident.state.is_over() && !is_awaited {
+            return Err(Refusal::IncidentOver { incident: id });
+        }
         if context.by != incident.evidence_taker() || evidence.taken_by != context.by {
             let why = "only the host that collects the evidence can report it".to_owned();
             return Err(Refusal::NotAllowed { by: context.by, why });
@@ -171,11 +179,14 @@ impl Ledger {
             }
         };
         let (severity, source_labels) = self.weighed(member, trigger, context.at);
+        let check = trigger.check().and_then(|check| self.documents_for(peer).check(check));
+        let plugin = check.filter(|check| matches!(check.probe, Probe::Plugin(_)));
+        let analysis = plugin.map(|check| check.timeout.min(ANALYSIS_MAX));
         let steps: Duration = plan
             .iter()
             .flat_map(|plan| &plan.evidence)
             .map(|step| step.timeout)
-            .fold(Duration::ZERO, Duration::saturating_add);
+            .fold(analysis.unwrap_or_default(), Duration::saturating_add);
         let id = IncidentId(context.position.index);
         let mut incident = Incident {
             id,
@@ -191,6 +202,7 @@ impl Ledger {
             plan,
             revision: self.revision_for(peer),
             evidence: None,
+            has_analysis: analysis.is_some(),
             evidence_until: if self.roster.is_agentless(peer) {
                 // A surgeon does not collect evidence.
                 context.at

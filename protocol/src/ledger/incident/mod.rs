@@ -29,6 +29,9 @@ pub const ATTEMPTS_PER_STEP_MAX: u32 = 3;
 /// Extra time for collecting evidence, on top of the time limits of its steps.
 pub const EVIDENCE_MARGIN: Duration = Duration::from_secs(5);
 
+/// The analysis of a plugin can take as long as its check, but not longer than this.
+pub const ANALYSIS_MAX: Duration = Duration::from_secs(60);
+
 /// The runbook, the target, and the kind of silence. A runbook for silent hosts handles different
 /// failures: after it has restarted an agent, an unplugged cable must not wait.
 pub type CooldownKey = (Name, PeerId, Option<Silence>);
@@ -53,6 +56,8 @@ pub struct Incident {
     /// The revision of the documents that `plan` comes from.
     pub revision: u64,
     pub evidence: Option<EvidenceSummary>,
+    /// Whether the check is a plugin. Its analysis is evidence, whatever the runbook collects.
+    pub has_analysis: bool,
     /// The first step waits for evidence until this time.
     pub evidence_until: Timestamp,
     /// Index of the next step. All earlier steps are done or skipped.
@@ -298,6 +303,10 @@ impl Incident {
     /// Notifications that have no result yet.
     pub fn notices_due(&self) -> impl Iterator<Item = &Notice> {
         self.notices.iter().filter(|notice| notice.done.is_none())
+    }
+
+    pub fn wants_evidence(&self) -> bool {
+        self.has_analysis || self.plan.as_ref().is_some_and(|plan| !plan.evidence.is_empty())
     }
 
     /// The peer that collects the evidence: the affected peer, or the leader that opened the
