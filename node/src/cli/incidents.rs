@@ -2,21 +2,12 @@
 //! is being done now.
 
 use super::{
-    arguments::{ExplainOptions, IncidentListOptions, common::KeyOption},
-    format::{self, age, table},
-    session::{self, Session},
-    signing::ORDER_HOLDS,
+    arguments::{ExplainOptions, IncidentListOptions},
+    format::{age, table},
+    session::Session,
 };
-use crate::{
-    control::{Exit, Failure, Query, Request, views::EvidenceTextView},
-    durable_file::{PRIVATE, write_durably},
-};
-use protocol::{
-    record::evidence_request::{EvidenceRequest, SignedEvidenceRequest},
-    types::id::IncidentId,
-};
+use crate::control::{Failure, Query};
 use serde_json::Value;
-use std::path::Path;
 
 pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<(), Failure> {
     let since = options.since.map(|since| since.at(age::now()));
@@ -92,33 +83,6 @@ pub(super) fn why_not(session: &Session, options: ExplainOptions) -> Result<(), 
             Some(_) | None => format!("{text}\n"),
         }
     })
-}
-
-pub(super) fn evidence(
-    session: &Session,
-    id: IncidentId,
-    file: Option<&Path>,
-    json: bool,
-    key: KeyOption,
-) -> Result<(), Failure> {
-    let operator = session.operator(key)?;
-    let (reader, expires) = (operator.mesh.host, operator.mesh.now.plus(ORDER_HOLDS));
-    let request = EvidenceRequest { mesh: operator.mesh_id, incident: id, reader, expires };
-    let signature = operator.key.sign(&request.signed_bytes())?;
-    let request = SignedEvidenceRequest { request, signature };
-    let answer = session.ask(Request::Evidence { request })?;
-    let view: EvidenceTextView = session::read(&answer)?;
-    let text = if json { format!("{answer:#}\n") } else { view.text };
-    let Some(path) = file else { return format::verbatim(&text) };
-    write_durably(path, text.as_bytes(), PRIVATE).map_err(|error| {
-        Failure::new(Exit::Failed, format!("writing {}: {error}", path.display()))
-    })?;
-    let EvidenceTextView { hash, taken_by, read_from, .. } = view;
-    format::message(&format!(
-        "taken by {taken_by}, read from {read_from}, SHA-256 {hash}; written to {}",
-        path.display()
-    ));
-    Ok(())
 }
 
 /// One sentence per line, each with its time.

@@ -20,6 +20,7 @@ mod checks;
 mod doctor;
 mod documents;
 mod editor_schema;
+mod evidence;
 mod format;
 mod hosts;
 mod incidents;
@@ -187,9 +188,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             IncidentCommand::Explain { id, output } => {
                 session.show(Query::Explain { id }, output, incidents::explanation)?;
             }
-            IncidentCommand::Evidence { id, output, json, key } => {
-                incidents::evidence(session, id, output.as_deref(), json, key)?;
-            }
+            IncidentCommand::Evidence(options) => evidence::show(session, options)?,
+            IncidentCommand::Search(options) => return evidence::search(session, options),
             IncidentCommand::Ack { id, key } => {
                 let said = format!("{id} is acknowledged");
                 session.order_and_say(key, Action::Acknowledge { incident: id }, &said)?;

@@ -1,40 +1,33 @@
 //! Copies evidence to voters as soon as it is collected, so that it survives the loss of its
-//! host. A host hands out its copy only for a request that an operator has signed.
+//! host.
 //!
 //! A voter stores a bundle only if its own ledger has the incident and the sender was chosen to
-//! collect the evidence. Readers verify a bundle against the hash in the log.
+//! collect the evidence. The text is sent first. The files follow, part by part.
 
 use crate::{
     cluster::messages::{PeerRequest, PeerResponse},
-    control::{
-        Exit, Failure,
-        views::{EvidenceTextView, SCHEMA},
-    },
     daemon::{context::Daemon, run_plugin},
     exec::{
         environment::Environment,
-        evidence::{self, EvidenceError, Private, Taking, store::Bundle},
+        evidence::{
+            self, EvidenceError, Private, Taken, Taking, archive::BundleKind, store::Bundle,
+        },
     },
-    net::{NetError, StreamKind},
+    net::StreamKind,
 };
-use data_encoding::HEXLOWER;
-use futures::{StreamExt, stream::FuturesUnordered};
+use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use protocol::{
     agent::{Input, evidence_replicas::KEEPERS},
     codec,
     document::EvidenceItem,
-    record::{
-        EvidenceSummary,
-        evidence_request::{AccessDenied, SignedEvidenceRequest},
-    },
-    types::{
-        id::{IncidentId, PeerId},
-        operators::Scope,
-        refusal::Refusal,
-    },
+    record::EvidenceSummary,
+    types::id::{IncidentId, PeerId},
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
+
+/// Time for the summary to reach the log before the repair starts without it.
+const REPORTED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Time limit for all neighbors to store a bundle. The repair waits for it: its first step starts
 /// at most five seconds after the time limits of the evidence items.
@@ -46,8 +39,8 @@ const ONE_PUSH_WITHIN: Duration = Duration::from_millis(1_500);
 /// How long a neighbor waits for the incident to appear in its own ledger.
 const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 
-/// Time limit for fetching a copy from another host.
-const FETCH_WITHIN: Duration = Duration::from_secs(5);
+/// Time limit for sending one part of a file.
+pub(super) const PART_WITHIN: Duration = Duration::from_secs(20);
 
 /// How long copies are still accepted after the repair has stopped waiting for them.
 const COPIED_WITHIN: Duration = Duration::from_secs(10 * 60);
@@ -66,7 +59,7 @@ pub(crate) async fn take(
     // The list comes from the replica, which a compromised voter can forge.
     keepers.retain(|keeper| daemon.trust.chain().may_vote(*keeper));
     let evidence = match take_and_store(daemon, incident, items, environment).await {
-        Ok((bundle, items_failed)) => {
+        Ok(Taken { bundle, parts, items_failed }) => {
             let hash = bundle.hash;
             let bytes = u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX);
             let kept_by = push(daemon, incident, bundle, &keepers).await;
@@ -76,6 +69,7 @@ pub(crate) async fn take(
                     "fewer neighbors than planned have a copy of the evidence"
                 );
             }
+            push_files(daemon, incident, parts, &kept_by).await;
             EvidenceSummary { hash, bytes, taken_by: daemon.me, items_failed, keepers: kept_by }
         }
         Err(error) => {
@@ -98,14 +92,29 @@ async fn take_and_store(
     incident: IncidentId,
     items: &[EvidenceItem],
     environment: &Environment,
-) -> Result<(Bundle, u32), EvidenceError> {
+) -> Result<Taken, EvidenceError> {
     let taken_by = daemon.agent().card().name.to_string();
     let private = Private { paths: daemon.private_paths.clone(), secrets: daemon.secrets.mask() };
-    let taking = Taking { incident, taken_by, at: daemon.log_now(), private };
+    let taking = Taking {
+        incident,
+        taken_by,
+        at: daemon.log_now(),
+        private,
+        budget_bytes: daemon.evidence.budget_bytes(),
+    };
     let analysis = run_plugin::analyse(daemon, environment).await;
-    let taken = evidence::take_with(items, environment, taking, &analysis).await?;
-    let bundle = daemon.evidence.add(incident, taken.bundle, daemon.me).await?;
-    Ok((bundle, taken.items_failed))
+    let mut taken = evidence::take_with(items, environment, taking, &analysis).await?;
+    taken.bundle = daemon.evidence.add(incident, BundleKind::Text, taken.bundle, daemon.me).await?;
+    for part in &taken.parts {
+        if let Err(error) =
+            daemon.evidence.add(incident, BundleKind::FilePart, part.clone(), daemon.me).await
+        {
+            // The neighbors still get the files. A full disk may be the very problem.
+            tracing::error!(%incident, %error, "could not store the files of the evidence");
+            break;
+        }
+    }
+    Ok(taken)
 }
 
 /// Sends a bundle to the best candidates. If one does not store it, the next candidate takes its
@@ -116,25 +125,11 @@ async fn push(
     bundle: Bundle,
     candidates: &[PeerId],
 ) -> Vec<PeerId> {
-    let (hash, bytes) = (bundle.hash, bundle.bytes);
-    let ask: Arc<[u8]> = codec::encode(&PeerRequest::KeepEvidence { incident, hash, bytes }).into();
+    let ask = &keep_request(incident, BundleKind::Text, bundle);
     let mut waiting = candidates.iter().copied();
     let mut asked = FuturesUnordered::new();
     let mut kept_by = Vec::new();
-    let one = |peer: PeerId| {
-        let (daemon, ask) = (Arc::clone(daemon), Arc::clone(&ask));
-        async move {
-            let answer = daemon.net().request(peer, StreamKind::Forward, &ask, ONE_PUSH_WITHIN);
-            let kept = match answer.await.map(|answer| codec::decode::<PeerResponse>(&answer)) {
-                Ok(Ok(PeerResponse::Kept)) => Ok(()),
-                Ok(Ok(PeerResponse::Refused(reason))) => Err(reason),
-                Ok(Ok(_)) => Err("it sent an unexpected answer".to_owned()),
-                Ok(Err(error)) => Err(error.to_string()),
-                Err(error) => Err(error.to_string()),
-            };
-            (peer, kept)
-        }
-    };
+    let one = |peer: PeerId| async move { (peer, offer(daemon, peer, ask, ONE_PUSH_WITHIN).await) };
     let deadline = Instant::now() + PUSH_WITHIN;
     asked.extend(waiting.by_ref().take(KEEPERS).map(one));
     while kept_by.len() < KEEPERS {
@@ -151,11 +146,65 @@ async fn push(
     kept_by
 }
 
+/// Sends the files to the hosts that have the text. If the repair cannot wait any longer, this
+/// continues in the background.
+async fn push_files(
+    daemon: &Arc<Daemon>,
+    incident: IncidentId,
+    parts: Vec<Bundle>,
+    keepers: &[PeerId],
+) {
+    if parts.is_empty() {
+        return;
+    }
+    let until = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_until);
+    let patience =
+        until.unwrap_or_default().since(daemon.log_now()).saturating_sub(REPORTED_WITHIN);
+    let (daemon, keepers) = (Arc::clone(daemon), keepers.to_vec());
+    let pushing = tokio::spawn(async move {
+        let pushes = keepers.into_iter().map(|peer| push_parts(&daemon, incident, &parts, peer));
+        daemon.stop.run_until_cancelled(join_all(pushes)).await;
+    });
+    if tokio::time::timeout(patience, pushing).await.is_err() {
+        tracing::warn!(%incident, "the repair starts while files of the evidence are being copied");
+    }
+}
+
+async fn push_parts(daemon: &Daemon, incident: IncidentId, parts: &[Bundle], peer: PeerId) {
+    for part in parts {
+        let request = keep_request(incident, BundleKind::FilePart, part.clone());
+        if let Err(reason) = offer(daemon, peer, &request, PART_WITHIN).await {
+            tracing::warn!(%incident, host = %peer, %reason, "a neighbor did not store the files of the evidence");
+            return;
+        }
+    }
+}
+
+fn keep_request(incident: IncidentId, kind: BundleKind, Bundle { hash, bytes }: Bundle) -> Vec<u8> {
+    codec::encode(&PeerRequest::KeepEvidence { incident, hash, bytes, kind })
+}
+
+async fn offer(
+    daemon: &Daemon,
+    peer: PeerId,
+    request: &[u8],
+    within: Duration,
+) -> Result<(), String> {
+    let answer = daemon.net().request(peer, StreamKind::Forward, request, within).await;
+    match codec::decode(&answer.map_err(|error| error.to_string())?) {
+        Ok(PeerResponse::Kept) => Ok(()),
+        Ok(PeerResponse::Refused(reason)) => Err(reason),
+        Ok(_) => Err("it sent an unexpected answer".to_owned()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
 /// Stores a bundle for the host that collected it.
 pub(crate) async fn keep(
     daemon: &Daemon,
     from: PeerId,
     incident: IncidentId,
+    kind: BundleKind,
     hash: [u8; 32],
     bytes: Vec<u8>,
 ) -> PeerResponse {
@@ -171,6 +220,8 @@ pub(crate) async fn keep(
             // The bundle may arrive before the log entry that opens the incident.
             if let Some(found) = daemon.agent().ledger().incidents().get(&incident) {
                 let taken = found.evidence.as_ref().map(|evidence| evidence.hash);
+                // The log has no hashes of parts. Their reader verifies them.
+                let taken = taken.filter(|_| kind == BundleKind::Text);
                 let is_wanted =
                     found.wants_evidence() && now < found.evidence_until.plus(COPIED_WITHIN);
                 return found.evidence_taker() == from
@@ -188,162 +239,12 @@ pub(crate) async fn keep(
         Err(_elapsed) => return refused("no such incident is known here"),
     }
     let stored = match Bundle::claimed(hash, bytes) {
-        Ok(bundle) => daemon.evidence.add(incident, bundle, from).await,
+        Ok(bundle) => daemon.evidence.add(incident, kind, bundle, from).await,
         Err(error) => Err(error),
     };
     match stored {
         Ok(_) => PeerResponse::Kept,
         Err(error) => PeerResponse::Refused(error.to_string()),
-    }
-}
-
-fn authorize(
-    daemon: &Daemon,
-    reader: PeerId,
-    signed: &SignedEvidenceRequest,
-) -> Result<(), AccessDenied> {
-    let affected = {
-        let agent = daemon.agent();
-        let incident = agent.ledger().incidents().get(&signed.request.incident);
-        let host = incident.and_then(|it| agent.ledger().roster().current_or_former(it.peer));
-        host.map_or(Scope::MESH, |host| Scope(host.labels.clone()))
-    };
-    let (trust, incident) = (daemon.trust.chain(), signed.request.incident);
-    let host = daemon.agent().ledger().roster().name(reader);
-    let allowed = signed.verify(&trust, reader, &affected, daemon.log_now());
-    allowed
-        .inspect_err(|denied| daemon.reject("evidence", &host, &format!("{incident}: {denied}")))?;
-    let operator = trust.owner(&signed.signature.key);
-    tracing::info!(%incident, operator, %host, "an operator reads evidence");
-    Ok(())
-}
-
-/// Returns this host's copy of a bundle to the host on which an operator has asked for it.
-pub(crate) async fn hand_out(
-    daemon: &Daemon,
-    reader: PeerId,
-    hash: [u8; 32],
-    signed: &SignedEvidenceRequest,
-) -> PeerResponse {
-    if let Err(denied) = authorize(daemon, reader, signed) {
-        return PeerResponse::Refused(denied.to_string());
-    }
-    match daemon.evidence.read(signed.request.incident, hash).await {
-        Ok(found) => PeerResponse::Evidence(found.map(|bundle| bundle.bytes)),
-        Err(error) => PeerResponse::Refused(error.to_string()),
-    }
-}
-
-/// Reads the evidence of an incident, from this host or from another one that has a copy.
-pub(crate) async fn read(
-    daemon: &Arc<Daemon>,
-    signed: &SignedEvidenceRequest,
-) -> Result<EvidenceTextView, Failure> {
-    let allowed = authorize(daemon, daemon.me, signed);
-    allowed.map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
-    let id = signed.request.incident;
-    let summary = summary(daemon, id)?;
-    let (from, bundle) = find(daemon, signed, &summary).await?;
-    let text = bundle.text().map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
-    let agent = daemon.agent();
-    let roster = agent.ledger().roster();
-    Ok(EvidenceTextView {
-        schema: SCHEMA,
-        id: id.to_string(),
-        hash: HEXLOWER.encode(&summary.hash),
-        bytes: summary.bytes,
-        taken_by: roster.name(summary.taken_by),
-        keepers: summary.keepers.iter().map(|peer| roster.name(*peer)).collect(),
-        read_from: roster.name(from),
-        text,
-    })
-}
-
-fn summary(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> {
-    let agent = daemon.agent();
-    let Some(incident) = agent.ledger().incidents().get(&id) else {
-        return Err(Refusal::UnknownIncident { incident: id }.into());
-    };
-    let wanted = incident.wants_evidence();
-    let why = match &incident.evidence {
-        Some(evidence) if evidence.bytes > 0 => return Ok(evidence.clone()),
-        Some(_) => "it could not be stored when it was taken".to_owned(),
-        None if !wanted => "no runbook asked for any".to_owned(),
-        None if incident.state.is_over() => "none was taken in time".to_owned(),
-        None => {
-            format!("it is still being collected, until {} at the latest", incident.evidence_until)
-        }
-    };
-    Err(Failure::not_found(format!("there is no evidence of {id}: {why}")))
-}
-
-async fn find(
-    daemon: &Arc<Daemon>,
-    signed: &SignedEvidenceRequest,
-    summary: &EvidenceSummary,
-) -> Result<(PeerId, Bundle), Failure> {
-    let (id, hash) = (signed.request.incident, summary.hash);
-    match daemon.evidence.read(id, hash).await {
-        Ok(Some(bundle)) => return Ok((daemon.me, bundle)),
-        Ok(None) => {}
-        // Another host may have an intact copy.
-        Err(error) => {
-            tracing::error!(incident = %id, %error, "could not read this host's copy of the evidence")
-        }
-    }
-    let others = [summary.taken_by].into_iter().chain(summary.keepers.iter().copied());
-    let mut asked: FuturesUnordered<_> = others
-        .filter(|peer| *peer != daemon.me)
-        .map(|peer| async move { (peer, fetch(daemon, peer, hash, signed).await) })
-        .collect();
-    let (mut faults, mut unreached) = (Vec::new(), false);
-    while let Some((peer, fetched)) = asked.next().await {
-        let fault = match fetched {
-            Ok(Some(bundle)) => return Ok((peer, bundle)),
-            Ok(None) => "does not have it any more".to_owned(),
-            Err((reached, reason)) => {
-                unreached |= !reached;
-                reason
-            }
-        };
-        faults.push(format!("{} {fault}", daemon.agent().ledger().roster().name(peer)));
-    }
-    if faults.is_empty() {
-        faults.push("no other host has a copy".to_owned());
-    }
-    let exit = if unreached { Exit::Unavailable } else { Exit::NotFound };
-    let message = format!("the evidence of {id} cannot be read now: {}", faults.join("; "));
-    Err(Failure::new(exit, message))
-}
-
-/// Fetches a copy from another host and verifies its hash. The error says whether the host
-/// answered, and what is wrong.
-async fn fetch(
-    daemon: &Daemon,
-    peer: PeerId,
-    hash: [u8; 32],
-    signed: &SignedEvidenceRequest,
-) -> Result<Option<Bundle>, (bool, String)> {
-    if daemon.agent().ledger().roster().member(peer).is_none() {
-        return Err((true, "has left the mesh".to_owned()));
-    }
-    let ask = codec::encode(&PeerRequest::Evidence { hash, request: signed.clone() });
-    let answer = daemon.net().request(peer, StreamKind::Forward, &ask, FETCH_WITHIN).await;
-    let answer = match answer {
-        Ok(answer) => answer,
-        Err(NetError::Failed { message, .. }) => {
-            return Err((true, format!("refuses: {message}")));
-        }
-        Err(_unreached) => return Err((false, "does not answer".to_owned())),
-    };
-    match codec::decode::<PeerResponse>(&answer) {
-        Ok(PeerResponse::Evidence(Some(bytes))) => match Bundle::claimed(hash, bytes) {
-            Ok(bundle) => Ok(Some(bundle)),
-            Err(error) => Err((true, format!("sent a damaged copy: {error}"))),
-        },
-        Ok(PeerResponse::Evidence(None)) => Ok(None),
-        Ok(PeerResponse::Refused(reason)) => Err((true, format!("refuses: {reason}"))),
-        Ok(_) | Err(_) => Err((true, "answered another question".to_owned())),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The requests that agents send each other, and the responses.
 
 use crate::{
+    exec::evidence::archive::BundleKind,
     integrations::kafka::problem::StreamProblem,
     net::{Contacts, JoinBinding},
     upgrade::messages::{UpgradeRequest, UpgradeState},
@@ -42,7 +43,9 @@ pub enum PeerRequest {
         incident: IncidentId,
         /// SHA-256 of `bytes`.
         hash: [u8; 32],
+        #[serde(with = "serde_bytes")]
         bytes: Vec<u8>,
+        kind: BundleKind,
     },
     /// Send the evidence with this hash.
     Evidence {
@@ -93,7 +96,7 @@ pub enum PeerResponse {
     Refused(String),
     Kept,
     /// The requested bundle, if this host has it.
-    Evidence(Option<Vec<u8>>),
+    Evidence(#[serde(with = "serde_bytes")] Option<Vec<u8>>),
     /// The time on this host, and the index up to which it has applied the log.
     Time(Timestamp, u64),
     Troubles(Vec<StreamProblem>),

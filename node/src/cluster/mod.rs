@@ -11,11 +11,12 @@
 //! - `admission` lets hosts join; `removal` handles leaving the mesh.
 //! - `clock_sync` compares the clocks of this host with those of the voters.
 //! - `confirmation` asks the voters whether a step may start.
-//! - `evidence_replication` copies evidence to other hosts.
+//! - `evidence_replication` copies evidence to other hosts, and `evidence_reading` fetches it.
 
 pub(crate) mod admission;
 pub(crate) mod clock_sync;
 pub(crate) mod confirmation;
+pub(crate) mod evidence_reading;
 pub(crate) mod evidence_replication;
 pub(crate) mod fuzz_targets;
 pub(crate) mod gossip;

@@ -1,7 +1,9 @@
 //! RPC server: answers the requests of other agents. `from` is always the peer that TLS has
 //! authenticated.
 
-use super::{admission, confirmation, evidence_replication, log_follower, voter_search};
+use super::{
+    admission, confirmation, evidence_reading, evidence_replication, log_follower, voter_search,
+};
 use crate::{
     access::{Listed, Who},
     audit,
@@ -165,8 +167,8 @@ pub(crate) async fn answer_ask(
             let binding = JoinBinding { exporter, public_key };
             admission::join_as_leader(daemon, &request, &binding).await
         }
-        PeerRequest::KeepEvidence { incident, hash, bytes } => {
-            Ok(evidence_replication::keep(daemon, from, incident, hash, bytes).await)
+        PeerRequest::KeepEvidence { incident, hash, bytes, kind } => {
+            Ok(evidence_replication::keep(daemon, from, incident, kind, hash, bytes).await)
         }
         PeerRequest::Troubles if !daemon.standing().leads => {
             Ok(PeerResponse::NotLeader(daemon.standing().leader))
@@ -195,7 +197,7 @@ pub(crate) async fn answer_ask(
         }
         PeerRequest::Trust => Ok(voter_search::answer(daemon)),
         PeerRequest::Evidence { hash, request } => {
-            Ok(evidence_replication::hand_out(daemon, from, hash, &request).await)
+            Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)
         }
         PeerRequest::NewestStart => Ok(old_copy::newest_start(daemon, from)),
         PeerRequest::Confirm(asked) => Ok(confirmation::answer(daemon, from, &asked).await),

@@ -107,8 +107,9 @@ pub enum Query {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    /// The evidence that was collected before a repair. Another host may have it.
-    Evidence { request: SignedEvidenceRequest },
+    /// The evidence that was collected before a repair. Another host may have it. With `part`, the
+    /// answer is the part of a file that has this hash.
+    Evidence { request: SignedEvidenceRequest, part: Option<[u8; 32]> },
     /// How far Kafka topics have been read. Only the leader knows the errors.
     Streams,
     /// Runs a check once on this host.

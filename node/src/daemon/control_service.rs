@@ -7,7 +7,7 @@ use super::{effects, local_alerts};
 use crate::{
     audit,
     cluster::{
-        evidence_replication, leader_client,
+        evidence_reading, leader_client,
         messages::{PeerRequest, PeerResponse},
         removal, voter_search,
     },
@@ -112,8 +112,11 @@ impl Service for Operators {
                 queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
             }
             Request::Leave => leave(daemon).await,
-            Request::Evidence { request } => {
-                queries::json(&evidence_replication::read(daemon, &request).await?)
+            Request::Evidence { request, part: Some(hash) } => {
+                Ok(evidence_reading::read_part(daemon, &request, hash).await?.into())
+            }
+            Request::Evidence { request, part: None } => {
+                queries::json(&evidence_reading::read(daemon, &request).await?)
             }
             Request::RunCheck { name } => try_check(daemon, &name).await,
             Request::TestNotifier { name } => test_notifier(daemon, &name).await,

@@ -117,7 +117,7 @@ pub struct Config {
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<PathBuf>,
-    /// The disk space for evidence, in MiB. Default: 256.
+    /// The disk space for evidence, in MiB. Default: 512.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence_budget_mib: Option<NonZeroU32>,
     /// How JSON from other systems is converted to alerts: `[[intake]]`.

@@ -8,6 +8,9 @@ use crate::document::command::Command;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
+/// The longest time that a snapshot takes.
+pub const SNAPSHOT_WITHIN: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvidenceItem {
     pub collect: Collect,
@@ -18,7 +21,7 @@ pub struct EvidenceItem {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Collect {
     Run(Command),
-    /// The beginning and the end of these files, given by absolute paths.
+    /// Files, given by absolute paths.
     Files(Vec<String>),
     /// The last journal lines of a systemd unit.
     Journal {
@@ -32,6 +35,8 @@ pub enum Collect {
     Sockets,
     /// All file systems with their size, free bytes and free inodes.
     Filesystems,
+    /// The state of the whole host: the three tables above, memory, load, logs and packages.
+    Snapshot,
 }
 
 impl Collect {
@@ -43,6 +48,7 @@ impl Collect {
             Self::Processes => "processes",
             Self::Sockets => "sockets",
             Self::Filesystems => "filesystems",
+            Self::Snapshot => "snapshot",
         }
     }
 }

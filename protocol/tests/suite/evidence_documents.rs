@@ -130,3 +130,12 @@ fn invalid_evidence_is_rejected_with_a_specific_message() {
     let problems = read("", &many).expect_err("too many");
     assert!(problems.contains("has 33 tables; the limit is 32"), "{problems}");
 }
+
+#[test]
+fn snapshot_has_a_short_form() {
+    let short = read("redact = ['x']\nevidence = 'snapshot'", "").expect("valid");
+    assert_eq!((&short[0].collect, short[0].timeout.as_secs()), (&Collect::Snapshot, 10));
+    assert_eq!(Ok(short), read("redact = ['x']", &item("snapshot = true")));
+    let problem = read("evidence = 'snapshoot'", "").expect_err("misspelled");
+    assert!(problem.contains("did you mean \"snapshot\""), "{problem}");
+}

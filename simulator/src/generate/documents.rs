@@ -120,6 +120,8 @@ impl Writer<'_> {
             };
             let value = match key.name {
                 _ if !is_wanted => None,
+                // It is written as tables, below.
+                "evidence" => None,
                 "name" => Some(format!("{name:?}")),
                 "on" => self.trigger_of(name, key),
                 "number" => name.rsplit('-').next().map(str::to_owned),
@@ -136,7 +138,10 @@ impl Writer<'_> {
             }
         }
         for key in table.keys {
-            let Value::Tables(below, _) = key.value else { continue };
+            let (Value::Tables(below, _) | Value::Either(_, &Value::Tables(below, _))) = key.value
+            else {
+                continue;
+            };
             let is_for_kind = key.needs.is_empty() || kind.contains("route");
             let is_optional = ["evidence", "override"].contains(&key.name);
             if !is_for_kind || (is_optional && !self.random.percent(density)) {

@@ -168,7 +168,9 @@ pub(super) fn snapshot(bytes: &[u8]) -> bool {
 pub(super) fn evidence(bytes: &[u8]) -> bool {
     let hash = operation(7);
     assert!(store::Bundle::claimed(hash, bytes.to_vec()).is_err(), "it has another hash");
-    match (store::Bundle { hash, bytes: bytes.to_vec() }).text() {
+    let bundle = store::Bundle { hash, bytes: bytes.to_vec() };
+    assert!(bundle.attachments().iter().flatten().all(|file| file.parts.len() <= 32));
+    match bundle.text() {
         Ok(text) => {
             // Each invalid byte becomes a replacement character of three bytes.
             assert!(text.len() <= 3 * TEXT_MAX_BYTES);

@@ -77,7 +77,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         "ChangeOperators" => Request::ChangeOperators { trust, endorsed: sample()? },
         "Evidence" => {
             let request = EvidenceRequest { mesh, incident: sample()?, reader: view.host, expires };
-            Request::Evidence { request: request.sign(key) }
+            Request::Evidence { request: request.sign(key), part: None }
         }
         "RunCheck" => Request::RunCheck { name: sample()? },
         "TestNotifier" => Request::TestNotifier { name: sample()? },

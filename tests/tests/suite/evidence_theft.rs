@@ -5,7 +5,7 @@ use ed25519_dalek::SigningKey;
 use node::{
     control::Request,
     durable_file::{PRIVATE, write_durably},
-    exec::evidence::store::Bundle,
+    exec::evidence::{archive::BundleKind, store::Bundle},
     setup::operator_key,
 };
 use protocol::{
@@ -68,6 +68,8 @@ fn local_user_cannot_make_the_agent_collect_keys_or_secrets() -> Result<()> {
     ] {
         ensure!(text.contains(part), "{part:?} is not in {text}");
     }
+    let files = mesh[0].json(&["incident", "evidence", &incident.to_string()])?["files"].take();
+    ensure!(files[0]["bytes"] == "harmless".len() && files[1].is_null(), "{files}");
     Ok(())
 }
 
@@ -87,12 +89,12 @@ fn member_gets_evidence_only_with_the_request_of_an_operator() -> Result<()> {
     let operator = operator_key::load(Path::new(&mesh.key()))?;
     let thief = SigningKey::from_bytes(&[7; 32]);
 
-    let local = Request::Evidence { request: for_holder.clone().sign(&thief) };
+    let local = Request::Evidence { request: for_holder.clone().sign(&thief), part: Some(hash) };
     let answer = mesh[0].control(&serde_json::to_vec(&local)?)?;
     ensure!(matches!(&answer, Err((_, why)) if why.contains("only operators")), "{answer:?}");
 
     let Bundle { hash: other, bytes } = Bundle::pack("a copy")?;
-    let offer = Ask::KeepEvidence { incident, hash: other, bytes };
+    let offer = Ask::KeepEvidence { incident, hash: other, bytes, kind: BundleKind::Text };
     let answer = Stranger::call(mesh[member].address, MEMBER, holder)?.ask(&offer)?;
     ensure!(matches!(&answer, Reply::Refused(why) if why.contains("may not vote")), "{answer:?}");
     ensure!(!mesh[member].data.join("evidence").exists(), "a member stores a copy");

@@ -26,6 +26,7 @@ mod doctor;
 mod documents;
 mod eavesdropper;
 mod evidence;
+mod evidence_files;
 mod evidence_theft;
 mod fence;
 mod fencing;

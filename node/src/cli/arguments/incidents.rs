@@ -31,18 +31,9 @@ pub enum IncidentCommand {
         output: Shown,
     },
     /// Print the evidence that was collected before the repair.
-    Evidence {
-        #[arg(value_parser = parse_incident)]
-        id: IncidentId,
-        /// Write it to this file instead.
-        #[arg(long, value_name = "FILE")]
-        output: Option<PathBuf>,
-        /// Print JSON, including the hash and the hosts that store a copy.
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        key: KeyOption,
-    },
+    Evidence(EvidenceOptions),
+    /// Search the evidence of all hosts for a regular expression.
+    Search(SearchOptions),
     /// Acknowledge an incident, so that its notifications are not repeated.
     Ack {
         #[arg(value_parser = parse_incident)]
@@ -75,6 +66,45 @@ pub struct IncidentListOptions {
     /// Only incidents opened since this time (RFC 3339), or within this duration (2h).
     #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since)]
     pub since: Option<Since>,
+    #[command(flatten)]
+    pub shown: Shown,
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct EvidenceOptions {
+    #[arg(value_parser = parse_incident)]
+    pub id: IncidentId,
+    /// Write it to this file instead.
+    #[arg(long, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    /// Get the complete copy of the file that had this path on the affected host.
+    #[arg(long, value_name = "PATH", requires = "output", conflicts_with = "json")]
+    pub file: Option<String>,
+    /// Print JSON, including the hash, the files and the hosts that store a copy.
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub key: KeyOption,
+}
+
+#[derive(Debug, Clone, Args)]
+pub struct SearchOptions {
+    /// A regular expression for one line. Start it with (?i) to ignore case.
+    pub pattern: regex::bytes::Regex,
+    /// Only incidents of this host.
+    #[arg(long)]
+    pub host: Option<String>,
+    /// Only incidents opened since this time (RFC 3339), or within this duration (2h).
+    #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since, default_value = "30d")]
+    pub since: Since,
+    /// Also download and search the complete files, and not only their beginning and end.
+    #[arg(long)]
+    pub files: bool,
+    /// The most lines to show of each text or file.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10)]
+    pub limit: usize,
+    #[command(flatten)]
+    pub key: KeyOption,
     #[command(flatten)]
     pub shown: Shown,
 }

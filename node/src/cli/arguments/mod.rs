@@ -21,7 +21,9 @@ pub use host::{
     InitOptions, JoinOptions, NewMesh, StatusOptions, TokenArguments, TokenCommand, TokenOptions,
     UpOptions, UpgradeOptions,
 };
-pub use incidents::{ExplainOptions, IncidentCommand, IncidentListOptions, Since};
+pub use incidents::{
+    EvidenceOptions, ExplainOptions, IncidentCommand, IncidentListOptions, SearchOptions, Since,
+};
 pub use integrations::{
     AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,

@@ -6,6 +6,7 @@ use super::{
     list,
 };
 use crate::control::Failure;
+use crate::exec::evidence::attachment::Attachment;
 use protocol::{
     agent::Agent,
     explain::{
@@ -35,6 +36,8 @@ pub struct EvidenceTextView {
     pub keepers: Vec<String>,
     pub read_from: String,
     pub text: String,
+    /// The files that are stored completely.
+    pub files: Vec<Attachment>,
 }
 
 /// Newest first. `open` selects incidents that are not over, `peer` those of one host, and `since`

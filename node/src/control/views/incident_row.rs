@@ -42,6 +42,7 @@ pub(crate) struct IncidentRow {
     #[schemars(with = "Option<super::Time>")]
     pub(crate) closed_at: Option<Timestamp>,
     pub(crate) attempts: Vec<AttemptRow>,
+    pub(crate) has_evidence: bool,
 }
 
 #[derive(Debug, Serialize, JsonSchema)]
@@ -134,6 +135,7 @@ impl IncidentRow {
             trigger: trigger(agent, &incident.trigger),
             opened_at: incident.opened_at,
             closed_at: incident.closed_at,
+            has_evidence: incident.evidence.as_ref().is_some_and(|evidence| evidence.bytes > 0),
             attempts: incident.attempts.iter().map(|one| attempt(agent, incident, one)).collect(),
         }
     }

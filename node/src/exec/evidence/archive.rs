@@ -1,7 +1,8 @@
 //! Keeps the evidence of a host within its disk budget.
 //!
 //! Old bundles are deleted before a new one is written, and only one change runs at a time. So the
-//! budget is never exceeded, not even for a moment.
+//! budget is never exceeded, not even for a moment. Texts and files have half of it each, so that a few
+//! core dumps do not displace the texts of a month.
 
 use super::{
     EvidenceError,
@@ -16,35 +17,52 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-/// Enough for some thousands of bundles.
-const BUDGET_DEFAULT_MIB: u32 = 256;
+/// Enough for some thousands of texts, and three of the largest files.
+const BUDGET_DEFAULT_MIB: u32 = 512;
 
 /// Leaves time to investigate.
 const AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
+/// What a bundle contains.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum BundleKind {
+    Text,
+    FilePart,
+}
+
 #[derive(Debug)]
 pub struct Archive {
-    folder: Arc<Mutex<PathBuf>>,
+    texts: Arc<Mutex<PathBuf>>,
+    /// It has a lock of its own, because a repair waits only briefly for a copy of the text.
+    files: Arc<Mutex<PathBuf>>,
     budget_bytes: u64,
 }
 
 impl Archive {
     pub fn new(data: &Path, budget_mib: Option<NonZeroU32>) -> Self {
         let budget_bytes = u64::from(budget_mib.map_or(BUDGET_DEFAULT_MIB, NonZeroU32::get)) << 20;
-        Self { folder: Arc::new(Mutex::new(data.join("evidence"))), budget_bytes }
+        let [texts, files] =
+            ["evidence", "evidence/files"].map(|name| Arc::new(Mutex::new(data.join(name))));
+        Self { texts, files, budget_bytes: budget_bytes / 2 }
+    }
+
+    /// The disk space for each kind of bundle.
+    pub const fn budget_bytes(&self) -> u64 {
+        self.budget_bytes
     }
 
     /// Returns the bundle when it is on disk.
     pub async fn add(
         &self,
         incident: IncidentId,
+        kind: BundleKind,
         bundle: Bundle,
         taker: PeerId,
     ) -> Result<Bundle, EvidenceError> {
-        let bytes = store::disk_bytes(u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX));
+        let bytes = bundle.disk_bytes();
         let rest =
             self.budget_bytes.checked_sub(bytes).ok_or(EvidenceError::OverBudget { bytes })?;
-        self.with_folder(move |folder| {
+        self.with_folder(kind, move |folder| {
             store::prune(folder, Retention { bytes: rest, age: AGE_MAX }, SystemTime::now())?;
             store::store(folder, incident, taker, &bundle).map(|()| bundle)
         })
@@ -56,27 +74,36 @@ impl Archive {
         incident: IncidentId,
         hash: [u8; 32],
     ) -> Result<Option<Bundle>, EvidenceError> {
-        self.with_folder(move |folder| store::read(folder, incident, hash)).await
+        let read = move |folder: &Path| store::read(folder, incident, hash);
+        match self.with_folder(BundleKind::Text, read).await? {
+            None => self.with_folder(BundleKind::FilePart, read).await,
+            text => Ok(text),
+        }
     }
 
     /// Deletes the bundles of unwanted hosts, and those that are too old or over the budget.
     pub async fn prune(
         &self,
-        is_unwanted: impl Fn(PeerId) -> bool + Send + 'static,
+        is_unwanted: impl Fn(PeerId) -> bool + Copy + Send + 'static,
     ) -> Result<(), EvidenceError> {
         let retention = Retention { bytes: self.budget_bytes, age: AGE_MAX };
-        self.with_folder(move |folder| {
+        let prune = move |folder: &Path| {
             store::remove(folder, is_unwanted)?;
             store::prune(folder, retention, SystemTime::now()).map(drop)
-        })
-        .await
+        };
+        self.with_folder(BundleKind::Text, prune).await?;
+        self.with_folder(BundleKind::FilePart, prune).await
     }
 
     async fn with_folder<T: Send + 'static>(
         &self,
+        kind: BundleKind,
         work: impl FnOnce(&Path) -> Result<T, EvidenceError> + Send + 'static,
     ) -> Result<T, EvidenceError> {
-        let folder = Arc::clone(&self.folder);
+        let folder = Arc::clone(match kind {
+            BundleKind::Text => &self.texts,
+            BundleKind::FilePart => &self.files,
+        });
         let done =
             run_blocking(move || work(&folder.lock().unwrap_or_else(PoisonError::into_inner)));
         done.await.unwrap_or(Err(EvidenceError::Stopped))
@@ -90,10 +117,15 @@ mod tests {
     #[tokio::test]
     async fn evidence_stays_within_the_budget_and_one_host_displaces_no_others() {
         let data = tempfile::tempdir().unwrap();
-        let archive = Archive::new(data.path(), NonZeroU32::new(1));
+        let archive = Archive::new(data.path(), NonZeroU32::new(2));
         let add = |host, kib: usize| {
             let bundle = Bundle { hash: rand::random(), bytes: vec![0; kib << 10] };
-            archive.add(IncidentId(rand::random_range(1..1_000)), bundle, PeerId::from_random(host))
+            archive.add(
+                IncidentId(rand::random()),
+                BundleKind::Text,
+                bundle,
+                PeerId::from_random(host),
+            )
         };
         let used_kib = || -> u64 {
             let files = std::fs::read_dir(data.path().join("evidence")).unwrap();

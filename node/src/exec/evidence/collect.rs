@@ -1,21 +1,20 @@
 //! Collects one evidence item within its time limit and formats it as text.
 
-use super::{Private, files, redact::Redaction, tables};
-use crate::exec::{
-    environment::Environment,
-    process::{self, RunOptions, bounded_output::Output},
+use super::{
+    Private, files,
+    redact::Redaction,
+    snapshot,
+    source::{Found, blocking, failed, run, table, whole, within},
+    tables,
 };
+use crate::exec::{environment::Environment, process::bounded_output::Output};
 use protocol::{
     document::{Collect, EvidenceItem, command::Command},
     types::time::format_span,
 };
-use std::{
-    io,
-    time::{Duration, Instant},
-};
-use tokio_util::sync::CancellationToken;
+use std::time::Instant;
 
-/// Limit for each file.
+/// Limit for each file in the text.
 pub(super) const FILE_MAX_BYTES: usize = 256 << 10;
 
 #[derive(Debug)]
@@ -24,13 +23,6 @@ pub(super) struct Collected {
     pub(super) is_whole: bool,
     /// How the collection ended and what it found, redacted.
     pub(super) text: String,
-}
-
-/// The result of an item before redaction.
-struct Found {
-    is_whole: bool,
-    pub(crate) end: String,
-    content: String,
 }
 
 /// Collects one item and keeps at most `max_bytes` of the result.
@@ -104,55 +96,7 @@ async fn find(
         Collect::Processes => table(item.timeout, tables::processes).await,
         Collect::Sockets => table(item.timeout, tables::sockets).await,
         Collect::Filesystems => table(item.timeout, tables::filesystems).await,
-    }
-}
-
-async fn run(
-    command: &Command,
-    environment: &Environment,
-    timeout: Duration,
-    max_bytes: usize,
-) -> Found {
-    let options = RunOptions { output_max_bytes: max_bytes, ..RunOptions::new(timeout) };
-    let ran = process::run(command, environment, options, &CancellationToken::new()).await;
-    Found { is_whole: ran.end.is_success(), end: ran.end.to_string(), content: ran.output }
-}
-
-async fn table(timeout: Duration, make: fn() -> Result<String, String>) -> Found {
-    match within(timeout, move || make().map_err(io::Error::other)).await {
-        Ok(content) => whole(content),
-        Err(error) => failed(&error),
-    }
-}
-
-fn whole(content: String) -> Found {
-    Found { is_whole: true, end: "collected".to_owned(), content }
-}
-
-fn failed(error: &io::Error) -> Found {
-    let late = error.kind() == io::ErrorKind::TimedOut;
-    let end = if late { "timed out".to_owned() } else { format!("failed: {error}") };
-    Found { is_whole: false, end, content: String::new() }
-}
-
-/// Reads host state on a blocking thread. If the kernel hangs, the thread is left behind and the
-/// item times out.
-async fn within<T: Send + 'static>(
-    timeout: Duration,
-    look: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    match tokio::time::timeout(timeout, blocking(look)).await {
-        Ok(found) => found,
-        Err(_elapsed) => Err(io::ErrorKind::TimedOut.into()),
-    }
-}
-
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    match tokio::task::spawn_blocking(work).await {
-        Ok(done) => done,
-        Err(error) => Err(io::Error::other(error)),
+        Collect::Snapshot => snapshot::take(environment, item.timeout, max_bytes).await,
     }
 }
 
@@ -167,13 +111,16 @@ fn describe(collect: &Collect) -> String {
         Collect::Journal { unit, lines } => {
             format!("the last {lines} lines of {unit} in the journal")
         }
-        Collect::Processes | Collect::Sockets | Collect::Filesystems => collect.as_str().to_owned(),
+        Collect::Processes | Collect::Sockets | Collect::Filesystems | Collect::Snapshot => {
+            collect.as_str().to_owned()
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
 
     const LONG: Duration = Duration::from_secs(10);
 

@@ -1,4 +1,4 @@
-//! Collects files as evidence: the beginning and the end of each, up to a size limit.
+//! Shows files in the text of the evidence: the beginning and the end of each, unless it is binary.
 //!
 //! Only regular files are read. A pipe could block forever, and a device never ends.
 
@@ -52,7 +52,10 @@ fn read(path: &str, private: &[PathBuf], max_bytes: usize) -> io::Result<(u64, S
     }
     // Kernel files, such as those in `/proc`, report size 0 and are short.
     read_bytes = read_bytes.saturating_add(copy(&mut file, half, &mut output)?);
-    Ok((read_bytes.max(metadata.len()), output.into_text()))
+    let text = output.into_text();
+    // A log can contain zeros after a crash or a rotation, but it is valid text otherwise.
+    let is_binary = text.contains('\0') && text.contains(char::REPLACEMENT_CHARACTER);
+    Ok((read_bytes.max(metadata.len()), if is_binary { "[binary data]".to_owned() } else { text }))
 }
 
 fn copy(file: &mut File, most: u64, output: &mut Output) -> io::Result<u64> {

@@ -4,30 +4,36 @@
 //! A bundle is one plain text. For each item, it shows what was collected, how that ended and the
 //! result. Items are redacted (`redact`), and the size of each item and of the bundle is limited.
 //! The bundle is compressed and identified by the hash of its compressed bytes ([`store`]). The
-//! replicated log contains this hash, so any changed copy is detected.
+//! replicated log contains this hash, so any changed copy is detected. Files are also stored
+//! completely, next to the text ([`attachment`]).
 //!
 //! Commands run in the same way as steps. The agent itself reads `files`, `processes`, `sockets`
 //! and `filesystems`, so they work even if the host can no longer start processes. `collect`
 //! enforces the time limits.
 
 pub mod archive;
+pub mod attachment;
 mod collect;
 mod files;
 mod redact;
 mod safe_open;
+mod snapshot;
+mod source;
 pub mod store;
 mod tables;
 
 use crate::exec::{environment::Environment, process::bounded_output::Output, secrets::Mask};
 use protocol::{
-    document::EvidenceItem,
+    document::{Collect, EvidenceItem},
     types::{id::IncidentId, time::Timestamp},
 };
-use std::{io, path::PathBuf};
+use std::{io, path::PathBuf, time::Instant};
 use store::{Bundle, TEXT_MAX_BYTES};
 
 /// Limit for each item.
 const ITEM_MAX_BYTES: usize = 1 << 20;
+
+const SNAPSHOT_MAX_BYTES: usize = 4 << 20;
 
 /// An item is skipped if less room than this is left.
 const ITEM_MIN_BYTES: usize = 4 << 10;
@@ -47,6 +53,8 @@ pub enum EvidenceError {
     OverBudget { bytes: u64 },
     #[error("the agent is shutting down")]
     Stopped,
+    #[error("the list of files in the evidence is invalid")]
+    InvalidFileList,
 }
 
 /// What must never be in evidence.
@@ -63,12 +71,16 @@ pub struct Taking {
     pub taken_by: String,
     pub at: Timestamp,
     pub private: Private,
+    /// The disk space for complete files.
+    pub budget_bytes: u64,
 }
 
 /// Collected evidence that is not stored yet.
 #[derive(Debug)]
 pub struct Taken {
     pub bundle: Bundle,
+    /// The parts of its attachments.
+    pub parts: Vec<Bundle>,
     /// Items that failed or timed out.
     pub items_failed: u32,
 }
@@ -83,11 +95,12 @@ pub async fn take_with(
     taking: Taking,
     analysis: &str,
 ) -> Result<Taken, EvidenceError> {
-    let Taking { incident, taken_by, at, private } = taking;
+    let Taking { incident, taken_by, at, private, budget_bytes } = taking;
     let peer = environment.get("HEARTEN_HOST").unwrap_or("?");
     let mut text = format!("Evidence for {incident} on {peer}, taken at {at} by {taken_by}.\n");
     text.push_str(&analysis_section(analysis, items, &private.secrets, ITEM_MAX_BYTES));
     let mut items_failed = 0;
+    let mut attachments = attachment::Attachments::default();
     for (place, item) in items.iter().enumerate() {
         let place = format!("{} of {}", place + 1, items.len());
         // Reserve room for the headings of all items.
@@ -98,15 +111,36 @@ pub async fn take_with(
             text.push_str(&format!("\n==== item {place}: left out: the bundle is full ====\n"));
             continue;
         }
-        let max_bytes = room.min(ITEM_MAX_BYTES);
-        let collected = collect::item(item, &place, environment, &private, max_bytes).await;
+        let max_bytes = room.min(if item.collect == Collect::Snapshot {
+            SNAPSHOT_MAX_BYTES
+        } else {
+            ITEM_MAX_BYTES
+        });
+        let began = Instant::now();
+        let mut collected = collect::item(item, &place, environment, &private, max_bytes).await;
+        if let Collect::Files(paths) = &item.collect {
+            for (number, path) in (1_usize..).zip(paths) {
+                if let Err(error) =
+                    attachments.add(path, (item, began), &private, budget_bytes).await
+                {
+                    collected.is_whole = false;
+                    collected
+                        .text
+                        .push_str(&format!("---- file {number} has no complete copy: {error}\n"));
+                }
+            }
+        }
         items_failed += u32::from(!collected.is_whole);
         text.push_str(&collected.text);
     }
     // Only a long command can make the text too long, because the heading repeats it.
     text.truncate(text.floor_char_boundary(TEXT_MAX_BYTES));
-    match tokio::task::spawn_blocking(move || Bundle::pack(&text)).await {
-        Ok(packed) => Ok(Taken { bundle: packed?, items_failed }),
+    match tokio::task::spawn_blocking(move || Bundle::pack(text)).await {
+        Ok(packed) => Ok(Taken {
+            bundle: packed?.with_attachments(&attachments.list)?,
+            parts: attachments.parts,
+            items_failed,
+        }),
         Err(_not_run) => Err(EvidenceError::Stopped),
     }
 }
@@ -134,7 +168,7 @@ pub(crate) fn analysis_section(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use protocol::document::{Collect, command::Command};
+    use protocol::document::command::Command;
     use std::{collections::BTreeMap, time::Duration};
 
     const LONG: Duration = Duration::from_secs(10);
@@ -151,6 +185,7 @@ mod tests {
             taken_by: "db-1".to_owned(),
             at: Timestamp::from_millis(1_795_226_400_000),
             private: Private::default(),
+            budget_bytes: 0,
         };
         take_with(items, &Environment::from(variables), taking, "").await.unwrap()
     }
@@ -162,6 +197,7 @@ mod tests {
             taken_by: "db-1".to_owned(),
             at: Timestamp::from_millis(1_795_226_400_000),
             private: Private::default(),
+            budget_bytes: 0,
         };
         let mut one = item("echo item", LONG);
         one.redact = vec!["hunter[0-9]".to_owned()];

@@ -40,6 +40,22 @@ impl Redaction {
         Ok(Self { patterns, seams })
     }
 
+    /// Overwrites each match in a file with as many `*`. Returns whether there was one.
+    pub(super) fn overwrite(&self, bytes: &mut [u8]) -> bool {
+        // As in the text, a pattern such as `\S+` must not stop at a byte that is not UTF-8.
+        let mut text = String::with_capacity(bytes.len());
+        for chunk in bytes.utf8_chunks() {
+            text.push_str(chunk.valid());
+            text.push_str(&"???"[..chunk.invalid().len()]);
+        }
+        let mut has_match = false;
+        for found in self.patterns.iter().flat_map(|pattern| pattern.find_iter(&text)) {
+            bytes[found.range()].fill(b'*');
+            has_match = true;
+        }
+        has_match
+    }
+
     pub(super) fn apply(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for pattern in &self.patterns {

@@ -17,7 +17,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-const SUFFIX: &str = ".txt.zst";
+const SUFFIX: &str = ".zst";
 
 const BLOCK_BYTES: u64 = 4 << 10;
 
@@ -47,9 +47,9 @@ pub struct Retention {
 }
 
 impl Bundle {
-    /// Compresses a text.
-    pub fn pack(text: &str) -> Result<Self, EvidenceError> {
-        let packed = zstd::stream::encode_all(text.as_bytes(), LEVEL);
+    /// Compresses a text, or a part of a file.
+    pub fn pack(content: impl AsRef<[u8]>) -> Result<Self, EvidenceError> {
+        let packed = zstd::stream::encode_all(content.as_ref(), LEVEL);
         let bytes = packed.map_err(EvidenceError::Compression)?;
         Ok(Self { hash: Sha256::digest(&bytes).into(), bytes })
     }
@@ -65,17 +65,25 @@ impl Bundle {
         }
     }
 
-    /// Decompresses the text. Stops at the size limit, to protect against decompression bombs.
     pub fn text(&self) -> Result<String, EvidenceError> {
-        let mut text = Vec::new();
-        let most = u64::try_from(TEXT_MAX_BYTES).unwrap_or(u64::MAX);
+        Ok(String::from_utf8_lossy(&self.unpack(TEXT_MAX_BYTES)?).into_owned())
+    }
+
+    /// Decompresses the content. Stops at the size limit, to protect against decompression bombs.
+    pub fn unpack(&self, max_bytes: usize) -> Result<Vec<u8>, EvidenceError> {
+        let mut content = Vec::new();
+        let most = u64::try_from(max_bytes).unwrap_or(u64::MAX).saturating_add(1);
         let decoder = zstd::stream::read::Decoder::new(self.bytes.as_slice());
-        let read = decoder.and_then(|decoder| decoder.take(most + 1).read_to_end(&mut text));
+        let read = decoder.and_then(|decoder| decoder.take(most).read_to_end(&mut content));
         read.map_err(EvidenceError::Compression)?;
-        if text.len() > TEXT_MAX_BYTES {
+        if content.len() > max_bytes {
             return Err(EvidenceError::TooLarge);
         }
-        Ok(String::from_utf8_lossy(&text).into_owned())
+        Ok(content)
+    }
+
+    pub(super) fn disk_bytes(&self) -> u64 {
+        disk_bytes(u64::try_from(self.bytes.len()).unwrap_or(u64::MAX))
     }
 }
 
@@ -113,12 +121,16 @@ fn path(dir: &Path, incident: IncidentId, taker: PeerId, hash: [u8; 32]) -> Path
 }
 
 /// Even a tiny file uses a block. Counting it also limits the number of files.
-pub(super) const fn disk_bytes(length: u64) -> u64 {
+const fn disk_bytes(length: u64) -> u64 {
     (length / BLOCK_BYTES + 1).saturating_mul(BLOCK_BYTES)
 }
 
 fn taker_of(path: &Path) -> Option<PeerId> {
     PeerId::parse(path.file_name()?.to_str()?.split('.').nth(1)?).ok()
+}
+
+fn incident_of(path: &Path) -> Option<&str> {
+    path.file_name()?.to_str()?.split('.').next()
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> EvidenceError {
@@ -144,7 +156,7 @@ pub fn remove(dir: &Path, matches: impl Fn(PeerId) -> bool) -> Result<(), Eviden
 }
 
 /// Deletes expired bundles, and then more until the rest fits the size limit. Returns how many were
-/// deleted. The host that uses the most space loses its oldest bundle first, so it cannot displace the
+/// deleted. The host that uses the most space loses its oldest incident first, so it cannot displace the
 /// evidence of the others.
 pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, EvidenceError> {
     let mut bundles: Vec<(SystemTime, PathBuf, u64)> = Vec::new();
@@ -188,6 +200,13 @@ pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, Evid
         && let Some((path, bytes)) = own.pop()
     {
         *used -= bytes;
+        // A file is useless without one of its parts.
+        for (other, bytes) in
+            own.extract_if(.., |(other, _)| incident_of(other) == incident_of(&path))
+        {
+            *used -= bytes;
+            doomed.push(other);
+        }
         doomed.push(path);
     }
     doomed.iter().try_for_each(|path| fs::remove_file(path).map_err(at(path)))?;
@@ -261,14 +280,15 @@ mod tests {
         assert_eq!(prune(&dir.join("none"), keep(0, DAY), now).unwrap(), 0);
         let mut bundles = Vec::new();
         for number in 1..=4_u32 {
-            let bundle = Bundle::pack(&format!("bundle {number}")).unwrap();
-            store(dir, INCIDENT, TAKER, &bundle).unwrap();
+            let bundle = Bundle::pack(format!("bundle {number}")).unwrap();
+            let incident = IncidentId(number.into());
+            store(dir, incident, TAKER, &bundle).unwrap();
             let file = fs::File::options()
                 .write(true)
-                .open(path(dir, INCIDENT, TAKER, bundle.hash))
+                .open(path(dir, incident, TAKER, bundle.hash))
                 .unwrap();
             file.set_modified(SystemTime::UNIX_EPOCH + DAY * (90 + number)).unwrap();
-            bundles.push(bundle);
+            bundles.push((incident, bundle));
         }
         let crashed = dir.join(".x.tmp");
         fs::write(&crashed, "half").unwrap();
@@ -277,7 +297,7 @@ mod tests {
         let left = || -> Vec<bool> {
             bundles
                 .iter()
-                .map(|bundle| read(dir, INCIDENT, bundle.hash).unwrap().is_some())
+                .map(|(incident, bundle)| read(dir, *incident, bundle.hash).unwrap().is_some())
                 .collect()
         };
         assert_eq!(prune(dir, keep(u64::MAX, DAY * 9), now).unwrap(), 0);

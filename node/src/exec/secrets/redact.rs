@@ -25,6 +25,9 @@ const SEAM: (&str, &str) = ("\n[… ", " bytes left out …]\n");
 const SEAM_BYTES_MAX: usize = 64;
 const SEAMS_MAX: usize = 128;
 
+/// A file is searched in windows, because the search needs ten times their memory.
+const WINDOW_BYTES: usize = 256 << 10;
+
 /// The secrets of a host in all their forms, longest first.
 #[derive(Debug, Clone, Default)]
 pub struct Mask {
@@ -82,6 +85,31 @@ impl Mask {
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
     }
 
+    /// Overwrites each secret in a file with as many `*`, so that all offsets stay valid. Returns
+    /// whether there was one.
+    ///
+    /// # Errors
+    /// Why the secrets are not known.
+    pub fn overwrite(&self, bytes: &mut [u8]) -> Result<bool, String> {
+        if let Some(reason) = &self.unknown {
+            return Err(format!("secrets cannot be masked: {reason}"));
+        }
+        let Some(longest) = self.forms.first() else { return Ok(false) };
+        // A line break of two bytes can follow each byte of a secret.
+        let overlap = 3 * longest.len();
+        let mut has_secret = false;
+        for start in (0..bytes.len()).step_by(WINDOW_BYTES) {
+            let end = bytes.len().min(start + WINDOW_BYTES + overlap);
+            let window = &mut bytes[start..end];
+            for (is_hidden, byte) in self.hidden(window).into_iter().zip(window) {
+                if is_hidden {
+                    (*byte, has_secret) = (b'*', true);
+                }
+            }
+        }
+        Ok(has_secret)
+    }
+
     /// Marks all bytes that belong to a secret.
     fn hidden(&self, text: &[u8]) -> Vec<bool> {
         // The positions of all bytes that are not line breaks.
@@ -123,10 +151,11 @@ impl Mask {
 
 /// Returns every position where `wanted` begins.
 fn found<'a>(text: &'a [u8], wanted: &'a [u8]) -> impl Iterator<Item = usize> + 'a {
-    text.windows(wanted.len())
-        .enumerate()
-        .filter(move |(_, part)| *part == wanted)
-        .map(|(at, _)| at)
+    let finder = memchr::memmem::Finder::new(wanted);
+    // Unlike `find_iter`, this also finds overlapping matches.
+    std::iter::successors(finder.find(text), move |last| {
+        Some(last + 1 + finder.find(text.get(last + 1..)?)?)
+    })
 }
 
 /// Returns each gap where output was left out: the end of the text before it and the start of the

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::document::{
     Collect, EvidenceItem,
+    evidence::SNAPSHOT_WITHIN,
     schema::{DURATION, Form, Value, table},
 };
 use regex::RegexBuilder;
@@ -37,10 +38,10 @@ const PATTERN: Value = Value::Text(&Form::new("a regular expression", |pattern| 
 table! {
     /// Evidence is collected on the affected host before the first step, and copied to other hosts.
     EVIDENCE = "[[runbook.evidence]]",
-        one_of = &["run", "files", "journal", "processes", "sockets", "filesystems"];
+        one_of = &["run", "files", "journal", "processes", "sockets", "filesystems", "snapshot"];
     /// The output of a command.
     run: Value::Command, example = "ps aux";
-    /// The beginning and the end of files.
+    /// Files. Those of up to 64 MiB are stored completely.
     files: Value::List(&PATH, 64), example = "[\"/var/log/nginx/error.log\"]";
     /// The journal of a systemd unit.
     journal: Value::Table(&JOURNAL), example = "{ unit = \"nginx\" }";
@@ -50,6 +51,8 @@ table! {
     sockets: Value::True, example = "true";
     /// The mounted file systems and their usage.
     filesystems: Value::True, example = "true";
+    /// Processes, sockets, file systems, memory, load, kernel log, journal and package versions.
+    snapshot: Value::True, example = "true";
     /// Collecting stops after this time.
     timeout: DURATION, default = "10s";
     /// Text that matches one of these patterns is removed before the evidence is stored.
@@ -68,6 +71,9 @@ table! {
 /// Reads `evidence` and `redact` of a runbook.
 pub(super) fn items(runbook: &mut Reader<'_, '_>) -> Vec<EvidenceItem> {
     let redact: Vec<String> = runbook.texts("redact").into_iter().map(str::to_owned).collect();
+    if runbook.text("evidence") == Some("snapshot") {
+        return vec![EvidenceItem { collect: Collect::Snapshot, timeout: SNAPSHOT_WITHIN, redact }];
+    }
     let items = runbook.each("evidence", |_, item| {
         let own = item.texts("redact").into_iter().map(str::to_owned);
         let redact = redact.iter().cloned().chain(own).collect();
@@ -97,6 +103,7 @@ fn collect(item: &mut Reader<'_, '_>) -> Option<Collect> {
         ("processes", Collect::Processes),
         ("sockets", Collect::Sockets),
         ("filesystems", Collect::Filesystems),
+        ("snapshot", Collect::Snapshot),
     ];
     kinds.into_iter().find(|(key, _)| item.boolean(key)).map(|(_, kind)| kind)
 }

@@ -59,8 +59,8 @@ table! {
     params: Value::Map(&Value::Table(&PARAM)), example = "{ shard = { from = \"label:shard\" } }";
     /// Text that matches one of these patterns is removed from all evidence of the runbook.
     redact: REDACT, example = "['password=\\S+']";
-    /// What to collect before the first step.
-    evidence: Value::Tables(&EVIDENCE, 32);
+    /// What to collect before the first step. `"snapshot"` collects the state of the whole host.
+    evidence: Value::Either(&Value::Choice(&["snapshot"]), &Value::Tables(&EVIDENCE, 32)), example = "snapshot";
     /// The steps.
     step: Value::Tables(&STEP, 256);
 }

@@ -242,6 +242,10 @@ fn check(place: &mut Place<'_>, wanted: &Value, value: &Spanned<DeValue<'_>>) {
                 }
             }
         },
+        // `check_tables` has the best hint for a header with single brackets.
+        Value::Either(short, long @ Value::Tables(..)) => {
+            check(place, if found.is_str() { short } else { long }, value);
+        }
         Value::Either(short, long) => {
             let is_list = matches!(long, Value::List(..));
             let is_long = if is_list { found.is_array() } else { found.is_table() };
