@@ -26,6 +26,7 @@ pub enum Who {
     SenderWithKey,
     Reader,
     ScriptReader,
+    Silencer,
     Applicant,
     Member,
     Voter,
@@ -46,6 +47,9 @@ impl Who {
             Self::SenderWithKey => "senders; the token can also be in the path or in `api_key`",
             Self::Reader => "readers",
             Self::ScriptReader => "readers, except for `http_users`",
+            Self::Silencer => {
+                "clients with a `silence` token; without tokens, root and the agent's user"
+            }
             Self::Applicant => "hosts that know the ID of the mesh; only a join token admits them",
             Self::Member => "all hosts of the mesh",
             Self::Voter => "hosts that may vote",

@@ -7,7 +7,7 @@ use super::rule::{
     Call, Interface, Listed,
     Who::{
         Anyone, Applicant, Group, Member, Operator, Owner, Reader, ScriptReader, SecretHolder,
-        Sender, SenderWithKey, Voter,
+        Sender, SenderWithKey, Silencer, Voter,
     },
 };
 use crate::{
@@ -90,8 +90,10 @@ calls! {
             "GET /incidents" "GET /sign-in" "GET /metrics" "GET /counters" "GET /v1/status"
             "GET /v1/incidents" "GET /v1/hosts" "GET /v1/checks" "GET /v1/runbooks" "GET /v1/jobs"
             "GET /v1/alerts" "GET /v1/documents" "GET /v1/stats" "GET /v1/changes" "POST /actions"
-            "POST /actions/prepare" "POST /actions/submit" "POST /actions/sign-in",
+            "POST /actions/prepare" "POST /actions/submit" "POST /actions/sign-in"
+            "GET /api/v2/alerts" "GET /api/v2/silences" "GET /api/v2/silence/{id}",
         ScriptReader => "GET /runbooks/{name}" "GET /incidents/{id}",
+        Silencer => "POST /api/v2/silences" "DELETE /api/v2/silence/{id}",
     }
 }
 

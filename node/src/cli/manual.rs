@@ -42,6 +42,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/address-takeover.md"
     "guides/jobs.md"
     "guides/alerts.md"
+    "guides/silences.md"
     "guides/agentless-hosts.md"
     "guides/kafka.md"
     "guides/plugins.md"

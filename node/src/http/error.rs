@@ -106,7 +106,7 @@ impl From<Refusal> for ApiError {
 }
 
 pub(crate) fn no_such_path() -> ApiError {
-    let error = "there is nothing at this path: POST /v1/alertmanager, /api/v2/alerts, /v1/reception, \
+    let error = "there is nothing at this path: POST /v1/alertmanager, /api/v2/alerts, /api/v2/silences, /v1/reception, \
          /v1/passive, /v1/report or /v1/intake/NAME, GET /v1/openapi.json, /metrics, /v1/operation, /counters or /ping; POST /reservation, \
          /checkin, /snooze or /checkout, GET /reservation, /status, /badguests or /nodes; \
          /ping/UUID or /ping/KEY/SLUG";

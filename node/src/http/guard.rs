@@ -65,6 +65,7 @@ fn authorize(shared: &Shared, name: &str, caller: &Caller) -> Result<(), ApiErro
         // Only the handler knows where the request has its secret or its token.
         Some(Who::SecretHolder | Who::SenderWithKey) => Ok(()),
         Some(Who::Sender) => door.may_send(caller),
+        Some(Who::Silencer) => door.open_to_silencer(caller).map(drop),
         Some(Who::Reader) => door.open_to_reader(caller),
         Some(Who::ScriptReader) => door.open_to_reader(caller).and(door.may_see_scripts(caller)),
         Some(

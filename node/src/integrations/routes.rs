@@ -1,6 +1,9 @@
 //! The paths of the HTTP server that external systems call.
 
-use super::{alerts_api, gotel, healthchecks, hospital, pacehb};
+use super::{
+    alertmanager::{queries, silences},
+    alerts_api, gotel, healthchecks, hospital, pacehb,
+};
 use crate::http::state::Shared;
 use axum::{
     Router,
@@ -27,7 +30,9 @@ pub(crate) fn routes() -> Router<Arc<Shared>> {
         .route("/is-coordinator", get(gotel::pages::is_coordinator))
         .route("/ping", get(|| async { "Pong" }))
         .route("/v1/alertmanager", post(alerts_api::alertmanager))
-        .route("/api/v2/alerts", post(alerts_api::prometheus))
+        .route("/api/v2/alerts", get(queries::alerts).post(alerts_api::prometheus))
+        .route("/api/v2/silences", get(queries::silences).post(silences::create))
+        .route("/api/v2/silence/{id}", get(queries::silence).delete(silences::expire))
         .route("/v1/reception", post(alerts_api::reception))
         .route("/v1/passive", post(alerts_api::passive))
         .route("/v1/operation", get(hospital::api::operation))

@@ -43,6 +43,10 @@ impl SignatureCheck {
     /// Why the signatures don't prove this entry.
     pub fn push(&mut self, change: &Change) -> Result<(), &'static str> {
         let bytes = change.signed.0.as_slice();
+        if matches!(change.kind, ChangeKind::CreateSilence | ChangeKind::ExpireSilence) {
+            // Only the checkpoints of the voters prove these entries. They must not name an operator.
+            return require(bytes.is_empty() && change.signatures.is_empty(), OTHER_CONTENT);
+        }
         let signatures: Vec<OperatorSignature> = change.signatures.iter().map(Into::into).collect();
         let holds =
             !signatures.is_empty() && signatures.iter().all(|one| signature_holds(one, bytes));

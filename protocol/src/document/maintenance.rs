@@ -31,6 +31,16 @@ pub enum Schedule {
     },
 }
 
+/// The operators' permission to start maintenance without a signature, through Alertmanager's API.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SilencePolicy {
+    /// The hosts that may accept silences.
+    pub via: Vec<Name>,
+    /// The hosts whose problems can be silenced.
+    pub selector: Selector,
+    pub longest: Duration,
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScheduleError {
     #[error("not a cron expression: {0}")]

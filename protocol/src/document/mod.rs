@@ -48,7 +48,7 @@ pub use evidence::{Collect, EvidenceItem};
 pub use host::{Host, HostFacts};
 pub use host_power::{Argument, Fence, Given, Power, Ssh, Wake};
 pub use ladder::{Ladder, LadderLevel, Scope};
-pub use maintenance::{Maintenance, Schedule};
+pub use maintenance::{Maintenance, Schedule, SilencePolicy};
 pub use notification_policy::{Escalate, Policy, Quiet, Route, Severity};
 pub use notifier::{
     Bounds, Channel, CheckIn, CheckInMethod, GROUP_MIN, Limits, MeshSettings, Notifier, Where,

@@ -166,6 +166,7 @@ pub struct MeshSettings {
     pub signed_labels: bool,
     pub web_url: Option<String>,
     pub keep_incidents: u32,
+    pub silences: Option<super::SilencePolicy>,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they
@@ -201,6 +202,7 @@ impl Default for MeshSettings {
             signed_labels: false,
             web_url: None,
             keep_incidents: 100_000,
+            silences: None,
         }
     }
 }

@@ -31,7 +31,7 @@ impl Pattern {
         if text.len() > PATTERN_BYTES_MAX {
             return Err(format!("it has {} bytes; at most {PATTERN_BYTES_MAX} fit", text.len()));
         }
-        let compiled = compile(text).map_err(|error| error.to_string())?;
+        let compiled = compile(text, COMPILED_BYTES_MAX).map_err(|error| error.to_string())?;
         let holder = OnceLock::new();
         holder.get_or_init(|| Some(Arc::new(compiled)));
         Ok(Self { text: text.to_owned(), compiled: holder })
@@ -53,14 +53,21 @@ impl Pattern {
         part.map(|part| part.as_str())
     }
 
+    /// Whether the pattern is valid, and this small when it is compiled.
+    pub(crate) fn compiles_within(&self, bytes: usize) -> bool {
+        compile(&self.text, bytes).is_ok()
+    }
+
     fn regex(&self) -> Option<&Regex> {
-        let compiled = self.compiled.get_or_init(|| compile(&self.text).ok().map(Arc::new));
+        let compiled = self
+            .compiled
+            .get_or_init(|| compile(&self.text, COMPILED_BYTES_MAX).ok().map(Arc::new));
         compiled.as_deref()
     }
 }
 
-fn compile(text: &str) -> Result<Regex, regex_lite::Error> {
-    RegexBuilder::new(text).size_limit(COMPILED_BYTES_MAX).nest_limit(32).build()
+fn compile(text: &str, bytes_max: usize) -> Result<Regex, regex_lite::Error> {
+    RegexBuilder::new(text).size_limit(bytes_max).nest_limit(32).build()
 }
 
 impl fmt::Display for Pattern {

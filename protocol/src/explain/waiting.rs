@@ -123,6 +123,9 @@ pub(super) fn rule(
     leader: PeerId,
     at: Timestamp,
 ) -> Option<Refusal> {
+    if let Some(refusal) = ledger.silenced(incident, at) {
+        return Some(refusal);
+    }
     // While an approval is pending, only the approval matters, even if workers have fallen silent
     // since.
     if let Some(asked) = incident.asked.filter(|asked| asked.step == incident.next_step_index)

@@ -1,4 +1,5 @@
-//! The signed actions of operators as a hash chain: who did what, when, and why.
+//! The signed actions of operators as a hash chain: who did what, when, and why. Silences are the
+//! only entries without a signature.
 //!
 //! The ledger only has the newest entries. Each host appends them to its audit log on disk.
 
@@ -49,6 +50,8 @@ word_enum! {
         Found = "found",
         Recover = "recover",
         Upgrade = "upgrade",
+        CreateSilence = "create-silence",
+        ExpireSilence = "expire-silence",
     }
 }
 
@@ -88,6 +91,9 @@ pub struct Change {
 impl Change {
     /// The names of all who have signed.
     pub fn operators(&self) -> String {
+        if self.signatures.is_empty() {
+            return "(unsigned)".to_owned();
+        }
         self.signatures.iter().map(|one| one.name.as_str()).collect::<Vec<_>>().join(", ")
     }
 

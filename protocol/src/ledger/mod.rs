@@ -10,11 +10,13 @@
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`], `rollout`, `locks`: whether a repair may start.
 //! - [`budgets`]: which hosts may repair themselves without a quorum.
+//! - [`alert_silences`]: which incidents a silence covers.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
 //! - [`apply`]: one file for each family of records.
 
 pub mod agentless_hosts;
+pub mod alert_silences;
 pub mod alerts;
 pub mod apply;
 mod blast_radius;
@@ -114,6 +116,7 @@ pub struct Ledger {
     proposals: BTreeMap<String, proposals::OpenProposal>,
     spent_orders: BTreeMap<u64, Timestamp>,
     windows: BTreeMap<Name, MaintenanceWindow>,
+    silences: BTreeMap<Name, alert_silences::StoredSilence>,
     /// Set while too many peers are silent at once. Neighbors then do not act on silent peers.
     brake: Option<storm_brake::Brake>,
     /// When an operator last unfroze the mesh or closed a storm.

@@ -32,6 +32,8 @@ use std::fmt;
 /// The maximum length of the version that a host reports.
 pub const VERSION_BYTES_MAX: usize = 64;
 
+const CLIENT_BYTES_MAX: usize = 200;
+
 /// The size of an Ed25519 signature.
 const SIGNATURE_BYTES: usize = 64;
 
@@ -96,6 +98,13 @@ pub fn check_size(record: &Record) -> Result<(), String> {
             limit("the order", codec::encode(order).len(), "bytes", ORDER_BYTES_MAX)
         }
         Record::BudgetReturned { journal, .. } => journal.as_deref().map_or(Ok(()), check_journal),
+        Record::SilenceCreated { silence, client, .. } => {
+            limit("the name of the client", client.len(), "bytes", CLIENT_BYTES_MAX)?;
+            silence.validate()
+        }
+        Record::SilenceExpired { client, .. } => {
+            limit("the name of the client", client.len(), "bytes", CLIENT_BYTES_MAX)
+        }
         // All their fields have a fixed size.
         Record::PeerStopped { .. }
         | Record::PeerLeft { .. }

@@ -110,7 +110,10 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
     let windows = hosts.map(|(peer, host)| maintenance(ledger, (peer, &host.labels), at));
     // `None` if a host is not under maintenance.
     let windows: Option<Vec<Refusal>> = windows.collect();
-    match windows.and_then(|windows| windows.into_iter().next()) {
+    match windows
+        .and_then(|windows| windows.into_iter().next())
+        .or_else(|| ledger.silenced(incident, at))
+    {
         Some(refusal) => Err(refusal),
         None => Ok(()),
     }
@@ -220,7 +223,7 @@ fn under_maintenance(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Res
             return Err(refusal);
         }
     }
-    Ok(())
+    ledger.silenced(incident, at).map_or(Ok(()), Err)
 }
 
 fn shadowed(_ledger: &Ledger, incident: &Incident, _at: Timestamp) -> Result<(), Refusal> {

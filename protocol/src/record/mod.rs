@@ -1,5 +1,6 @@
 //! The records of the Raft log. Each one is a fact, with the time and the peer that proposed it.
 
+pub mod alert_silence;
 pub mod budget;
 pub mod epoch;
 pub mod evidence_request;
@@ -246,6 +247,19 @@ pub enum Record {
     /// No step can run on this budget anymore.
     BudgetExpired {
         budget: IncidentId,
+    },
+    /// A client of this peer creates a silence. The mesh document has to allow it.
+    SilenceCreated {
+        silence: alert_silence::AlertSilence,
+        /// The silence that ends at the same moment, because the client has changed it.
+        replaces: Option<Name>,
+        /// The client as the peer has authenticated it.
+        client: String,
+    },
+    /// A client of this peer ends a silence early.
+    SilenceExpired {
+        id: Name,
+        client: String,
     },
 }
 

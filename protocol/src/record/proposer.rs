@@ -44,6 +44,8 @@ impl Record {
             | Self::JobEventsReceived { .. }
             | Self::BudgetRequested { .. }
             | Self::BudgetReturned { .. }
+            | Self::SilenceCreated { .. }
+            | Self::SilenceExpired { .. }
             | Self::Claimed { .. }
             | Self::Operated { .. } => Author::Anyone,
             Self::PeerJoined { .. }
@@ -132,6 +134,8 @@ impl Record {
             | Self::TrustChanged { .. }
             | Self::OperatorsChanged { .. }
             | Self::Proposed { .. }
+            | Self::SilenceCreated { .. }
+            | Self::SilenceExpired { .. }
             | Self::HostRebooted { .. }
             | Self::AlertEventsReceived { .. }
             | Self::JobEventsReceived { .. }

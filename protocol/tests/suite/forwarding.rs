@@ -92,6 +92,8 @@ fn table() -> Vec<(Record, bool, bool)> {
         (Record::JobEventsReceived { words: Vec::new(), nonce: None }, true, false),
         (Record::Missed { jobs: Vec::new() }, false, true),
         (Record::Forgotten { jobs: Vec::new() }, false, true),
+        (crate::alert_silences::created("s", "host=web-2", 9), true, false),
+        (crate::alert_silences::expired("s"), true, false),
         (Record::LogKeepalive, false, true),
         (Record::Streamed { batch: Batch::place(name("s"), "t".to_owned(), 0, 0) }, false, true),
         (Record::Claimed { incident, attempt, operation: [1; 32] }, true, false),
@@ -140,6 +142,8 @@ fn table() -> Vec<(Record, bool, bool)> {
             | Record::JobEventsReceived { .. }
             | Record::Missed { .. }
             | Record::Forgotten { .. }
+            | Record::SilenceCreated { .. }
+            | Record::SilenceExpired { .. }
             | Record::LogKeepalive
             | Record::Claimed { .. }
             | Record::Operated { .. }

@@ -214,6 +214,8 @@ fn records() -> Vec<(&'static str, Record)> {
             "operators-changed",
             Record::OperatorsChanged { trust: trust_of(3, &[1]), endorsed: Default::default() },
         ),
+        ("silence-created", crate::alert_silences::created("s", "host=web-2 zone=~a|b", 9)),
+        ("silence-expired", crate::alert_silences::expired("s")),
         (
             "proposed",
             Record::Proposed {

@@ -36,6 +36,7 @@ mod agent_voters;
 mod agent_watch;
 mod agent_without_runbook;
 mod agent_worker;
+mod alert_silences;
 mod check_overrides;
 mod common;
 mod document_tests;

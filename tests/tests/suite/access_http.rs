@@ -70,10 +70,11 @@ fn try_all(port: u16, host: &str, token: &str, may: fn(Who) -> bool) -> Result<(
 fn tokens_open_only_the_paths_in_the_table() -> Result<()> {
     let (mesh, port) = host_with("http_users = []", |mesh| {
         let tokens = mesh.folder().join("tokens");
-        fs::write(&tokens, "cron s3nd\npeople r3ad read\n")?;
+        fs::write(&tokens, "cron s3nd\npeople r3ad read\noncall qu1et silence\n")?;
         Ok(format!("intake_tokens = {tokens:?}"))
     })?;
-    try_all(port, "localhost", "r3ad", |who| !is_for_senders(who))?;
+    try_all(port, "localhost", "qu1et", |who| !is_for_senders(who))?;
+    try_all(port, "localhost", "r3ad", |who| !is_for_senders(who) && who != Who::Silencer)?;
     try_all(port, "localhost", "s3nd", |who| is_public(who) || is_for_senders(who))?;
     try_all(port, "localhost", "wrong", is_public)?;
     try_all(port, "evil.example", "", is_public)?;
@@ -107,7 +108,9 @@ fn unprivileged_user_can_neither_send_nor_read_nor_block_others() -> Result<()> 
     }
     let (mesh, port) =
         host_with("http_users = []", |_| Ok(format!("http_users = [\"{LISTED_USER}\"]")))?;
-    run_as(LISTED_USER, NOBODY, || try_all(port, "localhost", "", |who| who != Who::ScriptReader))?;
+    run_as(LISTED_USER, NOBODY, || {
+        try_all(port, "localhost", "", |who| !matches!(who, Who::ScriptReader | Who::Silencer))
+    })?;
     for group in [0, NOBODY] {
         run_as(NOBODY, group, || try_all(port, "localhost", "", is_public))?;
     }

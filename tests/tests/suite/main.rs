@@ -6,6 +6,7 @@
 mod access;
 mod access_http;
 mod alerts;
+mod amtool;
 mod at_most_once;
 mod audit;
 mod bad_commands;

@@ -107,10 +107,11 @@ pub struct MaintenanceRow {
     pub name: String,
     /// `once`, a period, or a cron expression with its time zone and duration.
     pub when: String,
-    /// The origin: `document` or `order`.
+    /// The origin: `document`, `order` or `silence`.
     pub from: String,
     #[schemars(with = "Option<super::Time>")]
     pub until: Option<Timestamp>,
+    /// For a silence, these are the hosts that it may cover. Its matchers decide for each incident.
     pub hosts: usize,
     /// The covered hosts in words. A few hosts are listed by name.
     pub covers: String,
@@ -128,7 +129,7 @@ impl MaintenanceRow {
         self
     }
 
-    /// Maintenance from documents, sorted by name, and then ordered maintenance that is not over.
+    /// Maintenance from documents, sorted by name, and then orders and silences that are not over.
     pub(super) fn all(agent: &Agent, at: Timestamp) -> Vec<Self> {
         let ledger = agent.ledger();
         let row = |name: &Name, when: String, from: &str, until, reason: &str| Self {
@@ -156,7 +157,18 @@ impl MaintenanceRow {
             row(name, "once".to_owned(), "order", Some(window.until), &window.reason)
                 .covering(agent, |peer, labels| window.is_for(peer, labels))
         });
-        written.chain(ordered).collect()
+        let policy = ledger.settings().silences;
+        let silences = ledger.silences().values().map(|stored| &stored.silence);
+        let silences = silences.filter(|silence| silence.ends_at > at).map(|silence| {
+            let when = format!("{} to {}", silence.starts_at, silence.ends_at);
+            let until = silence.is_active(at).then_some(silence.ends_at);
+            let row = row(&silence.id, when, "silence", until, &silence.reason())
+                .covering(agent, |_, labels| {
+                    policy.as_ref().is_some_and(|it| it.selector.fits(labels))
+                });
+            Self { covers: silence.conditions(), ..row }
+        });
+        written.chain(ordered).chain(silences).collect()
     }
 }
 

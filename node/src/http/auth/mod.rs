@@ -191,7 +191,7 @@ impl Authenticator {
             is_from_no_other_site(&caller.headers)?;
         }
         let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
-        if self.tokens.is_some() && access != Access::Read {
+        if self.tokens.is_some() && matches!(access, Access::Send(_)) {
             // With this status, a browser asks for another token.
             let why = "this token is only for alerts and jobs: use one that has `read` after it in the token file";
             return Err(ApiError::new(StatusCode::UNAUTHORIZED, why));
@@ -209,9 +209,22 @@ impl Authenticator {
         Err(ApiError::new(StatusCode::FORBIDDEN, why))
     }
 
+    /// Authenticates a change of silences. Sources of alerts, such as `http_users`, cannot make one.
+    pub(crate) fn open_to_silencer(&self, caller: &Caller) -> Result<Sender, ApiError> {
+        is_from_no_page(&caller.headers)?;
+        let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
+        let is_owner = self.tokens.is_none() && caller.from.user.is_some_and(is_privileged);
+        if access != Access::Silence && !is_owner {
+            let why = "silences need a token that has `silence` after it in the token file: see `hearten help silences`";
+            return Err(ApiError::new(StatusCode::FORBIDDEN, why));
+        }
+        Ok(self.check_rate_limit(AuthenticatedClient { jobs: Namespace::ALL, sender })?.sender)
+    }
+
     fn known(&self, caller: &Caller, token: Option<&str>) -> Result<AuthenticatedClient, ApiError> {
         let (Access::Send(jobs), sender) = self.identify(caller, token)? else {
-            let why = "this token can only read: use one without `read` for alerts and jobs";
+            let why =
+                "this token can only read: use one without `read` or `silence` for alerts and jobs";
             return Err(ApiError::new(StatusCode::FORBIDDEN, why));
         };
         Ok(AuthenticatedClient { jobs, sender })

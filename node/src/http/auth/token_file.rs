@@ -8,7 +8,7 @@ use std::path::Path;
 const TOKEN_BYTES_MAX: usize = 1_024;
 
 /// A line of the file: a client's name, its token, and optionally `namespace=NAME`, which limits
-/// the client to the jobs of this namespace, or `read`. `#` starts a comment.
+/// the client to the jobs of this namespace, `read`, or `silence`. `#` starts a comment.
 pub(in crate::http) struct Line<'a> {
     number: usize,
     name: &'a str,
@@ -31,6 +31,8 @@ pub(in crate::http) enum Access {
     Send(Namespace),
     /// The web interface, the API and the metrics.
     Read,
+    /// Like `Read`, and also creating and ending silences.
+    Silence,
 }
 
 impl Line<'_> {
@@ -42,13 +44,14 @@ impl Line<'_> {
         match self.more.as_slice() {
             [] => Ok(Access::Send(Namespace::ALL)),
             ["read"] => Ok(Access::Read),
+            ["silence"] => Ok(Access::Silence),
             [one] => match one.strip_prefix(KEY).map(Name::parse) {
                 Some(Ok(name)) => Ok(Access::Send(Namespace::of(name))),
                 Some(Err(_)) => wrong(
                     "the namespace is not a valid name: use letters, digits, \"-\", \"_\" and \".\"",
                 ),
                 None => wrong(
-                    "unexpected text after the token: write namespace=NAME, read, or \"#\" before a comment",
+                    "unexpected text after the token: write namespace=NAME, read, silence, or \"#\" before a comment",
                 ),
             },
             [_, ..] => {

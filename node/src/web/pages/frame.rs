@@ -152,7 +152,7 @@ fn banners(view: &View<'_>) -> Markup {
                 @let end = form("end-maintenance", &[("name", &window.name)], &html! {}, "End it now");
                 (banner(Mark::OnHold, &format!("Maintenance on {}", window.covers), &html! {
                     "Until " (date(window.until.unwrap_or(view.at))) ": " (window.reason)
-                }, (window.from == "order").then_some(end)))
+                }, (window.from != "document").then_some(end)))
             }
             @for (title, problem) in problems {
                 @if let Some(text) = problem { (banner(Mark::NeedsAction, title, &sentence(text), None)) }

@@ -126,6 +126,8 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::Unfreeze => "allowed repairs again",
         ChangeKind::StartMaintenance => "started maintenance",
         ChangeKind::EndMaintenance => "ended maintenance",
+        ChangeKind::CreateSilence => "created silence",
+        ChangeKind::ExpireSilence => "ended silence",
         ChangeKind::RunRunbook => "started runbook",
         ChangeKind::EndAlert => "ended alert",
         ChangeKind::CreateToken => "created a join token",

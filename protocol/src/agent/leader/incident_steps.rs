@@ -123,6 +123,10 @@ impl Leader {
         if let Some(refusal) = incident.stuck().or(context.check_one_epoch().err()) {
             return held(refusal);
         }
+        // A silence also holds back the steps that notify people.
+        if let Some(refusal) = context.ledger.silenced(incident, at) {
+            return held(refusal);
+        }
         if context.ledger.library().may_restart(incident) {
             return Some(Record::Restarted { incident: id });
         }
@@ -228,6 +232,9 @@ fn hold(incident: &Incident, refusal: Refusal) -> Option<Record> {
         .held
         .as_ref()
         .is_some_and(|held| std::mem::discriminant(held) == std::mem::discriminant(&refusal));
+    let is_other_window = matches!((&incident.held, &refusal),
+        (Some(Refusal::Maintenance { name: old, .. }), Refusal::Maintenance { name, .. }) if old != name);
+    let known = known && !is_other_window;
     let seen_by_leader = matches!(
         incident.held,
         Some(Refusal::NoWorker { .. } | Refusal::Returning { .. } | Refusal::TwoEpochs)

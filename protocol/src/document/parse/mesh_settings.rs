@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     document::{
-        CheckIn, CheckInMethod, MeshSettings,
+        CheckIn, CheckInMethod, MeshSettings, SilencePolicy,
         schema::{DURATION_MAX, DURATION_OR_ZERO, Value, table, words},
     },
     types::{
@@ -66,6 +66,19 @@ table! {
     web_url: URL, example = "https://hearten.example.com";
     /// An external service that expects regular calls, and notifies someone if the whole mesh is gone.
     check_in: Value::Table(&CHECK_IN), example = "{ url = \"https://hc-ping.com/UUID\" }";
+    /// Lets `amtool` and other clients of Alertmanager create silences, which need no signature.
+    silences: Value::Table(&SILENCES), example = "{ via = [\"mon-1\"], where = { role = \"web\" } }";
+}
+
+table! {
+    /// The limits for silences. Without this table, the mesh refuses them.
+    SILENCES = "silences";
+    /// The hosts that accept silences from their clients. Root on these hosts can create them too.
+    via: Value::List(&NAME, 64), required = true, example = "[\"mon-1\"]";
+    /// The hosts whose problems can be silenced. `{}` means all hosts.
+    where: Value::Selector, required = true, example = "{ role = \"web\" }";
+    /// How long one silence can last.
+    longest: Value::Duration { min: Duration::from_secs(1), max: DAY.saturating_mul(30) }, default = "1d";
 }
 
 table! {
@@ -118,9 +131,15 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         notify_on_hold: reader.duration("notify_on_hold")?,
         keep_incidents: reader.number("keep_incidents")?,
         budget_lifetime: reader.duration("budget_lifetime")?,
+        silences: reader.table("silences").and_then(|table| silences(&table)),
         signed_labels: reader.boolean("signed_labels"),
         web_url: reader.string("web_url").map(|url| url.trim_end_matches('/').to_owned()),
     })
+}
+
+fn silences(table: &Reader<'_, '_>) -> Option<SilencePolicy> {
+    let (via, selector) = (table.names("via"), table.selector("where"));
+    Some(SilencePolicy { via, selector, longest: table.duration("longest")? })
 }
 
 fn check_in(table: &Reader<'_, '_>) -> Option<CheckIn> {

@@ -2,6 +2,7 @@
 
 mod after_attempt;
 mod agentless_hosts;
+mod alert_silences;
 mod alerts;
 pub mod approvals;
 pub mod assignments;
@@ -76,6 +77,12 @@ impl Ledger {
         }
         if outcome.is_ok() {
             self.raise_format(&entry.record);
+            if matches!(
+                entry.record,
+                Record::DocumentsApplied { .. } | Record::Ordered { .. } | Record::PeerLeft { .. }
+            ) {
+                self.end_forbidden_silences(at);
+            }
         }
         if let Some(id) = entry.record.incident() {
             self.incidents.index_incident(id);
@@ -155,6 +162,10 @@ impl Ledger {
             Record::CalledAgain { incident, notifier } => {
                 self.call_again(context, *incident, notifier)
             }
+            Record::SilenceCreated { silence, replaces, client } => {
+                self.create_silence(context, silence, replaces.as_ref(), client)
+            }
+            Record::SilenceExpired { id, client } => self.expire_silence(context, id, client),
             Record::Streamed { batch } => self.take_batch(context, batch),
             Record::Claimed { incident, attempt, operation } => {
                 self.claim(context, (*incident, *attempt), *operation)

@@ -137,6 +137,9 @@ impl Ledger {
         }
         let of_hold = self.whom_to_tell_of_hold(incident, now);
         to_come.extend(of_hold.into_iter().map(|name| (name, now)));
+        if !to_come.is_empty() && self.silenced(incident, now).is_some() {
+            to_come.clear();
+        }
         to_come
     }
 

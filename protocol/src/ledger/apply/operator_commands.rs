@@ -162,6 +162,7 @@ impl Ledger {
             }
             Action::EndMaintenance { name } => match self.windows.remove(name) {
                 Some(_) => Ok(Effect::Done),
+                None if self.end_silence(name, context.at) => Ok(Effect::Done),
                 None => Err(Refusal::UnknownMaintenance { name: name.clone() }),
             },
             Action::RunRunbook { runbook, peer, reason } => {

@@ -1,5 +1,11 @@
 //! Alertmanager's webhook (version 4), which Grafana also sends, and Alertmanager's own API (`POST
 //! /api/v2/alerts`), so that Prometheus can send alerts without an Alertmanager.
+//!
+//! `queries` and `silences` are the rest of this API, for clients such as `amtool`.
+
+mod parameters;
+pub(super) mod queries;
+pub(super) mod silences;
 
 use super::{ParseError, ParsedEvents, words};
 use protocol::types::time::Timestamp;

@@ -1,0 +1,143 @@
+//! Decides which incidents a silence covers. For them, it is a maintenance window.
+//!
+//! No operator signs a silence. So it covers only the hosts that the mesh document allows. It never
+//! covers a problem of the mesh itself, or a runbook that an operator has started.
+
+use super::{
+    Ledger,
+    incident::{Incident, Subject},
+    repair_rules::check_of_others,
+};
+use crate::{
+    document::Probe,
+    record::{Trigger, alert_silence::AlertSilence},
+    types::{
+        alert::Alert,
+        id::{Labels, Name, PeerId},
+        member::Member,
+        refusal::Refusal,
+        time::Timestamp,
+    },
+};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredSilence {
+    pub silence: AlertSilence,
+    /// The host that accepted it.
+    pub via: PeerId,
+    pub updated_at: Timestamp,
+}
+
+impl Ledger {
+    /// By ID, including pending and recently expired ones.
+    pub const fn silences(&self) -> &BTreeMap<Name, StoredSilence> {
+        &self.silences
+    }
+
+    fn active_silences(&self, at: Timestamp) -> impl Iterator<Item = &AlertSilence> {
+        self.silences.values().map(|stored| &stored.silence).filter(move |one| one.is_active(at))
+    }
+
+    /// The maintenance window of a silence that covers this incident.
+    pub fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
+        self.active_silences(at).next()?;
+        let labels = self.labels_for_silences(incident)?;
+        let matching = |labels: Labels| self.active_silences(at).find(|one| one.matches(&labels));
+        let check =
+            incident.trigger.check().and_then(|name| self.documents_for(incident.peer).check(name));
+        let silence = if let Some(check) = check
+            && let Probe::Alert(probe) = &check.probe
+        {
+            let host = self.roster.current_or_former(incident.peer)?;
+            let mut found = None;
+            // One alert without a silence is enough for a repair.
+            for (_, firing) in
+                self.alerts.firing(at).filter(|(_, one)| probe.fits(&one.alert, host))
+            {
+                found = Some(matching(alert_labels(&firing.alert, &check.name, host))?);
+            }
+            // The alerts have ended. The repair must not start in the moment until the check passes.
+            let is_holding = |one: &&AlertSilence| matches!(&incident.held, Some(Refusal::Maintenance { name, .. }) if *name == one.id);
+            found.or_else(|| self.active_silences(at).find(is_holding)).or_else(|| matching(labels))
+        } else {
+            matching(labels)
+        }?;
+        let (name, until) = (silence.id.clone(), silence.ends_at);
+        Some(Refusal::Maintenance { name, until, reason: silence.reason() })
+    }
+
+    /// The silences that cover an alert. There are none if it can still start a repair on some host.
+    pub fn silences_of(&self, alert: &Alert, at: Timestamp) -> BTreeSet<&Name> {
+        let mut found = BTreeSet::new();
+        let policy = self.active_silences(at).next().and_then(|_| self.settings().silences);
+        let Some(policy) = policy else { return found };
+        let matching = |labels: &Labels| -> BTreeSet<&Name> {
+            self.active_silences(at).filter(|one| one.matches(labels)).map(|one| &one.id).collect()
+        };
+        for check in self.library.checks() {
+            let Probe::Alert(probe) = &check.probe else { continue };
+            if !probe.labels.fits(&alert.labels) {
+                continue;
+            }
+            let is_affected =
+                |host: &&Member| check.selector.fits(&host.labels) && probe.fits(alert, host);
+            for host in self.roster.hosts().map(|(_, host)| host).filter(is_affected) {
+                let ids = matching(&alert_labels(alert, &check.name, host));
+                if ids.is_empty() || !policy.selector.fits(&host.labels) {
+                    return BTreeSet::new();
+                }
+                found.extend(ids);
+            }
+        }
+        if found.is_empty() { matching(&alert.labels) } else { found }
+    }
+
+    /// The labels that matchers see. `None` if the incident cannot be silenced.
+    fn labels_for_silences(&self, incident: &Incident) -> Option<Labels> {
+        let subject = Subject::of(&incident.trigger);
+        let name = match incident.trigger {
+            Trigger::Check { .. } | Trigger::Job { .. } | Trigger::Ladder { .. } => subject.name(),
+            Trigger::Silent { .. } => "HostSilent",
+            Trigger::Operator { .. }
+            | Trigger::Storm { .. }
+            | Trigger::NotifierFailed { .. }
+            | Trigger::VoterLost { .. } => return None,
+        };
+        let allowed = self.settings().silences?.selector;
+        let host = self.roster.current_or_former(incident.peer)?;
+        let group = check_of_others(self, incident);
+        let members = group.into_iter().flat_map(|check| {
+            self.roster.hosts().filter(|(_, one)| check.selector.fits(&one.labels))
+        });
+        let failing = incident.trigger.failing();
+        let others = failing.iter().filter_map(|one| self.roster.current_or_former(one.peer));
+        let mut concerned = members.map(|(_, one)| one).chain(others).chain([host]);
+        if !concerned.all(|one| allowed.fits(&one.labels)) {
+            return None;
+        }
+        // A silence for one host must not cover the others for which it stands.
+        let is_own = group.is_none() && failing.iter().all(|one| one.peer == incident.peer);
+        let mut labels = if is_own { host_labels(host) } else { Labels::new() };
+        labels.insert("alertname".to_owned(), name.to_owned());
+        labels.insert("severity".to_owned(), incident.severity.as_str().to_owned());
+        labels
+            .extend(incident.trigger.check().map(|check| ("check".to_owned(), check.to_string())));
+        labels.extend(incident.source_labels.clone());
+        Some(labels)
+    }
+}
+
+fn host_labels(host: &Member) -> Labels {
+    let mut labels = host.labels.clone();
+    labels.insert("host".to_owned(), host.card.name.to_string());
+    labels
+}
+
+fn alert_labels(alert: &Alert, check: &Name, host: &Member) -> Labels {
+    let mut labels = host_labels(host);
+    labels.insert("check".to_owned(), check.to_string());
+    labels.extend(alert.labels.clone());
+    labels
+}
