@@ -4,7 +4,6 @@ use crate::{
     daemon::context::Daemon,
     exec::{
         environment::Environment,
-        evidence,
         plugin::{Answer, PhaseRun, phase::Phase, run_phase},
         process::ExitReason,
     },
@@ -12,15 +11,9 @@ use crate::{
 use protocol::{
     document::{Check, PluginProbe, Probe},
     ledger::incident::ANALYSIS_MAX,
-    types::{
-        id::{IncidentId, Name},
-        outcome::Outcome,
-    },
+    types::{id::Name, outcome::Outcome},
 };
 use std::time::{Duration, Instant};
-
-/// How much of a repeated analysis is added to the output of a step.
-const REPEATED_ANALYSIS_MAX_BYTES: usize = 16 << 10;
 
 /// The outcome, exit code (if any) and output of an attempt.
 type Ended = (Outcome, Option<i32>, String);
@@ -28,11 +21,9 @@ type Ended = (Outcome, Option<i32>, String);
 /// Runs the heal phase of a check's plugin, within the step's time limit.
 ///
 /// The plugin receives its earlier answers. If they are missing, for example after a restart of the
-/// agent, the earlier phases run first. The evidence is complete by then, so such an analysis is
-/// kept with the output of the step.
+/// agent, the earlier phases run first.
 pub(super) async fn heal(
     daemon: &Daemon,
-    incident: IncidentId,
     check: &Check,
     environment: &Environment,
     timeout: Duration,
@@ -43,22 +34,18 @@ pub(super) async fn heal(
         return (Outcome::Refused, None, text);
     };
     let ends_at = Instant::now() + timeout;
-    let mut analysis = String::new();
     for phase in [Phase::Scan, Phase::Analyse] {
         let left = ends_at.saturating_duration_since(Instant::now());
         if daemon.plugins.answer(&check.name, phase).is_none() {
             let before = run(daemon, phase, (check, probe), environment, left).await;
-            if phase == Phase::Analyse {
-                analysis = repeated_analysis(daemon, incident, &before);
-            }
             if let Err(fault) = before.answer {
-                return ended(&before.end, format!("{}: {fault}\n{analysis}", phase.as_str()));
+                return ended(&before.end, format!("{}: {fault}\n", phase.as_str()));
             }
         }
     }
     let said = [Phase::Analyse, Phase::Scan].map(|phase| daemon.plugins.answer(&check.name, phase));
     if said.into_iter().flatten().find_map(|answer| answer.wants_heal) == Some(false) {
-        let text = format!("the plugin says that healing would not help{analysis}");
+        let text = "the plugin says that healing would not help".to_owned();
         return (Outcome::Failed, None, text);
     }
     let left = ends_at.saturating_duration_since(Instant::now());
@@ -70,7 +57,6 @@ pub(super) async fn heal(
     if !healed.errors.is_empty() {
         text.push_str(&healed.errors);
     }
-    text.push_str(&analysis);
     match &healed.answer {
         Err(_) => ended(&healed.end, text),
         // If the plugin still finds problems, healing has failed.
@@ -99,17 +85,6 @@ fn report(run: &PhaseRun) -> String {
         Err(fault) => format!("{fault}\n{}\n", run.output.trim_end()),
     };
     answer + &run.errors
-}
-
-fn repeated_analysis(daemon: &Daemon, incident: IncidentId, run: &PhaseRun) -> String {
-    let plan = daemon.agent().ledger().incidents().get(&incident).and_then(|it| it.plan.clone());
-    let items = plan.map(|plan| plan.evidence).unwrap_or_default();
-    evidence::analysis_section(
-        &report(run),
-        &items,
-        &daemon.secrets.mask(),
-        REPEATED_ANALYSIS_MAX_BYTES,
-    )
 }
 
 async fn run(
@@ -144,8 +119,13 @@ fn told(answer: &Answer) -> String {
             text.push_str(&format!("  {key}: {value}\n"));
         }
     }
-    for evidence in &answer.evidence {
+    let lines = answer.lines.iter().filter_map(|line| line.as_object());
+    let lines = lines.filter(|line| line.contains_key("evidence") && !line.contains_key("finding"));
+    for (evidence, line) in answer.evidence.iter().zip(lines) {
         text.push_str(&format!("{}:\n{}\n", evidence.name, evidence.text.trim_end()));
+        for (key, value) in line.iter().filter(|(key, _)| *key != "evidence" && *key != "text") {
+            text.push_str(&format!("  {key}: {value}\n"));
+        }
     }
     if let Some(wants) = answer.wants_heal {
         text.push_str(&format!("wants_heal: {wants}\n"));

@@ -61,9 +61,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             let environment = secrets_in(daemon, request, environment)?;
             request_within(daemon, request, &environment, timeout).await
         }
-        Work::Heal(check) => {
-            run_plugin::heal(daemon, order.incident, check, environment, timeout).await
-        }
+        Work::Heal(check) => run_plugin::heal(daemon, check, environment, timeout).await,
         Work::Fence { agent, power, params } => {
             let params = told(daemon, params, environment)?;
             let order = FenceOrder { agent: agent.clone(), power: *power, params, timeout };

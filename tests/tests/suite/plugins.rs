@@ -95,12 +95,7 @@ fn plugin_detects_and_repairs_a_failure_and_can_be_tried_out() {
     assert!(flag.exists());
     let attempt = &healed["attempts"][0];
     assert_eq!(attempt["outcome"], "succeeded");
-    assert!(
-        attempt["output"]
-            .as_str()
-            .unwrap()
-            .starts_with(&format!("done: made {}\n", flag.display()))
-    );
+    assert_eq!(attempt["output"], format!("done: made {}\n", flag.display()));
     assert_eq!(healed["trigger"]["check"], "flag");
 
     let (code, shown) = mesh[0].fails(&["check", "run", "after-flag"]).unwrap();
@@ -146,7 +141,7 @@ const PLUGIN: &str = r#"
 case $(cat) in
 *'"phase":"scan"'*) test ! -e "$1" || echo '{"finding": "stuck"}' ;;
 *'"phase":"analyse"'*)
-    echo "{\"evidence\": \"spool\", \"text\": \"$(cat "$1")\"}"
+    echo "{\"evidence\": \"spool\", \"by\": \"find\", \"text\": \"$(cat "$1")\"}"
     echo 'a remark' >&2
     exit "${2:-0}" ;;
 *) rm "$1" ;;
@@ -187,25 +182,14 @@ fn analysis_is_kept_without_evidence_items_and_repairs_are_counted() -> Result<(
         let id = incident["id"].as_str().context("an id")?;
         let text = until("it has evidence", || mesh[0].ok(&["incident", "evidence", id]).ok())?;
         ensure!(
-            text.contains(&format!("traces of {check}")) && text.contains("a remark"),
+            text.contains(&format!("traces of {check}"))
+                && text.contains("a remark")
+                && text.contains("\"find\""),
             "{text}"
         );
     }
     let stats = mesh[0].json(&["stats", "--by", "plugin"])?["stats"].take();
     ensure!(stats[0]["name"] == "healed" && stats[1].is_null(), "{stats}");
     ensure!(stats[0]["count"] == 1 && stats[0]["helped"] == 1, "{stats}");
-
-    // After a crashed analysis, the step runs it again.
-    mesh.apply(
-        "[[runbook]]\nname = 'again'\non = { check = 'uncovered' }\nredact = ['uncov.red']\n\
-         evidence = [{ run = 'true' }]\nstep = [{ name = 'heal', heal = true }]",
-    )?;
-    mesh[0].ok(&["runbook", "run", "again", "--host", "h1", "--reason", "test"])?;
-    let incident =
-        mesh.incident(0, "the step fails", |it| it["attempts"][0]["outcome"] == "failed")?;
-    ensure!(
-        incident["attempts"][0]["output"].to_string().contains("traces of [redacted]"),
-        "{incident}"
-    );
     Ok(())
 }

@@ -55,6 +55,8 @@ pub enum EvidenceError {
     Stopped,
     #[error("the list of files in the evidence is invalid")]
     InvalidFileList,
+    #[error("the disk is almost full, so no files are stored")]
+    DiskAlmostFull,
 }
 
 /// What must never be in evidence.
@@ -98,7 +100,7 @@ pub async fn take_with(
     let Taking { incident, taken_by, at, private, budget_bytes } = taking;
     let peer = environment.get("HEARTEN_HOST").unwrap_or("?");
     let mut text = format!("Evidence for {incident} on {peer}, taken at {at} by {taken_by}.\n");
-    text.push_str(&analysis_section(analysis, items, &private.secrets, ITEM_MAX_BYTES));
+    text.push_str(&analysis_section(analysis, items, &private.secrets));
     let mut items_failed = 0;
     let mut attachments = attachment::Attachments::default();
     for (place, item) in items.iter().enumerate() {
@@ -146,12 +148,7 @@ pub async fn take_with(
 }
 
 /// Formats the analysis of a plugin, and redacts it with the patterns of all items.
-pub(crate) fn analysis_section(
-    analysis: &str,
-    items: &[EvidenceItem],
-    secrets: &Mask,
-    max_bytes: usize,
-) -> String {
+fn analysis_section(analysis: &str, items: &[EvidenceItem], secrets: &Mask) -> String {
     if analysis.is_empty() {
         return String::new();
     }
@@ -160,7 +157,7 @@ pub(crate) fn analysis_section(
         Ok(redaction) => redaction.apply(&secrets.apply(analysis.to_owned())),
         Err(fault) => format!("left out: {fault}\n"),
     };
-    let mut output = Output::new(max_bytes);
+    let mut output = Output::new(ITEM_MAX_BYTES);
     output.push(shown.as_bytes());
     format!("\n==== what the check's plugin says ====\n{}", output.into_text())
 }
