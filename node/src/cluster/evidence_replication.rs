@@ -33,9 +33,6 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(2);
 /// at most five seconds after the time limits of the evidence items.
 const PUSH_WITHIN: Duration = Duration::from_secs(3);
 
-/// Time limit for one neighbor. After that, another one is asked instead.
-const ONE_PUSH_WITHIN: Duration = Duration::from_millis(1_500);
-
 /// How long a neighbor waits for the incident to appear in its own ledger.
 const KNOWN_WITHIN: Duration = Duration::from_secs(1);
 
@@ -58,20 +55,8 @@ pub(crate) async fn take(
 ) -> Input {
     // The list comes from the replica, which a compromised voter can forge.
     keepers.retain(|keeper| daemon.trust.chain().may_vote(*keeper));
-    let evidence = match take_and_store(daemon, incident, items, environment).await {
-        Ok(Taken { bundle, parts, items_failed }) => {
-            let hash = bundle.hash;
-            let bytes = u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX);
-            let kept_by = push(daemon, incident, bundle, &keepers).await;
-            if kept_by.len() < KEEPERS {
-                tracing::warn!(
-                    %incident, kept_by = kept_by.len(), asked = keepers.len(),
-                    "fewer neighbors than planned have a copy of the evidence"
-                );
-            }
-            push_files(daemon, incident, parts, &kept_by).await;
-            EvidenceSummary { hash, bytes, taken_by: daemon.me, items_failed, keepers: kept_by }
-        }
+    let evidence = match take_and_store(daemon, incident, items, environment, &keepers).await {
+        Ok(summary) => summary,
         Err(error) => {
             // The repair goes on without evidence.
             tracing::error!(%incident, %error, "could not collect or store evidence");
@@ -92,7 +77,8 @@ async fn take_and_store(
     incident: IncidentId,
     items: &[EvidenceItem],
     environment: &Environment,
-) -> Result<Taken, EvidenceError> {
+    candidates: &[PeerId],
+) -> Result<EvidenceSummary, EvidenceError> {
     let taken_by = daemon.agent().card().name.to_string();
     let private = Private { paths: daemon.private_paths.clone(), secrets: daemon.secrets.mask() };
     let taking = Taking {
@@ -103,34 +89,51 @@ async fn take_and_store(
         budget_bytes: daemon.evidence.budget_bytes(),
     };
     let analysis = run_plugin::analyse(daemon, environment).await;
-    let mut taken = evidence::take_with(items, environment, taking, &analysis).await?;
-    taken.bundle = daemon.evidence.add(incident, BundleKind::Text, taken.bundle, daemon.me).await?;
-    for part in &taken.parts {
-        if let Err(error) =
-            daemon.evidence.add(incident, BundleKind::FilePart, part.clone(), daemon.me).await
-        {
-            // The neighbors still get the files. A full disk may be the very problem.
-            tracing::error!(%incident, %error, "could not store the files of the evidence");
-            break;
-        }
+    let Taken { bundle, parts, items_failed } =
+        evidence::take_with(items, environment, taking, &analysis).await?;
+    let (hash, bytes) = (bundle.hash, u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX));
+    let stored = daemon.evidence.add(incident, BundleKind::Text, bundle.clone(), daemon.me).await;
+    // Only hosts that have the text get the files, so it is worth waiting longer for them.
+    let within =
+        if parts.is_empty() { PUSH_WITHIN } else { time_left(daemon, incident).max(PUSH_WITHIN) };
+    let keepers = push(daemon, incident, bundle, candidates, within).await;
+    if keepers.len() < KEEPERS {
+        tracing::warn!(
+            %incident, kept_by = keepers.len(), asked = candidates.len(),
+            "fewer neighbors than planned have a copy of the evidence"
+        );
     }
-    Ok(taken)
+    match stored {
+        Ok(_) => {}
+        Err(error) if keepers.is_empty() => return Err(error),
+        // A full disk may be the very problem.
+        Err(error) => tracing::error!(%incident, %error, "only neighbors have the evidence"),
+    }
+    store_files(daemon, incident, parts, &keepers).await;
+    Ok(EvidenceSummary { hash, bytes, taken_by: daemon.me, items_failed, keepers })
 }
 
-/// Sends a bundle to the best candidates. If one does not store it, the next candidate takes its
-/// place. Returns the hosts that have the bundle on disk.
+/// How much longer the repair waits for the evidence.
+fn time_left(daemon: &Daemon, incident: IncidentId) -> Duration {
+    let until = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_until);
+    until.unwrap_or_default().since(daemon.log_now()).saturating_sub(REPORTED_WITHIN)
+}
+
+/// Sends a bundle to the best candidates. If one does not store it in half of the time, the next
+/// candidate takes its place. Returns the hosts that have the bundle on disk.
 async fn push(
     daemon: &Arc<Daemon>,
     incident: IncidentId,
     bundle: Bundle,
     candidates: &[PeerId],
+    within: Duration,
 ) -> Vec<PeerId> {
     let ask = &keep_request(incident, BundleKind::Text, bundle);
     let mut waiting = candidates.iter().copied();
     let mut asked = FuturesUnordered::new();
     let mut kept_by = Vec::new();
-    let one = |peer: PeerId| async move { (peer, offer(daemon, peer, ask, ONE_PUSH_WITHIN).await) };
-    let deadline = Instant::now() + PUSH_WITHIN;
+    let one = |peer: PeerId| async move { (peer, offer(daemon, peer, ask, within / 2).await) };
+    let deadline = Instant::now() + within;
     asked.extend(waiting.by_ref().take(KEEPERS).map(one));
     while kept_by.len() < KEEPERS {
         match tokio::time::timeout_at(deadline, asked.next()).await {
@@ -146,9 +149,9 @@ async fn push(
     kept_by
 }
 
-/// Sends the files to the hosts that have the text. If the repair cannot wait any longer, this
-/// continues in the background.
-async fn push_files(
+/// Stores the files here and on the hosts that have the text. If the repair cannot wait any longer,
+/// this continues in the background.
+async fn store_files(
     daemon: &Arc<Daemon>,
     incident: IncidentId,
     parts: Vec<Bundle>,
@@ -157,12 +160,10 @@ async fn push_files(
     if parts.is_empty() {
         return;
     }
-    let until = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_until);
-    let patience =
-        until.unwrap_or_default().since(daemon.log_now()).saturating_sub(REPORTED_WITHIN);
-    let (daemon, keepers) = (Arc::clone(daemon), keepers.to_vec());
+    let patience = time_left(daemon, incident);
+    let (hosts, daemon) = ([&[daemon.me], keepers].concat(), Arc::clone(daemon));
     let pushing = tokio::spawn(async move {
-        let pushes = keepers.into_iter().map(|peer| push_parts(&daemon, incident, &parts, peer));
+        let pushes = hosts.into_iter().map(|peer| push_parts(&daemon, incident, &parts, peer));
         daemon.stop.run_until_cancelled(join_all(pushes)).await;
     });
     if tokio::time::timeout(patience, pushing).await.is_err() {
@@ -172,9 +173,19 @@ async fn push_files(
 
 async fn push_parts(daemon: &Daemon, incident: IncidentId, parts: &[Bundle], peer: PeerId) {
     for part in parts {
-        let request = keep_request(incident, BundleKind::FilePart, part.clone());
-        if let Err(reason) = offer(daemon, peer, &request, PART_WITHIN).await {
-            tracing::warn!(%incident, host = %peer, %reason, "a neighbor did not store the files of the evidence");
+        let (kind, part) = (BundleKind::FilePart, part.clone());
+        let stored = if peer == daemon.me {
+            daemon
+                .evidence
+                .add(incident, kind, part, peer)
+                .await
+                .map(drop)
+                .map_err(|error| error.to_string())
+        } else {
+            offer(daemon, peer, &keep_request(incident, kind, part), PART_WITHIN).await
+        };
+        if let Err(reason) = stored {
+            tracing::warn!(%incident, host = %peer, %reason, "a host did not store the files of the evidence");
             return;
         }
     }

@@ -1,7 +1,14 @@
 //! Complete files as evidence, snapshots, and the search in the evidence of many hosts.
 
 use anyhow::{Context, Result, ensure};
-use node::durable_file::{PRIVATE, write_durably};
+use node::{
+    durable_file::{PRIVATE, write_durably},
+    exec::evidence::{
+        archive::{Archive, BundleKind},
+        store::Bundle,
+    },
+};
+use protocol::types::id::{IncidentId, PeerId};
 use serde_json::{Value, json};
 use std::{
     fs::{self, File},
@@ -102,9 +109,7 @@ fn files_are_redacted_in_place_and_stay_within_the_budget() -> Result<()> {
 #[ignore = "slow"]
 fn snapshot_has_all_other_sections_if_the_journal_hangs() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;
-    for (program, script) in
-        [("journalctl", "echo last words; sleep 600"), ("dpkg-query", "echo nginx 1.22")]
-    {
+    for (program, script) in [("journalctl", "sleep 600"), ("dpkg-query", "echo nginx 1.22")] {
         let file = mesh.folder().join(program);
         fs::write(&file, format!("#!/bin/sh\n{script}\n"))?;
         fs::set_permissions(file, fs::Permissions::from_mode(0o755))?;
@@ -142,8 +147,7 @@ fn search_finds_lines_on_all_hosts_and_names_what_it_cannot_read() -> Result<()>
     mesh.settled()?;
     let filler = "all is well in this line\n".repeat(8_000);
     fs::write(mesh.folder().join("log"), format!("{filler}segfault in the middle\n{filler}"))?;
-    let keys =
-        "evidence = [{ run = 'echo segfault on $HEARTEN_HOST' }, { files = ['FOLDER/log'] }]";
+    let keys = "evidence = [{ run = 'echo segfault on $HEARTEN_HOST' }, { files = ['FOLDER/log'], timeout = '2m' }]";
     let (first, second) = (collect(&mesh, "h1", keys)?, collect(&mesh, "h2", keys)?);
     let search = |more: &[&str]| mesh[0].json(&[&["incident", "search", "^segf"], more].concat());
     let found = search(&[])?;
@@ -163,5 +167,40 @@ fn search_finds_lines_on_all_hosts_and_names_what_it_cannot_read() -> Result<()>
     let (found, unread) = text.split_once("not searched:").context(text.clone())?;
     ensure!(found.contains("segfault on h2") && unread.contains(&first), "{text}");
     ensure!(output.status.code() == Some(7));
+    Ok(())
+}
+
+#[tokio::test]
+async fn arriving_file_displaces_other_incidents_but_never_its_own_parts() -> Result<()> {
+    let data = tempfile::tempdir()?;
+    let archive = Archive::new(data.path(), std::num::NonZeroU32::new(2));
+    let mut hashes = Vec::new();
+    // Nine parts fill the budget.
+    for number in (1..=9).chain([10; 10]) {
+        let part = Bundle::pack(noise(100 << 10)?)?;
+        let added = archive.add(
+            IncidentId(number),
+            BundleKind::FilePart,
+            part,
+            PeerId::from_random(number),
+        );
+        hashes.extend(added.await.map(|part| part.hash));
+    }
+    ensure!(hashes.len() == 18, "only the last part is refused");
+    for hash in &hashes[9..] {
+        ensure!(archive.read(IncidentId(10), *hash).await?.is_some());
+    }
+    Ok(())
+}
+
+#[test]
+fn neighbor_gets_the_evidence_that_its_collector_cannot_store() -> Result<()> {
+    let mut mesh = Mesh::sized(1)?;
+    mesh.add_member()?;
+    mesh.settled()?;
+    fs::write(mesh[1].data.join("evidence"), "not a directory")?;
+    fs::write(mesh.folder().join("log"), "no space left")?;
+    let id = collect(&mesh, "h2", "evidence = [{ files = ['FOLDER/log'], timeout = '2m' }]")?;
+    ensure!(download(&mesh, &id, "log")? == b"no space left");
     Ok(())
 }

@@ -23,6 +23,12 @@ const BUDGET_DEFAULT_MIB: u32 = 512;
 /// Leaves time to investigate.
 const AGE_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
+/// The files of one incident, with some overhead. A compromised host cannot displace more than this.
+const INCIDENT_MAX_BYTES: u64 = 130 << 20;
+
+/// Files leave this much disk space for the log and the repair.
+const FREE_MIN_BYTES: u64 = 64 << 20;
+
 /// What a bundle contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum BundleKind {
@@ -63,7 +69,25 @@ impl Archive {
         let rest =
             self.budget_bytes.checked_sub(bytes).ok_or(EvidenceError::OverBudget { bytes })?;
         self.with_folder(kind, move |folder| {
-            store::prune(folder, Retention { bytes: rest, age: AGE_MAX }, SystemTime::now())?;
+            let spared = (kind == BundleKind::FilePart).then_some(incident);
+            if spared.is_some() {
+                let used = store::used_by(folder, incident)?;
+                if used > rest.min(INCIDENT_MAX_BYTES) {
+                    return Err(EvidenceError::OverBudget { bytes: used + bytes });
+                }
+                // The folder may not exist yet.
+                let disk = folder.ancestors().find_map(|path| rustix::fs::statvfs(path).ok());
+                if disk.is_some_and(|disk| {
+                    disk.f_bavail.saturating_mul(disk.f_frsize) < FREE_MIN_BYTES
+                }) {
+                    return Err(EvidenceError::DiskAlmostFull);
+                }
+            }
+            store::prune(
+                folder,
+                Retention { bytes: rest, age: AGE_MAX, spared },
+                SystemTime::now(),
+            )?;
             store::store(folder, incident, taker, &bundle).map(|()| bundle)
         })
         .await
@@ -86,7 +110,7 @@ impl Archive {
         &self,
         is_unwanted: impl Fn(PeerId) -> bool + Copy + Send + 'static,
     ) -> Result<(), EvidenceError> {
-        let retention = Retention { bytes: self.budget_bytes, age: AGE_MAX };
+        let retention = Retention { bytes: self.budget_bytes, age: AGE_MAX, spared: None };
         let prune = move |folder: &Path| {
             store::remove(folder, is_unwanted)?;
             store::prune(folder, retention, SystemTime::now()).map(drop)

@@ -52,6 +52,13 @@ impl Attachments {
         private: &Private,
         budget_bytes: u64,
     ) -> io::Result<()> {
+        // A host with many incidents may be short of memory.
+        static ONE_AT_A_TIME: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+        let _turn = tokio::time::timeout(
+            item.timeout.saturating_sub(began.elapsed()),
+            ONE_AT_A_TIME.lock(),
+        )
+        .await?;
         let left = item.timeout.checked_sub(began.elapsed()).ok_or(io::ErrorKind::TimedOut)?;
         if self.list.len() == FILES_MAX {
             return Err(io::Error::other(format!("an incident can have {FILES_MAX} files")));
@@ -96,6 +103,7 @@ fn copy(
     let parts: Result<Vec<_>, _> = content.chunks(PART_BYTES).map(Bundle::pack).collect();
     let parts = parts.map_err(io::Error::other)?;
     let hashes = parts.iter().map(|part| Hex(part.hash)).collect();
+    let path = redaction.apply(&private.secrets.apply(path));
     Ok((Attachment { path, bytes, redacted, parts: hashes }, parts))
 }
 

@@ -44,6 +44,8 @@ pub struct Retention {
     pub bytes: u64,
     /// Counted from the time when a bundle was stored.
     pub age: Duration,
+    /// The incident whose files are arriving. It must not displace its own first parts.
+    pub spared: Option<IncidentId>,
 }
 
 impl Bundle {
@@ -129,8 +131,8 @@ fn taker_of(path: &Path) -> Option<PeerId> {
     PeerId::parse(path.file_name()?.to_str()?.split('.').nth(1)?).ok()
 }
 
-fn incident_of(path: &Path) -> Option<&str> {
-    path.file_name()?.to_str()?.split('.').next()
+fn incident_of(path: &Path) -> Option<IncidentId> {
+    IncidentId::parse(path.file_name()?.to_str()?.split('.').next()?).ok()
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> EvidenceError {
@@ -143,6 +145,12 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>, EvidenceError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(at(dir)(error)),
     }
+}
+
+/// The disk space that the bundles of an incident use.
+pub(super) fn used_by(dir: &Path, incident: IncidentId) -> Result<u64, EvidenceError> {
+    let own = files(dir)?.into_iter().filter(|path| incident_of(path) == Some(incident));
+    own.map(|path| Ok(disk_bytes(fs::metadata(&path).map_err(at(&path))?.len()))).sum()
 }
 
 /// Deletes the bundles that the matching hosts have collected.
@@ -192,11 +200,14 @@ pub fn prune(dir: &Path, keep: Retention, now: SystemTime) -> Result<usize, Evid
         } else {
             let (used, own) = shares.entry(taker_of(&path)).or_default();
             *used += bytes;
-            own.push((path, bytes));
+            if keep.spared.is_none_or(|spared| incident_of(&path) != Some(spared)) {
+                own.push((path, bytes));
+            }
         }
     }
     while shares.values().map(|(used, _)| used).sum::<u64>() > keep.bytes
-        && let Some((used, own)) = shares.values_mut().max_by_key(|(used, _)| *used)
+        && let Some((used, own)) =
+            shares.values_mut().filter(|(_, own)| !own.is_empty()).max_by_key(|(used, _)| *used)
         && let Some((path, bytes)) = own.pop()
     {
         *used -= bytes;
@@ -276,7 +287,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();
         let now = SystemTime::UNIX_EPOCH + 100 * DAY;
-        let keep = |bytes, age| Retention { bytes, age };
+        let keep = |bytes, age| Retention { bytes, age, spared: None };
         assert_eq!(prune(&dir.join("none"), keep(0, DAY), now).unwrap(), 0);
         let mut bundles = Vec::new();
         for number in 1..=4_u32 {
