@@ -15,12 +15,17 @@ use crate::{
         alert::Alert,
         id::{Labels, Name, PeerId},
         member::Member,
+        outcome::Part,
         refusal::Refusal,
         time::Timestamp,
     },
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Limits the matching for one incident or alert, because the leader repeats it at every tick. See
+/// `AlertSilence::matches`.
+const MATCHING_BUDGET: usize = 16 << 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredSilence {
@@ -42,9 +47,14 @@ impl Ledger {
 
     /// The maintenance window of a silence that covers this incident.
     pub fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
-        self.active_silences(at).next()?;
+        // A step that has run is still verified or undone.
+        self.active_silences(at).next().filter(|_| incident.next_part == Part::Act)?;
         let labels = self.labels_for_silences(incident)?;
-        let matching = |labels: Labels| self.active_silences(at).find(|one| one.matches(&labels));
+        let mut budget = MATCHING_BUDGET;
+        let mut matching = |sets: Vec<Labels>| {
+            self.active_silences(at)
+                .find(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
+        };
         let check =
             incident.trigger.check().and_then(|name| self.documents_for(incident.peer).check(name));
         let silence = if let Some(check) = check
@@ -73,8 +83,12 @@ impl Ledger {
         let mut found = BTreeSet::new();
         let policy = self.active_silences(at).next().and_then(|_| self.settings().silences);
         let Some(policy) = policy else { return found };
-        let matching = |labels: &Labels| -> BTreeSet<&Name> {
-            self.active_silences(at).filter(|one| one.matches(labels)).map(|one| &one.id).collect()
+        let matching = |sets: &[Labels]| -> BTreeSet<&Name> {
+            let mut budget = MATCHING_BUDGET;
+            self.active_silences(at)
+                .filter(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
+                .map(|one| &one.id)
+                .collect()
         };
         for check in self.library.checks() {
             let Probe::Alert(probe) = &check.probe else { continue };
@@ -91,11 +105,11 @@ impl Ledger {
                 found.extend(ids);
             }
         }
-        if found.is_empty() { matching(&alert.labels) } else { found }
+        if found.is_empty() { matching(std::slice::from_ref(&alert.labels)) } else { found }
     }
 
     /// The labels that matchers see. `None` if the incident cannot be silenced.
-    fn labels_for_silences(&self, incident: &Incident) -> Option<Labels> {
+    fn labels_for_silences(&self, incident: &Incident) -> Option<Vec<Labels>> {
         let subject = Subject::of(&incident.trigger);
         let name = match incident.trigger {
             Trigger::Check { .. } | Trigger::Job { .. } | Trigger::Ladder { .. } => subject.name(),
@@ -124,8 +138,7 @@ impl Ledger {
         labels.insert("severity".to_owned(), incident.severity.as_str().to_owned());
         labels
             .extend(incident.trigger.check().map(|check| ("check".to_owned(), check.to_string())));
-        labels.extend(incident.source_labels.clone());
-        Some(labels)
+        Some(label_sets(labels, &incident.source_labels))
     }
 }
 
@@ -135,9 +148,18 @@ fn host_labels(host: &Member) -> Labels {
     labels
 }
 
-fn alert_labels(alert: &Alert, check: &Name, host: &Member) -> Labels {
+fn alert_labels(alert: &Alert, check: &Name, host: &Member) -> Vec<Labels> {
     let mut labels = host_labels(host);
     labels.insert("check".to_owned(), check.to_string());
-    labels.extend(alert.labels.clone());
-    labels
+    label_sets(labels, &alert.labels)
+}
+
+/// If the mesh and a sender disagree about labels, a silence can use the values of either. For
+/// example, the host `web-2` can be `web-2.example.com` in an alert.
+fn label_sets(of_mesh: Labels, of_sender: &Labels) -> Vec<Labels> {
+    let merged =
+        |weak: &Labels, strong: &Labels| weak.clone().into_iter().chain(strong.clone()).collect();
+    let mut sets: Vec<Labels> = vec![merged(&of_mesh, of_sender), merged(of_sender, &of_mesh)];
+    sets.dedup();
+    sets
 }

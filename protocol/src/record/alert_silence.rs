@@ -15,7 +15,7 @@ const SILENCE_BYTES_MAX: usize = 2 << 10;
 
 /// Every host compiles the patterns of all silences. These two limits bound that memory.
 const PATTERNS_MAX: usize = 4;
-const COMPILED_BYTES_MAX: usize = 32 << 10;
+const COMPILED_BYTES_MAX: usize = 16 << 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AlertSilence {
@@ -43,8 +43,19 @@ enum MatcherValue {
 }
 
 impl AlertSilence {
-    pub fn matches(&self, labels: &Labels) -> bool {
-        self.matchers.iter().all(|matcher| matcher.matches(labels))
+    /// Each call, and each byte that a regular expression reads, uses up one unit of `budget`. Nothing
+    /// matches without a budget.
+    pub(crate) fn matches(&self, labels: &Labels, budget: &mut usize) -> bool {
+        let mut spend = |units: usize| {
+            *budget = budget.saturating_sub(units + 1);
+            *budget > 0
+        };
+        let those = |is_regex| self.matchers.iter().filter(move |one| one.is_regex() == is_regex);
+        spend(0)
+            && those(false).all(|one| one.matches(labels))
+            && those(true).all(|one| {
+                spend(labels.get(&one.name).map_or(0, String::len)) && one.matches(labels)
+            })
     }
 
     pub fn is_active(&self, at: Timestamp) -> bool {
@@ -71,7 +82,7 @@ impl AlertSilence {
             Err(format!("a silence can have at most {PATTERNS_MAX} regular expressions"))
         } else if !patterns.clone().all(|pattern| pattern.compiles_within(COMPILED_BYTES_MAX)) {
             Err("a regular expression is too complex: use fewer repetitions".to_owned())
-        } else if self.matches(&Labels::new()) {
+        } else if self.matchers.iter().all(|matcher| matcher.matches(&Labels::new())) {
             Err("at least one matcher must require a label, such as host=web-1".to_owned())
         } else if self.created_by.trim().is_empty() || self.comment.trim().is_empty() {
             Err("a silence needs an author and a comment".to_owned())

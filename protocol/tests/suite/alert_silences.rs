@@ -76,6 +76,7 @@ fn silences_are_limited_in_time_size_and_number() {
     let mut mesh = allowing();
     for (matchers, ends_at, why) in [
         ("a=b", 2 * HOUR, "at most 1h"),
+        ("host=web-3", HOUR, "no silences for web-3"),
         ("a=b", 1, "in the future"),
         ("", HOUR, "require a label"),
         ("a=~.* b!=c", HOUR, "require a label"),
@@ -147,11 +148,12 @@ fn repair_continues_when_the_silence_or_its_permission_ends() {
 fn every_alert_of_an_incident_needs_a_silence() {
     let mut mesh = allowing();
     mesh.documents("[[check]]\nname = 'web'\nalert = { alertname = 'Full' }").expect("valid");
-    let alerts = [("web-2", "a"), ("web-2", "b"), ("web-3", "a")].map(|(host, disk)| {
-        let labels = [("alertname", "Full"), ("instance", host), ("disk", disk)];
-        let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        Alert::new(labels.into(), "", at(1), Some(at(60_000))).expect("an alert")
-    });
+    let alerts =
+        [("web-2", "a"), ("web-2.example.com", "b"), ("web-3", "a")].map(|(host, disk)| {
+            let labels = [("alertname", "Full"), ("host", host), ("disk", disk)];
+            let labels = labels.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            Alert::new(labels.into(), "", at(1), Some(at(60_000))).expect("an alert")
+        });
     mesh.done(
         1,
         Record::AlertEventsReceived { words: alerts.clone().map(AlertEvent::Fires).into() },
@@ -206,4 +208,20 @@ fn audit_log_has_each_change_once_and_cannot_blame_an_operator() {
             .push(&Change { signatures: newest[2].signatures.clone(), ..newest[1].clone() })
             .is_err()
     );
+}
+
+#[test]
+fn incident_is_not_silenced_if_matching_takes_too_much_work() {
+    let mut mesh = allowing();
+    mesh.documents("[[check]]\nname = 'web'\nalert = { host = 'web-2' }").expect("valid");
+    let labels = [("host".to_owned(), "web-2".to_owned()), ("long".to_owned(), "x".repeat(4_000))];
+    let alert = Alert::new(labels.into(), "", at(1), None).expect("an alert");
+    mesh.done(1, Record::AlertEventsReceived { words: vec![AlertEvent::Fires(alert)] });
+    let incident = mesh.open(2);
+    mesh.done(1, created("z", "host=web-2", HOUR));
+    for slow in ["a", "b", "c", "d", "e"] {
+        assert!(is_silenced(&mesh, incident));
+        mesh.done(1, created(slow, "long=~.*y", HOUR));
+    }
+    assert!(!is_silenced(&mesh, incident));
 }

@@ -32,7 +32,7 @@ impl Ledger {
         replaces: Option<&Name>,
         client: &str,
     ) -> Outcome {
-        let longest = self.silence_policy_for(context.by)?.longest;
+        let SilencePolicy { longest, selector, .. } = self.silence_policy_for(context.by)?;
         if self.silences.contains_key(&silence.id) {
             // The answer was lost, and the host has sent the record again.
             return Ok(Effect::Done);
@@ -43,7 +43,19 @@ impl Ledger {
         let at = context.at;
         let (starts_at, ends_at) = (silence.starts_at.max(at), silence.ends_at);
         let is_kept = |stored: &StoredSilence| at < stored.silence.ends_at.plus(DAY);
-        let checked = if ends_at <= starts_at {
+        let named = silence
+            .matchers
+            .iter()
+            .find(|one| one.name == "host" && one.is_equal)
+            .map(|one| one.value());
+        let excluded = || self.roster.hosts().filter(|(_, host)| !selector.fits(&host.labels));
+        let checked = if let Some(name) = named
+            && excluded().any(|(_, host)| host.card.name.as_str() == name)
+        {
+            Err(format!(
+                "the [mesh] document allows no silences for {name}: use `hearten maintenance start`"
+            ))
+        } else if ends_at <= starts_at {
             Err("the end of a silence must be in the future, and after its start".to_owned())
         } else if starts_at.since(at) > STARTS_WITHIN {
             Err(format!("a silence must start within {}", format_span(STARTS_WITHIN)))
