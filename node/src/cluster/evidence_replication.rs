@@ -116,7 +116,8 @@ async fn take_and_store(
 /// How much longer the repair waits for the evidence.
 fn time_left(daemon: &Daemon, incident: IncidentId) -> Duration {
     let until = daemon.agent().ledger().incidents().get(&incident).map(|it| it.evidence_until);
-    until.unwrap_or_default().since(daemon.log_now()).saturating_sub(REPORTED_WITHIN)
+    // A repair without a quorum is not in the ledger yet.
+    until.map_or(PUSH_WITHIN, |until| until.since(daemon.log_now()).saturating_sub(REPORTED_WITHIN))
 }
 
 /// Sends a bundle to the best candidates. If one does not store it in half of the time, the next

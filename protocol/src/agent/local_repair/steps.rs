@@ -49,7 +49,7 @@ impl Agent {
         // `explain` shows the refusals.
         let incident = budgets.find_map(|budget| self.due_repair(now, budget).ok()?)?;
         let items = incident.plan.as_ref()?.evidence.clone();
-        if items.is_empty() {
+        if !incident.wants_evidence() {
             return Some(Repair { incident, phase: Phase::Ready });
         }
         let variables = environment::for_incident(&self.context, &incident, None);
