@@ -29,6 +29,7 @@ mod eavesdropper;
 mod evidence;
 mod evidence_files;
 mod evidence_theft;
+mod features;
 mod fence;
 mod fencing;
 mod floods;

@@ -1,0 +1,46 @@
+//! Keeps the promises of `tests/features.md` and of the migration guide true.
+
+use anyhow::{Context, Result, ensure};
+use regex::Regex;
+use std::{fs, path::Path};
+
+fn read(path: &str) -> Result<String> {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    fs::read_to_string(&path).with_context(|| path.display().to_string())
+}
+
+#[test]
+fn every_feature_has_an_existing_test_or_an_explanation() -> Result<()> {
+    let page = read("features.md")?;
+    let row = Regex::new(r"(?m)^\| ([A-Z-]+\d\d) \|[^|]+\| (\w+) \|([^|]+)\|([^|]+)\|$")?;
+    let link = Regex::new(r"\[([^\]]+)\]\(([^)]+)\)")?;
+    assert_eq!(row.find_iter(&page).count(), 273, "a row is missing or malformed");
+    for (_, [id, state, tests, note]) in row.captures_iter(&page).map(|row| row.extract()) {
+        ensure!(link.is_match(tests) || !["done", "changed"].contains(&state), "{id} needs a test");
+        ensure!(state == "done" || !note.trim().is_empty(), "{id} needs an explanation");
+        for (_, [name, file]) in link.captures_iter(tests).map(|link| link.extract()) {
+            let code = read(file)?;
+            let before = code.split_once(&format!("fn {}(", name.replace(' ', "_")));
+            let attributes = before.and_then(|(before, _)| before.rsplit("\n\n").next());
+            let is_test =
+                attributes.is_some_and(|text| text.contains("#[test") || text.contains("::test"));
+            // Scripts, scenarios and benchmarks are named by their path.
+            ensure!(is_test || file.ends_with(name), "{id}: {file} has no test \"{name}\"");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn six_examples_have_fewer_than_30_lines_before_their_tests() -> Result<()> {
+    let guide = read("../node/book/guides/migrating.md")?;
+    let link = Regex::new(r"documents/[\w-]+\.toml")?;
+    assert_eq!(link.find_iter(&guide).count(), 6);
+    for file in link.find_iter(&guide).map(|found| found.as_str()) {
+        let text = read(&format!("../node/{file}"))?;
+        let (documents, _) =
+            text.split_once("\n[[test]]").context(format!("{file} has no test"))?;
+        ensure!(documents.lines().count() < 30, "{file} is too long");
+    }
+    Ok(())
+}
