@@ -179,7 +179,7 @@ impl Ledger {
             }
         };
         let (severity, source_labels) = self.weighed(member, trigger, context.at);
-        let check = trigger.check().and_then(|check| self.documents_for(peer).check(check));
+        let check = trigger.check().and_then(|check| self.check_for(peer, check));
         let plugin = check.filter(|check| matches!(check.probe, Probe::Plugin(_)));
         let analysis = plugin.map(|check| check.timeout.min(ANALYSIS_MAX));
         let steps: Duration = plan
