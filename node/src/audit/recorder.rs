@@ -29,7 +29,7 @@ pub(super) struct Pending {
     actions: Vec<Arc<Link<Change>>>,
     bytes: usize,
     pub(super) rejections: Rejections,
-    conflict: Option<String>,
+    pub(super) conflict: Option<String>,
     pub(super) write_error: Option<String>,
 }
 

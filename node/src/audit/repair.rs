@@ -111,6 +111,8 @@ pub(crate) async fn repair(daemon: &Daemon) -> Answer {
         archive.save().map(|()| aside.display().to_string())
     });
     let aside = replacing.await?;
+    // The writer then ends the alarm.
+    daemon.audit.has_actions.notify_one();
     tracing::warn!(aside, "the audit log of this host was replaced");
     Ok(serde_json::json!({ "schema": SCHEMA, "actions": head.number, "old_files": aside }))
 }

@@ -2,6 +2,7 @@
 
 use super::{checkpoints, repair};
 use crate::{control::Failure, daemon::context::Daemon};
+use protocol::agent::alarms::Alarm;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -18,6 +19,7 @@ pub(crate) async fn run(daemon: Arc<Daemon>) {
     let actions = async {
         loop {
             report(&daemon, write_actions(&daemon).await);
+            update_alarm(&daemon);
             sleep(PAUSE).await;
             // A failed write is repeated after the timeout.
             timeout(EVERY, daemon.audit.has_actions.notified()).await.unwrap_or_default();
@@ -45,6 +47,15 @@ async fn run_round(daemon: &Daemon, is_full: bool) -> Result<(), Failure> {
         repair::fill_gap(daemon).await?;
     }
     Ok(())
+}
+
+/// Notifies people of a conflict. Only voters do, because thousands of hosts can have the same one.
+fn update_alarm(daemon: &Daemon) {
+    let conflict = daemon.audit.pending().conflict.clone();
+    let message = conflict
+        .filter(|_| daemon.trust.chain().may_vote(daemon.me))
+        .map(|conflict| format!("{conflict}: run `hearten audit verify`"));
+    daemon.agent().set_alarm(Alarm::AuditConflict, message);
 }
 
 fn report(daemon: &Daemon, written: Result<(), Failure>) {

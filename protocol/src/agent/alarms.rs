@@ -20,6 +20,8 @@ word_enum! {
         /// The only voter has lost records. It ends when an operator unfreezes the mesh.
         DataLost = "data-lost",
         BackupFails = "backup-fails",
+        /// The audit log of this voter contradicts the ledger or another voter.
+        AuditConflict = "audit-conflict",
     }
 }
 

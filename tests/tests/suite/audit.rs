@@ -10,7 +10,7 @@ use protocol::{
 };
 use std::{fs, path::PathBuf};
 use tests::{
-    Host, Impostor, Mesh, PATIENCE, Stranger,
+    Hook, Host, Impostor, Mesh, PATIENCE, Stranger,
     stranger::{MEMBER, self_made},
     until,
 };
@@ -121,6 +121,21 @@ fn changed_missing_and_reordered_entries_are_found_and_repaired() -> Result<()> 
     fs::write(file(host), format!("{real}{repeated}\n"))?;
     host.start()?;
     until("it is noticed", || has_problem(host, "contradicts its entries up to 5").ok())
+}
+
+#[test]
+fn voter_notifies_people_of_a_conflict_until_it_is_repaired() -> Result<()> {
+    let (mut mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
+    mesh.apply(&format!("[[notifier]]\nname = 'ops'\nkind = 'webhook'\nurl = '{}'", hook.url()))?;
+    let host = &mut mesh.hosts[0];
+    host.stop()?;
+    fs::write(host.data.join("audit/state"), "damaged")?;
+    host.start()?;
+    until("a person knows", || {
+        hook.taken().into_iter().find(|one| one.to_string().contains("audit/state was damaged"))
+    })?;
+    until("it is repaired", || host.ok(&["audit", "repair"]).ok())?;
+    until("the alarm ends", || host.status()?["alarms"]["audit-conflict"].is_null().then_some(()))
 }
 
 #[test]

@@ -87,7 +87,8 @@ pub struct StatusView {
     pub http_problem: Option<String>,
     /// A conflict in the audit log of this host, or why it cannot be written.
     pub audit_problem: Option<String>,
-    /// The messages of active alarms on this host: `two-epochs`, `data-lost` or `backup-fails`.
+    /// The messages of active alarms on this host: `two-epochs`, `data-lost`, `backup-fails` or
+    /// `audit-conflict`.
     pub alarms: BTreeMap<String, String>,
     /// Only set if there is no notifier.
     pub notifier_problem: Option<String>,
