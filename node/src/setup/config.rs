@@ -213,6 +213,7 @@ impl Config {
         files
             .into_iter()
             .flatten()
+            .chain(self.backup.as_ref().map(|schedule| &schedule.passphrase_file))
             .cloned()
             .chain([data.to_owned(), super::operator_key::path(None, data)])
             .collect()
