@@ -1,4 +1,4 @@
-//! The cost of idle agents and the time to detect a failure, while one mesh grows.
+//! The cost of idle agents and the time to detect a failure, for meshes of several sizes.
 
 use crate::usage::{cpu_seconds, load_average, loopback_bytes, mebibytes, median};
 use anyhow::Result;
@@ -20,8 +20,9 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
         "| Hosts | CPU, median | CPU, leader | Memory, median | Memory, leader | Sent per host | `kill -9` | Hang | Load |"
     );
     println!("|{}", " --- |".repeat(9));
-    let mut mesh = Mesh::empty()?;
     for &size in sizes {
+        // After the failures of the previous size, gossip would be faster for minutes.
+        let mut mesh = Mesh::empty()?;
         while mesh.hosts.len() < usize::try_from(size)? {
             mesh.add("")?;
             // A new host connects to all others, and they share the processors of one machine.
