@@ -2,7 +2,7 @@
 //!
 //! The daemon makes no decisions. It passes inputs to the agent and carries out the outputs.
 //!
-//! - `startup` reads the data directory and starts all parts; `context` is what they share.
+//! - `assembly` reads the data directory and `startup` starts all parts; `context` is what they share.
 //! - `event_loop` passes one input at a time to the agent, and `effects` carries out its outputs.
 //! - `old_copy` notices that the data directory is an old copy, and `start_counter` counts the starts.
 //! - `run_step` and `run_plugin` execute the steps of runbooks. `supervised_steps` outlive the agent.
@@ -15,6 +15,7 @@
 //! - `test_hooks` lets a simulated host take the place of the real one.
 
 pub(crate) mod anomaly_store;
+mod assembly;
 pub(crate) mod clock;
 pub(crate) mod context;
 pub(crate) mod control_service;
