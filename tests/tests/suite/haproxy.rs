@@ -56,7 +56,11 @@ fn queue_of_a_hanging_server_is_emptied() -> Result<()> {
         until("it is on its way", || (proxy.requests().ok()? == place).then_some(()))?;
     }
     while proxy.queue()? <= QUEUE_MAX + 1 {
-        ensure!(get(port, HURRY).is_err(), "the server hangs, and yet it answered");
+        if get(port, HURRY).is_ok() {
+            // The repair can overtake this loop.
+            ensure!(!mesh.incidents(0)?.is_empty(), "the server hangs, and yet it answered");
+            break;
+        }
     }
 
     let incident = mesh
