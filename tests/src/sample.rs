@@ -53,6 +53,7 @@ impl<'de> Deserializer<'de> for Sample {
         deserialize_bool() => visitor.visit_bool(false),
         deserialize_str() => visitor.visit_str("a"),
         deserialize_string() => visitor.visit_str("a"),
+        deserialize_byte_buf() => visitor.visit_byte_buf(Vec::new()),
         deserialize_unit() => visitor.visit_unit(),
         deserialize_option() => visitor.visit_none(),
         deserialize_seq() => visitor.visit_seq(list(0)),
@@ -81,7 +82,7 @@ impl<'de> Deserializer<'de> for Sample {
     }
 
     forward_to_deserialize_any! {
-        i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char bytes byte_buf unit_struct identifier ignored_any
+        i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char bytes unit_struct identifier ignored_any
     }
 }
 
