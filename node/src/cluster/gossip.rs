@@ -11,18 +11,15 @@
 
 use crate::{
     cluster::{
-        gossip_filter::{Filter, Listed, generation_id, highest},
-        gossip_pace::Beat,
-        gossip_queue::{REPORT, WAITING_MAX, lock},
+        gossip_filter::generation_id,
+        gossip_pace::{Beat, LARGE, Situation, TICK},
+        gossip_queue::{REPORT, lock},
+        gossip_transport::Streams,
     },
     daemon::context::Daemon,
-    net::StreamKind,
 };
-use async_trait::async_trait;
 use chitchat::{
-    Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, ChitchatMessage, FailureDetectorConfig,
-    Serializable, spawn_chitchat,
-    transport::{Socket, Transport},
+    Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat,
 };
 use data_encoding::{BASE64, HEXLOWER};
 use protocol::{
@@ -31,18 +28,13 @@ use protocol::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
-    sync::{Arc, Mutex, Weak, atomic::Ordering},
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
-use tokio::sync::mpsc;
 
 /// Interval between gossip rounds. It need not be short: neighbors monitor each host more closely,
 /// and reports go directly to the leader. Gossip reaches the hosts that these miss.
 const INTERVAL: Duration = Duration::from_secs(2);
-
-/// If two rounds are further apart than this, the host missed two rounds and counts as delayed.
-const LATE: Duration = Duration::from_secs(6);
 
 /// The failure detector suspects a peer above this phi value. At 30 % packet loss, 8 gave no false
 /// suspicion in half an hour, 6 gave a few and 4 gave hundreds.
@@ -141,44 +133,51 @@ async fn watch(daemon: &Arc<Daemon>, handle: ChitchatHandle, heard: &mut Heard) 
     let mut live = chitchat.lock().await.live_nodes_watcher();
     let ended = handle.termination_watcher();
     tokio::pin!(ended);
-    meet_newcomers(daemon, &handle, heard);
+    let mut is_tick = true;
     loop {
-        tokio::select! {
-            () = daemon.stop.cancelled() => {
-                handle.abort();
-                return;
-            }
+        let inputs = news(daemon, &*chitchat.lock().await, heard);
+        for input in inputs {
+            daemon.tell(input).await;
+        }
+        if is_tick {
+            start_exchanges(daemon, &handle, heard);
+        }
+        let is_small = !lock(&daemon.gossip.pace).is_large();
+        is_tick = tokio::select! {
+            () = daemon.stop.cancelled() => return handle.abort(),
             ended = &mut ended => {
                 if let Err(error) = ended {
                     tracing::error!(%error, "the gossip task failed");
                 }
                 return;
             }
-            changed = live.changed() => if changed.is_err() { return; },
-            () = daemon.clock.tick(Duration::from_secs(1)) => meet_newcomers(daemon, &handle, heard),
-        }
-        let inputs = {
-            let chitchat = chitchat.lock().await;
-            news(daemon, &chitchat, heard)
+            Ok(()) = live.changed(), if is_small => false,
+            () = daemon.clock.tick(TICK) => true,
         };
-        for input in inputs {
-            daemon.tell(input).await;
+    }
+}
+
+/// Starts the exchanges that chitchat would not start by itself.
+fn start_exchanges(daemon: &Daemon, handle: &ChitchatHandle, heard: &Heard) {
+    let peers = if lock(&daemon.gossip.pace).is_large() {
+        lock(&daemon.gossip.pace).plan(daemon.me, daemon.now().mono)
+    } else {
+        newcomers(daemon, heard)
+    };
+    for address in peers.into_iter().filter_map(|peer| daemon.book.address(peer)) {
+        if handle.gossip(address).is_err() {
+            return;
         }
     }
 }
 
-/// Contacts members that gossip does not know yet, or whose heartbeat is overdue. chitchat received
-/// its list of seeds when it started.
-fn meet_newcomers(daemon: &Daemon, handle: &ChitchatHandle, heard: &Heard) {
-    let entries = daemon.book.entries();
-    let (pace, now) = (lock(&daemon.gossip.pace), daemon.now().mono);
-    let is_wanted = |peer: &PeerId| !heard.alive.contains_key(peer) || pace.is_overdue(*peer, now);
-    let unknown = entries.iter().filter(|(peer, _)| is_wanted(peer));
-    for (_, host) in unknown.filter(|(peer, _)| **peer != daemon.me) {
-        if handle.gossip(host.address).is_err() {
-            return;
-        }
-    }
+/// The members that gossip does not know yet. chitchat received its list of seeds when it started.
+fn newcomers(daemon: &Daemon, heard: &Heard) -> BTreeSet<PeerId> {
+    let (entries, agent) = (daemon.book.entries(), daemon.agent());
+    // A new host has no log yet, so every mesh looks small to it. It must not contact all hosts.
+    let may_run = |peer| entries.len() <= LARGE || agent.ledger().roster().is_running(peer);
+    let others = entries.keys().copied().filter(|peer| *peer != daemon.me);
+    others.filter(|peer| !heard.alive.contains_key(peer) && may_run(*peer)).collect()
 }
 
 fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
@@ -209,12 +208,12 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
             }
         }
     }
-    adapt_pace(daemon, beats, !inputs.is_empty(), &mut alive);
     if since.elapsed() > UNKNOWN_FOR {
         for peer in unknown_members(daemon, &alive) {
             alive.insert(peer, false);
         }
     }
+    adapt_pace(daemon, &beats, !inputs.is_empty(), &mut alive);
     for (peer, alive) in alive {
         // chitchat counts a new peer as alive only after its second heartbeat. Until then, the peer
         // is not suspected.
@@ -231,28 +230,36 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
 /// Sets the pace of gossip. In a large mesh, this also decides which hosts are alive.
 fn adapt_pace(
     daemon: &Daemon,
-    mut beats: BTreeMap<PeerId, Beat>,
+    beats: &BTreeMap<PeerId, Beat>,
     has_news: bool,
     alive: &mut BTreeMap<PeerId, bool>,
 ) {
-    let is_healthy = {
+    let situation = {
         let agent = daemon.agent();
-        let ledger = agent.ledger();
-        beats.retain(|peer, _| ledger.roster().is_running(*peer));
-        let is_heard = |peer: &PeerId| {
-            agent.view().is_alive(*peer) == Some(true)
-                && !agent.is_suspected(*peer)
-                && !ledger.incident_store().is_silent(*peer)
+        let (ledger, cell) = (agent.ledger(), agent.card().cell);
+        let others = || {
+            let in_cell = ledger.roster().running().filter(|(_, member)| member.card.cell == cell);
+            in_cell.map(|(peer, _)| peer).filter(|peer| *peer != daemon.me)
         };
-        agent.context().has_quorum() && ledger.brake().is_none() && beats.keys().all(is_heard)
+        let is_suspect =
+            |peer: &PeerId| agent.is_suspected(*peer) || ledger.incident_store().is_silent(*peer);
+        Situation {
+            beats: others().map(|peer| (peer, beats.get(&peer).copied().unwrap_or(0))).collect(),
+            suspects: others().filter(is_suspect).collect(),
+            is_emergency: !agent.context().has_quorum() || ledger.brake().is_some(),
+            leads: agent.context().led_by() == Some(daemon.me),
+        }
     };
     let (mut pace, now) = (lock(&daemon.gossip.pace), daemon.now().mono);
-    pace.observe(daemon.me, &beats, is_healthy, now);
+    pace.observe(situation, now);
     if has_news {
         pace.spread_news(now);
     }
-    for (peer, alive) in alive {
-        *alive = pace.is_alive(*peer, now).unwrap_or(*alive);
+    for (peer, verdict) in pace.verdicts(now) {
+        match verdict {
+            Some(is_alive) => alive.insert(peer, is_alive),
+            None => alive.remove(&peer),
+        };
     }
 }
 
@@ -266,152 +273,5 @@ fn unknown_members(daemon: &Daemon, known: &BTreeMap<PeerId, bool>) -> Vec<PeerI
             *peer != daemon.me && !known.contains_key(peer) && at.since(member.since) > UNKNOWN_FOR
         })
         .map(|(peer, _)| peer)
-        .collect()
-}
-
-/// The transport for chitchat: QUIC streams to the members in the address book.
-struct Streams(Weak<Daemon>);
-
-#[async_trait]
-impl Transport for Streams {
-    async fn open(&self, _listen: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        let daemon = self.0.upgrade().ok_or_else(|| anyhow::anyhow!("the agent is stopping"))?;
-        let (sender, incoming) = mpsc::channel(WAITING_MAX);
-        *lock(&daemon.gossip.incoming) = Some(sender);
-        // Messages are checked against what chitchat knows. After a restart, that begins anew.
-        *lock(&daemon.gossip.chitchat) = None;
-        let daemon = self.0.clone();
-        Ok(Box::new(Port { daemon, incoming, next: None, busy: Arc::default(), round: None }))
-    }
-}
-
-struct Port {
-    daemon: Weak<Daemon>,
-    incoming: mpsc::Receiver<(PeerId, Vec<u8>)>,
-    /// A received message that was not checked yet.
-    next: Option<(PeerId, Vec<u8>)>,
-    /// Peers with a message in flight. They get the next one in a later round.
-    busy: Arc<Mutex<BTreeSet<PeerId>>>,
-    round: Option<Instant>,
-}
-
-impl Port {
-    /// Returns the time since the previous round if it is longer than [`LATE`].
-    fn late(&mut self) -> Option<Duration> {
-        let before = self.round.replace(Instant::now());
-        before.map(|before| before.elapsed()).filter(|since| *since > LATE)
-    }
-}
-
-#[async_trait]
-impl Socket for Port {
-    async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
-        let daemon = self.daemon.upgrade().ok_or_else(|| anyhow::anyhow!("stopping"))?;
-        let entries = daemon.book.entries();
-        // chitchat mistakes earlier generations of this host for other hosts.
-        let mut others = entries.iter().filter(|(peer, _)| **peer != daemon.me);
-        let Some(peer) = others.find(|(_, host)| host.address == to).map(|(peer, _)| *peer) else {
-            return Ok(());
-        };
-        // A `Syn` starts a round. Answers are never held back.
-        let begins = matches!(message, ChitchatMessage::Syn { .. });
-        if begins && let Some(since) = self.late() {
-            let what = format!("its gossip paused for {} ms", since.as_millis());
-            daemon.tell(Input::TaskDelayed { what }).await;
-        }
-        let route = || lock(&daemon.gossip.pace).route(peer, daemon.now().mono);
-        let Some(peer) = (if begins { route() } else { Some(peer) }) else { return Ok(()) };
-        if begins && !lock(&self.busy).insert(peer) {
-            return Ok(());
-        }
-        let mut bytes = Vec::new();
-        message.serialize(&mut bytes);
-        let busy = Arc::clone(&self.busy);
-        // Sends in a separate task, because connecting to an unreachable peer takes up to a second
-        // and must not delay the others.
-        daemon.work.spawn({
-            let daemon = Arc::clone(&daemon);
-            async move {
-                if let Err(error) = daemon.net().send(peer, StreamKind::Gossip, bytes).await {
-                    tracing::trace!(host = %peer, %error, "a gossip message was not sent");
-                }
-                if begins {
-                    lock(&busy).remove(&peer);
-                }
-            }
-        });
-        Ok(())
-    }
-
-    async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
-        loop {
-            // chitchat cancels this call when a round is due. A message in `next` is not lost then.
-            if self.next.is_none() {
-                self.next = self.incoming.recv().await;
-            }
-            anyhow::ensure!(self.next.is_some(), "the gossip port was closed");
-            let daemon = self.daemon.upgrade().ok_or_else(|| anyhow::anyhow!("stopping"))?;
-            let current = lock(&daemon.gossip.chitchat).clone();
-            let Some(current) = current else {
-                // chitchat is just starting.
-                self.next = None;
-                continue;
-            };
-            let mut chitchat = current.lock().await;
-            let Some((from, message)) = self.next.take() else { continue };
-            if let Some(accepted) = accept(&daemon, &mut chitchat, from, &message) {
-                return Ok(accepted);
-            }
-        }
-    }
-}
-
-/// Checks a message from another host, and returns the part of it that chitchat may read.
-fn accept(
-    daemon: &Daemon,
-    chitchat: &mut Chitchat,
-    from: PeerId,
-    message: &[u8],
-) -> Option<(SocketAddr, ChitchatMessage)> {
-    let address = daemon.book.address(from)?;
-    let members = members(daemon);
-    let filter = Filter {
-        from,
-        me: chitchat.self_chitchat_id(),
-        members: &members,
-        known: chitchat.node_states(),
-        highest: highest(daemon.log_now()),
-    };
-    let (message, findings) = match filter.check(message) {
-        Ok(checked) => checked,
-        Err(error) => {
-            tracing::debug!(%from, %error, "cannot decode a gossip message");
-            daemon.gossip.malformed(from);
-            return None;
-        }
-    };
-    let counters = daemon.net().tally();
-    if findings.unlisted > 0 {
-        counters.gossip_unlisted.add(findings.unlisted);
-        tracing::debug!(%from, hosts = findings.unlisted, "gossip about unknown hosts was ignored");
-    }
-    if let Some(what) = findings.forged {
-        counters.gossip_forged.refused(from, what);
-    }
-    if let Some(claim) = findings.claim {
-        counters.gossip_forged.refused(from, "a state of this host that it has not reached yet");
-        claim.exceed(chitchat.self_node_state());
-    }
-    Some((address, message))
-}
-
-/// The members of this host's cell. Gossip does not cover other cells.
-fn members(daemon: &Daemon) -> BTreeMap<PeerId, Listed> {
-    let agent = daemon.agent();
-    let cell = agent.card().cell;
-    let members = agent.ledger().roster().members();
-    members
-        .filter(|(_, member)| member.card.cell == cell)
-        .map(|(peer, member)| (peer, Listed::new(&member.card)))
         .collect()
 }

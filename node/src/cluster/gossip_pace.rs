@@ -1,100 +1,132 @@
-//! Slows gossip down while a large mesh is healthy.
+//! Decides with whom a host of a large mesh gossips, and how often.
 //!
-//! chitchat contacts three random hosts in each round, and each message lists all hosts. That is most
-//! of the work of an idle agent, and it keeps a connection to every host open. So a host in a healthy
-//! mesh only talks to a few fixed partners. Failures are detected by the monitors of each host, and
-//! the first sign of one restores the full pace.
+//! chitchat contacts three random hosts in each round. In a large mesh, that keeps a connection to
+//! every host open. So each host talks to a few fixed partners instead: rarely while nothing changes,
+//! and once per [`TICK`] after a change. A join or a failure causes no work that grows with the
+//! square of the number of hosts.
 //!
-//! chitchat's failure detector expects a steady pace, so this module replaces it in large meshes. A
-//! host whose heartbeat is overdue is contacted directly, and counts as silent if that doesn't help.
+//! chitchat's failure detector expects a steady pace, so this module replaces it too. A host whose
+//! heartbeat is overdue is contacted directly, and counts as silent if that doesn't help. The monitors
+//! of a host usually detect its failure long before that.
 
 use protocol::types::{id::PeerId, rendezvous_hash};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-/// With fewer other hosts, the full pace costs little.
-const LARGE: usize = 8;
+/// How often [`Pace::plan`] is called.
+pub(super) const TICK: Duration = Duration::from_secs(1);
+
+/// With fewer other hosts, chitchat decides by itself.
+pub(super) const LARGE: usize = 8;
 
 /// A random graph with three edges from each host is almost certainly connected.
 const PARTNERS: usize = 3;
 
-/// The shortest time between two exchanges in a quiet mesh. This allows one in every second round.
-const QUIET_PAUSE: Duration = Duration::from_secs(3);
+/// The number of ticks from one exchange to the next while nothing changes. It has no common divisor
+/// with [`PARTNERS`], so each partner gets its turn.
+const QUIET_TICKS: usize = 4;
 
-/// For how long a new health report is passed on in every round.
+/// For how long gossip is fast after a health report has changed.
 const NEWS_LAST: Duration = Duration::from_secs(5);
 
-/// When a heartbeat is overdue.
-const OVERDUE_IF_HEALTHY: Duration = Duration::from_secs(30);
-const OVERDUE_IN_TROUBLE: Duration = Duration::from_secs(4);
+/// For how long gossip is fast after a host has failed or returned. A large mesh always has some
+/// hosts that are down, so this must end while they still are.
+const TROUBLE_LASTS: Duration = Duration::from_secs(30);
+
+/// When a heartbeat is overdue. Only the leader acts on that, so it is less patient.
+const OVERDUE: Duration = Duration::from_secs(30);
+const OVERDUE_IF_NEW: Duration = Duration::from_secs(12);
+const OVERDUE_IN_TROUBLE: Duration = Duration::from_secs(8);
+const OVERDUE_IN_TROUBLE_FOR_LEADER: Duration = Duration::from_secs(4);
+
+/// How many overdue hosts are contacted at first. One answer usually brings the heartbeats of the
+/// others too. Without answers, the number doubles with each tick.
+const CONTACTED_FIRST: usize = 2;
 
 /// For how long a host with an overdue heartbeat is contacted.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
-/// The sum of the heartbeats of all generations of a host.
+/// The sum of the heartbeats of all generations of a host. It is 0 for an unknown host.
 pub(super) type Beat = u64;
+
+/// The state of the mesh, as this host sees it.
+#[derive(Debug, Default)]
+pub(super) struct Situation {
+    /// The newest heartbeats of the other running hosts.
+    pub(super) beats: BTreeMap<PeerId, Beat>,
+    /// The hosts that are silent or suspected.
+    pub(super) suspects: BTreeSet<PeerId>,
+    /// Whether the quorum is lost or the storm brake is engaged.
+    pub(super) is_emergency: bool,
+    pub(super) leads: bool,
+}
 
 /// All times are monotonic.
 #[derive(Debug, Default)]
 pub(crate) struct Pace {
-    hosts: BTreeMap<PeerId, LastBeat>,
-    /// Empty at the full pace.
-    partners: Vec<PeerId>,
-    exchanges: usize,
-    paused_until: Duration,
+    /// Empty in a small mesh.
+    hosts: BTreeMap<PeerId, Host>,
+    suspects: BTreeSet<PeerId>,
+    leads: bool,
+    ticks: usize,
+    /// The exchanges of this tick that have not started yet.
+    planned: BTreeSet<PeerId>,
+    trouble: std::ops::Range<Duration>,
     news_until: Duration,
 }
 
 #[derive(Debug)]
-struct LastBeat {
+struct Host {
     beat: Beat,
-    /// When it last rose. The first heartbeat proves nothing, because it can be old.
-    rose_at: Option<Duration>,
-    overdue_since: Option<Duration>,
+    /// The first heartbeat proves nothing, because it can be old.
+    has_risen: bool,
+    /// When the heartbeat last rose, or when the host appeared.
+    since: Duration,
+    contacted_since: Option<Duration>,
+}
+
+impl Host {
+    fn is_silent(&self, now: Duration) -> bool {
+        self.contacted_since.is_some_and(|since| now >= since + ANSWER_WITHIN)
+    }
 }
 
 impl Pace {
-    /// Takes the newest heartbeats of the other running hosts.
-    pub(super) fn observe(
-        &mut self,
-        me: PeerId,
-        beats: &BTreeMap<PeerId, Beat>,
-        is_healthy: bool,
-        now: Duration,
-    ) {
+    pub(super) fn observe(&mut self, situation: Situation, now: Duration) {
+        let Situation { beats, suspects, is_emergency, leads } = situation;
         if beats.len() < LARGE {
             *self = Self::default();
             return;
         }
+        if is_emergency || suspects != self.suspects {
+            let start = if self.trouble.contains(&now) { self.trouble.start } else { now };
+            self.trouble = start..now + TROUBLE_LASTS;
+        }
+        (self.suspects, self.leads) = (suspects, leads);
         self.hosts.retain(|peer, _| beats.contains_key(peer));
-        let patience = if is_healthy { OVERDUE_IF_HEALTHY } else { OVERDUE_IN_TROUBLE };
-        for (peer, &beat) in beats {
-            let first = LastBeat { beat, rose_at: None, overdue_since: None };
-            let last = self.hosts.entry(*peer).or_insert(first);
+        for (peer, beat) in beats {
+            let fresh = |has_risen| Host { beat, has_risen, since: now, contacted_since: None };
+            let host = self.hosts.entry(peer).or_insert_with(|| fresh(false));
             // The sum falls when chitchat forgets a generation.
-            if beat > std::mem::replace(&mut last.beat, beat) {
-                *last = LastBeat { beat, rose_at: Some(now), overdue_since: None };
-            } else if last.rose_at.is_some_and(|at| now >= at + patience) {
-                last.overdue_since.get_or_insert(now);
+            let before = std::mem::replace(&mut host.beat, beat);
+            if before != 0 && beat > before {
+                *host = fresh(true);
             }
         }
-        self.partners.clear();
-        if is_healthy {
-            self.partners.extend(beats.keys());
-            self.partners.sort_by_cached_key(|peer| rendezvous_hash::weight(me.bits(), *peer));
-            self.partners.truncate(PARTNERS);
-        }
     }
 
-    /// `None` if chitchat's failure detector decides.
-    pub(super) fn is_alive(&self, peer: PeerId, now: Duration) -> Option<bool> {
-        let last = self.hosts.get(&peer).filter(|last| last.rose_at.is_some())?;
-        Some(last.overdue_since.is_none_or(|since| now < since + ANSWER_WITHIN))
+    /// Whether this module is in charge.
+    pub(super) fn is_large(&self) -> bool {
+        !self.hosts.is_empty()
     }
 
-    /// Whether this host has to be contacted directly.
-    pub(super) fn is_overdue(&self, peer: PeerId, now: Duration) -> bool {
-        let since = self.hosts.get(&peer).and_then(|last| last.overdue_since);
-        since.is_some_and(|since| now < since + ANSWER_WITHIN)
+    /// Whether each host is alive. It is `None` for a new host that still has time.
+    pub(super) fn verdicts(&self, now: Duration) -> impl Iterator<Item = (PeerId, Option<bool>)> {
+        self.hosts.iter().map(move |(peer, host)| {
+            (*peer, if host.is_silent(now) { Some(false) } else { host.has_risen.then_some(true) })
+        })
     }
 
     /// Records that a health report has changed.
@@ -102,67 +134,71 @@ impl Pace {
         self.news_until = now + NEWS_LAST;
     }
 
-    /// The host for an exchange that chitchat wants to start with `chosen`. `None` skips it.
-    pub(super) fn route(&mut self, chosen: PeerId, now: Duration) -> Option<PeerId> {
-        if self.partners.is_empty() || self.is_overdue(chosen, now) {
-            return Some(chosen);
+    /// The hosts to contact in this tick.
+    pub(super) fn plan(&mut self, me: PeerId, now: Duration) -> BTreeSet<PeerId> {
+        self.ticks += 1;
+        self.planned = self.contact_overdue(me, now);
+        let is_fast = now < self.news_until || self.trouble.contains(&now);
+        if is_fast || self.ticks.is_multiple_of(QUIET_TICKS) {
+            self.planned.extend(self.next_partners(me, now));
         }
-        if now < self.paused_until && now >= self.news_until {
-            return None;
+        self.planned.clone()
+    }
+
+    /// Whether chitchat may start an exchange with this host.
+    pub(super) fn allows(&mut self, peer: PeerId) -> bool {
+        !self.is_large() || self.planned.remove(&peer)
+    }
+
+    /// One of the partners. Also one of the silent hosts that would be partners, so that the two sides
+    /// of a partition find each other again.
+    fn next_partners(&self, me: PeerId, now: Duration) -> Vec<PeerId> {
+        let mut ranked: Vec<_> = self.hosts.iter().collect();
+        ranked.sort_by_cached_key(|(peer, _)| rendezvous_hash::weight(me.bits(), **peer));
+        let (mut partners, mut missed) = (Vec::new(), Vec::new());
+        for (peer, host) in ranked {
+            if partners.len() == PARTNERS {
+                break;
+            }
+            if host.is_silent(now) { &mut missed } else { &mut partners }.push(*peer);
         }
-        self.paused_until = now + QUIET_PAUSE;
-        self.exchanges += 1;
-        Some(self.partners[self.exchanges % self.partners.len()])
+        let partner = self.ticks.checked_rem(partners.len()).map(|turn| partners[turn]);
+        let draw = |peer: &PeerId| rendezvous_hash::weight(me.bits() ^ now.as_secs(), *peer);
+        partner.into_iter().chain(missed.into_iter().max_by_key(draw)).collect()
+    }
+
+    /// The hosts that have not answered yet, and some more whose heartbeat is overdue.
+    fn contact_overdue(&mut self, me: PeerId, now: Duration) -> BTreeSet<PeerId> {
+        let (mut contacted, mut overdue) = (BTreeSet::new(), Vec::new());
+        for (peer, host) in self.hosts.iter().filter(|(_, host)| !host.is_silent(now)) {
+            if host.contacted_since.is_some() {
+                contacted.insert(*peer);
+            } else if now >= self.overdue_at(host, now) {
+                overdue.push((host.since, rendezvous_hash::weight(me.bits(), *peer), *peer));
+            }
+        }
+        overdue.sort_unstable();
+        for (.., peer) in overdue.into_iter().take(CONTACTED_FIRST + contacted.len()) {
+            self.hosts.entry(peer).and_modify(|host| host.contacted_since = Some(now));
+            contacted.insert(peer);
+        }
+        contacted
+    }
+
+    fn overdue_at(&self, host: &Host, now: Duration) -> Duration {
+        if !host.has_risen {
+            return if self.leads { host.since } else { host.since + OVERDUE_IF_NEW };
+        }
+        let usually = host.since + OVERDUE;
+        if !self.trouble.contains(&now) {
+            return usually;
+        }
+        // Before the trouble, heartbeats traveled slowly.
+        let patience = if self.leads { OVERDUE_IN_TROUBLE_FOR_LEADER } else { OVERDUE_IN_TROUBLE };
+        usually.min(host.since.max(self.trouble.start) + patience)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use std::collections::BTreeSet;
-
-    const AT: fn(u64) -> Duration = Duration::from_secs;
-    const HOST: fn(u64) -> PeerId = PeerId::from_random;
-
-    /// The heartbeat of host 2 stops after the first second.
-    fn observe(pace: &mut Pace, hosts: u64, is_healthy: bool, second: u64) {
-        let beat = |host| (HOST(host), if host == 2 { second.min(1) } else { second });
-        pace.observe(HOST(1), &(2..=hosts).map(beat).collect(), is_healthy, AT(second));
-    }
-
-    #[test]
-    fn only_a_large_and_healthy_mesh_gossips_less() {
-        for (hosts, is_healthy, has_news, expected) in [
-            (30, true, false, (4, 3)),
-            (30, true, true, (11, 3)),
-            (30, false, false, (24, 24)),
-            (5, true, false, (24, 24)),
-        ] {
-            let mut pace = Pace::default();
-            observe(&mut pace, hosts, is_healthy, 0);
-            if has_news {
-                pace.spread_news(AT(0));
-            }
-            // Eight rounds with three exchanges each.
-            let sent: Vec<_> =
-                (0..24).filter_map(|n| pace.route(HOST(n + 2), AT(n / 3 * 2))).collect();
-            assert_eq!((sent.len(), BTreeSet::from_iter(&sent).len()), expected);
-        }
-    }
-
-    #[test]
-    fn host_is_contacted_before_it_counts_as_silent() {
-        for (is_healthy, overdue) in [(false, 5), (true, 31)] {
-            let mut pace = Pace::default();
-            observe(&mut pace, 30, is_healthy, 0);
-            assert_eq!(pace.is_alive(HOST(2), AT(0)), None);
-            for second in 1..40 {
-                observe(&mut pace, 30, is_healthy, second);
-                let is_contacted = (overdue..overdue + 4).contains(&second);
-                assert_eq!(pace.is_overdue(HOST(2), AT(second)), is_contacted);
-                assert_eq!(pace.is_alive(HOST(2), AT(second)), Some(second < overdue + 4));
-                assert_eq!(pace.is_alive(HOST(3), AT(second)), Some(true));
-            }
-        }
-    }
-}
+#[path = "gossip_pace_tests.rs"]
+mod tests;

@@ -23,6 +23,7 @@ pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
 pub(crate) mod gossip_pace;
 pub(crate) mod gossip_queue;
+mod gossip_transport;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
