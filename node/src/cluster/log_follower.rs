@@ -320,6 +320,7 @@ pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sin
     }
     let mut feed = daemon.consensus.feed(after);
     let mut tick = tokio::time::interval(STANDING_EVERY);
+    let mut told = None;
     loop {
         let sent = tokio::select! {
             () = daemon.stop.cancelled() => return,
@@ -331,10 +332,13 @@ pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sin
                 Some(FeedItem::Snapshot { ledger, .. }) => send_snapshot(&mut sink, &ledger).await,
                 None => return,
             },
-            _ = tick.tick() => send_standing(daemon, &mut sink).await,
+            _ = tick.tick() => {
+                told = None;
+                send_standing(daemon, &mut sink, &mut told).await
+            }
             changed = group.changed() => {
                 if changed.is_err() { return; }
-                send_standing(daemon, &mut sink).await
+                send_standing(daemon, &mut sink, &mut told).await
             }
         };
         if sent.is_err() {
@@ -343,7 +347,12 @@ pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sin
     }
 }
 
-async fn send_standing(daemon: &Daemon, sink: &mut FrameSink) -> Result<(), crate::net::NetError> {
+/// Sends the state of the group, unless it equals the frame in `told`. Most log entries don't change it.
+async fn send_standing(
+    daemon: &Daemon,
+    sink: &mut FrameSink,
+    told: &mut Option<Vec<u8>>,
+) -> Result<(), crate::net::NetError> {
     let group = daemon.consensus.standing().borrow().clone();
     if !takes_part(daemon, &group) {
         // This host may be outdated, so the follower has to find another voter.
@@ -353,7 +362,11 @@ async fn send_standing(daemon: &Daemon, sink: &mut FrameSink) -> Result<(), crat
     let RaftStatus { term, leader, voters, learners, .. } = standing;
     // A leader without a quorum is not reported to other hosts.
     let leader = leader.filter(|_| group.quorum);
-    sink.send(&codec::encode(&Frame::Standing { term, leader, voters, learners })).await
+    let frame = codec::encode(&Frame::Standing { term, leader, voters, learners });
+    if told.as_ref() == Some(&frame) {
+        return Ok(());
+    }
+    sink.send(told.insert(frame)).await
 }
 
 async fn send_snapshot(sink: &mut FrameSink, ledger: &[u8]) -> Result<(), crate::net::NetError> {
