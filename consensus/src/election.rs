@@ -58,12 +58,15 @@ impl Watch {
             if inner.standing.borrow().fatal.is_some() {
                 return;
             }
-            let wait = self.look(&inner).await;
             let mut status = inner.standing.clone();
+            // Most hosts are never part of the group, and need no timers.
+            let takes_part = !status.borrow().voters.is_empty();
+            inner.raft.runtime_config().tick(takes_part);
+            let wait = self.look(&inner).await;
             drop(inner);
-            tokio::time::sleep(wait).await;
-            // Most hosts are never part of the group, and need not wake up.
-            if status.wait_for(|status| !status.voters.is_empty()).await.is_err() {
+            if takes_part {
+                tokio::time::sleep(wait).await;
+            } else if status.wait_for(|status| !status.voters.is_empty()).await.is_err() {
                 return;
             }
         }

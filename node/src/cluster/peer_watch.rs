@@ -10,7 +10,7 @@ const WAITING_MAX: usize = 64;
 
 pub(crate) async fn run(daemon: Arc<Daemon>) {
     let (tell, mut told) = mpsc::channel(WAITING_MAX);
-    let watching = daemon.net().watch(daemon.watched.subscribe(), tell);
+    let watching = daemon.net().watch(daemon.clock.started(), daemon.watched.subscribe(), tell);
     let telling = async {
         while let Some(told) = told.recv().await {
             daemon.tell(input(told)).await;

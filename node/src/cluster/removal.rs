@@ -72,7 +72,11 @@ pub(crate) async fn put_out(daemon: &Daemon) -> Option<Timestamp> {
     // The first of the other hosts to ask.
     let mut first = 0;
     loop {
-        tokio::time::sleep(ASK_EVERY).await;
+        if daemon.standing().leader.is_some() {
+            daemon.clock.tick(ASK_EVERY).await;
+        } else {
+            tokio::time::sleep(ASK_EVERY).await;
+        }
         let standing = daemon.standing();
         if standing.leader.is_some() {
             removed.clear();

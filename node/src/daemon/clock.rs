@@ -34,6 +34,10 @@ impl Clock {
         Now { wall: start.plus(mono), mono }
     }
 
+    pub(crate) const fn started(&self) -> Instant {
+        self.start
+    }
+
     /// The time until the next multiple of `period`. Regular tasks that sleep for this long wake up
     /// together. That matters, because waking up is most of the work of an idle agent.
     pub(crate) fn until_next(&self, period: Duration) -> Duration {

@@ -14,6 +14,7 @@ use super::{
     peer_monitor::{self, Told},
     ping_stats::PingStats,
     probe::{self, Probed},
+    runtime::QuicRuntime,
     stateless_reset,
     stream_kind::StreamKind,
     tls,
@@ -23,7 +24,7 @@ use crate::{
     net::shared::{Interrupted, Shared},
 };
 use protocol::{record::epoch::EpochId, types::id::PeerId};
-use quinn::{AsyncUdpSocket, Endpoint, Runtime, TokioRuntime};
+use quinn::{AsyncUdpSocket, Endpoint, Runtime};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
@@ -32,7 +33,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::{
-    sync::Semaphore,
+    sync::{Notify, Semaphore},
     time::{MissedTickBehavior, interval, timeout, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
@@ -100,7 +101,7 @@ impl Net {
             stateless_reset::endpoint_config(&key),
             Some(server),
             socket,
-            Arc::new(TokioRuntime),
+            Arc::new(QuicRuntime),
         )
         .map_err(failed)?;
         let shared = Arc::new(Shared {
@@ -110,6 +111,7 @@ impl Net {
             handler,
             links: Links::new(key.peer()),
             pulses: PingStats::default(),
+            pongs: Notify::new(),
             dials: Mutex::new(BTreeMap::new()),
             counters: Arc::new(Counters::default()),
             identity,
@@ -291,13 +293,14 @@ impl Net {
     }
 
     /// Monitors the peers in `wanted`, which may change, and reports what it observes. See
-    /// [`peer_monitor`].
+    /// [`peer_monitor`]. The rounds count from `start`, like the agent's other regular tasks.
     pub async fn watch(
         &self,
+        start: Instant,
         wanted: tokio::sync::watch::Receiver<BTreeSet<PeerId>>,
         tell: tokio::sync::mpsc::Sender<Told>,
     ) {
-        peer_monitor::watch(Arc::clone(&self.shared), wanted, tell).await;
+        peer_monitor::watch(Arc::clone(&self.shared), start, wanted, tell).await;
     }
 
     /// Closes every connection, notifies the other hosts and stops. Requests in progress are
@@ -322,7 +325,7 @@ fn bound(listen: SocketAddr) -> std::io::Result<Arc<dyn AsyncUdpSocket>> {
     if let Err(error) = icmp_probe::ignored_by(&socket) {
         tracing::debug!(%error, "ICMP probes from other hosts will wake this agent");
     }
-    TokioRuntime.wrap_udp_socket(socket)
+    QuicRuntime.wrap_udp_socket(socket)
 }
 
 fn fits(kind: StreamKind, bytes: usize, limit: usize) -> Result<(), NetError> {

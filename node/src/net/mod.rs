@@ -39,6 +39,7 @@ mod framing;
 mod icmp_probe;
 mod join_server;
 mod ping_stats;
+mod runtime;
 mod stateless_reset;
 mod stream_server;
 mod tls;

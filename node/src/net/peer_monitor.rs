@@ -85,6 +85,7 @@ impl Drop for Ward {
 /// Monitors the peers in `wanted` until the endpoint is closed or the receiver is gone.
 pub(crate) async fn watch(
     shared: Arc<Shared>,
+    start: Instant,
     mut wanted: watch::Receiver<BTreeSet<PeerId>>,
     tell: mpsc::Sender<Told>,
 ) {
@@ -92,16 +93,21 @@ pub(crate) async fn watch(
     let refusals = Arc::new(Notify::new());
     let mut round: u32 = 0;
     let mut last = Instant::now();
-    let mut pause = CALM_ROUND;
     loop {
+        let waits = wards.iter().any(|(peer, ward)| ward.waits(&shared, *peer));
+        let due = if waits { last + ROUND } else { next_multiple(start, CALM_ROUND, last) };
         let is_round = tokio::select! {
             () = shared.stop.cancelled() => return,
             () = refusals.notified() => false,
-            () = sleep_until((last + pause).into()) => true,
+            // The early round is not needed if this was the last missing answer.
+            () = shared.pongs.notified(), if waits => continue,
+            () = sleep_until(due.into()) => true,
         };
         let now = Instant::now();
         if is_round {
-            let late = now.duration_since(last).saturating_sub(pause);
+            let late = now.duration_since(due);
+            // All peers are pinged in the same round, so that their answers arrive together.
+            let pings_all = now >= next_multiple(start, PING_EVERY, last);
             last = now;
             if late > LATE {
                 for ward in wards.values_mut() {
@@ -117,10 +123,8 @@ pub(crate) async fn watch(
             for peer in peers {
                 let ward = wards.entry(peer).or_insert_with(|| Ward::new(now));
                 ward.knock(&shared, peer, round, &refusals).await;
-                ward.ping(&shared, peer, now);
+                ward.ping(&shared, peer, pings_all, now);
             }
-            let waits = wards.iter().any(|(peer, ward)| ward.waits(&shared, *peer));
-            pause = if waits { ROUND } else { CALM_ROUND };
         }
         for (peer, ward) in &mut wards {
             if let Some(seen) = ward.look(&shared, *peer, now)
@@ -130,6 +134,12 @@ pub(crate) async fn watch(
             }
         }
     }
+}
+
+/// The first moment after `after` that is a multiple of `period` away from `start`.
+fn next_multiple(start: Instant, period: Duration, after: Instant) -> Instant {
+    let passed = after.duration_since(start).as_nanos() % period.as_nanos();
+    after + (period - Duration::from_nanos_u128(passed))
 }
 
 impl Ward {
@@ -230,10 +240,14 @@ impl Ward {
     }
 
     /// Pings the peer if it is time. If there is no open connection, opens one for the next ping.
-    fn ping(&mut self, shared: &Arc<Shared>, peer: PeerId, now: Instant) {
-        let wait = if shared.pulses.is_answered(peer) { PING_EVERY } else { self.answer_within };
-        // Rounds are not exact, so a ping may be sent up to half a round early.
-        if self.pinged.is_some_and(|pinged| now.duration_since(pinged) + ROUND / 2 < wait) {
+    fn ping(&mut self, shared: &Arc<Shared>, peer: PeerId, pings_all: bool, now: Instant) {
+        let is_due = match self.pinged {
+            None => true,
+            Some(_) if shared.pulses.is_answered(peer) => pings_all,
+            // Rounds are not exact, so a ping may be sent up to half a round early.
+            Some(pinged) => now.duration_since(pinged) + ROUND / 2 >= self.answer_within,
+        };
+        if !is_due {
             return;
         }
         self.pinged = Some(now);

@@ -19,7 +19,7 @@ use std::{
     fmt::Display,
     sync::{Arc, Mutex},
 };
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) struct Shared {
@@ -29,6 +29,8 @@ pub(crate) struct Shared {
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) links: Links,
     pub(crate) pulses: PingStats,
+    /// Notified when a ping is answered.
+    pub(crate) pongs: Notify,
     pub(crate) dials: Mutex<BTreeMap<PeerId, Pending>>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) identity: tls::TlsIdentity,

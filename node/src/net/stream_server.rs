@@ -83,7 +83,10 @@ fn beat(shared: &Shared, link: &PooledConnection, datagram: &[u8]) {
                 link.beat(Beat::Pong(number));
             }
         }
-        Some(Beat::Pong(number)) => shared.pulses.pong(link.peer, number),
+        Some(Beat::Pong(number)) => {
+            shared.pulses.pong(link.peer, number);
+            shared.pongs.notify_one();
+        }
         None => shared.reject(
             &shared.counters.misplaced_stream,
             link.peer,
