@@ -5,6 +5,7 @@
 //! before the first byte is written, so other users can never read a secret.
 
 use protocol::codec;
+use rustix::io::Errno;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     fs::{DirBuilder, File, Permissions},
@@ -67,7 +68,7 @@ pub fn write_essential(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let needed = u64::try_from(bytes.len()).unwrap_or(u64::MAX).saturating_add(OVERHEAD_BYTES);
     loop {
         let full = match write_durably(path, bytes, PRIVATE) {
-            Err(error) if error.kind() == io::ErrorKind::StorageFull => error,
+            Err(error) if is_full(&error) => error,
             written => return written,
         };
         let Ok(reserve) = File::options().write(true).open(path.with_file_name(RESERVE)) else {
@@ -76,6 +77,11 @@ pub fn write_essential(path: &Path, bytes: &[u8]) -> io::Result<()> {
         reserve.set_len(reserve.metadata()?.len().checked_sub(needed).ok_or(full)?)?;
         reserve.sync_all()?;
     }
+}
+
+/// Whether the disk is full, or the user's quota is used up.
+pub fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// Removes the name of the temporary file from an error.
@@ -91,7 +97,7 @@ fn plain(error: io::Error) -> io::Error {
 /// is none.
 pub fn advice(error: &io::Error) -> &'static str {
     let kind = error.kind();
-    if matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+    if is_full(error) {
         ": make room on that disk, then try again"
     } else if kind == io::ErrorKind::ReadOnlyFilesystem {
         ": mount it as writable, or name another --data-dir"
@@ -126,6 +132,21 @@ pub fn read_if_present(path: &Path) -> io::Result<Option<Vec<u8>>> {
         Ok(bytes) => Ok(Some(bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
+    }
+}
+
+/// Like [`read_if_present`], for a file whose content the caller verifies. A file with a bad sector
+/// reads as empty, so it counts as damaged. btrfs and ZFS report a flipped bit in the same way.
+///
+/// # Errors
+/// Any other error of the file system.
+pub fn read_for_verification(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    match read_if_present(path) {
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => {
+            tracing::error!(path = %path.display(), %error, "a file cannot be read: check the disk");
+            Ok(Some(Vec::new()))
+        }
+        read => read,
     }
 }
 
@@ -173,9 +194,9 @@ mod tests {
         assert_eq!(error.to_string(), "No such file or directory (os error 2)");
         assert_eq!(advice(&error), "");
         for (errno, words) in [
-            (rustix::io::Errno::NOSPC, "make room"),
-            (rustix::io::Errno::ROFS, "mount it"),
-            (rustix::io::Errno::ACCESS, "another user"),
+            (Errno::NOSPC, "make room"),
+            (Errno::ROFS, "mount it"),
+            (Errno::ACCESS, "another user"),
         ] {
             let advice = advice(&io::Error::from(errno));
             assert!(advice.contains(words), "{errno}: {advice}");

@@ -28,19 +28,24 @@ fn needed_bytes(data: &Path) -> u64 {
     FREE_BYTES_MIN + (2 * ledger).next_multiple_of(1 << 20)
 }
 
-/// Says what to do if the disk is full.
+/// Whether the file system reports enough space. This is cheap, but it ignores quotas, and the space
+/// that only root can use.
+fn reports_space(data: &Path) -> bool {
+    statvfs(data).ok().is_none_or(|space| {
+        let has_inodes = space.f_favail > 0 || space.f_files == 0;
+        has_inodes && space.f_bavail.saturating_mul(space.f_frsize) >= needed_bytes(data)
+    })
+}
+
+/// Tries to occupy the needed space. Says what to do if the disk is full.
 fn shortage(data: &Path) -> Option<String> {
-    let needed = needed_bytes(data);
-    let space = statvfs(data).ok()?;
-    let has_inodes = space.f_favail > 0 || space.f_files == 0;
-    if has_inodes && space.f_bavail.saturating_mul(space.f_frsize) >= needed {
-        return None;
-    }
-    // Root can use more than is available to others. Only an attempt shows how much.
     let tried = tempfile::tempfile_in(data)
-        .and_then(|file| Ok(fallocate(file, FallocateFlags::empty(), 0, needed)?));
-    let full = [io::ErrorKind::StorageFull, io::ErrorKind::Unsupported];
-    tried.is_err_and(|error| full.contains(&error.kind())).then(|| advice(data))
+        .and_then(|file| Ok(fallocate(file, FallocateFlags::empty(), 0, needed_bytes(data))?));
+    let is_full = tried.is_err_and(|error| {
+        durable_file::is_full(&error)
+            || (error.kind() == io::ErrorKind::Unsupported && !reports_space(data))
+    });
+    is_full.then(|| advice(data))
 }
 
 fn advice(data: &Path) -> String {
@@ -64,7 +69,9 @@ pub(crate) fn stopped_store(daemon: &Daemon) -> Option<String> {
 pub(super) async fn watch(daemon: &Daemon) {
     let mut has_reserve = false;
     loop {
-        let shortage = shortage(&daemon.data);
+        let has_failed = daemon.consensus.standing().borrow().fatal.is_some();
+        let is_doubtful = has_failed || !reports_space(&daemon.data);
+        let shortage = if is_doubtful { shortage(&daemon.data) } else { None };
         let has_space = shortage.is_none();
         daemon.set_problem(DISK_PROBLEM, shortage);
         if has_space
@@ -74,7 +81,6 @@ pub(super) async fn watch(daemon: &Daemon) {
             tracing::warn!(%error, "could not reserve disk space: no step can start on a full disk");
         }
         has_reserve = has_space;
-        let has_failed = daemon.consensus.standing().borrow().fatal.is_some();
         if has_space && has_failed && !daemon.stop.is_cancelled() {
             // The step that has made room may still run. Without a leader, it cannot be reported.
             let has_leader = daemon.standing().leader.is_some();

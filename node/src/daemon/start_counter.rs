@@ -40,7 +40,7 @@ impl Starts {
 
     fn load(data: &Path) -> Result<Self, SetupError> {
         let path = data.join(FILE);
-        let bytes = durable_file::read_if_present(&path).map_err(SetupError::file(&path))?;
+        let bytes = durable_file::read_for_verification(&path).map_err(SetupError::file(&path))?;
         let reason = "start the agent again".to_owned();
         bytes.map_or(Ok(Self::default()), |bytes| {
             durable_file::unseal(&bytes).ok_or(SetupError::Damaged { path, reason })

@@ -8,7 +8,7 @@
 //! Within an incident, attempt numbers only rise. A number below the last started one belongs to an
 //! outdated order.
 
-use crate::durable_file::{read_if_present, seal, unseal, write_essential};
+use crate::durable_file::{read_for_verification, seal, unseal, write_essential};
 use protocol::types::id::IncidentId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -51,7 +51,7 @@ impl Journal {
     /// after that.
     pub fn open(path: &Path, retain: impl Fn(IncidentId) -> bool) -> Result<Self, JournalError> {
         let path = path.to_owned();
-        let mut started: BTreeMap<IncidentId, BTreeSet<u32>> = match read_if_present(&path) {
+        let mut started: BTreeMap<IncidentId, BTreeSet<u32>> = match read_for_verification(&path) {
             Ok(None) => BTreeMap::new(),
             Ok(Some(bytes)) => match unseal(&bytes) {
                 Some(started) => started,

@@ -180,7 +180,7 @@ fn lock(data: &Path) -> Result<File, SetupError> {
         .and_then(|()| writeln!(file, "{}", std::process::id()));
     match written {
         // The process ID only improves a message, so the lock works without it.
-        Err(error) if error.kind() == std::io::ErrorKind::StorageFull => Ok(file),
+        Err(error) if durable_file::is_full(&error) => Ok(file),
         written => written.map(|()| file).map_err(SetupError::file(&path)),
     }
 }

@@ -4,7 +4,7 @@
 //! host could send it a document from before an operator was removed.
 
 use super::SetupError;
-use crate::durable_file::{read_if_present, write_essential};
+use crate::durable_file::{read_for_verification, write_essential};
 use std::path::{Path, PathBuf};
 
 fn spare_of(path: &Path) -> PathBuf {
@@ -23,7 +23,7 @@ pub(super) fn write(path: &Path, bytes: &[u8]) -> Result<(), SetupError> {
 /// nothing changes, and the reader of the file reports the damage.
 pub(super) fn repair(path: &Path, is_intact: fn(&[u8]) -> bool) -> Result<(), SetupError> {
     let read = |path: &Path| {
-        let bytes = read_if_present(path).map_err(SetupError::file(path))?;
+        let bytes = read_for_verification(path).map_err(SetupError::file(path))?;
         Ok::<_, SetupError>(bytes.filter(|bytes| is_intact(bytes)))
     };
     let spare = spare_of(path);
@@ -65,6 +65,10 @@ mod tests {
                 fs::write(data.join(name), damaged).unwrap();
                 assert_eq!(read(), before, "byte {at} of {name}");
             }
+            // Reading the start of this file fails like a bad sector.
+            fs::remove_file(data.join(name)).unwrap();
+            std::os::unix::fs::symlink("/proc/self/mem", data.join(name)).unwrap();
+            assert_eq!(read(), before, "{name} is unreadable");
         }
     }
 }
