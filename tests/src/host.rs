@@ -188,6 +188,14 @@ impl Host {
         Some(self.status()?["host_problems"].to_string())
     }
 
+    /// Waits until `hearten doctor` prints this text.
+    pub fn diagnoses(&self, text: &str) -> Result<()> {
+        until(&format!("the doctor says {text:?}"), || {
+            let findings = self.hearten(&["doctor", "--json"]).ok()?.stdout;
+            String::from_utf8_lossy(&findings).contains(text).then_some(())
+        })
+    }
+
     fn log_file(&self) -> Result<File> {
         Ok(OpenOptions::new().create(true).append(true).open(self.log())?)
     }

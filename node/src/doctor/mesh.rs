@@ -11,7 +11,7 @@ use crate::{
     net::StreamKind,
 };
 use futures::StreamExt;
-use protocol::{codec, types::id::PeerId};
+use protocol::{agent::alarms::Alarm, codec, types::id::PeerId};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
@@ -51,6 +51,8 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
                 .because(problem),
         );
     }
+    let alarms = daemon.agent().context().alarms().clone();
+    findings.extend(alarms.into_iter().filter_map(|(kind, text)| Some(alarm(kind)?.because(text))));
     // The kernel marks the link if the file was replaced.
     if std::fs::read_link("/proc/self/exe")
         .is_ok_and(|path| path.to_string_lossy().ends_with(" (deleted)"))
@@ -59,6 +61,17 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         findings.push(Area::Versions.warning(summary, "systemctl restart hearten"));
     }
     findings
+}
+
+fn alarm(alarm: Alarm) -> Option<Finding> {
+    let (summary, command) = match alarm {
+        Alarm::TwoEpochs => ("the mesh has two epochs, so no repairs run", "hearten recover"),
+        Alarm::DataLost => ("its store may have lost records", "hearten incident list --open"),
+        Alarm::BackupFails => ("its scheduled backup fails", "hearten help backup"),
+        // The audit log has its own finding.
+        Alarm::AuditConflict => return None,
+    };
+    Some(Area::Agent.problem(summary, command))
 }
 
 async fn hosts(daemon: &Daemon) -> Vec<Finding> {

@@ -76,6 +76,7 @@ fn only_voter_rejects_changes_on_a_full_disk_and_recovers_by_itself() -> Result<
     mesh.apply("[limits]\nat_once = 1\n")?;
     disk.exhaust(&mesh)?;
     mesh[0].refused(&["unfreeze", "--key", &mesh.key()], 6, &["is full: free at least"])?;
+    mesh[0].diagnoses("only 0 MiB are free")?;
     let acknowledged = mesh[0].revision()?;
     disk.clean()?;
     mesh.settled()?;

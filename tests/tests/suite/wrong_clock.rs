@@ -49,6 +49,7 @@ fn host_with_a_wrong_clock_does_not_lead_until_the_clock_is_set() -> Result<()> 
 
     fs::write(&clock, "-1h")?;
     reported(&mesh, "10 s behind the voters")?;
+    mesh[others[0]].diagnoses("timedatectl set-ntp true")?;
 
     // One voter misses a change, and the other one dies. Then only the host with the clock can win.
     let leader = mesh.leader()?;
