@@ -41,6 +41,14 @@ pub(super) fn restore(session: &Session, options: &RestoreOptions) -> anyhow::Re
         return Ok(());
     }
     backup.restore(session.data(), Clock::start().wall())?;
+    for (key, path) in backup.config()?.files() {
+        if let Some(path) = path.filter(|path| !path.exists()) {
+            format::message(&format!(
+                "warning: the backup does not contain {} (`{key}` in hearten.toml): put it back",
+                path.display()
+            ));
+        }
+    }
     format::message(
         "restored: start the agent; if the mesh has no quorum then, run `hearten recover`",
     );

@@ -158,7 +158,8 @@ impl Rollout<'_> {
         let before = if step == UpgradeStep::RollBack {
             state_of(self.session, Some(host.id))?
         } else {
-            self.wait(host, |state| state.is_busy.then_some("a repair is still running"))?
+            let busy = "a repair is still running (use a longer --timeout to wait for it)";
+            self.wait(host, |state| state.is_busy.then_some(busy))?
         };
         match self.send(host, &before, step) {
             // The restart can cut off the answer.

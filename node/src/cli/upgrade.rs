@@ -11,6 +11,7 @@ use crate::{
         Exit, Failure, Query,
         views::{PeerRow, PeerState, Role, StatusView},
     },
+    setup::release::Release,
     upgrade::binaries::{Binaries, digest, release_of},
 };
 use anyhow::{Context, Result, bail};
@@ -62,6 +63,11 @@ fn describe(path: &Path, format: Format) -> Result<Binary> {
     let (sha256, bytes) = digest(path)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let release = runtime.block_on(release_of(path))?;
+    if release.newest_format > Release::own().newest_format {
+        format::message(
+            "note: this version has a newer format; also update the package, or `hearten restore` can't read new backups",
+        );
+    }
     if !release.supports(format) {
         let advice = if format < release.oldest_format {
             "upgrade to an earlier version first"

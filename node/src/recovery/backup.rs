@@ -79,11 +79,13 @@ impl Backup {
     pub(crate) fn read(file: &Path, passphrase: &Passphrase) -> anyhow::Result<Self> {
         let read = || {
             let plain = passphrase.decrypt(&fs::read(file)?)?;
-            let packed = plain.split_first_chunk().filter(|(format, _)| {
-                Release::own().supports(Format(u32::from_be_bytes(**format)))
-            });
-            let (_, packed) =
-                packed.context("it has another data format: use the version that wrote it")?;
+            let (format, packed) = plain.split_first_chunk().context("it is empty")?;
+            let (format, own) = (Format(u32::from_be_bytes(*format)), Release::own());
+            ensure!(
+                own.supports(format),
+                "it has format {format}, which version {} does not support: install the version that the mesh ran then",
+                own.version
+            );
             anyhow::Ok(codec::decode(&zstd::decode_all(packed)?)?)
         };
         read().with_context(|| format!("cannot read the backup {}", file.display()))
@@ -98,6 +100,7 @@ impl Backup {
             data.display()
         );
         let _lock = DataDir::create(data)?;
+        data_dir::raise_format(data, self.ledger.format())?;
         key.store(&data_dir::host_key_path(data))?;
         pinned_trust::store(data, &self.trust)?;
         known_hosts::store(

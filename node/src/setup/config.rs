@@ -196,7 +196,7 @@ impl Config {
     }
 
     /// The files that the configuration refers to, by key.
-    fn files(&self) -> [(&'static str, Option<&PathBuf>); 6] {
+    pub(crate) fn files(&self) -> [(&'static str, Option<&PathBuf>); 6] {
         [
             ("secrets", self.secrets.as_ref()),
             ("intake_tokens", self.intake_tokens.as_ref()),

@@ -2,7 +2,12 @@
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use std::{fs, process::Stdio};
+use std::{
+    fs,
+    path::PathBuf,
+    process::Stdio,
+    time::{Duration, Instant},
+};
 use tests::{Host, Mesh, releases, until};
 
 fn state(host: &Host) -> Option<Value> {
@@ -33,13 +38,16 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
     // The fourth host stays behind. Writes go through the two other voters in turn.
     mesh.hosts[3].stop()?;
     let mut rollout = mesh[0].command(&upgrade).stderr(Stdio::piped()).spawn()?;
-    let mut writes = 0;
+    let (mut writes, mut longest) = (0, Duration::ZERO);
     while rollout.try_wait()?.is_none() {
         writes += 1;
         let limits = format!("[limits]\nat_once = {writes}\n");
+        let began = Instant::now();
         until("a write succeeds", || (1..3).find_map(|host| mesh.apply_at(host, &limits).ok()))?;
-        std::thread::sleep(std::time::Duration::from_millis(200));
+        longest = longest.max(began.elapsed());
+        std::thread::sleep(Duration::from_millis(200));
     }
+    eprintln!("the slowest of {writes} writes during the upgrade took {longest:.2?}");
     let said = String::from_utf8(rollout.wait_with_output()?.stderr)?;
     ensure!(said.contains("except those that are stopped (h4)"), "{said}");
     mesh.hosts[3].start()?;
@@ -47,6 +55,7 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
     until("the old host has all writes", || mesh[3].revision().ok().filter(|has| *has == writes))?;
     mesh.apply_at(3, "[limits]\nat_once = 1000\n")?;
     assert_eq!([version(&mesh[0])?, version(&mesh[3])?], [&*new.version, &*old.version]);
+    mesh[3].diagnoses("the hosts differ")?;
 
     // A host on trial does not raise the format. After a crash, it runs the old binary.
     let slowly = ["upgrade", upgrade[1], "--watch", "1h", "--key", &key];
@@ -86,8 +95,26 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
         mesh.hosts[3].stop()?;
         mesh.hosts[3].program = old_path;
         mesh[3].refused(&["run"], 1, &["use the version that wrote it"])?;
+        ensure!(said.contains("also update the package"), "{said}");
+        only_the_new_release_restores(&mut mesh.hosts[2], new_path)?;
     }
     Ok(())
+}
+
+/// The installed program of this host is older than the format of its mesh.
+fn only_the_new_release_restores(host: &mut Host, new: PathBuf) -> Result<()> {
+    let [file, secret] =
+        ["backup", "passphrase"].map(|name| new.with_file_name(name).display().to_string());
+    fs::write(&secret, "a long passphrase")?;
+    let with_backup = |command: &'static str| [command, &file, "--passphrase-file", &secret];
+    let old = std::mem::replace(&mut host.program, new);
+    host.ok(&with_backup("backup"))?;
+    host.stop()?;
+    fs::remove_dir_all(&host.data)?;
+    host.ok(&with_backup("restore"))?;
+    host.program = old;
+    host.refused(&with_backup("restore"), 1, &["install the version that the mesh ran"])?;
+    host.refused(&["run"], 1, &["use the version that wrote it"]).map(drop)
 }
 
 #[test]
