@@ -63,8 +63,14 @@ fn salvage(
     tracing::warn!(index = reached.index, %last_at, is_complete, "salvaged the store");
     let mut loss = None;
     if !is_complete {
+        // Another host may have seen a lost revision. It runs no older one until a new epoch starts.
+        let first = if ledger.roster().members().count() > 1 {
+            "run `hearten recover --yes --force` on this host, "
+        } else {
+            ""
+        };
         loss = Some(format!(
-            "changes after {last_at} may be lost: check the disk, the documents and the open incidents, then run `hearten unfreeze`"
+            "changes after {last_at} may be lost: {first}check the disk, the documents and the open incidents, then run `hearten unfreeze`"
         ));
         ledger.recover(Recovery {
             trust: trust.clone(),

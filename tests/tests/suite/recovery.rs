@@ -201,6 +201,7 @@ fn two_epochs_stop_repairs_and_notify_until_an_admin_chooses_one() -> Result<()>
     }
     site.notified("initial here")?;
     site.notified("initial on h")?;
+    site.mesh[0].diagnoses("the mesh has two epochs")?;
     fs::write(site.file("h2.broken"), "")?;
     site.mesh
         .incident(0, "on hold", |one| one["runbook"] == "mend" && one["state"] == "waiting")?;
@@ -261,6 +262,44 @@ fn only_voter_salvages_its_damaged_store() -> Result<()> {
 
 #[test]
 #[ignore = "slow"]
+fn second_host_repairs_again_after_the_only_voter_has_lost_a_revision() -> Result<()> {
+    let mut site = Site::new(2)?;
+    let data = site.mesh[0].data.clone();
+    site.mesh.hosts[0].stop()?;
+    let earlier = ["raft/log/db", "replica"].map(|name| (name, fs::read(data.join(name))));
+    site.mesh.hosts[0].start()?;
+    site.mesh.settled()?;
+    site.mesh.apply_at(1, "[limits]\nat_once = 2\n")?;
+    site.mesh.hosts[0].kill()?;
+    earlier.into_iter().try_for_each(|(name, bytes)| fs::write(data.join(name), bytes?))?;
+    fs::remove_file(data.join("raft/wal"))?;
+    site.mesh.hosts[0].start()?;
+    site.notified("run `hearten recover --yes --force`")?;
+    assert_eq!(site.mesh[0].revision()?, 1);
+    site.signed(0, &["recover", "--yes", "--force"])?;
+    site.signed(0, &["unfreeze"])?;
+    fs::write(site.file("h2.broken"), "")?;
+    site.repaired("h2")
+}
+
+/// The file comes from an earlier build. If this fails, the change needs a new format.
+#[test]
+fn backup_of_format_5_can_still_be_restored() -> Result<()> {
+    let mesh = Mesh::empty()?;
+    let (host, passphrase) = (Host::new(&mesh.folder(), "h1")?, mesh.folder().join("passphrase"));
+    fs::write(&passphrase, "a long passphrase")?;
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/format-5.backup");
+    let restored =
+        host.hearten(&["restore", file, "--passphrase-file", &passphrase.to_string_lossy()])?;
+    let said = String::from_utf8(restored.stderr)?;
+    assert!(restored.status.success(), "{said}");
+    assert!(said.contains("does not contain /etc/hearten-example/tokens"), "{said}");
+    assert!(fs::read_to_string(host.data.join("FORMAT"))?.starts_with("5 "));
+    Ok(())
+}
+
+#[test]
+#[ignore = "slow"]
 fn scheduled_backups_are_rotated_and_failures_are_reported() -> Result<()> {
     let mut site = Site::new(1)?;
     let (directory, passphrase) = (site.file("backups"), site.file("passphrase"));
@@ -272,6 +311,7 @@ fn scheduled_backups_are_rotated_and_failures_are_reported() -> Result<()> {
     site.mesh.hosts[0].stop()?;
     site.mesh.hosts[0].start()?;
     site.notified("the scheduled backup fails")?;
+    site.mesh[0].diagnoses("its scheduled backup fails")?;
     fs::create_dir(&directory)?;
     let foreign = PathBuf::from(site.file("backups/by-hand.backup"));
     site.mesh[0].ok(&["backup", &foreign.to_string_lossy()])?;
