@@ -5,7 +5,7 @@ use std::{
     fs,
     process::{Command, Output, Stdio},
 };
-use tests::{Host, Mesh, until};
+use tests::{Host, Mesh, releases, until};
 
 const RUNBOOK: &str = "[[runbook]]\nname = 'mend'\non = { operator = true }\ncooldown = '0s'\n\
     where = { role = 'web' }\nstep = [{ name = 'mend', run = 'true', approve = true }]\n";
@@ -245,4 +245,27 @@ fn key_can_have_a_passphrase_or_stay_in_ssh_agent() -> Result<()> {
     expect(agent.output()?, 0, "run `ssh-add`")?;
     ensure!(mesh[0].revision()? == 1);
     Ok(())
+}
+
+#[test]
+#[ignore = "slow"]
+fn upgrade_and_recovery_need_both_admins() -> Result<()> {
+    let (mesh, recovery) = found()?;
+    let anna = Person::anna(&mesh);
+    let bob = anna.add("bob", "admin")?;
+    anna.ok("operator require --trust 2")?;
+    releases::faulty(&mesh.folder().join("new"), "no-host", "true")?;
+    let proposal = anna.propose("upgrade ./new --watch 1ms")?;
+    ensure!(!mesh[0].data.join("releases/current").exists(), "one signature was enough");
+    bob.ok(&format!("review {proposal} --approve"))?;
+    anna.run("upgrade ./new --watch 1ms", 0, "all hosts run version")?;
+    ensure!(mesh[0].data.join("releases/current").exists());
+
+    anna.run("recover --yes --force", 4, "--cosign")?;
+    anna.run("recover --yes --force --cosign anna/.config/hearten/operator.key", 4, "--cosign")?;
+    anna.run("recover --yes --force --cosign bob/.config/hearten/operator.key", 0, "is recovered")?;
+    let paper = mesh.folder().join("paper");
+    fs::write(&paper, recovery)?;
+    let mut command = anna.command("recover --yes --force --recovery-key");
+    expect(command.stdin(fs::File::open(paper)?).output()?, 0, "is recovered").map(drop)
 }
