@@ -156,3 +156,28 @@ impl PeerRequest {
         Self::Join { request, exporter: binding.exporter, public_key: binding.public_key }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// serde lists the variants in its error message, in the order that gives them their numbers.
+    fn starts_with<T: serde::de::DeserializeOwned + std::fmt::Debug>(variants: &str) {
+        let error = serde_json::from_str::<T>("\"?\"").unwrap_err().to_string();
+        assert!(error.replace(['`', ','], "").contains(&format!("one of {variants}")), "{error}");
+    }
+
+    #[test]
+    fn messages_keep_the_numbers_that_older_releases_know() {
+        starts_with::<PeerRequest>(
+            "Propose Hear Probe Join KeepEvidence Evidence Suspect Time Troubles Trust Confirm \
+             NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks Upgrade \
+             BinaryPart ReadIndex",
+        );
+        starts_with::<PeerResponse>(
+            "Proposed NotLeader Heard Saw Joined Refused Kept Evidence Time Troubles Later \
+             Trust Confirmed Started AuditCheckpoint AuditActions AuditRejections Epoch Clocks \
+             Upgrade BinaryPart",
+        );
+    }
+}
