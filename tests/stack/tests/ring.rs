@@ -59,3 +59,11 @@ fn invariants_hold_under_random_faults() {
     // Makes sure that the runs contained enough elections and incidents.
     assert!(elections > 6 && incidents > 20, "{elections} elections, {incidents} incidents");
 }
+
+/// From nine hosts on, each host gossips with a few partners only.
+#[test]
+#[ignore = "slow"]
+fn invariants_hold_in_a_large_mesh() {
+    let told = play(&["--seed", "21", "--hosts", "12", "--trouble", "45", "--calm", "120"]);
+    assert!(number(&told, "incidents") > 0, "{told:#}");
+}
