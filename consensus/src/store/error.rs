@@ -12,7 +12,7 @@ pub(crate) enum Fault {
     /// The data is not what was written.
     #[error("the store is damaged: {0}")]
     Damage(String),
-    /// The operating system returned an error, for example no space, no permission or an I/O error.
+    /// The operating system returned an error, for example no space or no permission.
     #[error("{doing}: {error}")]
     Refused {
         doing: String,
@@ -34,8 +34,8 @@ impl Fault {
         Self::Damage(why.into())
     }
 
-    /// Classifies an I/O error. A missing file, an unexpected end of file and invalid data count as
-    /// damage. All other errors are refusals.
+    /// Classifies an I/O error. A missing file, an unexpected end of file, invalid data and a bad
+    /// sector count as damage. All other errors are refusals.
     pub(crate) fn io(doing: impl Into<String>, error: &io::Error) -> Self {
         let doing = doing.into();
         let kind = error.kind();
@@ -43,7 +43,7 @@ impl Fault {
             kind,
             io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData
         ) || (kind == io::ErrorKind::Other && error.raw_os_error().is_none());
-        if damaged {
+        if damaged || is_bad_sector(error) {
             Self::Damage(format!("{doing}: {error}"))
         } else {
             Self::Refused { doing, error: error.to_string(), kind }
@@ -62,6 +62,11 @@ impl Fault {
             | sled::Error::Corruption { .. } => Self::Damage(format!("{doing}: {error}")),
         }
     }
+}
+
+/// Whether this is `EIO`. btrfs and ZFS also report a flipped bit in this way.
+pub(crate) fn is_bad_sector(error: &io::Error) -> bool {
+    error.raw_os_error() == Some(5)
 }
 
 /// Runs code that calls sled, and converts a panic into an error. sled panics on damaged files.

@@ -15,7 +15,8 @@
 //! this peer as a new member.
 //!
 //! Errors of the operating system, such as a full disk or a missing permission, do not lead to
-//! quarantine. The store may be intact, so it stays in place until it can be read.
+//! quarantine. The store may be intact, so it stays in place until it can be read. A bad sector counts
+//! as damage, but only after a test write has shown that the rest of the disk works.
 
 pub(crate) mod durable_checkpoint;
 pub(crate) mod encoding;
@@ -176,7 +177,7 @@ fn open_error(dir: &Path, fault: Fault) -> OpenError {
         Fault::Refused { doing, error, kind } => OpenError::Refused { dir, doing, error, kind },
         Fault::Damage(error) | Fault::GivenUp(error) => OpenError::Refused {
             dir,
-            doing: "starting anew".to_owned(),
+            doing: "preparing it".to_owned(),
             error,
             kind: io::ErrorKind::Other,
         },

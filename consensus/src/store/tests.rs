@@ -206,6 +206,19 @@ async fn damaged_or_missing_files_never_yield_wrong_data() {
     assert!(is_quarantined(&opening));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn store_with_a_bad_sector_is_quarantined() {
+    for name in ["FORMAT", "wal"] {
+        let opening = damaged(&format!("a bad sector in {name}"), |dir| {
+            // Reading the start of this file fails like a bad sector.
+            fs::remove_file(dir.join(name)).unwrap();
+            std::os::unix::fs::symlink("/proc/self/mem", dir.join(name)).unwrap();
+        })
+        .await;
+        assert!(is_quarantined(&opening), "{name}: {opening:?}");
+    }
+}
+
 fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for name in fs::read_dir(from).unwrap() {

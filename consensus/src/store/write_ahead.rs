@@ -10,7 +10,10 @@
 
 use crate::{
     raft_types::LogId,
-    store::{encoding, error::Fault},
+    store::{
+        encoding,
+        error::{Fault, is_bad_sector},
+    },
 };
 use protocol::{codec, types::id::RaftId};
 use serde::{Deserialize, Serialize};
@@ -131,6 +134,8 @@ pub(crate) fn read(dir: &Path, store: Option<RaftId>) -> Result<Content, Fault> 
                 Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
                     content.damage = Some("the write-ahead log is too short".to_owned());
                 }
+                // The other copy of the block may be intact.
+                Err(error) if is_bad_sector(&error) => {}
                 Err(error) => return Err(failed(error)),
             }
         }
