@@ -59,7 +59,7 @@ impl Watch {
                 return;
             }
             let mut status = inner.standing.clone();
-            // Most hosts are never part of the group, and need no timers.
+            // Most hosts are never part of the group, and have nothing to do on a tick.
             let takes_part = !status.borrow().voters.is_empty();
             inner.raft.runtime_config().tick(takes_part);
             let wait = self.look(&inner).await;

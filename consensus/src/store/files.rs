@@ -119,6 +119,9 @@ impl LogFiles {
 
     /// Makes everything durable in sled, which frees the write-ahead log.
     pub(crate) fn checkpoint(&mut self) -> Result<(), Fault> {
+        if self.shelf.is_unused() && self.extent.lock().last.is_none() {
+            return Ok(());
+        }
         self.move_to_sled(Changes::default())?;
         self.sync(None)
     }

@@ -214,10 +214,12 @@ fn load_files(dir: &Path, strict: bool, lock: &Arc<File>) -> Result<(LogFiles, M
     let promises = witness.promises();
     let (wal, records) = WriteAhead::open(dir, promises.raft_id, promises.wal_since)?;
     let (snapshots, stored) = snapshot::Snapshots::open(&dir.join("snapshots"))?;
-    let shelf = sled_log::SledLog::open(&dir.join("log"), strict, Arc::clone(lock))?;
-    // sled creates its files only once, but a crash may have followed before their names were
-    // durable.
-    sled_log::sync_dir(&dir.join("log"))?;
+    let (log, lock) = (dir.join("log"), Arc::clone(lock));
+    let shelf = if log.is_dir() && is_absent(&log)? {
+        sled_log::SledLog::unused(&log, (promises.raft_id, promises.peer), strict, lock)
+    } else {
+        sled_log::SledLog::open(&log, strict, lock)?
+    };
     sled_log::sync_dir(dir)?;
     let snapshot_end = stored.as_ref().and_then(|stored| stored.meta.last_log_id);
     let extent = SharedExtent::default();

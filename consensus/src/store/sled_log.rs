@@ -8,13 +8,16 @@ use crate::{
         error::Fault,
     },
 };
-use protocol::codec;
+use protocol::{
+    codec,
+    types::id::{PeerId, RaftId},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     fs::{File, OpenOptions},
     ops::Range,
-    path::Path,
-    sync::Arc,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
 };
 
 /// sled's page cache. It can be small, because mostly the end of the log is read.
@@ -22,14 +25,24 @@ const CACHE_BYTES: u64 = 1 << 20;
 /// About how many keys are removed in one batch.
 const REMOVED_TOGETHER: usize = 512;
 
-/// The sled tree and a file descriptor for syncing its file.
 #[derive(Debug)]
 pub(crate) struct SledLog {
-    db: sled::Db,
-    durable: File,
+    /// Empty until the first write to a new store. Most hosts never join the group. They don't need
+    /// sled's seven threads, which wake up every second.
+    tree: OnceLock<Tree>,
+    dir: PathBuf,
+    /// The owner of a new store.
+    identity: Option<(RaftId, PeerId)>,
     strict: bool,
     /// Dropped last, so that the store cannot be opened again while sled is still working.
     _lock: Arc<File>,
+}
+
+/// The sled tree and a file descriptor for syncing its file.
+#[derive(Debug)]
+struct Tree {
+    db: sled::Db,
+    durable: File,
 }
 
 #[derive(Debug, Default)]
@@ -50,9 +63,8 @@ impl Changes {
     }
 }
 
-impl SledLog {
-    /// Opens or creates the tree in `dir`. If `strict`, a log with gaps is an error.
-    pub(crate) fn open(dir: &Path, strict: bool, lock: Arc<File>) -> Result<Self, Fault> {
+impl Tree {
+    fn open(dir: &Path) -> Result<Self, Fault> {
         let db = sled::Config::new()
             .path(dir)
             .cache_capacity(CACHE_BYTES)
@@ -65,24 +77,71 @@ impl SledLog {
             .write(true)
             .open(dir.join("db"))
             .map_err(|error| Fault::io("opening sled's file", &error))?;
-        Ok(Self { db, durable, strict, _lock: lock })
+        // sled creates its files only once, but a crash may have followed before their names were
+        // durable.
+        sync_dir(dir)?;
+        Ok(Self { db, durable })
+    }
+}
+
+impl SledLog {
+    /// Opens or creates the tree in `dir`. If `strict`, a log with gaps is an error.
+    pub(crate) fn open(dir: &Path, strict: bool, lock: Arc<File>) -> Result<Self, Fault> {
+        let tree = OnceLock::from(Tree::open(dir)?);
+        Ok(Self { tree, dir: dir.to_owned(), identity: None, strict, _lock: lock })
+    }
+
+    /// Like [`open`](Self::open), for an empty directory. The first write creates the tree.
+    pub(crate) fn unused(
+        dir: &Path,
+        identity: (RaftId, PeerId),
+        strict: bool,
+        lock: Arc<File>,
+    ) -> Self {
+        let (dir, identity) = (dir.to_owned(), Some(identity));
+        Self { tree: OnceLock::new(), dir, identity, strict, _lock: lock }
+    }
+
+    pub(crate) fn is_unused(&self) -> bool {
+        self.tree.get().is_none()
+    }
+
+    /// Creates the tree if necessary. Only the writer of the store may call this.
+    fn writable(&self) -> Result<&Tree, Fault> {
+        if let Some(tree) = self.tree.get() {
+            return Ok(tree);
+        }
+        let created = Tree::open(&self.dir)?;
+        let tree = self.tree.get_or_init(|| created);
+        self.identity.map_or(Ok(()), |identity| self.claim(identity))?;
+        Ok(tree)
+    }
+
+    /// Records durably to which store an empty tree belongs.
+    pub(crate) fn claim(&self, identity: (RaftId, PeerId)) -> Result<(), Fault> {
+        let mut changes = Changes::default();
+        changes.set(Meta::Identity, &identity)?;
+        self.apply(changes)?;
+        self.barrier()
     }
 
     /// Makes all changes durable. sled's flush only starts the writing (`sync_file_range`). Our own
     /// `fdatasync` makes the data and the file's length safe.
     pub(crate) fn barrier(&self) -> Result<(), Fault> {
-        self.db.flush().map_err(|error| Fault::sled("flushing sled", error))?;
-        self.durable.sync_data().map_err(|error| Fault::io("syncing sled's file", &error))
+        let Tree { db, durable } = self.writable()?;
+        db.flush().map_err(|error| Fault::sled("flushing sled", error))?;
+        durable.sync_data().map_err(|error| Fault::io("syncing sled's file", &error))
     }
 
     /// Applies changes atomically. They are readable when this returns, but not yet durable.
     pub(crate) fn apply(&self, changes: Changes) -> Result<(), Fault> {
-        self.db.apply_batch(changes.0).map_err(|error| Fault::sled("writing to sled", error))
+        let db = &self.writable()?.db;
+        db.apply_batch(changes.0).map_err(|error| Fault::sled("writing to sled", error))
     }
 
     pub(crate) fn meta<T: DeserializeOwned>(&self, meta: Meta) -> Result<Option<T>, Fault> {
-        let key = meta.key();
-        let sealed = self.db.get(key).map_err(|error| Fault::sled("reading from sled", error))?;
+        let Some(Tree { db, .. }) = self.tree.get() else { return Ok(None) };
+        let sealed = db.get(meta.key()).map_err(|error| Fault::sled("reading from sled", error))?;
         sealed.map(|sealed| decode_meta(meta, &sealed)).transpose()
     }
 
@@ -97,7 +156,7 @@ impl SledLog {
         let mut bytes_read = 0;
         let keys = encoding::entry_key(range.start, 0)..encoding::entry_key(range.end, 0);
         let mut assembly = Assembly::default();
-        for pair in self.db.range(keys) {
+        for pair in self.tree.get().map(|tree| tree.db.range(keys)).into_iter().flatten() {
             let (key, sealed) = pair.map_err(|error| Fault::sled("reading from sled", error))?;
             let Key::Entry { index, part } = Key::parse(&key)? else { continue };
             let Some((index, bytes)) = assembly.add(&key, index, part, &sealed)? else { continue };
@@ -126,6 +185,7 @@ impl SledLog {
     ) -> Result<(), Fault> {
         let keys = encoding::entry_key(range.start, 0)..encoding::entry_key(range.end, 0);
         let mut doomed = self
+            .writable()?
             .db
             .range(keys)
             .keys()
@@ -157,7 +217,7 @@ impl SledLog {
         mut entry: impl FnMut(LogEntry) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
         let mut assembly = Assembly::default();
-        for pair in self.db.iter() {
+        for pair in self.tree.get().into_iter().flat_map(|tree| tree.db.iter()) {
             let (key, sealed) = pair.map_err(|error| Fault::sled("reading from sled", error))?;
             match Key::parse(&key)? {
                 Key::Meta(_) => drop(encoding::unseal(&key, &sealed)?),
@@ -177,7 +237,7 @@ impl SledLog {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.db.is_empty()
+        self.tree.get().is_none_or(|tree| tree.db.is_empty())
     }
 }
 

@@ -94,6 +94,20 @@ async fn stored_state_is_intact_after_reopening() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sled_is_not_started_before_the_first_write() {
+    let parent = TempDir::new().unwrap();
+    let dir = parent.path().join("raft");
+    let mut store = reopen(&dir);
+    assert_eq!(store.log.read_vote().await.unwrap(), None);
+    store.log.stop().await.unwrap();
+    let raft_id = store.raft_id;
+    drop(store);
+    assert!(is_absent(&dir.join("log")).unwrap());
+    assert_eq!(used(&dir).await, raft_id);
+    assert_eq!(reopen(&dir).opening, Opening::Resumed);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn large_entries_create_no_sled_blob_files() {
     let dir = TempDir::new().unwrap();
     let dir = dir.path().join("raft");
@@ -195,6 +209,12 @@ async fn damaged_or_missing_files_never_yield_wrong_data() {
         .await;
         assert!(is_quarantined(&opening), "without {name}: {opening:?}");
     }
+    let opening = damaged("an emptied log", |dir| {
+        fs::remove_dir_all(dir.join("log")).unwrap();
+        fs::create_dir(dir.join("log")).unwrap();
+    })
+    .await;
+    assert!(is_quarantined(&opening));
     let opening = damaged("a flipped snapshot", |dir| {
         let path = fs::read_dir(dir.join("snapshots")).unwrap().next().unwrap().unwrap().path();
         let mut bytes = fs::read(&path).unwrap();

@@ -26,10 +26,9 @@ pub(crate) fn examine(
         if promises.vote.is_some() || promises.last.is_some() || snapshot_end.is_some() {
             return Err(Fault::damage("the log is empty, but its witness file or snapshot is not"));
         }
-        let mut changes = Changes::default();
-        changes.set(Meta::Identity, &identity)?;
-        shelf.apply(changes)?;
-        shelf.barrier()?;
+        if !shelf.is_unused() {
+            shelf.claim(identity)?;
+        }
         return Ok(Extent::default());
     }
     if shelf.meta::<(RaftId, PeerId)>(Meta::Identity)? != Some(identity) {
