@@ -12,7 +12,7 @@
 use crate::{
     cluster::{
         gossip_filter::generation_id,
-        gossip_pace::{Beat, LARGE, Situation, TICK},
+        gossip_pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK},
         gossip_queue::{REPORT, lock},
         gossip_transport::Streams,
     },
@@ -94,7 +94,8 @@ async fn begin(daemon: &Arc<Daemon>, restarts: u64) -> anyhow::Result<ChitchatHa
         failure_detector_config: FailureDetectorConfig::new(
             PHI_THRESHOLD,
             SAMPLES,
-            Duration::from_secs(10),
+            // chitchat ignores longer intervals, and would forget a live host in the end.
+            QUIET_CYCLE + INTERVAL,
             INTERVAL,
             FORGET_AFTER,
         ),
@@ -123,7 +124,8 @@ fn seeds(daemon: &Daemon) -> Vec<String> {
 #[derive(Default)]
 struct Heard {
     alive: BTreeMap<PeerId, bool>,
-    reports: BTreeMap<PeerId, String>,
+    /// The version of each report. After a restart, chitchat has two reports of the same host.
+    reports: BTreeMap<ChitchatId, u64>,
     since: Option<Instant>,
 }
 
@@ -184,21 +186,22 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
     let mut inputs = Vec::new();
     let since = *heard.since.get_or_insert_with(Instant::now);
     let live: BTreeSet<&ChitchatId> = chitchat.live_nodes().collect();
+    let book = daemon.book.entries();
     let mut alive: BTreeMap<PeerId, bool> = BTreeMap::new();
     let mut beats: BTreeMap<PeerId, Beat> = BTreeMap::new();
     for (id, state) in chitchat.node_states() {
         let Ok(peer) = PeerId::parse(&id.node_id) else { continue };
-        if peer == daemon.me || !daemon.book.contains(peer) {
+        if peer == daemon.me || !book.contains_key(&peer) {
             continue;
         }
         *alive.entry(peer).or_default() |= live.contains(id);
         let beat = beats.entry(peer).or_default();
         // A sum, because a forged generation must not hide the heartbeat of the real one.
         *beat = beat.wrapping_add(state.heartbeat().into());
-        if let Some(report) = state.get(REPORT)
-            && heard.reports.get(&peer).is_none_or(|known| known != report)
+        if heard.reports.get(id) != Some(&state.max_version())
+            && let Some(report) = state.get(REPORT)
         {
-            heard.reports.insert(peer, report.to_owned());
+            heard.reports.insert(id.clone(), state.max_version());
             let decoded = BASE64.decode(report.as_bytes()).ok();
             match decoded.and_then(|bytes| SignedReport::decode(&bytes).ok()) {
                 Some(signed) if signed.report.peer == peer => {
@@ -222,8 +225,10 @@ fn news(daemon: &Daemon, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input> {
             inputs.push(Input::Liveness { peer, alive });
         }
     }
-    heard.reports.retain(|peer, _| daemon.book.contains(*peer));
-    heard.alive.retain(|peer, _| daemon.book.contains(*peer));
+    if heard.reports.len() >= chitchat.node_states().len() {
+        heard.reports.retain(|id, _| chitchat.node_state(id).is_some());
+    }
+    heard.alive.retain(|peer, _| book.contains_key(peer));
     inputs
 }
 

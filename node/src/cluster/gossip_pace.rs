@@ -2,12 +2,12 @@
 //!
 //! chitchat contacts three random hosts in each round. In a large mesh, that keeps a connection to
 //! every host open. So each host talks to a few fixed partners instead: rarely while nothing changes,
-//! and once per [`TICK`] after a change. A join or a failure causes no work that grows with the
-//! square of the number of hosts.
+//! and up to once per [`TICK`] after a change. Only the leader ever contacts more than seven hosts in a tick.
+//! Otherwise, an overloaded mesh would miss heartbeats, open more connections, and never recover.
 //!
-//! chitchat's failure detector expects a steady pace, so this module replaces it too. A host whose
-//! heartbeat is overdue is contacted directly, and counts as silent if that doesn't help. The monitors
-//! of a host usually detect its failure long before that.
+//! chitchat's failure detector expects a steady pace, so this module replaces it too. A host counts
+//! as silent a few seconds after its heartbeat is overdue. The leader always contacts it first. The
+//! monitors of a host usually detect its failure long before that.
 
 use protocol::types::{id::PeerId, rendezvous_hash};
 use std::{
@@ -24,9 +24,15 @@ pub(super) const LARGE: usize = 8;
 /// A random graph with three edges from each host is almost certainly connected.
 const PARTNERS: usize = 3;
 
-/// The number of ticks from one exchange to the next while nothing changes. It has no common divisor
-/// with [`PARTNERS`], so each partner gets its turn.
+/// The number of ticks from one exchange to the next while nothing changes.
 const QUIET_TICKS: usize = 4;
+
+/// Each exchange carries an entry for every host. With more hosts than this, fast gossip skips ticks, so
+/// that its cost stays the same.
+const HOSTS_PER_TICK: usize = 128;
+
+/// The longest usual time between two heartbeats: each partner has had its turn.
+pub(super) const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
 
 /// For how long gossip is fast after a health report has changed.
 const NEWS_LAST: Duration = Duration::from_secs(5);
@@ -35,17 +41,20 @@ const NEWS_LAST: Duration = Duration::from_secs(5);
 /// hosts that are down, so this must end while they still are.
 const TROUBLE_LASTS: Duration = Duration::from_secs(30);
 
-/// When a heartbeat is overdue. Only the leader acts on that, so it is less patient.
+/// When a heartbeat is overdue. The leader opens the incidents, so it is less patient.
 const OVERDUE: Duration = Duration::from_secs(30);
 const OVERDUE_IF_NEW: Duration = Duration::from_secs(12);
 const OVERDUE_IN_TROUBLE: Duration = Duration::from_secs(8);
 const OVERDUE_IN_TROUBLE_FOR_LEADER: Duration = Duration::from_secs(4);
 
-/// How many overdue hosts are contacted at first. One answer usually brings the heartbeats of the
-/// others too. Without answers, the number doubles with each tick.
-const CONTACTED_FIRST: usize = 2;
+/// How many overdue hosts are contacted in a tick. One answer usually brings the heartbeats of the
+/// others too. Without answers, the leader doubles the number with each tick.
+const CONTACTED: usize = 2;
 
-/// For how long a host with an overdue heartbeat is contacted.
+/// How many silent hosts are contacted in a tick while partners are missing.
+const SEARCHED: usize = 4;
+
+/// How long a heartbeat may be overdue.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// The sum of the heartbeats of all generations of a host. It is 0 for an unknown host.
@@ -69,8 +78,11 @@ pub(crate) struct Pace {
     /// Empty in a small mesh.
     hosts: BTreeMap<PeerId, Host>,
     suspects: BTreeSet<PeerId>,
+    is_emergency: bool,
     leads: bool,
     ticks: usize,
+    /// How many ticks had an exchange with a partner.
+    turns: usize,
     /// The exchanges of this tick that have not started yet.
     planned: BTreeSet<PeerId>,
     trouble: std::ops::Range<Duration>,
@@ -84,12 +96,14 @@ struct Host {
     has_risen: bool,
     /// When the heartbeat last rose, or when the host appeared.
     since: Duration,
-    contacted_since: Option<Duration>,
+    overdue_since: Option<Duration>,
 }
 
 impl Host {
     fn is_silent(&self, now: Duration) -> bool {
-        self.contacted_since.is_some_and(|since| now >= since + ANSWER_WITHIN)
+        // The leader contacts a new host at once, but must not give up on it any sooner.
+        let is_new = !self.has_risen && now < self.since + OVERDUE_IF_NEW;
+        !is_new && self.overdue_since.is_some_and(|since| now >= since + ANSWER_WITHIN)
     }
 }
 
@@ -104,10 +118,13 @@ impl Pace {
             let start = if self.trouble.contains(&now) { self.trouble.start } else { now };
             self.trouble = start..now + TROUBLE_LASTS;
         }
-        (self.suspects, self.leads) = (suspects, leads);
+        (self.suspects, self.is_emergency, self.leads) = (suspects, is_emergency, leads);
+        if beats.keys().any(|peer| !self.hosts.contains_key(peer)) {
+            self.news_until = now + OVERDUE_IF_NEW;
+        }
         self.hosts.retain(|peer, _| beats.contains_key(peer));
         for (peer, beat) in beats {
-            let fresh = |has_risen| Host { beat, has_risen, since: now, contacted_since: None };
+            let fresh = |has_risen| Host { beat, has_risen, since: now, overdue_since: None };
             let host = self.hosts.entry(peer).or_insert_with(|| fresh(false));
             // The sum falls when chitchat forgets a generation.
             let before = std::mem::replace(&mut host.beat, beat);
@@ -131,7 +148,7 @@ impl Pace {
 
     /// Records that a health report has changed.
     pub(crate) fn spread_news(&mut self, now: Duration) {
-        self.news_until = now + NEWS_LAST;
+        self.news_until = self.news_until.max(now + NEWS_LAST);
     }
 
     /// The hosts to contact in this tick.
@@ -139,7 +156,9 @@ impl Pace {
         self.ticks += 1;
         self.planned = self.contact_overdue(me, now);
         let is_fast = now < self.news_until || self.trouble.contains(&now);
-        if is_fast || self.ticks.is_multiple_of(QUIET_TICKS) {
+        let ticks = if is_fast { self.hosts.len().div_ceil(HOSTS_PER_TICK) } else { QUIET_TICKS };
+        if self.ticks.is_multiple_of(ticks.clamp(1, QUIET_TICKS)) {
+            self.turns += 1;
             self.planned.extend(self.next_partners(me, now));
         }
         self.planned.clone()
@@ -162,35 +181,47 @@ impl Pace {
             }
             if host.is_silent(now) { &mut missed } else { &mut partners }.push(*peer);
         }
-        let partner = self.ticks.checked_rem(partners.len()).map(|turn| partners[turn]);
-        let draw = |peer: &PeerId| rendezvous_hash::weight(me.bits() ^ now.as_secs(), *peer);
-        partner.into_iter().chain(missed.into_iter().max_by_key(draw)).collect()
+        let in_turn = |hosts: &[PeerId], turn: usize| Some(hosts[turn.checked_rem(hosts.len())?]);
+        // A host that is cut off with few others searches faster for them.
+        let searched = if partners.len() < PARTNERS { SEARCHED } else { 1 };
+        let missed = (0..searched).filter_map(|n| in_turn(&missed, self.turns * searched + n));
+        missed.chain(in_turn(&partners, self.turns)).collect()
     }
 
-    /// The hosts that have not answered yet, and some more whose heartbeat is overdue.
+    /// Marks heartbeats as overdue, and returns the hosts that get a last chance.
     fn contact_overdue(&mut self, me: PeerId, now: Duration) -> BTreeSet<PeerId> {
-        let (mut contacted, mut overdue) = (BTreeSet::new(), Vec::new());
+        let draw = |peer: &PeerId| rendezvous_hash::weight(me.bits() ^ now.as_secs(), *peer);
+        let (mut marked, mut unmarked) = (Vec::new(), Vec::new());
         for (peer, host) in self.hosts.iter().filter(|(_, host)| !host.is_silent(now)) {
-            if host.contacted_since.is_some() {
-                contacted.insert(*peer);
-            } else if now >= self.overdue_at(host, now) {
-                overdue.push((host.since, rendezvous_hash::weight(me.bits(), *peer), *peer));
+            if host.overdue_since.is_some() {
+                marked.push(*peer);
+            } else if now >= self.overdue_at(*peer, host, now) {
+                unmarked.push(*peer);
             }
         }
-        overdue.sort_unstable();
-        for (.., peer) in overdue.into_iter().take(CONTACTED_FIRST + contacted.len()) {
-            self.hosts.entry(peer).and_modify(|host| host.contacted_since = Some(now));
-            contacted.insert(peer);
+        if self.leads {
+            unmarked.sort_by_key(|peer| self.hosts[peer].since);
+            unmarked.truncate(CONTACTED + marked.len());
         }
-        contacted
+        for peer in unmarked {
+            self.hosts.entry(peer).and_modify(|host| host.overdue_since = Some(now));
+            marked.push(peer);
+        }
+        if !self.leads {
+            marked.retain(|peer| !self.suspects.contains(peer));
+            marked.sort_by_key(draw);
+            marked.truncate(CONTACTED);
+        }
+        marked.into_iter().collect()
     }
 
-    fn overdue_at(&self, host: &Host, now: Duration) -> Duration {
+    fn overdue_at(&self, peer: PeerId, host: &Host, now: Duration) -> Duration {
         if !host.has_risen {
             return if self.leads { host.since } else { host.since + OVERDUE_IF_NEW };
         }
         let usually = host.since + OVERDUE;
-        if !self.trouble.contains(&now) {
+        let is_urgent = self.leads || self.is_emergency || self.suspects.contains(&peer);
+        if !is_urgent || !self.trouble.contains(&now) {
             return usually;
         }
         // Before the trouble, heartbeats traveled slowly.

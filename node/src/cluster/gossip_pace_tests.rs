@@ -1,8 +1,9 @@
-//! Runs the pace of 60 hosts against a model of chitchat, in virtual time.
+//! Runs the pace of many hosts against a model of chitchat, in virtual time.
 
 use super::*;
 
 const HOSTS: usize = 60;
+const MANY_HOSTS: usize = 140;
 
 struct Member {
     id: PeerId,
@@ -24,8 +25,12 @@ struct Mesh {
 
 impl Mesh {
     fn quiet() -> Self {
+        Self::of(HOSTS)
+    }
+
+    fn of(hosts: usize) -> Self {
         let mut mesh = Self::default();
-        (0..HOSTS).for_each(|_| mesh.join());
+        (0..hosts).for_each(|_| mesh.join());
         mesh.run(20);
         mesh.connections.clear();
         mesh.run(12);
@@ -33,9 +38,13 @@ impl Mesh {
     }
 
     fn join(&mut self) {
-        let id = PeerId::from_random(self.members.len() as u64 + 1);
-        self.members.push(Member { id, pace: Pace::default(), beats: vec![0; HOSTS + 1], side: 0 });
-        self.members.iter_mut().for_each(|member| member.pace.spread_news(self.now));
+        let id = PeerId::from_random(u64::try_from(self.members.len()).unwrap() + 1);
+        self.members.push(Member {
+            id,
+            pace: Pace::default(),
+            beats: vec![0; MANY_HOSTS],
+            side: 0,
+        });
     }
 
     /// Returns the number of exchanges.
@@ -63,7 +72,7 @@ impl Mesh {
             leads: host == 0,
         };
         pace.observe(situation, self.now);
-        pace.plan(*id, self.now);
+        assert!(pace.plan(*id, self.now).len() <= 7 || host == 0, "only the leader contacts more");
         (0..ids.len()).filter(|other| pace.allows(ids[*other])).collect()
     }
 
@@ -132,6 +141,16 @@ fn new_host_is_never_suspected_and_meets_few_others() {
 }
 
 #[test]
+fn leader_waits_for_a_new_host_that_is_slow_to_answer() {
+    let mut mesh = Mesh::quiet();
+    mesh.join();
+    mesh.members[HOSTS].side = 1;
+    mesh.run(10);
+    assert!(mesh.members[0].pace.verdicts(mesh.now).all(|(_, is_alive)| is_alive != Some(false)));
+    mesh.within(4, |mesh| mesh.is_right(&mesh.members[0]));
+}
+
+#[test]
 fn mesh_calms_down_while_a_host_stays_dead() {
     let mut mesh = Mesh::quiet();
     let before = mesh.connections.len();
@@ -142,6 +161,16 @@ fn mesh_calms_down_while_a_host_stays_dead() {
     mesh.run(20);
     assert!(mesh.connections.len() - before <= 20, "{before} to {}", mesh.connections.len());
     assert_eq!(mesh.run(20), (HOSTS - 1) * 5);
+}
+
+#[test]
+fn very_large_mesh_gossips_at_half_the_pace_after_a_failure() {
+    let mut mesh = Mesh::of(MANY_HOSTS);
+    mesh.run(20);
+    mesh.members[7].side = 1;
+    mesh.silent.insert(mesh.members[7].id);
+    assert!(mesh.run(20) < MANY_HOSTS * 20 * 3 / 4);
+    mesh.within(10, |mesh| mesh.members.iter().all(|host| host.side != 0 || mesh.is_right(host)));
 }
 
 #[test]
@@ -159,7 +188,8 @@ fn sides_of_a_partition_know_their_members_and_find_each_other_again() {
             member.side = 1;
             mesh.silent.insert(member.id);
         }
-        mesh.within(40, Mesh::all_are_right);
+        // After a minute without a quorum, each side chooses one host to notify people.
+        mesh.within(55, Mesh::all_are_right);
         mesh.run(20);
         mesh.members.iter_mut().for_each(|member| member.side = 0);
         mesh.silent.clear();
