@@ -63,12 +63,7 @@ impl Port {
 impl Socket for Port {
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
         let daemon = self.daemon.upgrade().ok_or_else(|| anyhow::anyhow!("stopping"))?;
-        let entries = daemon.book.entries();
-        // chitchat mistakes earlier generations of this host for other hosts.
-        let mut others = entries.iter().filter(|(peer, _)| **peer != daemon.me);
-        let Some(peer) = others.find(|(_, host)| host.address == to).map(|(peer, _)| *peer) else {
-            return Ok(());
-        };
+        let Some(peer) = peer_at(&daemon, to) else { return Ok(()) };
         // A `Syn` starts a round. Answers are never held back.
         let begins = matches!(message, ChitchatMessage::Syn { .. });
         if begins && let Some(since) = self.late() {
@@ -118,6 +113,16 @@ impl Socket for Port {
             }
         }
     }
+}
+
+/// The host with this address. A reinstalled machine can have two entries, and the newer one counts.
+fn peer_at(daemon: &Daemon, address: SocketAddr) -> Option<PeerId> {
+    let (entries, agent) = (daemon.book.entries(), daemon.agent());
+    let roster = agent.ledger().roster();
+    // chitchat mistakes earlier generations of this host for other hosts.
+    let others = entries.iter().filter(|(peer, _)| **peer != daemon.me);
+    let fitting = others.filter(|(_, host)| host.address == address).map(|(peer, _)| *peer);
+    fitting.max_by_key(|peer| (roster.is_running(*peer), roster.member(*peer).map(|one| one.since)))
 }
 
 /// Checks a message from another host, and returns the part of it that chitchat may read.
