@@ -1,14 +1,21 @@
 //! The event loop: passes one input at a time to the agent and starts the resulting outputs.
 
 use super::effects;
-use crate::{cluster::voter_search, daemon::context::Daemon, setup::known_hosts};
+use crate::{cluster::voter_search, daemon::context::Daemon, net::Contacts, setup::known_hosts};
 use consensus::run_blocking;
 use protocol::agent::{Input, TICK};
-use std::sync::{Arc, atomic::Ordering};
-use tokio::sync::mpsc;
+use std::{
+    path::PathBuf,
+    sync::{Arc, atomic::Ordering},
+};
+use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 
 /// Runs until the agent stops.
 pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>) {
+    let ended = CancellationToken::new();
+    daemon.work.spawn(save_book(daemon.data.clone(), daemon.book.watch(), ended.clone()));
+    let _ends_with_this_loop = ended.drop_guard();
     loop {
         let sleep = {
             let now = daemon.now();
@@ -50,12 +57,7 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
             if let Some(trust) = trust {
                 voter_search::pin(&daemon, trust).await;
             }
-            let (trust, known) = (daemon.trust.chain(), daemon.book.entries());
-            let book = voter_search::contacts(daemon.agent().ledger(), &trust, &known);
-            if *known != book && !book.is_empty() {
-                daemon.book.set(book);
-                keep_hosts(&daemon);
-            }
+            update_book(&daemon);
         }
         for output in outputs {
             effects::carry_out(&daemon, output);
@@ -63,12 +65,33 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
     }
 }
 
-fn keep_hosts(daemon: &Arc<Daemon>) {
-    let daemon = Arc::clone(daemon);
-    let work = daemon.work.clone();
-    work.spawn(run_blocking(move || {
-        if let Err(error) = known_hosts::store(&daemon.data, &daemon.book.entries()) {
+fn update_book(daemon: &Daemon) {
+    let (trust, known, agent) = (daemon.trust.chain(), daemon.book.entries(), daemon.agent());
+    // A new host got its book when it joined. That is newer than the start of the log.
+    if agent.ledger().roster().current_or_former(daemon.me).is_none() {
+        return;
+    }
+    let book = voter_search::contacts(agent.ledger(), &trust, &known);
+    if !book.is_empty() {
+        daemon.book.set(book);
+    }
+}
+
+/// Saves the address book after each change. Changes that happen during a write share the next one.
+async fn save_book(
+    data: PathBuf,
+    mut book: watch::Receiver<Arc<Contacts>>,
+    ended: CancellationToken,
+) {
+    loop {
+        tokio::select! {
+            biased;
+            Ok(()) = book.changed() => {}
+            () = ended.cancelled() => return,
+        }
+        let (data, hosts) = (data.clone(), Arc::clone(&book.borrow_and_update()));
+        if let Ok(Err(error)) = run_blocking(move || known_hosts::store(&data, &hosts)).await {
             tracing::warn!(%error, "could not save the addresses and keys of the other hosts");
         }
-    }));
+    }
 }
