@@ -56,7 +56,17 @@ const OVERHEAD_BYTES: u64 = 16 << 10;
 /// The file system's error.
 pub fn fill_reserve(folder: &Path) -> io::Result<()> {
     let file = File::options().create(true).append(true).open(folder.join(RESERVE))?;
-    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, RESERVE_BYTES)?)
+    let filled = rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, RESERVE_BYTES);
+    if filled == Err(Errno::OPNOTSUPP) {
+        // An empty file would look like a reserve that is used up.
+        std::fs::remove_file(folder.join(RESERVE))?;
+    }
+    Ok(filled?)
+}
+
+/// Whether [`write_essential`] has used a part of the reserve.
+pub fn reserve_is_used(folder: &Path) -> bool {
+    std::fs::metadata(folder.join(RESERVE)).is_ok_and(|file| file.len() < RESERVE_BYTES)
 }
 
 /// Writes a private file like [`write_durably`]. On a full disk, it takes the space from the reserve

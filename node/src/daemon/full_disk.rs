@@ -12,7 +12,10 @@ use crate::{
 };
 use async_trait::async_trait;
 use protocol::types::health_report::DISK_PROBLEM;
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use rustix::{
+    fs::{FallocateFlags, fallocate, statvfs},
+    io::Errno,
+};
 use serde_json::Value;
 use std::{io, path::Path, sync::Arc, time::Duration};
 
@@ -60,27 +63,29 @@ fn advice(data: &Path) -> String {
 pub(crate) fn stopped_store(daemon: &Daemon) -> Option<String> {
     let reason = daemon.consensus.standing().borrow().fatal.clone()?;
     // sled and openraft pass on only the text of the error, and sometimes not even that.
-    let no_space = io::Error::from(rustix::io::Errno::NOSPC).to_string();
-    let is_full = reason.contains(&no_space) || shortage(&daemon.data).is_some();
+    let names = |errno| reason.contains(&io::Error::from(errno).to_string());
+    let is_full = names(Errno::NOSPC) || names(Errno::DQUOT) || shortage(&daemon.data).is_some();
     is_full.then(|| advice(&daemon.data))
 }
 
 /// Reports a full disk. Returns when the agent has to restart, because its store can work again.
 pub(super) async fn watch(daemon: &Daemon) {
-    let mut has_reserve = false;
+    let mut had_space = false;
     loop {
         let has_failed = daemon.consensus.standing().borrow().fatal.is_some();
-        let is_doubtful = has_failed || !reports_space(&daemon.data);
+        let used_reserve = durable_file::reserve_is_used(&daemon.data);
+        let is_doubtful = has_failed || used_reserve || !reports_space(&daemon.data);
         let shortage = if is_doubtful { shortage(&daemon.data) } else { None };
         let has_space = shortage.is_none();
         daemon.set_problem(DISK_PROBLEM, shortage);
         if has_space
-            && !has_reserve
+            && (used_reserve || !had_space)
             && let Err(error) = durable_file::fill_reserve(&daemon.data)
+            && !had_space
         {
             tracing::warn!(%error, "could not reserve disk space: no step can start on a full disk");
         }
-        has_reserve = has_space;
+        had_space = has_space;
         if has_space && has_failed && !daemon.stop.is_cancelled() {
             // The step that has made room may still run. Without a leader, it cannot be reported.
             let has_leader = daemon.standing().leader.is_some();
