@@ -65,6 +65,7 @@ mod service_hours;
 mod service_manager;
 mod signals;
 mod silence;
+mod stalls;
 mod step_privileges;
 mod strangers;
 mod surgeons;

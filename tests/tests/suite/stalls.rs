@@ -1,0 +1,111 @@
+//! Agents that stall in a system call. strace delays the call, or suspends the agent in it.
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use std::{
+    fs,
+    process::{Child, Command},
+};
+use tests::{Host, Mesh, parts::program, until};
+
+const DOCUMENTS: &str = r#"
+[[check]]
+name    = "flag"
+every   = "500ms"
+timeout = "5s"
+command = ["/bin/sh", "-c", "test ! -e FOLDER/$HEARTEN_HOST.broken"]
+
+[[runbook]]
+name       = "mend"
+on         = { check = "flag" }
+on_unknown = "retry"
+
+[[runbook.step]]
+name    = "mend"
+run     = "echo $HEARTEN_ATTEMPT >> FOLDER/executions; rm FOLDER/$HEARTEN_HOST.broken"
+timeout = "5s"
+settle  = "500ms"
+"#;
+
+/// Changes the system calls of an agent until it is dropped.
+struct Tracer(Child);
+
+impl Tracer {
+    fn attach(host: &Host, options: &[&str]) -> Result<Self> {
+        let (pid, log) = (host.pid()?.to_string(), host.data.with_extension("strace"));
+        let mut strace = Command::new("strace");
+        strace.args(["--follow-forks", "--attach", &pid]).args(options);
+        let tracer = Self(strace.stderr(fs::File::create(&log)?).spawn()?);
+        until("strace is attached", || {
+            fs::read_to_string(&log).ok()?.contains(" attached").then_some(())
+        })?;
+        Ok(tracer)
+    }
+}
+
+impl Drop for Tracer {
+    fn drop(&mut self) {
+        drop(self.0.kill());
+        drop(self.0.wait());
+    }
+}
+
+fn mesh() -> Result<Mesh> {
+    let mesh = Mesh::sized(4)?;
+    mesh.apply(&DOCUMENTS.replace("FOLDER", &mesh.folder().to_string_lossy()))?;
+    until("h4 runs the check", || mesh[0].peer("h4").filter(|row| row["health"] == "passing"))?;
+    Ok(mesh)
+}
+
+fn is_resolved(incident: &Value) -> bool {
+    incident["runbook"] == "mend" && incident["state"] == "resolved"
+}
+
+#[test]
+#[ignore = "needs root and strace"]
+fn worker_that_is_suspended_before_its_step_does_not_start_it_late() -> Result<()> {
+    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    let mesh = mesh()?;
+    // The worker has verified the assignment when it replaces its journal of started attempts.
+    let journal = format!("--trace-path={}", mesh[3].data.join("started").display());
+    let tracer = Tracer::attach(&mesh[3], &[&journal, "--inject=/^rename:signal=STOP:when=1"])?;
+    fs::write(mesh.folder().join("h4.broken"), "")?;
+    mesh.incident(0, "the leader gives up the attempt", |incident| {
+        incident["runbook"] == "mend" && incident["attempts"][0]["outcome"] == "unknown"
+    })?;
+    drop(tracer);
+    mesh[3].signal("CONT")?;
+    mesh.incident(0, "a later attempt helps", is_resolved)?;
+    assert_eq!(fs::read_to_string(mesh.folder().join("executions"))?, "2\n");
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs root and strace"]
+fn no_host_counts_as_silent_if_each_sync_takes_two_seconds() -> Result<()> {
+    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    let mut mesh = mesh()?;
+    let delay = ["--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=2s"];
+    let slow_down = |host: usize| Tracer::attach(&mesh[host], &delay);
+
+    // The founder leads. Another voter takes over, and the worker is only slower.
+    let mut tracers = vec![slow_down(0)?, slow_down(3)?];
+    fs::write(mesh.folder().join("h4.broken"), "")?;
+    mesh.incident(1, "the repair works", is_resolved)?;
+    assert_eq!(fs::read_to_string(mesh.folder().join("executions"))?.lines().count(), 1);
+
+    tracers.extend([slow_down(1)?, slow_down(2)?]);
+    until("the group is too slow for a leader", || {
+        drop(mesh.apply_at(1, "[limits]\nat_once = 2\n"));
+        mesh[1].status().filter(|status| status["quorum"] == false)
+    })?;
+    drop(tracers);
+    mesh.settled()?;
+
+    mesh.hosts[3].kill()?;
+    let is_silence = |incident: &Value| incident["trigger"]["kind"] == "silent";
+    mesh.incident(1, "a real failure is detected", is_silence)?;
+    let silences: Vec<Value> = mesh.incidents(1)?.into_iter().filter(is_silence).collect();
+    ensure!(silences.len() == 1 && silences[0]["host"] == "h4", "{silences:#?}");
+    Ok(())
+}
