@@ -1,6 +1,6 @@
 //! Data directories that are restored from an old copy, such as a backup or a VM snapshot.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use std::{path::Path, process::Command, time::Instant};
 use tests::{Host, Mesh, until};
 
@@ -95,6 +95,54 @@ fn copy_of_a_running_voter_returns_with_a_new_store() -> Result<()> {
     mesh.hosts[voter].start()?;
     until("the copy notices", || log_has(&mesh[voter], "is an old copy"))?;
     until("it has caught up", || (mesh[voter].revision().ok()? == 2).then_some(()))
+}
+
+#[test]
+#[ignore = "slow"]
+fn crash_of_a_host_whose_copy_is_seven_starts_old_opens_an_incident() -> Result<()> {
+    let mut mesh = Mesh::sized(2)?;
+    let backup = mesh.folder().join("backup");
+    let starts = |mesh: &mut Mesh| {
+        mesh.hosts[1].start()?;
+        mesh.settled()
+    };
+    mesh.hosts[1].stop()?;
+    copy(&mesh[1].data, &backup);
+    for _ in 0..7 {
+        starts(&mut mesh)?;
+        mesh.hosts[1].stop()?;
+    }
+    copy(&backup, &mesh[1].data);
+    starts(&mut mesh)?;
+    log_has(&mesh[1], "is an old copy").context("the agent says what it found")?;
+    mesh.hosts[1].kill()?;
+    mesh.incident(0, "the crash is noticed", |one| one["trigger"]["kind"] == "silent").map(drop)
+}
+
+#[test]
+#[ignore = "slow"]
+fn two_of_three_voters_with_old_copies_do_not_mix_two_histories() -> Result<()> {
+    let mut mesh = Mesh::sized(3)?;
+    let backup = |host: &Host| host.data.with_extension("backup");
+    for host in &mut mesh.hosts[1..] {
+        snapshot(host, &backup(host))?;
+    }
+    let check = |name| format!("[[check]]\nname = '{name}'\ncommand = 'true'\n");
+    until("the first change is stored", || mesh.apply(&check("first")).ok())?;
+    mesh.hosts.iter_mut().try_for_each(Host::kill)?;
+    for host in &mut mesh.hosts[1..] {
+        copy(&backup(host), &host.data);
+        host.start()?;
+    }
+    until("the copies store another change", || mesh.apply_at(1, &check("second")).ok())?;
+    mesh.hosts[0].start()?;
+    until("all have the same documents", || {
+        let documents = |host: &Host| host.ok(&["check", "list"]).ok();
+        let all: Vec<String> = mesh.hosts.iter().map(documents).collect::<Option<_>>()?;
+        all.iter().all(|one| one.contains("second") && !one.contains("first")).then_some(())
+    })?;
+    assert!(mesh.hosts.iter().all(|host| host.logged("panicked") == 0));
+    Ok(())
 }
 
 /// Copies the data directory at one moment, like the snapshot of a disk.
