@@ -225,11 +225,18 @@ fn minority_side_of_a_partition_runs_no_repairs() -> Result<()> {
 fn delayed_duplicated_and_reordered_packets_open_no_incident() -> Result<()> {
     let Some(mut lab) = lab(4)? else { return Ok(()) };
     let manners = Manners {
-        delay: Duration::from_millis(40),
-        jitter: Duration::from_millis(60),
-        twice_percent: 20,
+        delay: Duration::from_millis(100),
+        jitter: Duration::from_millis(200),
+        twice_percent: 10,
     };
     let wire = Wire::stretch(&lab.bed, 1, manners)?;
+    lab.loss(1, 30)?;
+    for at_once in 2..7 {
+        let began = Instant::now();
+        let limits = format!("[limits]\nat_once = {at_once}\n");
+        until("the host with the bad cable stores a change", || lab.apply_at(1, &limits).ok())?;
+        eprintln!("a write took {:.2?}", began.elapsed());
+    }
     control(&mut lab, 3)?;
     found_but(&lab, 3)?;
     drop(wire);
