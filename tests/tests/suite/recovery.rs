@@ -112,6 +112,8 @@ fn mesh_without_a_quorum_is_recovered_and_the_other_hosts_rejoin() -> Result<()>
     site.mesh[0].ok(&["recover", "--ignore", "h3", "--ignore", "h4"])?;
     let plan = site.mesh[2].json(&["recover"])?;
     assert_eq!((&plan["revision"], &plan["hosts"][1]["answers"]), (&2.into(), &false.into()));
+    let shown = site.mesh[2].ok(&["recover"])?;
+    assert!(shown.contains("all changes and repairs after 20"), "{shown}");
     let host_key = site.mesh[2].data.join("host.key");
     site.mesh[2].refused(&["recover", "--yes", "--key", &host_key.to_string_lossy()], 4, &[])?;
     assert_eq!(without_quorum(&site.mesh[2])?["epoch"], "initial");
@@ -137,10 +139,13 @@ fn mesh_without_a_quorum_is_recovered_and_the_other_hosts_rejoin() -> Result<()>
 fn step_that_ran_after_the_backup_does_not_run_again() -> Result<()> {
     let mut site = Site::new(2)?;
     // While the mesh works, a restored host only catches up.
+    let (secrets, text) = (site.mesh[1].data.join("secrets.toml"), "pager = 'a secret token'\n");
+    node::durable_file::write_durably(&secrets, text.as_bytes(), node::durable_file::PRIVATE)?;
     site.with_backup(1, "backup")?;
     site.lose_disk(1)?;
     site.signed(0, &["freeze", "--reason", "the backup has to see the incident"])?;
     site.restore(1)?;
+    assert_eq!(fs::read_to_string(secrets)?, text);
     status(&site.mesh[1], "it has caught up", |status| !status["frozen"].is_null())?;
 
     fs::write(site.file("h1.broken"), "")?;

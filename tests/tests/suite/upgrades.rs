@@ -142,10 +142,13 @@ fn all_hosts_roll_back_if_one_crashes_hangs_or_fails_a_check() -> Result<()> {
             state(&mesh[1]).filter(|now| now["passing_checks"][0] == "web")
         })?;
         releases::faulty(&path, host, fault)?;
+        let starts = mesh[0].logged("this host starts");
         let (code, said) =
             mesh[0].fails(&["upgrade", &path.to_string_lossy(), option, "--key", &key])?;
         let expected = format!("failed on {host}: {reason}; all hosts run their previous version");
         ensure!(code == 1 && said.contains(&expected), "{said}");
+        let has_restarted = mesh[0].logged("this host starts") > starts;
+        assert_eq!(has_restarted, host == "h1", "the leader goes last, and only if h2 is healthy");
         for host in &mesh.hosts {
             assert_eq!(state(host).context("it answers")?["binary"], Value::Null, "{said}");
             assert!(fs::read_link(host.data.join("releases/current")).is_err());
