@@ -17,15 +17,15 @@ const PAUSE: Duration = Duration::from_secs(10);
 
 pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
     println!(
-        "| Hosts | CPU, median | CPU, leader | Memory, median | Memory, leader | Sent per host | `kill -9` | Hang | Load |"
+        "| Hosts | CPU, median | CPU, leader | Memory, median | Memory, leader | Sent per host | `kill -9` | Hang | A quarter hangs | It is back | Load |"
     );
-    println!("|{}", " --- |".repeat(9));
+    println!("|{}", " --- |".repeat(11));
     for &size in sizes {
-        // After the failures of the previous size, gossip would be faster for minutes.
+        // The failures of the previous size would leave open connections.
         let mut mesh = Mesh::empty()?;
         while mesh.hosts.len() < usize::try_from(size)? {
             mesh.add("")?;
-            // A new host connects to all others, and they share the processors of one machine.
+            // Each join makes work for all hosts, and they share the processors of one machine.
             sleep(Duration::from_secs(1));
         }
         sleep(WARM_UP);
@@ -45,8 +45,12 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
                 f64::NAN
             })
         });
+        let [lost, back] = mass_failure(&mesh, leader).unwrap_or_else(|error| {
+            eprintln!("{error:#}");
+            [f64::NAN; 2]
+        });
         println!(
-            "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {crash:.2} s | {hang:.2} s | {load:.1} |",
+            "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {crash:.2} s | {hang:.2} s | {lost:.1} s | {back:.1} s | {load:.1} |",
             median((0..after.len()).map(percent)),
             percent(leader),
             median(memory.iter().copied()),
@@ -54,6 +58,24 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
         );
     }
     Ok(())
+}
+
+/// Stops a quarter of the hosts for a while. Returns the seconds until the log contains all failures,
+/// and until all hosts are up again.
+fn mass_failure(mesh: &Mesh, leader: usize) -> Result<[f64; 2]> {
+    let (query, quarter) =
+        (serde_json::to_vec(&node::control::Query::Peers)?, mesh.hosts.len() / 4);
+    let after = |signal, state, count| {
+        sleep(PAUSE * 2);
+        let began = Instant::now();
+        mesh.hosts.iter().rev().take(quarter).try_for_each(|host| host.signal(signal))?;
+        until(&format!("{count} hosts are {state}"), || {
+            let answer = mesh[leader].control(&query).ok()?.ok()?;
+            let fitting = answer["hosts"].as_array()?.iter().filter(|row| row["state"] == state);
+            (fitting.count() == count).then(|| began.elapsed().as_secs_f64())
+        })
+    };
+    Ok([after("STOP", "unreachable", quarter)?, after("CONT", "up", mesh.hosts.len())?])
 }
 
 /// The median of three times from a failure until the log contains it, in seconds.

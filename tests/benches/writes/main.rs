@@ -3,6 +3,8 @@
 //! Each client sends one request after the other to the leader. Hearten stores the start or the end of
 //! an alert. etcd stores a key through its JSON gateway. Any refused request ends the run.
 //!
+//! Afterward, a voter that has missed too many writes has to catch up under load.
+//!
 //! The arguments are the numbers of clients. Default: 1, 16 and 64.
 
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
@@ -19,10 +21,13 @@ use std::{
     thread,
     time::{Duration, Instant, UNIX_EPOCH},
 };
-use tests::Mesh;
+use tests::{Host, Mesh, until};
 
 const ROUNDS: usize = 5;
 const ROUND: Duration = Duration::from_secs(3);
+
+/// More than the leader keeps in its log.
+const MISSED_ENTRIES: u64 = 12_000;
 
 /// Writes the start of the item with this number, or its end.
 type Write = fn(&mut Client, u64, bool) -> Result<()>;
@@ -57,6 +62,34 @@ fn main() -> Result<()> {
             println!("{clients:7}  {name:8}{per_second:9.0}{median:8.2} ms{p99:8.2} ms{ratio:7.2}");
         }
     }
+    drop(etcd);
+    catch_up(&mut mesh)
+}
+
+/// Measures how long a voter needs for a snapshot. The transfer must not cause an election.
+fn catch_up(mesh: &mut Mesh) -> Result<()> {
+    let (leader, behind) = (mesh.leader()?, mesh.follower()?);
+    let port = mesh[leader].http.context("a port")?;
+    let term = |host: &Host| host.status().map(|status| status["term"].clone()).context("a status");
+    let before = term(&mesh[leader])?;
+    mesh.hosts[behind].kill()?;
+    // With one client, each write is one log entry.
+    let mut client = Client::connect(port)?;
+    for number in u64::MAX - MISSED_ENTRIES / 2..u64::MAX {
+        [false, true].into_iter().try_for_each(|is_end| send_alert(&mut client, number, is_end))?;
+    }
+    mesh.apply("[limits]\nat_once = 2\n")?;
+    let (took, load) = thread::scope(|scope| {
+        let (load, began) = (scope.spawn(|| round(port, 16, send_alert)), Instant::now());
+        mesh.hosts[behind].start()?;
+        until("it has caught up", || mesh[behind].revision().ok().filter(|has| *has == 1))?;
+        anyhow::Ok((began.elapsed(), load.join().ok().context("the load panicked")??))
+    })?;
+    ensure!(term(&mesh[leader])? == before, "there was an election");
+    println!(
+        "\na voter caught up with {MISSED_ENTRIES} entries in {took:.2?}, at {:.0} writes/s",
+        load.per_second
+    );
     Ok(())
 }
 
