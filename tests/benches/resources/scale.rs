@@ -8,6 +8,10 @@ use std::{
 };
 use tests::{Mesh, until};
 
+/// The pause after a join. Each join makes work for all hosts, and they share the processors of one
+/// machine.
+const JOIN_PER_HOST: Duration = Duration::from_millis(17);
+
 /// Connections from the start of a mesh stay open for two minutes.
 const WARM_UP: Duration = Duration::from_secs(140);
 const WINDOW: Duration = Duration::from_secs(60);
@@ -23,10 +27,9 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
     for &size in sizes {
         // The failures of the previous size would leave open connections.
         let mut mesh = Mesh::empty()?;
-        while mesh.hosts.len() < usize::try_from(size)? {
+        for hosts in 1..=size {
             mesh.add("")?;
-            // Each join makes work for all hosts, and they share the processors of one machine.
-            sleep(Duration::from_secs(1));
+            sleep(JOIN_PER_HOST * hosts);
         }
         sleep(WARM_UP);
         let leader = mesh.leader()?;
