@@ -32,6 +32,7 @@ const QUIET_TICKS: usize = 4;
 const HOSTS_PER_TICK: usize = 128;
 
 /// The longest usual time between two heartbeats: each partner has had its turn.
+#[expect(clippy::as_conversions, reason = "`try_from` is not const")]
 pub(super) const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
 
 /// For how long gossip is fast after a health report has changed.
