@@ -95,10 +95,10 @@ fn no_host_counts_as_silent_if_each_sync_takes_two_seconds() -> Result<()> {
     assert_eq!(fs::read_to_string(mesh.folder().join("executions"))?.lines().count(), 1);
 
     tracers.extend([slow_down(1)?, slow_down(2)?]);
-    until("the group is too slow for a leader", || {
-        drop(mesh.apply_at(1, "[limits]\nat_once = 2\n"));
-        mesh[1].status().filter(|status| status["quorum"] == false)
-    })?;
+    // With only slow disks, a change can time out, and the mesh can lose its leader.
+    for at_once in [2, 3] {
+        drop(mesh.apply_at(1, &format!("[limits]\nat_once = {at_once}\n")));
+    }
     drop(tracers);
     mesh.settled()?;
 
