@@ -80,7 +80,7 @@ fn main() -> Result<()> {
         acknowledged.extend(thread::scope(|scope| {
             let load = scope.spawn(|| checker::load(&through, &name, &key, round));
             thread::sleep(Duration::from_millis(random_range(0..300)));
-            inject(&mut mesh, &disk, victim, *fault)?;
+            inject(&mut mesh, &disk, victim, *fault).with_context(|| end_of_log(&mesh[victim]))?;
             load.join().ok().context("the load panicked")
         })?);
         checker::heal(&mesh, &key)?;
@@ -92,6 +92,11 @@ fn main() -> Result<()> {
     ensure!(steps > 0 && !acknowledged.is_empty(), "there was no load");
     println!("{counts:?}: all {} writes were kept, and {steps} steps ran once", acknowledged.len());
     Ok(())
+}
+
+/// The log is on the disk that this run deletes.
+fn end_of_log(host: &Host) -> String {
+    pipe("tail", &["-n", "40", &host.log().to_string_lossy()], "").unwrap_or_default()
 }
 
 fn inject(mesh: &mut Mesh, disk: &Disk, victim: usize, fault: Fault) -> Result<()> {
