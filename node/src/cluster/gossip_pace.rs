@@ -2,7 +2,7 @@
 //!
 //! chitchat contacts three random hosts in each round. In a large mesh, that keeps a connection to
 //! every host open. So each host talks to a few fixed partners instead: rarely while nothing changes,
-//! and up to once per [`TICK`] after a change. Only the leader ever contacts more than seven hosts in a tick.
+//! and once per [`TICK`] after a change. Only the leader ever contacts more than seven hosts in a tick.
 //! Otherwise, an overloaded mesh would miss heartbeats, open more connections, and never recover.
 //!
 //! chitchat's failure detector expects a steady pace, so this module replaces it too. A host counts
@@ -26,10 +26,6 @@ const PARTNERS: usize = 3;
 
 /// The number of ticks from one exchange to the next while nothing changes.
 const QUIET_TICKS: usize = 4;
-
-/// Each exchange carries an entry for every host. With more hosts than this, fast gossip skips ticks, so
-/// that its cost stays the same.
-const HOSTS_PER_TICK: usize = 128;
 
 /// The longest usual time between two heartbeats: each partner has had its turn.
 #[expect(clippy::as_conversions, reason = "`try_from` is not const")]
@@ -157,8 +153,7 @@ impl Pace {
         self.ticks += 1;
         self.planned = self.contact_overdue(me, now);
         let is_fast = now < self.news_until || self.trouble.contains(&now);
-        let ticks = if is_fast { self.hosts.len().div_ceil(HOSTS_PER_TICK) } else { QUIET_TICKS };
-        if self.ticks.is_multiple_of(ticks.clamp(1, QUIET_TICKS)) {
+        if is_fast || self.ticks.is_multiple_of(QUIET_TICKS) {
             self.turns += 1;
             self.planned.extend(self.next_partners(me, now));
         }

@@ -1,9 +1,8 @@
-//! Runs the pace of many hosts against a model of chitchat, in virtual time.
+//! Runs the pace of 60 hosts against a model of chitchat, in virtual time.
 
 use super::*;
 
 const HOSTS: usize = 60;
-const MANY_HOSTS: usize = 140;
 
 struct Member {
     id: PeerId,
@@ -25,12 +24,8 @@ struct Mesh {
 
 impl Mesh {
     fn quiet() -> Self {
-        Self::of(HOSTS)
-    }
-
-    fn of(hosts: usize) -> Self {
         let mut mesh = Self::default();
-        (0..hosts).for_each(|_| mesh.join());
+        (0..HOSTS).for_each(|_| mesh.join());
         mesh.run(20);
         mesh.connections.clear();
         mesh.run(12);
@@ -39,12 +34,7 @@ impl Mesh {
 
     fn join(&mut self) {
         let id = PeerId::from_random(u64::try_from(self.members.len()).unwrap() + 1);
-        self.members.push(Member {
-            id,
-            pace: Pace::default(),
-            beats: vec![0; MANY_HOSTS],
-            side: 0,
-        });
+        self.members.push(Member { id, pace: Pace::default(), beats: vec![0; HOSTS + 1], side: 0 });
     }
 
     /// Returns the number of exchanges.
@@ -161,16 +151,6 @@ fn mesh_calms_down_while_a_host_stays_dead() {
     mesh.run(20);
     assert!(mesh.connections.len() - before <= 20, "{before} to {}", mesh.connections.len());
     assert_eq!(mesh.run(20), (HOSTS - 1) * 5);
-}
-
-#[test]
-fn very_large_mesh_gossips_at_half_the_pace_after_a_failure() {
-    let mut mesh = Mesh::of(MANY_HOSTS);
-    mesh.run(20);
-    mesh.members[7].side = 1;
-    mesh.silent.insert(mesh.members[7].id);
-    assert!(mesh.run(20) < MANY_HOSTS * 20 * 3 / 4);
-    mesh.within(10, |mesh| mesh.members.iter().all(|host| host.side != 0 || mesh.is_right(host)));
 }
 
 #[test]
