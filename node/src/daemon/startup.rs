@@ -19,7 +19,7 @@ use crate::{
     upgrade::{self, launcher::Launch},
 };
 use anyhow::Context;
-use consensus::ProposeError;
+use consensus::{ProposeError, run_blocking};
 use protocol::{
     agent::{Agent, Input},
     ledger::outcome::Outcome,
@@ -49,7 +49,11 @@ pub async fn run(data: &Path) -> anyhow::Result<()> {
         Next::Exit => return Ok(()),
         Next::Restart => {}
         Next::Supervise(launch) => return Err(launch.restart()),
-        Next::Rejoin(newest, stranger) => old_copy::rejoin(data, &newest, stranger)?,
+        Next::Rejoin(newest, stranger) => {
+            // This waits for the lock of the store, so the tasks that still hold it must be able to end.
+            let data = data.to_owned();
+            run_blocking(move || old_copy::rejoin(&data, &newest, stranger)).await??;
+        }
     }
     Err(Launch::own()?.restart())
 }
