@@ -27,7 +27,7 @@ const PARTNERS: usize = 3;
 /// The number of ticks from one exchange to the next while nothing changes.
 const QUIET_TICKS: usize = 4;
 
-/// The longest usual time between two heartbeats: each partner has had its turn.
+/// The time that a quiet host needs to contact all its partners once.
 #[expect(clippy::as_conversions, reason = "`try_from` is not const")]
 pub(super) const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
 
