@@ -102,12 +102,8 @@ pub fn main() -> ExitCode {
 
 fn run_agent(data: &Path, log_format: LogFormat) -> anyhow::Result<()> {
     logging::start(log_format)?;
-    // One thread handles all network I/O. A second one would wake up with every other packet, which
-    // costs an idle host more than it saves. Long computations and blocking calls run in their own
-    // threads.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     watchdog::enable();
-    runtime.block_on(crate::daemon::run(data))
+    crate::daemon::run(data)
 }
 
 /// Prints data to standard output.

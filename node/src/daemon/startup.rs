@@ -19,7 +19,7 @@ use crate::{
     upgrade::{self, launcher::Launch},
 };
 use anyhow::Context;
-use consensus::{ProposeError, run_blocking};
+use consensus::ProposeError;
 use protocol::{
     agent::{Agent, Input},
     ledger::outcome::Outcome,
@@ -40,19 +40,19 @@ use tokio::{
 const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
-pub async fn run(data: &Path) -> anyhow::Result<()> {
-    if upgrade::launcher::launch(data).await?.is_break() {
-        return Ok(());
-    }
-    full_disk::wait_for_space(data).await?;
-    match run_once(data).await? {
+pub fn run(data: &Path) -> anyhow::Result<()> {
+    // One thread handles all network I/O. A second one would wake up with every other packet, which
+    // costs an idle host more than it saves. Long computations and blocking calls run in their own
+    // threads.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    match runtime.block_on(run_once(data))? {
         Next::Exit => return Ok(()),
         Next::Restart => {}
         Next::Supervise(launch) => return Err(launch.restart()),
         Next::Rejoin(newest, stranger) => {
-            // This waits for the lock of the store, so the tasks that still hold it must be able to end.
-            let data = data.to_owned();
-            run_blocking(move || old_copy::rejoin(&data, &newest, stranger)).await??;
+            // Any remaining task can keep the store locked, such as one that waits for a slow client.
+            runtime.shutdown_timeout(STOP_WITHIN);
+            old_copy::rejoin(data, &newest, stranger)?;
         }
     }
     Err(Launch::own()?.restart())
@@ -70,6 +70,10 @@ enum Next {
 }
 
 async fn run_once(data: &Path) -> anyhow::Result<Next> {
+    if upgrade::launcher::launch(data).await?.is_break() {
+        return Ok(Next::Exit);
+    }
+    full_disk::wait_for_space(data).await?;
     let mut running = Running::begin(data, TestHooks::default()).await?;
     let daemon = Arc::clone(&running.daemon);
     let mut terminate = signal(SignalKind::terminate()).context("listening for SIGTERM")?;

@@ -1,7 +1,15 @@
 //! Data directories that are restored from an old copy, such as a backup or a VM snapshot.
 
 use anyhow::{Context, Result};
-use std::{path::Path, process::Command, time::Instant};
+use node::control::Query;
+use std::{
+    io::{Read, Write},
+    net::Shutdown,
+    os::unix::net::UnixStream,
+    path::Path,
+    process::Command,
+    time::Instant,
+};
 use tests::{Host, Mesh, until};
 
 const DOCUMENTS: &str = r#"
@@ -143,6 +151,33 @@ fn two_of_three_voters_with_old_copies_do_not_mix_two_histories() -> Result<()> 
     })?;
     assert!(mesh.hosts.iter().all(|host| host.logged("panicked") == 0));
     Ok(())
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_client_does_not_keep_an_old_copy_from_returning() -> Result<()> {
+    let mut mesh = Mesh::sized(1)?;
+    let backup = mesh.folder().join("backup");
+    snapshot(&mut mesh.hosts[0], &backup)?;
+    mesh.add("")?;
+    mesh.add("")?;
+    mesh.settled()?;
+    mesh.hosts[0].kill()?;
+    mesh.leader()?;
+    copy(&backup, &mesh[0].data);
+    // The copy does not notice anything until the others call it.
+    mesh.hosts[1..].iter().try_for_each(|host| host.signal("STOP"))?;
+    mesh.hosts[0].start()?;
+
+    // The error message repeats the name, so it does not fit into the buffer of the socket.
+    let mut client = UnixStream::connect(mesh[0].data.join("control.sock"))?;
+    client.write_all(&serde_json::to_vec(&Query::Peer { name: "x".repeat(1 << 20) })?)?;
+    client.shutdown(Shutdown::Write)?;
+    client.read_exact(&mut vec![0; 1 << 16])?;
+
+    mesh.hosts[1..].iter().try_for_each(|host| host.signal("CONT"))?;
+    until("the copy notices", || log_has(&mesh[0], "is an old copy"))?;
+    until("it knows the others", || mesh[0].peer("h3")).map(drop)
 }
 
 /// Copies the data directory at one moment, like the snapshot of a disk.
