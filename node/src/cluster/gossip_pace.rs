@@ -31,12 +31,16 @@ const QUIET_TICKS: usize = 4;
 #[expect(clippy::as_conversions, reason = "`try_from` is not const")]
 pub(super) const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
 
-/// For how long gossip is fast after a health report has changed.
+/// For how long gossip is fast after a health report has changed, or a host has returned.
 const NEWS_LAST: Duration = Duration::from_secs(5);
 
-/// For how long gossip is fast after a host has failed or returned. A large mesh always has some
-/// hosts that are down, so this must end while they still are.
+/// For how long a failure counts as recent. A large mesh always has some hosts that are down, so the
+/// trouble must end while they still are.
 const TROUBLE_LASTS: Duration = Duration::from_secs(30);
+
+/// Gossip is fast while at least this many hosts have failed recently. More hosts may have failed
+/// together with their monitors then. A single failure is not worth the work of all hosts.
+const FAILURES_IN_TROUBLE: usize = 2;
 
 /// When a heartbeat is overdue. The leader opens the incidents, so it is less patient.
 const OVERDUE: Duration = Duration::from_secs(30);
@@ -74,7 +78,8 @@ pub(super) struct Situation {
 pub(crate) struct Pace {
     /// Empty in a small mesh.
     hosts: BTreeMap<PeerId, Host>,
-    suspects: BTreeSet<PeerId>,
+    /// Since when each host is silent or suspected.
+    suspects: BTreeMap<PeerId, Duration>,
     is_emergency: bool,
     leads: bool,
     ticks: usize,
@@ -111,11 +116,8 @@ impl Pace {
             *self = Self::default();
             return;
         }
-        if is_emergency || suspects != self.suspects {
-            let start = if self.trouble.contains(&now) { self.trouble.start } else { now };
-            self.trouble = start..now + TROUBLE_LASTS;
-        }
-        (self.suspects, self.is_emergency, self.leads) = (suspects, is_emergency, leads);
+        (self.is_emergency, self.leads) = (is_emergency, leads);
+        self.observe_suspects(&suspects, now);
         if beats.keys().any(|peer| !self.hosts.contains_key(peer)) {
             self.news_until = now + OVERDUE_IF_NEW;
         }
@@ -128,6 +130,20 @@ impl Pace {
             if before != 0 && beat > before {
                 *host = fresh(true);
             }
+        }
+    }
+
+    fn observe_suspects(&mut self, suspects: &BTreeSet<PeerId>, now: Duration) {
+        if self.suspects.keys().any(|peer| !suspects.contains(peer)) {
+            self.spread_news(now);
+        }
+        let has_new = suspects.iter().any(|peer| !self.suspects.contains_key(peer));
+        let since = |peer: &PeerId| (*peer, self.suspects.get(peer).copied().unwrap_or(now));
+        self.suspects = suspects.iter().map(since).collect();
+        let recent = self.suspects.values().filter(|since| now < **since + TROUBLE_LASTS);
+        if self.is_emergency || (has_new && recent.count() >= FAILURES_IN_TROUBLE) {
+            let start = if self.trouble.contains(&now) { self.trouble.start } else { now };
+            self.trouble = start..now + TROUBLE_LASTS;
         }
     }
 
@@ -204,7 +220,7 @@ impl Pace {
             marked.push(peer);
         }
         if !self.leads {
-            marked.retain(|peer| !self.suspects.contains(peer));
+            marked.retain(|peer| !self.suspects.contains_key(peer));
             marked.sort_by_key(draw);
             marked.truncate(CONTACTED);
         }
@@ -216,13 +232,15 @@ impl Pace {
             return if self.leads { host.since } else { host.since + OVERDUE_IF_NEW };
         }
         let usually = host.since + OVERDUE;
-        let is_urgent = self.leads || self.is_emergency || self.suspects.contains(&peer);
-        if !is_urgent || !self.trouble.contains(&now) {
+        let suspected = self.suspects.get(&peer).filter(|since| now < **since + TROUBLE_LASTS);
+        let all_are_urgent = (self.leads || self.is_emergency) && self.trouble.contains(&now);
+        let troubled = all_are_urgent.then_some(&self.trouble.start);
+        let Some(urgent_since) = suspected.into_iter().chain(troubled).min() else {
             return usually;
-        }
+        };
         // Before the trouble, heartbeats traveled slowly.
         let patience = if self.leads { OVERDUE_IN_TROUBLE_FOR_LEADER } else { OVERDUE_IN_TROUBLE };
-        usually.min(host.since.max(self.trouble.start) + patience)
+        usually.min(host.since.max(*urgent_since) + patience)
     }
 }
 

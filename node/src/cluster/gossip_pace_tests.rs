@@ -37,6 +37,12 @@ impl Mesh {
         self.members.push(Member { id, pace: Pace::default(), beats: vec![0; HOSTS + 1], side: 0 });
     }
 
+    /// Cuts a host off. Its monitors notice that, so the log knows it.
+    fn fail_and_report(&mut self, host: usize) {
+        self.members[host].side = u8::try_from(host).unwrap();
+        self.silent.insert(self.members[host].id);
+    }
+
     /// Returns the number of exchanges.
     fn run(&mut self, seconds: usize) -> usize {
         let mut exchanges = 0;
@@ -141,16 +147,44 @@ fn leader_waits_for_a_new_host_that_is_slow_to_answer() {
 }
 
 #[test]
-fn mesh_calms_down_while_a_host_stays_dead() {
+fn single_failure_does_not_speed_up_gossip() {
+    let mut mesh = Mesh::quiet();
+    mesh.fail_and_report(7);
+    let exchanges = mesh.run(20);
+    assert!(exchanges <= HOSTS * 5, "{exchanges} exchanges");
+    mesh.within(10, Mesh::all_are_right);
+}
+
+#[test]
+fn all_hosts_soon_hear_a_host_that_has_returned() {
+    let mut mesh = Mesh::quiet();
+    mesh.fail_and_report(7);
+    mesh.run(40);
+    mesh.members[7].side = 0;
+    mesh.silent.clear();
+    mesh.within(6, Mesh::all_are_right);
+}
+
+#[test]
+fn leader_soon_misses_a_host_that_failed_together_with_its_monitors() {
+    let mut mesh = Mesh::quiet();
+    mesh.members[7].side = 1;
+    mesh.fail_and_report(8);
+    mesh.fail_and_report(9);
+    mesh.within(15, |mesh| mesh.is_right(&mesh.members[0]));
+}
+
+#[test]
+fn mesh_calms_down_while_hosts_stay_dead() {
     let mut mesh = Mesh::quiet();
     let before = mesh.connections.len();
-    mesh.members[7].side = 1;
-    mesh.silent.insert(mesh.members[7].id);
+    mesh.fail_and_report(7);
+    mesh.fail_and_report(8);
     mesh.within(15, |mesh| mesh.is_right(&mesh.members[0]));
     mesh.within(10, Mesh::all_are_right);
     mesh.run(20);
     assert!(mesh.connections.len() - before <= 20, "{before} to {}", mesh.connections.len());
-    assert_eq!(mesh.run(20), (HOSTS - 1) * 5);
+    assert_eq!(mesh.run(20), (HOSTS - 2) * 5);
 }
 
 #[test]
