@@ -62,6 +62,10 @@ impl Port {
 #[async_trait]
 impl Socket for Port {
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
+        // Most exchanges end with an empty message. Nobody waits for it.
+        if message == (ChitchatMessage::Ack { delta: Default::default() }) {
+            return Ok(());
+        }
         let daemon = self.daemon.upgrade().ok_or_else(|| anyhow::anyhow!("stopping"))?;
         let Some(peer) = peer_at(&daemon, to) else { return Ok(()) };
         // A `Syn` starts a round. Answers are never held back.
