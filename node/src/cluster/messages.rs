@@ -160,6 +160,8 @@ impl PeerRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::log_follower::Frame;
+    use protocol::{codec, types::id::RaftId};
 
     /// serde lists the variants in its error message, in the order that gives them their numbers.
     fn starts_with<T: serde::de::DeserializeOwned + std::fmt::Debug>(variants: &str) {
@@ -179,5 +181,17 @@ mod tests {
              Trust Confirmed Started AuditCheckpoint AuditActions AuditRejections Epoch Clocks \
              Upgrade BinaryPart",
         );
+        assert_eq!(codec::encode(&UpgradeRequest::State)[1..], [0]);
+    }
+
+    #[test]
+    fn follow_frames_keep_the_bytes_that_older_releases_know() {
+        let bytes = |frame| codec::encode(&frame).split_off(1);
+        assert_eq!(bytes(Frame::Committed(Position { index: 9, term: 3 }, None)), [0, 9, 3, 0]);
+        assert_eq!(bytes(Frame::Snapshot { part: vec![8], last: false }), [1, 1, 8, 0]);
+        let leader = PeerId::from_random(5);
+        let (voters, learners) = ([(leader, RaftId(7))].into(), [].into());
+        let standing = Frame::Standing { term: 3, leader: Some(leader), voters, learners };
+        assert_eq!(bytes(standing), [2, 3, 1, 5, 1, 5, 7, 0]);
     }
 }
