@@ -2,6 +2,7 @@
 
 use crate::usage::{cpu_seconds, load_average, loopback_bytes, mebibytes, median};
 use anyhow::Result;
+use serde_json::Value;
 use std::{
     thread::sleep,
     time::{Duration, Instant},
@@ -18,6 +19,9 @@ const WINDOW: Duration = Duration::from_secs(60);
 
 /// The pause before each failure, so that it hits a quiet mesh.
 const PAUSE: Duration = Duration::from_secs(10);
+
+/// The pause between two lists of all hosts.
+const LIST_EVERY: Duration = Duration::from_millis(100);
 
 pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
     println!(
@@ -41,17 +45,9 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
         let percent = |host: usize| (after[host] - before[host]) / seconds * 100.0;
         let memory = mesh.hosts.iter().map(|host| mebibytes(host, "VmRSS"));
         let (memory, load) = (memory.collect::<Result<Vec<_>>>()?, load_average()?);
-        let [crash, hang] = [false, true].map(|hangs| {
-            // The other figures took minutes, so they are printed in any case.
-            detection(&mut mesh, leader, hangs).unwrap_or_else(|error| {
-                eprintln!("{error:#}; HEARTEN_KEEP=1 keeps the logs");
-                f64::NAN
-            })
-        });
-        let [lost, back] = mass_failure(&mesh, leader).unwrap_or_else(|error| {
-            eprintln!("{error:#}");
-            [f64::NAN; 2]
-        });
+        let [crash, hang] = [false, true].map(|hangs| or_nan(detection(&mut mesh, leader, hangs)));
+        let lost = or_nan(signal_quarter(&mesh, leader, "STOP", "unreachable"));
+        let back = or_nan(signal_quarter(&mesh, leader, "CONT", "up"));
         println!(
             "| {size} | {:.2} % | {:.2} % | {:.1} MiB | {:.1} MiB | {sent:.1} kB/s | {crash:.2} s | {hang:.2} s | {lost:.1} s | {back:.1} s | {load:.1} |",
             median((0..after.len()).map(percent)),
@@ -63,22 +59,31 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
     Ok(())
 }
 
-/// Stops a quarter of the hosts for a while. Returns the seconds until the log contains all failures,
-/// and until all hosts are up again.
-fn mass_failure(mesh: &Mesh, leader: usize) -> Result<[f64; 2]> {
-    let (query, quarter) =
-        (serde_json::to_vec(&node::control::Query::Peers)?, mesh.hosts.len() / 4);
-    let after = |signal, state, count| {
-        sleep(PAUSE * 2);
-        let began = Instant::now();
-        mesh.hosts.iter().rev().take(quarter).try_for_each(|host| host.signal(signal))?;
-        until(&format!("{count} hosts are {state}"), || {
-            let answer = mesh[leader].control(&query).ok()?.ok()?;
-            let fitting = answer["hosts"].as_array()?.iter().filter(|row| row["state"] == state);
-            (fitting.count() == count).then(|| began.elapsed().as_secs_f64())
-        })
+/// The other figures took minutes, so they are printed even if one is missing.
+fn or_nan(seconds: Result<f64>) -> f64 {
+    seconds.unwrap_or_else(|error| {
+        eprintln!("{error:#}; HEARTEN_KEEP=1 keeps the logs");
+        f64::NAN
+    })
+}
+
+/// Sends a signal to a quarter of the hosts. Returns the seconds until the leader shows them in this
+/// state, and all other hosts as up.
+fn signal_quarter(mesh: &Mesh, leader: usize, signal: &str, state: &str) -> Result<f64> {
+    let query = serde_json::to_vec(&node::control::Query::Peers)?;
+    let quarter = &mesh.hosts[mesh.hosts.len() - mesh.hosts.len() / 4..];
+    let is_right = |row: &Value| {
+        let got_signal = quarter.iter().any(|host| row["name"] == host.name);
+        row["state"] == if got_signal { state } else { "up" }
     };
-    Ok([after("STOP", "unreachable", quarter)?, after("CONT", "up", mesh.hosts.len())?])
+    sleep(PAUSE * 2);
+    let began = Instant::now();
+    quarter.iter().try_for_each(|host| host.signal(signal))?;
+    until(&format!("a quarter of the hosts is {state}"), || {
+        sleep(LIST_EVERY);
+        let answer = mesh[leader].control(&query).ok()?.ok()?;
+        answer["hosts"].as_array()?.iter().all(is_right).then(|| began.elapsed().as_secs_f64())
+    })
 }
 
 /// The median of three times from a failure until the log contains it, in seconds.
@@ -86,12 +91,12 @@ fn detection(mesh: &mut Mesh, leader: usize, hangs: bool) -> Result<f64> {
     let mut times = Vec::new();
     for victim in (0..mesh.hosts.len()).rev().take(3) {
         let name = mesh[victim].name.clone();
-        let query = serde_json::to_vec(&node::control::Query::Peers)?;
+        // A list of all hosts, 50 times per second, would keep the leader of a large mesh busy.
+        let query = serde_json::to_vec(&node::control::Query::Peer { name: name.clone() })?;
         let reaches = |mesh: &Mesh, states: &[&str]| {
             until(&format!("{name} is one of {states:?}"), || {
                 let answer = mesh[leader].control(&query).ok()?.ok()?;
-                let row = answer["hosts"].as_array()?.iter().find(|row| row["name"] == name)?;
-                states.contains(&row["state"].as_str()?).then_some(())
+                states.contains(&answer["state"].as_str()?).then_some(())
             })
         };
         sleep(PAUSE);

@@ -13,6 +13,9 @@ use std::{
 };
 use tests::lab::bed::{feed, run};
 
+/// Connections from the start of a mesh stay open for two minutes.
+const WARM_UP: Duration = Duration::from_secs(140);
+
 /// Duration of the measurement.
 const WINDOW: Duration = Duration::from_secs(60);
 
@@ -33,8 +36,7 @@ pub(crate) fn measure(field: &Field, raw: &Raw) -> Result<()> {
     }
     let roles = roles(field)?;
     let ticks_per_second: f64 = run("getconf", &["CLK_TCK"])?.trim().parse()?;
-    // A new mesh gossips more. Only the steady state is measured.
-    std::thread::sleep(WINDOW / 3);
+    std::thread::sleep(WARM_UP);
     let look = || (0..hosts).map(|host| Costs::of(field, host)).collect::<Result<Vec<_>>>();
     let (began, before) = (Instant::now(), look()?);
     std::thread::sleep(WINDOW);
