@@ -119,9 +119,11 @@ fn silent_state(trigger: &Trigger) -> PeerState {
 /// A host that has lost its Raft store keeps its seat, but is not shown as a voter.
 fn role(agent: &Agent, peer: PeerId, member: &Member) -> Role {
     let standing = agent.standing();
+    // Right after a start, the log still names the previous store of this host.
+    let card = if peer == agent.card().id { agent.card() } else { &member.card };
     if agent.context().led_by() == Some(peer) {
         Role::Leader
-    } else if standing.voters.get(&peer) == Some(&member.card.raft_id) {
+    } else if standing.voters.get(&peer) == Some(&card.raft_id) {
         Role::Voter
     } else if standing.learners.contains_key(&peer) {
         Role::Learner
@@ -237,6 +239,16 @@ mod tests {
         let id = json["id"].as_str().unwrap();
         assert_eq!(show(&sample, id), json, "by its id as well");
         assert!(find_peer(&sample.agent, "nobody").is_none());
+    }
+
+    #[test]
+    fn host_with_a_new_store_is_no_voter_even_before_the_log_has_its_start() {
+        let mut sample = Sample::quiet();
+        sample.stand(Some(2));
+        assert_eq!(show(&sample, "db-1")["role"], "voter");
+        sample.restart_with_new_store();
+        sample.stand(Some(2));
+        assert_eq!(show(&sample, "db-1")["role"], "spare");
     }
 
     #[test]

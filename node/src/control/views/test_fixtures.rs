@@ -294,6 +294,17 @@ impl Sample {
         self.input(Input::Liveness { peer: peer(place), alive });
     }
 
+    /// Starts this agent again, as if it had lost its Raft store.
+    pub(crate) fn restart_with_new_store(&mut self) {
+        self.agent = Agent::new(AgentConfig {
+            card: PeerInfo { raft_id: RaftId(99), generation: 2, ..self.agent.card().clone() },
+            trust: Trust::of_admin(&self.operator),
+            policy: LocalPolicy::default(),
+            ledger: self.agent.ledger().clone(),
+            started: BTreeSet::new(),
+        });
+    }
+
     /// Sets the leader. The voters are db-1 and web-1.
     pub(crate) fn stand(&mut self, leader: Option<u8>) {
         self.vote(&[1, 2], leader);
