@@ -78,9 +78,13 @@ pub(crate) fn heal(mesh: &Mesh, key: &str) -> Result<()> {
 }
 
 fn votes(host: &Host) -> Option<bool> {
-    // After a write, the host has caught up, so it shows the current group.
+    let has_vote = || {
+        let own = host.peer(&host.name)?;
+        Some(own["state"] == "up" && (own["role"] == "voter" || own["role"] == "leader"))
+    };
+    // A change of the voters is visible before it is committed, and an old copy shows an old group.
+    let had_vote = has_vote()?;
     host.ok(&["alert", "raise", "probe"]).ok()?;
     host.ok(&["alert", "clear", "probe"]).ok()?;
-    let own = host.peer(&host.name)?;
-    Some(own["state"] == "up" && (own["role"] == "voter" || own["role"] == "leader"))
+    Some(had_vote && has_vote()?)
 }

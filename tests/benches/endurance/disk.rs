@@ -28,8 +28,9 @@ impl Disk {
 
     /// Mounts it again. No process may use it.
     pub(crate) fn reboot(&self) -> Result<()> {
-        tests::until("the disk is free", || self.shell(r#"umount "$0""#).ok())?;
-        self.shell(r#"mount -o loop "$0.img" "$0""#)
+        // While another mount namespace has a copy of the mount, the stopped file system comes back.
+        let remount = r#"umount "$0" && mount -o loop "$0.img" "$0" && touch "$0/works""#;
+        tests::until("the disk works again", || self.shell(remount).ok())
     }
 
     fn shell(&self, script: &str) -> Result<()> {

@@ -80,11 +80,11 @@ fn main() -> Result<()> {
         acknowledged.extend(thread::scope(|scope| {
             let load = scope.spawn(|| checker::load(&through, &name, &key, round));
             thread::sleep(Duration::from_millis(random_range(0..300)));
-            inject(&mut mesh, &disk, victim, *fault).with_context(|| end_of_log(&mesh[victim]))?;
+            inject(&mut mesh, &disk, victim, *fault).with_context(|| diagnosis(&mesh))?;
             load.join().ok().context("the load panicked")
         })?);
-        checker::heal(&mesh, &key)?;
-        steps = checker::check(&mesh, victim, &acknowledged)?;
+        checker::heal(&mesh, &key).with_context(|| diagnosis(&mesh))?;
+        steps = checker::check(&mesh, victim, &acknowledged).with_context(|| diagnosis(&mesh))?;
     }
     for host in 0..3 {
         steps = checker::check(&mesh, host, &acknowledged)?;
@@ -94,9 +94,14 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// The log is on the disk that this run deletes.
-fn end_of_log(host: &Host) -> String {
-    pipe("tail", &["-n", "40", &host.log().to_string_lossy()], "").unwrap_or_default()
+/// The status of each host, and the end of its log. The logs are on the disk that this run deletes.
+fn diagnosis(mesh: &Mesh) -> String {
+    let describe = |host: &Host| {
+        let status = host.ok(&["status"]).unwrap_or_else(|error| error.to_string());
+        let log = pipe("tail", &["-n", "40", &host.log().to_string_lossy()], "");
+        format!("\n== {}\n{status}\n{}", host.name, log.unwrap_or_default())
+    };
+    mesh.hosts.iter().map(describe).collect()
 }
 
 fn inject(mesh: &mut Mesh, disk: &Disk, victim: usize, fault: Fault) -> Result<()> {
