@@ -62,7 +62,7 @@ impl Port {
 #[async_trait]
 impl Socket for Port {
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
-        // Most exchanges end with an empty message. Nobody waits for it.
+        // Most exchanges end with an empty message, which the other host does not need.
         if message == (ChitchatMessage::Ack { delta: Default::default() }) {
             return Ok(());
         }
