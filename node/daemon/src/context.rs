@@ -18,7 +18,6 @@ use protocol::{
     agent::{Agent, Input, RaftStatus},
     types::{
         id::PeerId,
-        peer_info::PeerInfo,
         time::{Now, Timestamp},
     },
 };
@@ -32,15 +31,6 @@ use std::{
 };
 use tokio::sync::watch as watch_channel;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
-
-/// The proof that the data directory of this host is an old copy.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Outdated {
-    /// The newest start of this host.
-    pub(crate) newest: PeerInfo,
-    /// Whether another agent with the key of this host has started after this one.
-    pub(crate) is_copied: bool,
-}
 
 pub(crate) struct Daemon {
     pub(crate) data: PathBuf,
@@ -66,7 +56,7 @@ pub(crate) struct Daemon {
     pub(crate) gossip: Arc<crate::cluster::gossip_queue::Gossip>,
     pub(crate) test_hooks: Arc<TestHooks>,
     /// Recent elections and replication lag, for the self-checks.
-    pub(crate) recent_elections: Mutex<crate::recent_elections::RecentElections>,
+    pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,
     /// Measures the agent for its self-checks.
     pub(crate) own: Arc<crate::self_checks::SelfChecks>,
     pub(crate) agent: crate::shared_agent::SharedAgent,
@@ -80,8 +70,8 @@ pub(crate) struct Daemon {
     pub(crate) raft_is_open: Arc<AtomicBool>,
     pub(crate) starts: crate::start_counter::Starts,
     /// Set when this host knows that its data directory is an old copy.
-    pub(crate) outdated: watch_channel::Sender<Option<Outdated>>,
-    pub(crate) epochs: crate::other_epochs::OtherEpochs,
+    pub(crate) outdated: watch_channel::Sender<Option<crate::old_copy::Outdated>>,
+    pub(crate) epochs: Arc<crate::other_epochs::OtherEpochs>,
     /// The last unknown host that has answered. Locked while one is asked.
     pub(crate) stranger: Arc<tokio::sync::Mutex<Option<node_net::Contact>>>,
     /// The index up to which the agent has applied the log.
@@ -102,7 +92,7 @@ pub(crate) struct Daemon {
     /// Stops the agent, which then waits for the tasks in `work`.
     pub(crate) stop: CancellationToken,
     /// Whether an operator of this host asked to leave the mesh for good.
-    pub(crate) leaves: AtomicBool,
+    pub(crate) leaves: Arc<AtomicBool>,
     /// Set when a voter confirms that this host has left, although the log entry did not arrive.
     pub(crate) released: CancellationToken,
     /// Cancels the running commands.

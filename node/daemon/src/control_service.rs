@@ -89,17 +89,19 @@ impl Service for Operators {
             Request::Invite { code } => {
                 Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
             }
-            Request::Audit { filter } => audit::listing::list(daemon, filter).await,
+            Request::Audit { filter } => audit::listing::list(&daemon.audit_log(), filter).await,
             Request::Diagnose => queries::json(&crate::diagnosis::diagnose(daemon).await),
-            Request::VerifyAudit => audit::verification::verify(daemon).await,
-            Request::RepairAudit => audit::repair::repair(daemon).await,
+            Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
+            Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
             Request::Ledger => {
                 let ledger = protocol::codec::encode(daemon.agent().ledger());
                 Ok(json!(data_encoding::BASE64.encode(&ledger)))
             }
-            Request::RecoverySurvey => queries::json(&new_epoch::survey(daemon).await?.0),
+            Request::RecoverySurvey => {
+                queries::json(&new_epoch::survey(&daemon.epoch_watcher()).await?.0)
+            }
             Request::Recover { trust } => {
-                new_epoch::start(daemon, trust).await?;
+                new_epoch::start(&daemon.epoch_watcher(), trust).await?;
                 effect(&Ok(Effect::Done))
             }
             Request::Upgrade { host, request } => {
@@ -272,7 +274,7 @@ async fn change_trust(
     let is_newest = chain.as_ref().is_some_and(|chain| *chain.newest() == *trust.document);
     // The event loop may still be writing the file. A removed key must not work after the answer.
     if let Some(chain) = chain {
-        voter_search::pin(daemon, chain).await;
+        voter_search::pin(&daemon.voter_search(), chain).await;
     }
     match outcome {
         // The first answer was lost, and the document was sent again.
@@ -345,7 +347,7 @@ async fn released(daemon: &Daemon) {
     loop {
         tokio::time::sleep(ASK_AGAIN).await;
         for voter in daemon.raft_status().voters.into_keys().filter(|voter| *voter != daemon.me) {
-            if removal::says_so(daemon, voter).await {
+            if removal::says_so(&daemon.removal_watcher(), voter).await {
                 return;
             }
         }

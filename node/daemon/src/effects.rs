@@ -152,7 +152,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             Some(Input::CheckedIn(result))
         }
         Output::Outdated { newest, is_copied } => {
-            old_copy::mark_outdated(daemon, *newest, is_copied);
+            old_copy::mark_outdated(&daemon.old_copy_check(), *newest, is_copied);
             None
         }
         Output::ChangeMembers(change) => {

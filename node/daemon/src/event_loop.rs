@@ -1,40 +1,75 @@
 //! The event loop: passes one input at a time to the agent and starts the resulting outputs.
 
-use crate::{cluster::voter_search, context::Daemon, effects};
+use crate::{
+    audit::recorder::Recorder,
+    clock::Clock,
+    cluster::voter_search::{self, VoterSearch},
+    shared_agent::SharedAgent,
+    test_hooks::TestHooks,
+    unsaved_entries::Unsaved,
+};
 use node_disk::blocking::run_blocking;
-use node_net::Contacts;
-use node_setup::known_hosts;
-use protocol::agent::{Input, TICK};
+use node_net::{Book, Contacts};
+use node_setup::{known_hosts, pinned_trust::PinnedTrust};
+use protocol::{
+    agent::{Input, Output, TICK},
+    types::id::PeerId,
+};
 use std::{
     path::PathBuf,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+/// Drives the agent, and announces what it has applied.
+pub(crate) struct EventLoop {
+    pub(crate) agent: SharedAgent,
+    pub(crate) clock: Clock,
+    pub(crate) stop: CancellationToken,
+    pub(crate) data: PathBuf,
+    pub(crate) me: PeerId,
+    pub(crate) work: TaskTracker,
+    pub(crate) last_loop_at: Arc<AtomicU64>,
+    pub(crate) test_hooks: Arc<TestHooks>,
+    pub(crate) unsaved: Arc<Unsaved>,
+    pub(crate) trust: Arc<PinnedTrust>,
+    pub(crate) book: Arc<Book>,
+    pub(crate) applied: watch::Sender<u64>,
+    pub(crate) audit: Arc<Recorder>,
+    pub(crate) voter_search: Arc<VoterSearch>,
+}
 
 /// Runs until the agent stops.
-pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>) {
+pub(super) async fn drive(
+    task: Arc<EventLoop>,
+    mut inputs: mpsc::Receiver<Input>,
+    carry_out: impl Fn(Output),
+) {
     let ended = CancellationToken::new();
-    daemon.work.spawn(save_book(daemon.data.clone(), daemon.book.watch(), ended.clone()));
+    task.work.spawn(save_book(task.data.clone(), task.book.watch(), ended.clone()));
     let _ends_with_this_loop = ended.drop_guard();
     loop {
         let sleep = {
-            let now = daemon.now();
-            daemon.agent().sleep(now).min(daemon.clock.until_next(TICK))
+            let now = task.clock.now();
+            task.agent.lock().sleep(now).min(task.clock.until_next(TICK))
         };
         let input = tokio::select! {
-            () = daemon.stop.cancelled() => return,
+            () = task.stop.cancelled() => return,
             input = inputs.recv() => match input {
                 Some(input) => input,
                 None => return,
             },
             () = tokio::time::sleep(sleep) => Input::Tick,
         };
-        let now = daemon.now();
+        let now = task.clock.now();
         let (outputs, changed) = {
-            let mut agent = daemon.agent();
+            let mut agent = task.agent.lock();
             let before = agent.ledger().position();
-            let step_observer = daemon.test_hooks.step_observer().as_ref();
+            let step_observer = task.test_hooks.step_observer().as_ref();
             let seen = step_observer.map(|step_observer| (step_observer, input.clone()));
             let is_restored = matches!(input, Input::Restored(_));
             let committed = if let Input::Committed { position, entry } = &input {
@@ -48,42 +83,40 @@ pub(super) async fn drive(daemon: Arc<Daemon>, mut inputs: mpsc::Receiver<Input>
             }
             let position = agent.ledger().position();
             if position != before || is_restored {
-                daemon.unsaved.note(committed.filter(|(applied, _)| *applied == position));
+                task.unsaved.note(committed.filter(|(applied, _)| *applied == position));
             }
             if position != before {
-                daemon.applied.send_replace(position.index);
-                daemon.audit.observe(agent.ledger().changes());
+                task.applied.send_replace(position.index);
+                task.audit.observe(agent.ledger().changes());
             }
             let changed = (position != before).then(|| {
                 let trust = agent.ledger().mesh().map(|mesh| &mesh.trust);
-                let pinned = daemon.trust.chain();
+                let pinned = task.trust.chain();
                 trust.filter(|trust| **trust != *pinned).cloned()
             });
             (outputs, changed)
         };
         let millis = u64::try_from(now.mono.as_millis()).unwrap_or(u64::MAX);
-        daemon.last_loop_at.store(millis, Ordering::Relaxed);
+        task.last_loop_at.store(millis, Ordering::Relaxed);
         if let Some(trust) = changed {
             if let Some(trust) = trust {
-                voter_search::pin(&daemon, trust).await;
+                voter_search::pin(&task.voter_search, trust).await;
             }
-            update_book(&daemon);
+            update_book(&task);
         }
-        for output in outputs {
-            effects::carry_out(&daemon, output);
-        }
+        outputs.into_iter().for_each(&carry_out);
     }
 }
 
-fn update_book(daemon: &Daemon) {
-    let (trust, known, agent) = (daemon.trust.chain(), daemon.book.entries(), daemon.agent());
+fn update_book(task: &EventLoop) {
+    let (trust, known, agent) = (task.trust.chain(), task.book.entries(), task.agent.lock());
     // A new host got its book when it joined. That is newer than the start of the log.
-    if agent.ledger().roster().current_or_former(daemon.me).is_none() {
+    if agent.ledger().roster().current_or_former(task.me).is_none() {
         return;
     }
     let book = voter_search::contacts(agent.ledger(), &trust, &known);
     if !book.is_empty() {
-        daemon.book.set(book);
+        task.book.set(book);
     }
 }
 

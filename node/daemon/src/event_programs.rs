@@ -4,10 +4,13 @@
 //! started again after a wait that doubles each time. While the log doesn't accept events, the
 //! output isn't read, so the program has to wait. All programs end with the agent.
 
-use crate::context::Daemon;
 use futures::StreamExt;
+use node_api::forward_error::COMMAND_WITHIN;
 use node_events::json_mapping::Mapping;
-use node_http::known_alerts::{dated, news};
+use node_http::{
+    backend::Backend,
+    known_alerts::{dated, news},
+};
 use process_wrap::tokio::{ChildWrapper, CommandWrap, ProcessSession};
 use protocol::{record::Record, types::alert::AlertEvent};
 use std::{
@@ -30,13 +33,13 @@ const AGAIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs
 const BRING_AGAIN: Duration = Duration::from_secs(1);
 
 /// Keeps a program running until the agent stops.
-pub(crate) async fn keep(daemon: Arc<Daemon>, mapping: Mapping) {
-    let stop = daemon.stop.clone();
+pub(crate) async fn keep(backend: Arc<dyn Backend>, mapping: Mapping) {
+    let stop = backend.stop().clone();
     let mut wait = AGAIN.0;
     loop {
         let began = Instant::now();
         let ended = tokio::select! {
-            ended = listen(&daemon, &mapping) => ended,
+            ended = listen(&*backend, &mapping) => ended,
             () = stop.cancelled() => return,
         };
         // The program ran for a while, so the next wait is short again.
@@ -51,7 +54,7 @@ pub(crate) async fn keep(daemon: Arc<Daemon>, mapping: Mapping) {
 }
 
 /// Runs the program once and commits its events. Returns why it ended.
-async fn listen(daemon: &Daemon, mapping: &Mapping) -> String {
+async fn listen(backend: &dyn Backend, mapping: &Mapping) -> String {
     let (mut child, output) = match start(mapping) {
         Ok(started) => started,
         Err(error) => return format!("it cannot be started: {error}"),
@@ -59,7 +62,7 @@ async fn listen(daemon: &Daemon, mapping: &Mapping) -> String {
     let codec = LinesCodec::new_with_max_length(LINE_BYTES_MAX);
     let mut lines = FramedRead::new(output, codec).ready_chunks(LINES_MAX);
     while let Some(chunk) = lines.next().await {
-        bring(daemon, words(daemon, mapping, chunk)).await;
+        bring(backend, words(backend, mapping, chunk)).await;
     }
     match child.0.wait().await {
         Ok(status) => status.to_string(),
@@ -99,11 +102,11 @@ impl Drop for Program {
 }
 
 fn words(
-    daemon: &Daemon,
+    backend: &dyn Backend,
     mapping: &Mapping,
     lines: Vec<Result<String, LinesCodecError>>,
 ) -> Vec<AlertEvent> {
-    let now = daemon.log_now();
+    let now = backend.log_now();
     let mut words = Vec::new();
     for line in lines {
         let read = match line {
@@ -127,17 +130,17 @@ fn words(
 }
 
 /// Commits events, and retries until the log has accepted them.
-async fn bring(daemon: &Daemon, words: Vec<AlertEvent>) {
+async fn bring(backend: &dyn Backend, words: Vec<AlertEvent>) {
     // Commit one at a time, because an event can depend on an earlier one about the same alert.
     for word in words {
         loop {
-            let new = news(daemon, dated(daemon, vec![word.clone()]));
+            let new = news(backend, dated(backend, vec![word.clone()]));
             if new.is_empty() {
                 break;
             }
-            match crate::commit::commit(daemon, Record::AlertEventsReceived { words: new }).await {
+            match backend.commit(Record::AlertEventsReceived { words: new }, COMMAND_WITHIN).await {
                 Ok((position, Ok(_))) => {
-                    crate::commit::wait_applied(daemon, position).await;
+                    backend.wait_applied(position).await;
                     break;
                 }
                 Ok((_, Err(refusal))) => {

@@ -12,19 +12,25 @@
 //! although this host believes that it is the only one.
 
 use crate::{
-    cluster::clock_sync,
-    context::{Daemon, Outdated},
-    recovery::epoch_watch,
-    replica_cache, start_counter,
+    cluster::clock_sync::{self, ClockSync},
+    other_epochs::OtherEpochs,
+    recovery::epoch_watch::{self, EpochWatcher},
+    replica_cache,
+    shared_agent::SharedAgent,
+    start_counter::{self, Starts},
+    test_hooks::TestHooks,
 };
 use anyhow::Context;
+use consensus::Consensus;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_net::{
-    Contact, NetError, StreamKind,
+    Book, Contact, Net, NetError, StreamKind,
     identity::{PeerKey, peer_id},
     twin,
 };
-use node_setup::{data_dir, departure_marker::DepartureMarker, init, known_hosts};
+use node_setup::{
+    data_dir, departure_marker::DepartureMarker, init, known_hosts, pinned_trust::PinnedTrust,
+};
 use protocol::{
     codec,
     record::trust_document::{TrustChain, VOTERS_BY_TOKEN},
@@ -32,10 +38,15 @@ use protocol::{
 };
 use std::{
     net::SocketAddr,
-    path::Path,
-    sync::{Arc, atomic::Ordering},
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
+use tokio::sync::{Mutex, watch};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// Maximum number of hosts to ask at once. No Raft group has more voters.
 const ASKED_MAX: usize = 7;
@@ -46,9 +57,40 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 /// The pause after a question.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// Asks other hosts for the newest start of this one.
+pub(crate) struct OldCopyCheck {
+    pub(crate) agent: SharedAgent,
+    pub(crate) stop: CancellationToken,
+    pub(crate) data: PathBuf,
+    pub(crate) me: PeerId,
+    pub(crate) work: TaskTracker,
+    pub(crate) consensus: Consensus,
+    pub(crate) net: Net,
+    pub(crate) test_hooks: Arc<TestHooks>,
+    pub(crate) trust: Arc<PinnedTrust>,
+    pub(crate) book: Arc<Book>,
+    pub(crate) key: PeerKey,
+    pub(crate) epochs: Arc<OtherEpochs>,
+    pub(crate) epoch_watcher: Arc<EpochWatcher>,
+    pub(crate) clock_sync: Arc<ClockSync>,
+    pub(crate) raft_is_open: Arc<AtomicBool>,
+    pub(crate) starts: Starts,
+    pub(crate) outdated: watch::Sender<Option<Outdated>>,
+    pub(crate) stranger: Arc<Mutex<Option<Contact>>>,
+}
+
+/// The proof that the data directory of this host is an old copy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Outdated {
+    /// The newest start of this host.
+    pub(crate) newest: PeerInfo,
+    /// Whether another agent with the key of this host has started after this one.
+    pub(crate) is_copied: bool,
+}
+
 /// Records the newest start of this host. The agent then ends.
-pub(super) fn mark_outdated(daemon: &Daemon, newest: PeerInfo, is_copied: bool) {
-    daemon.outdated.send_if_modified(|known| {
+pub(super) fn mark_outdated(check: &OldCopyCheck, newest: PeerInfo, is_copied: bool) {
+    check.outdated.send_if_modified(|known| {
         let is_news = known.is_none();
         known.get_or_insert(Outdated { newest, is_copied });
         is_news
@@ -57,98 +99,98 @@ pub(super) fn mark_outdated(daemon: &Daemon, newest: PeerInfo, is_copied: bool) 
 
 /// Asks some hosts once. Then lets this host take part in the Raft group if a majority of the voters
 /// has answered.
-pub(super) async fn ask_others(daemon: &Daemon) {
-    let voters = daemon.consensus.status().borrow().voters.clone();
-    let known = daemon.book.entries();
+pub(super) async fn ask_others(check: &OldCopyCheck) {
+    let voters = check.consensus.status().borrow().voters.clone();
+    let known = check.book.entries();
     let others = known.keys().filter(|peer| !voters.contains_key(peer));
-    let asked = voters.keys().chain(others).copied().filter(|peer| *peer != daemon.me);
+    let asked = voters.keys().chain(others).copied().filter(|peer| *peer != check.me);
     let asked: Vec<PeerId> = asked.take(ASKED_MAX).collect();
     let request = codec::encode(&PeerRequest::NewestStart);
     let asking = asked.iter().map(|peer| async {
-        let answer = daemon.net().request(*peer, StreamKind::Forward, &request, ASK_WITHIN).await;
-        hear(daemon, *peer, answer)
+        let answer = check.net.request(*peer, StreamKind::Forward, &request, ASK_WITHIN).await;
+        hear(check, *peer, answer)
     });
     // A former leader continues to lead as soon as it takes part, so it must know its clock first.
     let (answers, knows_clock) =
-        tokio::join!(futures::future::join_all(asking), clock_sync::compare(&daemon.clock_sync));
+        tokio::join!(futures::future::join_all(asking), clock_sync::compare(&check.clock_sync));
     if !knows_clock && voters.len() > 1 {
         return;
     }
     let answered = asked.iter().zip(answers).filter(|(_, answered)| *answered);
     let mut certain = answered.filter(|(peer, _)| voters.contains_key(*peer)).count();
-    certain += usize::from(voters.contains_key(&daemon.me));
+    certain += usize::from(voters.contains_key(&check.me));
     // Voters that return together must not revive an epoch that was replaced.
-    epoch_watch::ask_suspects(daemon).await;
-    let is_current = daemon.outdated.borrow().is_none() && !daemon.epochs.restart.is_cancelled();
+    epoch_watch::ask_suspects(&check.epoch_watcher).await;
+    let is_current = check.outdated.borrow().is_none() && !check.epochs.restart.is_cancelled();
     if is_current && (certain * 2 > voters.len() || voters.is_empty()) {
-        daemon.raft_is_open.store(true, Ordering::Relaxed);
+        check.raft_is_open.store(true, Ordering::Relaxed);
     }
 }
 
 /// Asks until this host can take part in the Raft group.
-pub(super) async fn ask_on(daemon: Arc<Daemon>) {
+pub(super) async fn ask_on(check: Arc<OldCopyCheck>) {
     let is_done = || {
-        let is_outdated = daemon.outdated.borrow().is_some();
-        daemon.raft_is_open.load(Ordering::Relaxed) || is_outdated || daemon.stop.is_cancelled()
+        let is_outdated = check.outdated.borrow().is_some();
+        check.raft_is_open.load(Ordering::Relaxed) || is_outdated || check.stop.is_cancelled()
     };
     while !is_done() {
         tokio::time::sleep(PAUSE).await;
-        ask_others(&daemon).await;
+        ask_others(&check).await;
     }
 }
 
 /// Asks a host that called, but that this host does not know. Ignores it if another one is being
 /// asked.
-pub(crate) fn ask_stranger(daemon: &Arc<Daemon>, stranger: Contact) {
-    let Ok(turn) = Arc::clone(&daemon.stranger).try_lock_owned() else { return };
-    let (daemon, work) = (Arc::clone(daemon), daemon.work.clone());
+pub(crate) fn ask_stranger(check: &Arc<OldCopyCheck>, stranger: Contact) {
+    let Ok(turn) = Arc::clone(&check.stranger).try_lock_owned() else { return };
+    let (check, work) = (Arc::clone(check), check.work.clone());
     work.spawn(async move {
         let mut turn = turn;
         let request = codec::encode(&PeerRequest::NewestStart);
-        let answer = daemon.net().ask_stranger(stranger, &request, ASK_WITHIN).await;
+        let answer = check.net.ask_stranger(stranger, &request, ASK_WITHIN).await;
         if answer.is_ok() {
             *turn = Some(stranger);
         }
-        hear(&daemon, peer_id(&stranger.public_key), answer);
+        hear(&check, peer_id(&stranger.public_key), answer);
         tokio::time::sleep(PAUSE).await;
     });
 }
 
 /// Looks at the answer of another host. Returns whether there was one.
-fn hear(daemon: &Daemon, from: PeerId, answer: Result<Vec<u8>, NetError>) -> bool {
+fn hear(check: &OldCopyCheck, from: PeerId, answer: Result<Vec<u8>, NetError>) -> bool {
     let answer = answer.ok().and_then(|answer| codec::decode(&answer).ok());
     let Some(PeerResponse::Started { newest, acknowledged, trust }) = answer else { return false };
     let epoch = &trust.newest().epoch;
-    if epoch.id != daemon.net().epoch() {
-        daemon.epochs.suspect(from);
+    if epoch.id != check.net.epoch() {
+        check.epochs.suspect(from);
         // Only a later epoch can know more about this host.
-        if !epoch.follows(daemon.net().epoch()) {
+        if !epoch.follows(check.net.epoch()) {
             return false;
         }
     }
-    let own = daemon.agent().info().clone();
+    let own = check.agent.lock().info().clone();
     let Some(newest) = newest.filter(|newest| own.has_signed(newest)) else { return true };
-    let has_lost_entries = daemon.trust.chain().may_vote(from)
+    let has_lost_entries = check.trust.chain().may_vote(from)
         && newest.raft_id == own.raft_id
-        && acknowledged.is_some_and(|index| index > daemon.consensus.last_index());
+        && acknowledged.is_some_and(|index| index > check.consensus.last_index());
     if own.is_outdated_by(&newest)
-        || daemon.starts.contradicts(newest.generation, newest.run.id)
+        || check.starts.contradicts(newest.generation, newest.run.id)
         || has_lost_entries
-        || has_missed_voters(daemon, from, &trust)
+        || has_missed_voters(check, from, &trust)
     {
-        mark_outdated(daemon, *newest, false);
+        mark_outdated(check, *newest, false);
     }
     true
 }
 
 /// Whether this host votes alone, although `from` proves that it belongs to a complete group of
 /// voters. The only voter commits every change of the voters itself, so it cannot miss one.
-fn has_missed_voters(daemon: &Daemon, from: PeerId, proof: &TrustChain) -> bool {
-    let votes_alone = daemon.consensus.status().borrow().voters.keys().eq([&daemon.me]);
-    let ledger = daemon.consensus.ledger();
+fn has_missed_voters(check: &OldCopyCheck, from: PeerId, proof: &TrustChain) -> bool {
+    let votes_alone = check.consensus.status().borrow().voters.keys().eq([&check.me]);
+    let ledger = check.consensus.ledger();
     let Some(mut trust) = ledger.mesh().map(|mesh| mesh.trust.clone()) else { return false };
     votes_alone
-        && ledger.position().index >= daemon.consensus.last_index()
+        && ledger.position().index >= check.consensus.last_index()
         && !trust.may_vote(from)
         && trust.learn(proof) == Ok(true)
         && trust.may_vote(from)
@@ -156,35 +198,40 @@ fn has_missed_voters(daemon: &Daemon, from: PeerId, proof: &TrustChain) -> bool 
 }
 
 /// The answer to a host that asks for its newest start.
-pub(crate) fn newest_start(daemon: &Daemon, from: PeerId) -> PeerResponse {
-    let newest =
-        daemon.agent().ledger().roster().member(from).map(|member| Box::new(member.info().clone()));
-    let group = daemon.consensus.status().borrow().clone();
+pub(crate) fn newest_start(check: &OldCopyCheck, from: PeerId) -> PeerResponse {
+    let newest = check
+        .agent
+        .lock()
+        .ledger()
+        .roster()
+        .member(from)
+        .map(|member| Box::new(member.info().clone()));
+    let group = check.consensus.status().borrow().clone();
     let lag = newest.as_ref().and_then(|newest| group.lags.get(&newest.raft_id));
     // A later leader can replace entries that are not committed, so those prove nothing.
     let acknowledged =
         lag.map(|lag| group.last_log.saturating_sub(lag.entries).min(group.applied.index));
-    PeerResponse::Started { newest, acknowledged, trust: Box::new((*daemon.trust.chain()).clone()) }
+    PeerResponse::Started { newest, acknowledged, trust: Box::new((*check.trust.chain()).clone()) }
 }
 
 /// Waits until this host knows that its data is outdated.
 ///
 /// # Errors
 /// If there is a second agent with the same key. This one must not start again.
-pub(super) async fn found(daemon: &Daemon) -> anyhow::Result<()> {
-    let mut outdated = daemon.outdated.subscribe();
+pub(super) async fn found(check: &OldCopyCheck) -> anyhow::Result<()> {
+    let mut outdated = check.outdated.subscribe();
     let found = outdated.wait_for(Option::is_some).await.context("the agent is stopping")?.clone();
     let newest_at = found.as_ref().map(|found| found.newest.address);
-    let own = daemon.agent().info().address;
-    if let Some(address) = newest_at.filter(|at| *at != own && daemon.test_hooks.socket.is_none()) {
-        let mesh = daemon.trust.chain().mesh_id();
-        yield_to_original(&daemon.data, address, &daemon.key, mesh).await?;
+    let own = check.agent.lock().info().address;
+    if let Some(address) = newest_at.filter(|at| *at != own && check.test_hooks.socket.is_none()) {
+        let mesh = check.trust.chain().mesh_id();
+        yield_to_original(&check.data, address, &check.key, mesh).await?;
     }
     if found.is_some_and(|found| found.is_copied) {
-        DepartureMarker::Copied.keep(&daemon.data)?;
+        DepartureMarker::Copied.keep(&check.data)?;
         anyhow::bail!(
             "another agent with the key of this host has started: the data directory {} was copied; this agent ends, and the other one continues; to add this machine, join with a new token and an empty data directory",
-            daemon.data.display()
+            check.data.display()
         );
     }
     Ok(())

@@ -71,9 +71,9 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
             (fenced.outcome, fenced.exit_code, fenced.output)
         }
-        Work::Wake { mac, broadcast } => match wake_on_lan::wake(*mac, *broadcast).await {
+        Work::Wake { mac, broadcast } => match wake_on_lan::send(*mac, *broadcast).await {
             Ok(sent) => (Outcome::Succeeded, None, sent),
-            Err(why) => (Outcome::Failed, None, why),
+            Err(why) => (Outcome::Failed, None, why.to_string()),
         },
     };
     let finished_at = daemon.log_now();
@@ -162,6 +162,6 @@ fn secrets_in(
 /// Looks up one of this host's secrets for the affected host.
 fn secret(daemon: &Daemon, name: &Name, environment: &Environment) -> Result<String, Refusal> {
     let peer = environment.get("HEARTEN_HOST").unwrap_or_default();
-    let found = daemon.secrets.open().and_then(|opened| Ok(opened.get(peer, name)?.to_owned()));
-    found.map_err(|why| Refusal::NoSecret { name: name.clone(), why })
+    let found = daemon.secrets.load().and_then(|opened| Ok(opened.value(peer, name)?.to_owned()));
+    found.map_err(|why| Refusal::NoSecret { name: name.clone(), why: why.to_string() })
 }

@@ -55,14 +55,6 @@ impl Own for SelfChecks {
     }
 }
 
-impl Daemon {
-    pub(crate) fn note_leader(&self, leader: Option<PeerId>) {
-        let mut recent_elections =
-            self.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
-        recent_elections.note_leader(leader, Instant::now());
-    }
-}
-
 async fn disk(daemon: &Daemon) -> Measured {
     let space = daemon.facts.space(&daemon.data).await;
     let used_percent = match space.as_ref() {

@@ -130,13 +130,15 @@ impl Running {
         supervised_steps::resume(&daemon);
         crate::local_pause::resume(&daemon);
         let mut parts = JoinSet::new();
-        parts.spawn(event_loop::drive(Arc::clone(&daemon), inputs));
-        old_copy::ask_others(&daemon).await;
+        let shared = Arc::clone(&daemon);
+        let carry_out = move |output| crate::effects::carry_out(&shared, output);
+        parts.spawn(event_loop::drive(daemon.event_loop(), inputs, carry_out));
+        old_copy::ask_others(&daemon.old_copy_check()).await;
         // Not one of the parts, because the agent ends with the first part that ends.
-        daemon.work.spawn(old_copy::ask_on(Arc::clone(&daemon)));
-        parts.spawn(log_follower::report_raft_status(Arc::clone(&daemon)));
-        parts.spawn(log_follower::bring(Arc::clone(&daemon)));
-        parts.spawn(epoch_watch::run(Arc::clone(&daemon)));
+        daemon.work.spawn(old_copy::ask_on(daemon.old_copy_check()));
+        parts.spawn(log_follower::report_raft_status(daemon.log_follower()));
+        parts.spawn(log_follower::bring(daemon.log_follower()));
+        parts.spawn(epoch_watch::run(daemon.epoch_watcher()));
         if let Some(backups) = config.backup.clone() {
             parts.spawn(schedule::run(daemon.backup_task(), backups));
         }
@@ -201,24 +203,29 @@ impl Running {
         crate::local_pause::resume(daemon);
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));
         if let Some(url) = node_http::web::traces::endpoint()? {
-            self.parts.spawn(node_http::web::traces::export(backend, daemon.http.clone(), url));
+            self.parts.spawn(node_http::web::traces::export(
+                Arc::clone(&backend),
+                daemon.http.clone(),
+                url,
+            ));
         }
-        daemon.work.spawn(crate::audit::writer::run(Arc::clone(daemon)));
+        daemon.work.spawn(crate::audit::writer::run(daemon.audit_log()));
         self.parts.spawn(kafka::run(daemon.stream_reader()));
         for mapping in self.config.intake.iter().filter(|mapping| !mapping.run.is_empty()) {
-            self.parts.spawn(event_programs::keep(Arc::clone(daemon), mapping.clone()));
+            self.parts.spawn(event_programs::keep(Arc::clone(&backend), mapping.clone()));
         }
         Ok(())
     }
 
     /// Waits until the agent ends by itself, because it has left the mesh or cannot continue.
     pub async fn ended(&mut self) -> anyhow::Result<()> {
+        let (old_copy, removal) = (self.daemon.old_copy_check(), self.daemon.removal_watcher());
         tokio::select! {
-            found = old_copy::found(&self.daemon) => found?,
+            found = old_copy::found(&old_copy) => found?,
             () = self.daemon.epochs.restart.cancelled() => {}
-            at = removal::left(&self.daemon) => removal::part(&self.daemon, Some(at))?,
-            () = self.daemon.released.cancelled() => removal::part(&self.daemon, None)?,
-            at = removal::put_out(&self.daemon) => removal::part(&self.daemon, at)?,
+            at = removal::left(&removal) => removal::part(&removal, Some(at))?,
+            () = self.daemon.released.cancelled() => removal::part(&removal, None)?,
+            at = removal::put_out(&removal) => removal::part(&removal, at)?,
             () = self.daemon.stop.cancelled() => {
                 anyhow::bail!(
                     "the Raft store in {} has failed (see the log above): repair the disk, then start the agent again",

@@ -19,13 +19,15 @@ pub(super) async fn run(daemon: &Daemon, order: StepOrder) -> Option<AttemptRepo
             return Some(own_report(daemon, Outcome::Refused, why));
         }
     };
-    let Some(report) = daemon.cancel_commands.run_until_cancelled(supervisor.report()).await else {
+    let Some(report) =
+        daemon.cancel_commands.run_until_cancelled(supervisor.wait_for_report()).await
+    else {
         let AttemptFiles { incident, attempt, .. } = order.files;
         tracing::info!(%incident, attempt, "a step continues without the agent");
         daemon.agent().detach_attempt(incident, attempt);
         return None;
     };
-    Some(report.unwrap_or_else(|why| own_report(daemon, Outcome::Unknown, why)))
+    Some(report.unwrap_or_else(|why| own_report(daemon, Outcome::Unknown, why.to_string())))
 }
 
 /// Waits for the steps that an earlier agent has started. Call it before the event loop starts, which
@@ -42,8 +44,9 @@ async fn collect(daemon: Arc<Daemon>, files: AttemptFiles) {
     // Until then, the replica may not contain the attempt.
     let mut applied = daemon.applied.subscribe();
     while !daemon.agent().context().log_knows_this_start() && applied.changed().await.is_ok() {}
-    let report = files.report().await;
-    let report = report.unwrap_or_else(|why| own_report(&daemon, Outcome::Unknown, why));
+    let report = files.wait_for_report().await;
+    let report =
+        report.unwrap_or_else(|why| own_report(&daemon, Outcome::Unknown, why.to_string()));
     daemon.facts.forget();
     daemon.tell(Input::Finished { incident: files.incident, attempt: files.attempt, report }).await;
 }

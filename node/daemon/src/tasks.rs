@@ -1,10 +1,23 @@
 //! Gives each background task the parts of the agent that it needs.
 
 use crate::{
-    cluster::gossip::GossipTask, cluster::peer_watch::PeerWatcher, context::Daemon,
-    full_disk::DiskWatcher, host_facts::FactCollector, kafka::StreamReader,
-    own_problems::ProblemWatcher, recovery::schedule::BackupTask, replica_cache::ReplicaSaver,
-    service_manager::SystemdReporter, state_saver::StateSaver, store_upkeep::StoreUpkeep,
+    audit::checkpoints::AuditLog,
+    cluster::{
+        gossip::GossipTask, log_follower::LogFollower, peer_watch::PeerWatcher,
+        removal::RemovalWatcher, voter_search::VoterSearch,
+    },
+    context::Daemon,
+    event_loop::EventLoop,
+    full_disk::DiskWatcher,
+    host_facts::FactCollector,
+    kafka::StreamReader,
+    old_copy::OldCopyCheck,
+    own_problems::ProblemWatcher,
+    recovery::{epoch_watch::EpochWatcher, schedule::BackupTask},
+    replica_cache::ReplicaSaver,
+    service_manager::SystemdReporter,
+    state_saver::StateSaver,
+    store_upkeep::StoreUpkeep,
 };
 use std::sync::Arc;
 
@@ -115,6 +128,114 @@ impl Daemon {
             secrets: self.secrets.clone(),
             troubles: self.troubles.clone(),
             applied: self.applied.clone(),
+        })
+    }
+
+    pub(crate) fn voter_search(&self) -> Arc<VoterSearch> {
+        Arc::new(VoterSearch {
+            agent: self.agent.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+        })
+    }
+
+    pub(crate) fn log_follower(&self) -> Arc<LogFollower> {
+        Arc::new(LogFollower {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            raft: self.raft.clone(),
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            recent_elections: self.recent_elections.clone(),
+            voter_search: self.voter_search(),
+        })
+    }
+
+    pub(crate) fn audit_log(&self) -> Arc<AuditLog> {
+        Arc::new(AuditLog {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            applied: self.applied.clone(),
+            key: self.key.clone(),
+            audit: self.audit.clone(),
+        })
+    }
+
+    pub(crate) fn epoch_watcher(&self) -> Arc<EpochWatcher> {
+        Arc::new(EpochWatcher {
+            agent: self.agent.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            epochs: self.epochs.clone(),
+        })
+    }
+
+    pub(crate) fn old_copy_check(&self) -> Arc<OldCopyCheck> {
+        Arc::new(OldCopyCheck {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            work: self.work.clone(),
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            test_hooks: self.test_hooks.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            key: self.key.clone(),
+            epochs: self.epochs.clone(),
+            epoch_watcher: self.epoch_watcher(),
+            clock_sync: self.clock_sync.clone(),
+            raft_is_open: self.raft_is_open.clone(),
+            starts: self.starts.clone(),
+            outdated: self.outdated.clone(),
+            stranger: self.stranger.clone(),
+        })
+    }
+
+    pub(crate) fn removal_watcher(&self) -> Arc<RemovalWatcher> {
+        Arc::new(RemovalWatcher {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            raft: self.raft.clone(),
+            net: self.net.clone(),
+            leaves: self.leaves.clone(),
+        })
+    }
+
+    pub(crate) fn event_loop(&self) -> Arc<EventLoop> {
+        Arc::new(EventLoop {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            work: self.work.clone(),
+            last_loop_at: self.last_loop_at.clone(),
+            test_hooks: self.test_hooks.clone(),
+            unsaved: self.unsaved.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            applied: self.applied.clone(),
+            audit: self.audit.clone(),
+            voter_search: self.voter_search(),
         })
     }
 }

@@ -27,6 +27,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{collections::BTreeMap, time::Duration};
 
+/// What is wrong with a mapping.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum MappingError {
+    #[error(
+        "intake \"{intake}\": \"{place}\" is not a JSON pointer: write a path such as \"/host/name\""
+    )]
+    NoPointer { intake: String, place: String },
+    #[error(
+        "intake \"{intake}\": the alert has no name: write labels = {{ alertname = \"/PLACE\" }}"
+    )]
+    NoAlertName { intake: String },
+}
+
 const EVENTS_MAX: usize = 10_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,24 +92,26 @@ fn holds(case: &Case, event: &Value) -> bool {
 
 impl Mapping {
     /// Checks the mapping.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), MappingError> {
         let cases = self.fires.iter().chain(&self.over).map(|case| &case.at);
         let places = self.list.iter().chain(&self.summary).chain(self.labels.values()).chain(cases);
         for place in places {
             if !place.is_empty() && !place.starts_with('/') {
-                return Err(format!(
-                    "intake \"{}\": \"{place}\" is not a JSON pointer: write a path such as \"/host/name\"",
-                    self.name
-                ));
+                return Err(MappingError::NoPointer {
+                    intake: self.name.to_string(),
+                    place: place.clone(),
+                });
             }
         }
         if !self.labels.contains_key("alertname") && !self.set.contains_key("alertname") {
-            return Err(format!(
-                "intake \"{}\": the alert has no name: write labels = {{ alertname = \"/PLACE\" }}",
-                self.name
-            ));
+            return Err(MappingError::NoAlertName { intake: self.name.to_string() });
         }
         Ok(())
+    }
+
+    #[deprecated = "use `validate`, whose error is an enum"]
+    pub fn check(&self) -> Result<(), String> {
+        self.validate().map_err(|error| error.to_string())
     }
 
     /// Parses the events of a body. They have a start time only if the mapping has a place for it.
@@ -175,7 +191,7 @@ fn moment(event: &Value, place: &str, now: Timestamp) -> Result<Timestamp, Strin
     let no_moment = || format!("the value at {place} is not a time");
     let at = match found {
         Value::String(text) => {
-            Timestamp::parse(text).map_err(|error| format!("{place}: {error}"))?
+            Timestamp::from_rfc3339(text).map_err(|error| format!("{place}: {error}"))?
         }
         Value::Number(number) => {
             let number = number.as_f64().ok_or_else(no_moment)?;
@@ -296,11 +312,13 @@ mod tests {
 
     #[test]
     fn invalid_mapping_is_rejected() {
-        assert_eq!(mapping().check(), Ok(()));
+        assert_eq!(mapping().validate(), Ok(()));
         let no_place = Mapping { summary: Some("text".to_owned()), ..mapping() };
-        assert!(no_place.check().is_err_and(|why| why.contains("zabbix") && why.contains("text")));
+        assert!(no_place.validate().is_err_and(
+            |why| why.to_string().contains("zabbix") && why.to_string().contains("text")
+        ));
         let nameless = Mapping { labels: BTreeMap::new(), ..mapping() };
-        assert!(nameless.check().is_err_and(|why| why.contains("alertname")));
+        assert!(nameless.validate().is_err_and(|why| why.to_string().contains("alertname")));
         assert!(toml::from_str::<Mapping>("name = \"x\"\nlabels = {}\nrun = \"rm\"").is_err());
     }
 }

@@ -11,14 +11,22 @@ use std::{
 };
 use tokio::net::UdpSocket;
 
+/// Why a host was not woken.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum WakeError {
+    #[error("the packet cannot be sent to {to}: {reason}")]
+    NotSent { to: SocketAddr, reason: String },
+}
+
 const TIMES: usize = 3;
 
 /// The pause between two packets. Without it, all of them could get lost together.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Sends the packet several times and returns a description of what was sent.
-pub async fn wake(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, String> {
-    let failed = |error: io::Error| format!("the packet cannot be sent to {broadcast}: {error}");
+pub async fn send(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, WakeError> {
+    let failed = |error: io::Error| WakeError::NotSent { to: broadcast, reason: error.to_string() };
     let from: SocketAddr = if broadcast.is_ipv4() {
         (Ipv4Addr::UNSPECIFIED, 0).into()
     } else {
@@ -37,6 +45,11 @@ pub async fn wake(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, String>
     Ok(format!("the packet that wakes {mac} was sent to {broadcast} {TIMES} times"))
 }
 
+#[deprecated = "use `send`, whose error is an enum"]
+pub async fn wake(mac: [u8; 6], broadcast: SocketAddr) -> Result<String, String> {
+    send(mac, broadcast).await.map_err(|error| error.to_string())
+}
+
 fn packet(mac: [u8; 6]) -> Vec<u8> {
     [&[0xff; 6][..], &mac.repeat(16)].concat()
 }
@@ -50,7 +63,7 @@ mod tests {
         let listener = UdpSocket::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let mac = [0x52, 0x54, 0, 0x12, 0x34, 0x56];
-        let text = wake(mac, address).await.unwrap();
+        let text = send(mac, address).await.unwrap();
         assert!(text.contains("52:54:00:12:34:56"), "{text}");
         let mut buffer = [0; 200];
         for _ in 0..TIMES {
@@ -64,7 +77,7 @@ mod tests {
     #[tokio::test]
     async fn send_failure_is_reported() {
         // Port 0 is not a valid destination.
-        let refused = wake([0; 6], "127.0.0.1:0".parse().unwrap()).await.unwrap_err();
+        let refused = send([0; 6], "127.0.0.1:0".parse().unwrap()).await.unwrap_err().to_string();
         assert!(refused.contains("cannot be sent to 127.0.0.1:0"), "{refused}");
     }
 }

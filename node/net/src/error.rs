@@ -200,7 +200,7 @@ fn removed_at(error: &ConnectionError) -> Option<Timestamp> {
         return None;
     }
     let (_, at) = std::str::from_utf8(&close.reason).ok()?.split_once(REMOVED_AT)?;
-    Timestamp::parse(at).ok()
+    Timestamp::from_rfc3339(at).ok()
 }
 
 /// Converts a connection error for the caller that was using the connection.

@@ -199,8 +199,8 @@ impl Config {
             return Err(refusal(line_with(text, "http_"), reason));
         }
         for (place, mapping) in config.intake.iter().enumerate() {
-            if let Err(reason) = mapping.check() {
-                return Err(refusal(line_with(text, mapping.name.as_str()), reason));
+            if let Err(reason) = mapping.validate() {
+                return Err(refusal(line_with(text, mapping.name.as_str()), reason.to_string()));
             }
             let same = |other: &Mapping| other.name == mapping.name;
             if config.intake.iter().take(place).any(same) {

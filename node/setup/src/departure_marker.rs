@@ -47,7 +47,7 @@ impl DepartureMarker {
             Some("left") => Some(Self::Left),
             Some("copied") => Some(Self::Copied),
             Some("removed") => {
-                Some(Self::Removed(words.next().and_then(|at| Timestamp::parse(at).ok())))
+                Some(Self::Removed(words.next().and_then(|at| Timestamp::from_rfc3339(at).ok())))
             }
             Some(_) | None => None,
         })

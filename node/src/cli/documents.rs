@@ -88,7 +88,7 @@ fn removals(sources: &[Source], current: &[DocumentRow]) -> Option<Source> {
     let kept: BTreeSet<DocumentKey> =
         parsed.ok()?.iter().flatten().map(|one| one.document.key()).collect();
     let gone = current.iter().filter_map(|DocumentRow { kind, name, .. }| {
-        let key = DocumentKey::parse(&format!("{kind}/{name}")).ok()?;
+        let key = DocumentKey::from_text(&format!("{kind}/{name}")).ok()?;
         (!kept.contains(&key)).then(|| removal(&key))
     });
     let text: String = gone.collect();

@@ -256,7 +256,7 @@ mod tests {
         let lines = still_running(
             IncidentId::parse("INC-42").unwrap(),
             &attempts,
-            Timestamp::parse("2026-11-21T02:02:00Z").unwrap(),
+            Timestamp::from_rfc3339("2026-11-21T02:02:00Z").unwrap(),
         );
         let [line] = &lines[..] else { panic!("{lines:?}") };
         assert!(line.starts_with(

@@ -58,7 +58,7 @@ pub(super) fn after(
 fn read(change: &TouchView) -> Option<Change> {
     let kinds = [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed];
     let kind = kinds.into_iter().find(|kind| kind.as_str() == change.change)?;
-    Some(Change { key: DocumentKey::parse(&change.document).ok()?, kind })
+    Some(Change { key: DocumentKey::from_text(&change.document).ok()?, kind })
 }
 
 #[cfg(test)]

@@ -93,6 +93,6 @@ fn running(folder: &Path) -> anyhow::Result<Vec<Pid>> {
                     bytes.windows(OF_A_DAEMON.len()).any(|part| part == OF_A_DAEMON)
                 }))
     };
-    let all = processes::read(Path::new("/proc")).map_err(|error| anyhow!(error))?;
+    let all = processes::list(Path::new("/proc")).map_err(|error| anyhow!(error))?;
     Ok(all.iter().filter(|one| ours(one)).filter_map(|one| Pid::from_raw(one.pid)).collect())
 }

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     fn at(text: &str) -> Timestamp {
-        Timestamp::parse(text).unwrap()
+        Timestamp::from_rfc3339(text).unwrap()
     }
 
     fn nightly(time_zone: &str) -> Schedule {

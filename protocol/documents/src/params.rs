@@ -6,6 +6,24 @@
 use crate::{Param, ParamKind};
 use regex_lite::Regex;
 
+/// Why a value does not fit its parameter.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ParamError {
+    #[error("must be printable text of up to {VALUE_BYTES_MAX} bytes")]
+    NotPrintable,
+    #[error("must be a whole number")]
+    NoNumber,
+    #[error("must be true or false")]
+    NoBoolean,
+    #[error("must be one of {}", .0.join(", "))]
+    NotListed(Vec<String>),
+    #[error("must match {0}")]
+    NoMatch(String),
+    #[error("cannot be checked, because its pattern is invalid: {0}")]
+    InvalidPattern(String),
+}
+
 pub const VALUE_BYTES_MAX: usize = 1_000;
 
 /// Compiles a pattern that has to match a whole value.
@@ -20,30 +38,35 @@ pub fn pattern(text: &str) -> Result<Regex, String> {
 }
 
 /// Checks whether a value is valid for its parameter.
-pub fn fits(param: &Param, value: &str) -> Result<(), String> {
+pub fn check_value(param: &Param, value: &str) -> Result<(), ParamError> {
     if value.len() > VALUE_BYTES_MAX || value.chars().any(char::is_control) {
-        return Err(format!("must be printable text of up to {VALUE_BYTES_MAX} bytes"));
+        return Err(ParamError::NotPrintable);
     }
     match &param.kind {
         ParamKind::Text => {}
         ParamKind::Number if value.parse::<i64>().is_err() => {
-            return Err("must be a whole number".to_owned());
+            return Err(ParamError::NoNumber);
         }
         ParamKind::Boolean if !matches!(value, "true" | "false") => {
-            return Err("must be true or false".to_owned());
+            return Err(ParamError::NoBoolean);
         }
         ParamKind::OneOf(words) if !words.iter().any(|word| word == value) => {
-            return Err(format!("must be one of {}", words.join(", ")));
+            return Err(ParamError::NotListed(words.clone()));
         }
         ParamKind::Number | ParamKind::Boolean | ParamKind::OneOf(_) => {}
     }
     match param.pattern.as_deref().map(pattern) {
         Some(Ok(pattern)) if !pattern.is_match(value) => {
-            Err(format!("must match {}", param.pattern.as_deref().unwrap_or_default()))
+            Err(ParamError::NoMatch(param.pattern.clone().unwrap_or_default()))
         }
-        Some(Err(why)) => Err(format!("cannot be checked, because its pattern is invalid: {why}")),
+        Some(Err(why)) => Err(ParamError::InvalidPattern(why)),
         Some(Ok(_)) | None => Ok(()),
     }
+}
+
+#[deprecated = "use `check_value`, whose error is an enum"]
+pub fn fits(param: &Param, value: &str) -> Result<(), String> {
+    check_value(param, value).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -64,14 +87,17 @@ mod tests {
     #[test]
     fn value_must_match_the_type_and_pattern_of_its_parameter() {
         let number = param(ParamKind::Number, None);
-        assert!(fits(&number, "-5").is_ok());
-        assert!(fits(&number, "5; reboot").is_err());
+        assert!(check_value(&number, "-5").is_ok());
+        assert!(check_value(&number, "5; reboot").is_err());
         let text = param(ParamKind::Text, Some("[a-z]+"));
-        assert!(fits(&text, "disk").is_ok());
-        assert!(fits(&text, "disk; reboot").is_err(), "a pattern must match the whole value");
-        assert!(fits(&param(ParamKind::Text, None), "two\nlines").is_err());
+        assert!(check_value(&text, "disk").is_ok());
+        assert!(
+            check_value(&text, "disk; reboot").is_err(),
+            "a pattern must match the whole value"
+        );
+        assert!(check_value(&param(ParamKind::Text, None), "two\nlines").is_err());
         let words = param(ParamKind::OneOf(vec!["a".to_owned()]), None);
-        assert!(fits(&words, "b").is_err());
-        assert!(fits(&param(ParamKind::Boolean, None), "yes").is_err());
+        assert!(check_value(&words, "b").is_err());
+        assert!(check_value(&param(ParamKind::Boolean, None), "yes").is_err());
     }
 }

@@ -11,6 +11,16 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+/// Why a text is no pattern.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum PatternError {
+    #[error("it has {0} bytes; at most {PATTERN_BYTES_MAX} fit")]
+    TooLong(usize),
+    #[error("{0}")]
+    Invalid(String),
+}
+
 pub const PATTERN_BYTES_MAX: usize = 512;
 
 /// Maximum size of a compiled pattern, in bytes. `[a-z]{1000}{1000}` would be far larger.
@@ -27,14 +37,20 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn compile(text: &str) -> Result<Self, PatternError> {
         if text.len() > PATTERN_BYTES_MAX {
-            return Err(format!("it has {} bytes; at most {PATTERN_BYTES_MAX} fit", text.len()));
+            return Err(PatternError::TooLong(text.len()));
         }
-        let compiled = compile(text, COMPILED_BYTES_MAX).map_err(|error| error.to_string())?;
+        let compiled = compile(text, COMPILED_BYTES_MAX)
+            .map_err(|error| PatternError::Invalid(error.to_string()))?;
         let holder = OnceLock::new();
         holder.get_or_init(|| Some(Arc::new(compiled)));
         Ok(Self { text: text.to_owned(), compiled: holder })
+    }
+
+    #[deprecated = "use `compile`, whose error is an enum"]
+    pub fn parse(text: &str) -> Result<Self, String> {
+        Self::compile(text).map_err(|error| error.to_string())
     }
 
     pub fn as_str(&self) -> &str {
@@ -112,7 +128,7 @@ mod tests {
 
     #[test]
     fn pattern_matches_anywhere_unless_anchored() {
-        let fits = |pattern: &str, text: &str| Pattern::parse(pattern).unwrap().fits(text);
+        let fits = |pattern: &str, text: &str| Pattern::compile(pattern).unwrap().fits(text);
         assert!(fits("b-[0-9]", "db-12"));
         assert!(!fits("^b-[0-9]", "db-12"));
         assert!(fits("^db-[0-9]+$", "db-12") && !fits("^db-[0-9]+$", "db-12x"));
@@ -121,14 +137,14 @@ mod tests {
     #[test]
     fn invalid_or_oversized_pattern_is_rejected() {
         for text in ["(", "a{2,1}", "[z-a]", "(?<=x)y", "[a-z]{1000}{1000}", &"a".repeat(600)] {
-            assert!(Pattern::parse(text).is_err(), "{text}");
+            assert!(Pattern::compile(text).is_err(), "{text}");
         }
-        assert!(Pattern::parse(&"(".repeat(400)).is_err());
+        assert!(Pattern::compile(&"(".repeat(400)).is_err());
     }
 
     #[test]
     fn pattern_is_encoded_as_text_and_an_invalid_one_matches_nothing() {
-        let pattern = Pattern::parse("^a+$").unwrap();
+        let pattern = Pattern::compile("^a+$").unwrap();
         let travelled: Pattern = codec::decode(&codec::encode(&pattern)).unwrap();
         assert!(travelled == pattern && travelled.fits("aaa") && !travelled.fits("ab"));
         let broken: Pattern = codec::decode(&codec::encode(&"(".to_owned())).unwrap();

@@ -107,7 +107,7 @@ mod tests {
     }
 
     fn matches(pattern: &str) -> Condition {
-        Condition::Matches(Pattern::parse(pattern).unwrap())
+        Condition::Matches(Pattern::compile(pattern).unwrap())
     }
 
     fn role(condition: Condition) -> Selector {

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     fn change(name: &str, kind: ChangeKind) -> Change {
-        Change { key: DocumentKey::parse(&format!("check/{name}")).unwrap(), kind }
+        Change { key: DocumentKey::from_text(&format!("check/{name}")).unwrap(), kind }
     }
 
     #[test]

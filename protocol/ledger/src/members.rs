@@ -150,7 +150,7 @@ impl Roster {
         info: &PeerInfo,
     ) -> Outcome {
         let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
-        record_limits::check_host(info).map_err(not_allowed)?;
+        record_limits::check_host(info).map_err(|error| not_allowed(error.to_string()))?;
         let old_name = self.member(info.id).map(|member| &member.info().name);
         let is_described = |name: &Name| documents.host(name).is_some();
         if old_name != Some(&info.name)

@@ -23,6 +23,16 @@ use protocol_types::{
 };
 use std::fmt;
 
+/// Why a record must not be stored.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum LimitError {
+    #[error("{what} has {found} {unit}, but at most {most} are allowed")]
+    TooLarge { what: String, found: usize, unit: &'static str, most: usize },
+    #[error("{0}")]
+    Invalid(String),
+}
+
 /// The maximum length of the version that a host reports.
 pub const VERSION_BYTES_MAX: usize = 64;
 
@@ -44,10 +54,12 @@ pub const SIGNATURES_MAX: usize = 64;
 ///
 /// # Errors
 /// Which field is too large, its size, and the maximum.
-pub fn check_size(record: &Record) -> Result<(), String> {
+pub fn check_limits(record: &Record) -> Result<(), LimitError> {
     match record {
         Record::PeerStarted { peer } | Record::PeerReplaced { peer, .. } => check_host(peer),
-        Record::HostPaused { pause, .. } => pause.validate().map_err(|why| why.to_string()),
+        Record::HostPaused { pause, .. } => {
+            pause.validate().map_err(|why| LimitError::Invalid(why.to_string()))
+        }
         Record::PeerJoined { peer, vote, .. } => {
             limit("the signature", vote.as_ref().map_or(0, Vec::len), "bytes", 64)?;
             check_host(peer)
@@ -67,7 +79,9 @@ pub fn check_size(record: &Record) -> Result<(), String> {
         }
         Record::JobEventsReceived { words, .. } => {
             limit("the batch", words.len(), "job events", jobs::WORDS_MAX)?;
-            words.iter().try_for_each(|word| word.check_size().map_err(|error| error.to_string()))
+            words.iter().try_for_each(|word| {
+                word.check_size().map_err(|error| LimitError::Invalid(error.to_string()))
+            })
         }
         Record::DocumentsApplied { bundle } => check_documents(bundle),
         Record::TrustChanged { trust } => {
@@ -81,9 +95,9 @@ pub fn check_size(record: &Record) -> Result<(), String> {
                 "bytes",
                 BUNDLE_BYTES_MAX,
             )?;
-            check_size(&Record::TrustChanged { trust: trust.clone() })
+            check_limits(&Record::TrustChanged { trust: trust.clone() })
         }
-        Record::Proposed { proposal } => check_size(&match (**proposal).clone() {
+        Record::Proposed { proposal } => check_limits(&match (**proposal).clone() {
             Proposal::Documents(bundle) => Record::DocumentsApplied { bundle },
             Proposal::Order(order) => Record::Ordered { order },
             Proposal::Trust(trust) => Record::TrustChanged { trust },
@@ -95,7 +109,7 @@ pub fn check_size(record: &Record) -> Result<(), String> {
         Record::BudgetReturned { journal, .. } => journal.as_deref().map_or(Ok(()), check_journal),
         Record::SilenceCreated { silence, client, .. } => {
             limit("the name of the client", client.len(), "bytes", CLIENT_BYTES_MAX)?;
-            silence.validate()
+            silence.check().map_err(|error| LimitError::Invalid(error.to_string()))
         }
         Record::SilenceExpired { client, .. } => {
             limit("the name of the client", client.len(), "bytes", CLIENT_BYTES_MAX)
@@ -130,8 +144,13 @@ pub fn check_size(record: &Record) -> Result<(), String> {
     }
 }
 
+#[deprecated = "use `check_limits`, whose error is an enum"]
+pub fn check_size(record: &Record) -> Result<(), String> {
+    check_limits(record).map_err(|error| error.to_string())
+}
+
 /// Checks what a host reports about itself. Its name is limited by its type.
-pub(super) fn check_host(host: &PeerInfo) -> Result<(), String> {
+pub(super) fn check_host(host: &PeerInfo) -> Result<(), LimitError> {
     limit("the host", host.labels.len(), "labels", LABELS_MAX)?;
     for (key, value) in &host.labels {
         limit("the key of a label", key.len(), "bytes", LABEL_BYTES_MAX)?;
@@ -141,7 +160,7 @@ pub(super) fn check_host(host: &PeerInfo) -> Result<(), String> {
     limit("the version", host.version.len(), "bytes", VERSION_BYTES_MAX)
 }
 
-pub(super) fn check_journal(journal: &Journal) -> Result<(), String> {
+pub(super) fn check_journal(journal: &Journal) -> Result<(), LimitError> {
     limit("the summary of the check", journal.summary.len(), "bytes", SUMMARY_BYTES_MAX)?;
     let copies = journal.evidence.as_ref().map_or(0, |evidence| evidence.keepers.len());
     limit("the evidence", copies, "copies", CANDIDATES_MAX)?;
@@ -151,7 +170,7 @@ pub(super) fn check_journal(journal: &Journal) -> Result<(), String> {
     })
 }
 
-fn check_alert(event: &AlertEvent) -> Result<(), String> {
+fn check_alert(event: &AlertEvent) -> Result<(), LimitError> {
     let AlertEvent::Fires(fired) = event else { return Ok(()) };
     limit("an alert", fired.labels.len(), "labels", alert::LABELS_MAX)?;
     let bytes: usize = fired.labels.iter().map(|(key, value)| key.len() + value.len()).sum();
@@ -159,7 +178,7 @@ fn check_alert(event: &AlertEvent) -> Result<(), String> {
     limit("the summary of an alert", fired.summary.len(), "bytes", alert::SUMMARY_BYTES_MAX)
 }
 
-fn check_documents(signed: &SignedBundle) -> Result<(), String> {
+fn check_documents(signed: &SignedBundle) -> Result<(), LimitError> {
     let sources = signed.bundle.sources.iter();
     let bytes: usize = sources.map(|source| source.file.len() + source.text.len()).sum();
     limit("the set of documents", bytes, "bytes", BUNDLE_BYTES_MAX)?;
@@ -174,9 +193,14 @@ fn check_documents(signed: &SignedBundle) -> Result<(), String> {
     limit("the set of documents", signed.signatures.len(), "signatures", SIGNATURES_MAX)
 }
 
-fn limit(what: impl fmt::Display, found: usize, unit: &str, most: usize) -> Result<(), String> {
+fn limit(
+    what: impl fmt::Display,
+    found: usize,
+    unit: &'static str,
+    most: usize,
+) -> Result<(), LimitError> {
     if found > most {
-        return Err(format!("{what} has {found} {unit}, but at most {most} are allowed"));
+        return Err(LimitError::TooLarge { what: what.to_string(), found, unit, most });
     }
     Ok(())
 }
@@ -185,7 +209,7 @@ fn limit(what: impl fmt::Display, found: usize, unit: &str, most: usize) -> Resu
 ///
 /// `from` is the peer that the connection's key identifies. A peer may only report facts about
 /// itself. Documents and orders carry the signature of their operator. Only the leader itself makes
-/// decisions. No field may be larger than [`check_size`] allows.
+/// decisions. No field may be larger than [`check_limits`] allows.
 pub fn may_forward(from: PeerId, entry: &Entry) -> Result<(), Refusal> {
     let refused = |why: &str| Err(Refusal::NotAllowed { by: from, why: why.to_owned() });
     if entry.by != from {
@@ -198,7 +222,7 @@ pub fn may_forward(from: PeerId, entry: &Entry) -> Result<(), Refusal> {
         Author::Founder => return refused("a mesh can be founded only once"),
         Author::Leader => return refused("only the leader decides"),
     }
-    check_size(&entry.record).or_else(|why| refused(&why))
+    check_limits(&entry.record).or_else(|why| refused(&why.to_string()))
 }
 
 /// The maximum output that is stored per attempt.

@@ -1,6 +1,6 @@
 //! Silences in the sense of Alertmanager: a period, and conditions for labels.
 
-use protocol_documents::Pattern;
+use protocol_documents::{Pattern, regex::PatternError};
 use protocol_types::{
     codec,
     id::{Labels, Name},
@@ -8,6 +8,26 @@ use protocol_types::{
 };
 use serde::{Deserialize, Serialize};
 use std::fmt;
+
+/// Why no mesh accepts a silence.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SilenceError {
+    #[error("the silence has more than {SILENCE_BYTES_MAX} bytes: shorten it")]
+    TooLarge,
+    #[error("a silence can have at most {PATTERNS_MAX} regular expressions")]
+    TooManyPatterns,
+    #[error("a regular expression is too complex: use fewer repetitions")]
+    TooComplex,
+    #[error("at least one matcher must require a label, such as host=web-1")]
+    MatchesAll,
+    #[error("a silence needs an author and a comment")]
+    Anonymous,
+    #[error("a matcher needs the name of a label")]
+    NoLabel,
+    #[error("the regular expression for {label:.64} is invalid: {source}")]
+    Pattern { label: String, source: PatternError },
+}
 
 const SILENCE_BYTES_MAX: usize = 2 << 10;
 
@@ -72,21 +92,26 @@ impl AlertSilence {
 
     /// # Errors
     /// Why no mesh accepts this silence.
-    pub fn validate(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), SilenceError> {
         let patterns = self.matchers.iter().filter_map(Matcher::pattern);
         if codec::encode(self).len() > SILENCE_BYTES_MAX {
-            Err(format!("the silence has more than {SILENCE_BYTES_MAX} bytes: shorten it"))
+            Err(SilenceError::TooLarge)
         } else if patterns.clone().count() > PATTERNS_MAX {
-            Err(format!("a silence can have at most {PATTERNS_MAX} regular expressions"))
+            Err(SilenceError::TooManyPatterns)
         } else if !patterns.clone().all(|pattern| pattern.compiles_within(COMPILED_BYTES_MAX)) {
-            Err("a regular expression is too complex: use fewer repetitions".to_owned())
+            Err(SilenceError::TooComplex)
         } else if self.matchers.iter().all(|matcher| matcher.matches(&Labels::new())) {
-            Err("at least one matcher must require a label, such as host=web-1".to_owned())
+            Err(SilenceError::MatchesAll)
         } else if self.created_by.trim().is_empty() || self.comment.trim().is_empty() {
-            Err("a silence needs an author and a comment".to_owned())
+            Err(SilenceError::Anonymous)
         } else {
             Ok(())
         }
+    }
+
+    #[deprecated = "use `check`, whose error is an enum"]
+    pub fn validate(&self) -> Result<(), String> {
+        self.check().map_err(|error| error.to_string())
     }
 }
 
@@ -95,21 +120,32 @@ impl Matcher {
     ///
     /// # Errors
     /// What is wrong with the name or the regular expression.
-    pub fn new(name: &str, value: &str, is_regex: bool, is_equal: bool) -> Result<Self, String> {
+    pub fn try_new(
+        name: &str,
+        value: &str,
+        is_regex: bool,
+        is_equal: bool,
+    ) -> Result<Self, SilenceError> {
         if name.is_empty() {
-            return Err("a matcher needs the name of a label".to_owned());
+            return Err(SilenceError::NoLabel);
         }
         let value = if is_regex {
             // The first test refuses `a)|(b`, which would escape the anchors.
             let pattern =
-                Pattern::parse(value).and_then(|_| Pattern::parse(&format!("^(?:{value})$")));
-            MatcherValue::Anchored(pattern.map_err(|why| {
-                format!("the regular expression for {name:.64} is invalid: {why}")
-            })?)
+                Pattern::compile(value).and_then(|_| Pattern::compile(&format!("^(?:{value})$")));
+            MatcherValue::Anchored(
+                pattern
+                    .map_err(|source| SilenceError::Pattern { label: name.to_owned(), source })?,
+            )
         } else {
             MatcherValue::Exact(value.to_owned())
         };
         Ok(Self { name: name.to_owned(), is_equal, value })
+    }
+
+    #[deprecated = "use `try_new`, whose error is an enum"]
+    pub fn new(name: &str, value: &str, is_regex: bool, is_equal: bool) -> Result<Self, String> {
+        Self::try_new(name, value, is_regex, is_equal).map_err(|error| error.to_string())
     }
 
     /// A missing label counts as an empty one.

@@ -33,8 +33,13 @@ pub(crate) fn created(id: &str, matchers: &str, ends_at: u64) -> Record {
     let matchers = matchers.split_whitespace().map(|text| {
         let (label, value) = text.split_once('=').expect("an operator");
         let (is_regex, is_equal) = (value.starts_with('~'), !label.ends_with('!'));
-        Matcher::new(label.trim_end_matches('!'), value.trim_start_matches('~'), is_regex, is_equal)
-            .expect("a matcher")
+        Matcher::try_new(
+            label.trim_end_matches('!'),
+            value.trim_start_matches('~'),
+            is_regex,
+            is_equal,
+        )
+        .expect("a matcher")
     });
     let silence = AlertSilence {
         id: name(id),

@@ -11,7 +11,7 @@ use protocol::{
         jobs,
         record_limits::{
             BOOT_ID_BYTES_MAX, ORDER_BYTES_MAX, OUTPUT_BYTES_MAX, SIGNATURES_MAX,
-            VERSION_BYTES_MAX, check_size, may_forward,
+            VERSION_BYTES_MAX, check_limits, may_forward,
         },
     },
     record::{
@@ -313,14 +313,16 @@ fn oversized_fields_are_rejected_with_the_field_name() {
 fn job_name_length_and_joining_host_labels_are_limited() {
     let named = |size| {
         let words = vec![JobEvent::Checkout { job: JobRef::Name(text(size)) }];
-        check_size(&Record::JobEventsReceived { words, nonce: None })
+        check_limits(&Record::JobEventsReceived { words, nonce: None })
+            .map_err(|error| error.to_string())
     };
     assert_eq!(named(NAME_BYTES_MAX), Ok(()));
     let why = named(NAME_BYTES_MAX + 1).expect_err("too long");
     assert!(why.contains("1 to 256 bytes"), "{why}");
     let joined = |count| {
         let peer = PeerInfo { labels: labels(count), ..info(2) };
-        check_size(&Record::PeerJoined { token: TokenId(1), peer, vote: None })
+        check_limits(&Record::PeerJoined { token: TokenId(1), peer, vote: None })
+            .map_err(|error| error.to_string())
     };
     assert_eq!(joined(LABELS_MAX), Ok(()));
     assert!(joined(LABELS_MAX + 1).is_err());

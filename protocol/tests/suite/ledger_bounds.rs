@@ -159,7 +159,8 @@ fn recurring_maintenance_prevents_repairs_until_it_ends() {
     let rest = "[[maintenance]]\nname = \"night\"\ncron = \"30 2 * * *\"\nlasts = \"1h\"\n\
                 where = { role = \"web\" }\nreason = \"backups\"";
     let mut mesh = mesh(3, "", rest);
-    let night = protocol::types::time::Timestamp::parse("2026-01-10T02:45:00Z").expect("a moment");
+    let night =
+        protocol::types::time::Timestamp::from_rfc3339("2026-01-10T02:45:00Z").expect("a moment");
     mesh.now = night.millis();
     let incident = mesh.open(2);
     let refusal = mesh.assign_refused(incident, 2);

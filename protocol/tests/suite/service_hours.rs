@@ -46,7 +46,7 @@ fn deadline(driver: &Driver) -> String {
 
 #[test]
 fn calendar_knows_weekends_holidays_nights_and_summer_time() {
-    let at = |text: &str| Timestamp::parse(&format!("2026-{text}:00Z")).expect("a time");
+    let at = |text: &str| Timestamp::from_rfc3339(&format!("2026-{text}:00Z")).expect("a time");
     for (times, now, opens) in [
         ("Mon..Fri 08:00-18:00", "01-09T06:59", Some("01-09T07:00")),
         ("Mon..Fri 08:00-18:00", "01-09T07:00", None),

@@ -4,6 +4,16 @@ use crate::{id::Name, word_enum};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// Why a text names no document.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum DocumentKeyError {
+    #[error("{0}")]
+    Name(String),
+    #[error("write KIND/NAME, with a KIND of {}", DocumentKind::ALL.map(DocumentKind::as_str).join(", "))]
+    Kind,
+}
+
 word_enum! {
     pub enum DocumentKind {
         Check = "check",
@@ -55,17 +65,19 @@ impl DocumentKey {
     ///
     /// # Errors
     /// What to write instead.
-    pub fn parse(text: &str) -> Result<Self, String> {
+    pub fn from_text(text: &str) -> Result<Self, DocumentKeyError> {
         let (kind, name) = text.split_once('/').unwrap_or((text, text));
         let kind = DocumentKind::ALL.into_iter().find(|known| known.as_str() == kind);
-        let name = Name::parse(name).map_err(|error| error.to_string())?;
+        let name = Name::parse(name).map_err(|error| DocumentKeyError::Name(error.to_string()))?;
         match kind.filter(|kind| kind.is_single() || text.contains('/')) {
             Some(kind) => Ok(Self { kind, name }),
-            None => {
-                let kinds = DocumentKind::ALL.map(DocumentKind::as_str).join(", ");
-                Err(format!("write KIND/NAME, with a KIND of {kinds}"))
-            }
+            None => Err(DocumentKeyError::Kind),
         }
+    }
+
+    #[deprecated = "use `from_text`, whose error is an enum"]
+    pub fn parse(text: &str) -> Result<Self, String> {
+        Self::from_text(text).map_err(|error| error.to_string())
     }
 }
 

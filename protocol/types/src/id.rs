@@ -34,9 +34,9 @@ macro_rules! impl_text {
 /// Writes a type as text for people, and as a number of at most `$max` in the log.
 macro_rules! impl_number {
     ($type:ident, $max:expr) => {
-        impl_number!($type, $max, std::convert::identity);
+        impl_number!($type, $max, std::convert::identity, parse);
     };
-    ($type:ident, $max:expr, $after_reading:path) => {
+    ($type:ident, $max:expr, $after_reading:path, $parse:ident) => {
         impl serde::Serialize for $type {
             fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
                 if to.is_human_readable() { to.collect_str(self) } else { to.serialize_u64(self.0) }
@@ -47,7 +47,7 @@ macro_rules! impl_number {
             fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
                 if from.is_human_readable() {
                     let text = <String as serde::Deserialize>::deserialize(from)?;
-                    return Self::parse(&text).map_err(serde::de::Error::custom);
+                    return Self::$parse(&text).map_err(serde::de::Error::custom);
                 }
                 let number = <u64 as serde::Deserialize>::deserialize(from)?;
                 if (0..=$max).contains(&number) {

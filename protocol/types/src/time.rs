@@ -5,6 +5,16 @@
 use crate::id::impl_number;
 use std::{cell::Cell, fmt, time::Duration};
 
+/// Why a text is no timestamp.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum TimestampError {
+    #[error("{0}")]
+    Malformed(String),
+    #[error("{0} lies before 1970")]
+    TooEarly(String),
+}
+
 /// Milliseconds since 1970-01-01 UTC. Written in RFC 3339 format.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(u64);
@@ -37,13 +47,19 @@ impl Timestamp {
     }
 
     /// Parses a timestamp in RFC 3339 format.
-    pub fn parse(text: &str) -> Result<Self, String> {
-        let moment: jiff::Timestamp =
-            text.parse().map_err(|error: jiff::Error| error.to_string())?;
+    pub fn from_rfc3339(text: &str) -> Result<Self, TimestampError> {
+        let moment: jiff::Timestamp = text
+            .parse()
+            .map_err(|error: jiff::Error| TimestampError::Malformed(error.to_string()))?;
         match u64::try_from(moment.as_millisecond()) {
             Ok(millis) => Ok(Self(millis)),
-            Err(_negative) => Err(format!("{text} lies before 1970")),
+            Err(_negative) => Err(TimestampError::TooEarly(text.to_owned())),
         }
+    }
+
+    #[deprecated = "use `from_rfc3339`, whose error is an enum"]
+    pub fn parse(text: &str) -> Result<Self, String> {
+        Self::from_rfc3339(text).map_err(|error| error.to_string())
     }
 }
 
@@ -58,7 +74,7 @@ impl fmt::Display for Timestamp {
     }
 }
 
-impl_number!(Timestamp, u64::MAX, as_read);
+impl_number!(Timestamp, u64::MAX, as_read, from_rfc3339);
 
 thread_local! {
     /// Only set during [`read_moved_back`].
@@ -164,7 +180,7 @@ mod tests {
     #[test]
     fn timestamp_round_trips_as_rfc_3339() {
         let moment = Timestamp::from_millis(1_795_226_400_000);
-        assert_eq!(Timestamp::parse(&moment.to_string()), Ok(moment));
+        assert_eq!(Timestamp::from_rfc3339(&moment.to_string()), Ok(moment));
         assert!(moment.to_string().ends_with("00.000Z"), "{moment}");
     }
 }

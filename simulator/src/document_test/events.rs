@@ -260,7 +260,7 @@ fn retold(world: &World<'_>, message: &str) -> String {
     let word = |word: &str| {
         let core = word.trim_end_matches([',', ';', ':', '.', ')']);
         let rest = &word[core.len()..];
-        if let Ok(at) = Timestamp::parse(core) {
+        if let Ok(at) = Timestamp::from_rfc3339(core) {
             return format!("{}{rest}", clock(since_beginning(at)));
         }
         match PeerId::parse(core) {

@@ -192,7 +192,7 @@ fn missed(mesh: &Mesh, ended: Timestamp) -> Result<Vec<(bool, u128)>> {
                 continue;
             }
             let number: u64 = row["name"].as_str()?.strip_prefix("bench/j")?.parse().ok()?;
-            let moment = |key: &str| Timestamp::parse(row[key].as_str()?).ok();
+            let moment = |key: &str| Timestamp::from_rfc3339(row[key].as_str()?).ok();
             let stray = number.is_multiple_of(STRAY);
             if !stray && moment("since").is_some_and(|since| since >= ended) {
                 continue;

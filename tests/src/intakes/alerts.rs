@@ -70,7 +70,7 @@ pub(super) fn mapped(bytes: &[u8]) -> bool {
         return false;
     };
     let Ok(mut mapping) = toml::from_str::<Mapping>(mapping) else { return false };
-    if let Err(why) = mapping.check() {
+    if let Err(why) = mapping.validate() {
         says_why(&why);
         return false;
     }

@@ -58,7 +58,7 @@ pub(super) fn schedule(bytes: &[u8]) -> bool {
     let mut lines = text.splitn(3, '\n');
     let expression = lines.next().unwrap_or_default().to_owned();
     let time_zone = lines.next().unwrap_or("UTC").to_owned();
-    let from = lines.next().and_then(|moment| Timestamp::parse(moment).ok());
+    let from = lines.next().and_then(|moment| Timestamp::from_rfc3339(moment).ok());
     let from = from.unwrap_or(Timestamp::from_millis(1_767_226_200_000));
     let cron = Schedule::Cron { expression: expression.clone(), time_zone: time_zone.clone() };
     let calendar = Schedule::Calendar { expression, time_zone };
@@ -83,9 +83,9 @@ pub(super) fn schedule(bytes: &[u8]) -> bool {
 /// Times and durations. They must survive formatting and parsing.
 pub(super) fn times(bytes: &[u8]) -> bool {
     let Some(text) = text(bytes) else { return false };
-    let moment = Timestamp::parse(text);
+    let moment = Timestamp::from_rfc3339(text);
     match &moment {
-        Ok(at) => assert_eq!(Timestamp::parse(&at.to_string()), Ok(*at)),
+        Ok(at) => assert_eq!(Timestamp::from_rfc3339(&at.to_string()), Ok(*at)),
         Err(why) => says_why(why),
     }
     let span = parse_span(text);

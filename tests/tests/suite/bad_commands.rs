@@ -156,7 +156,7 @@ fn tokens_let_in_whom_they_are_for_and_nobody_else(mesh: &Mesh) -> Result<()> {
     let brief = token(&mesh[0], &["--ttl", "1s"])?;
     let now = || {
         let answer = mesh[0].control(b"\"mesh\"").ok()?.ok()?;
-        Timestamp::parse(answer["now"].as_str()?).ok()
+        Timestamp::from_rfc3339(answer["now"].as_str()?).ok()
     };
     let made = until("the agent tells the log's time", now)?;
     until("the token has expired", || (now()?.since(made) > TTL).then_some(()))?;

@@ -130,7 +130,7 @@ impl Books {
 }
 
 fn time(text: &str) -> Result<Timestamp> {
-    Timestamp::parse(text).map_err(anyhow::Error::msg)
+    Timestamp::from_rfc3339(text).map_err(anyhow::Error::msg)
 }
 
 fn the_control_socket_takes_only_what_is_signed(mesh: &Mesh, books: &Books) -> Result<()> {

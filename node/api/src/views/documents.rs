@@ -213,7 +213,7 @@ mod tests {
     };
 
     fn key(text: &str) -> DocumentKey {
-        DocumentKey::parse(text).unwrap()
+        DocumentKey::from_text(text).unwrap()
     }
 
     #[test]

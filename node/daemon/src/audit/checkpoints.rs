@@ -1,12 +1,13 @@
 //! Signs checkpoints as a voter, and compares the checkpoints of all voters with this host's log.
 
-use crate::context::Daemon;
+use crate::{audit::recorder::Recorder, clock::Clock, shared_agent::SharedAgent};
 use node_api::{
     Failure,
     peer_messages::{PeerRequest, PeerResponse},
     views::audit::VoterView,
 };
-use node_net::StreamKind;
+use node_net::{Book, Net, StreamKind, identity::PeerKey};
+use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
     audit::checkpoint::Checkpoint,
     codec,
@@ -15,7 +16,9 @@ use protocol::{
         id::PeerId,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
 
 /// How long a voter waits for entries that the caller already has.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
@@ -25,67 +28,81 @@ const NEWEST: u64 = u64::MAX;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
+/// Writes, compares and reads the audit log of this host.
+pub(crate) struct AuditLog {
+    pub(crate) agent: SharedAgent,
+    pub(crate) clock: Clock,
+    pub(crate) stop: CancellationToken,
+    pub(crate) me: PeerId,
+    pub(crate) net: Net,
+    pub(crate) trust: Arc<PinnedTrust>,
+    pub(crate) book: Arc<Book>,
+    pub(crate) applied: watch::Sender<u64>,
+    pub(crate) key: PeerKey,
+    pub(crate) audit: Arc<Recorder>,
+}
+
 /// Signs the chain as it was when the Raft log had this index.
-pub(crate) async fn sign(daemon: &Daemon, index: u64) -> Checkpoint {
+pub(crate) async fn sign(log: &AuditLog, index: u64) -> Checkpoint {
     if index != NEWEST {
-        catch_up(daemon, index).await;
+        catch_up(log, index).await;
     }
-    let head = daemon.agent().ledger().changes().head_at(index);
-    let bytes = Checkpoint::signed_bytes(&daemon.trust.chain().mesh_id(), head);
-    Checkpoint { head, signature: Hex(daemon.key.sign(&bytes)) }
+    let head = log.agent.lock().ledger().changes().head_at(index);
+    let bytes = Checkpoint::signed_bytes(&log.trust.chain().mesh_id(), head);
+    Checkpoint { head, signature: Hex(log.key.sign(&bytes)) }
 }
 
 /// Waits a moment until the log is applied up to this index. The caller then uses what is there.
-async fn catch_up(daemon: &Daemon, index: u64) {
-    let mut applied = daemon.applied.subscribe();
-    if daemon.agent().ledger().position().index < index {
+async fn catch_up(log: &AuditLog, index: u64) {
+    let mut applied = log.applied.subscribe();
+    if log.agent.lock().ledger().position().index < index {
         drop(tokio::time::timeout(CATCH_UP_WITHIN, applied.wait_for(|at| *at >= index)).await);
     }
 }
 
 /// How many entries each voter has, by its key. Gives this host a moment to receive them. The voter
 /// that this host follows could withhold the end of the log.
-pub(super) async fn lengths(daemon: &Daemon) -> BTreeMap<[u8; 32], u64> {
-    let asking = daemon.trust.chain().voters().into_iter().map(|(voter, key)| async move {
-        let head = fetch(daemon, voter, NEWEST).await?.head;
-        catch_up(daemon, head.index).await;
+pub(super) async fn lengths(log: &AuditLog) -> BTreeMap<[u8; 32], u64> {
+    let asking = log.trust.chain().voters().into_iter().map(|(voter, key)| async move {
+        let head = fetch(log, voter, NEWEST).await?.head;
+        catch_up(log, head.index).await;
         Some((key, head.number))
     });
     futures::future::join_all(asking).await.into_iter().flatten().collect()
 }
 
 pub(super) async fn ask(
-    daemon: &Daemon,
+    log: &AuditLog,
     peer: PeerId,
     request: &PeerRequest,
 ) -> Result<PeerResponse, String> {
     let request = codec::encode(request);
-    let answer = daemon.net().request(peer, StreamKind::Forward, &request, ANSWER_WITHIN).await;
+    let answer = log.net.request(peer, StreamKind::Forward, &request, ANSWER_WITHIN).await;
     codec::decode(&answer.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 
-async fn fetch(daemon: &Daemon, voter: PeerId, index: u64) -> Option<Checkpoint> {
-    if voter == daemon.me {
-        return Some(sign(daemon, index).await);
+async fn fetch(log: &AuditLog, voter: PeerId, index: u64) -> Option<Checkpoint> {
+    if voter == log.me {
+        return Some(sign(log, index).await);
     }
-    let answer = ask(daemon, voter, &PeerRequest::AuditCheckpoint { index }).await;
+    let answer = ask(log, voter, &PeerRequest::AuditCheckpoint { index }).await;
     if let Ok(PeerResponse::AuditCheckpoint(checkpoint)) = answer { Some(checkpoint) } else { None }
 }
 
 /// Asks all voters, and saves their checkpoints. A voter that doesn't answer keeps its last one.
-pub(super) async fn collect(daemon: &Daemon) -> Result<Vec<VoterView>, Failure> {
+pub(super) async fn collect(log: &AuditLog) -> Result<Vec<VoterView>, Failure> {
     // A forged ledger could name other voters, so the pinned trust document counts.
-    let trust = daemon.trust.chain();
+    let trust = log.trust.chain();
     let (changes, index) = {
-        let agent = daemon.agent();
+        let agent = log.agent.lock();
         (agent.ledger().changes().clone(), agent.ledger().position().index)
     };
     let asking = trust.voters().into_iter().map(|(voter, key)| async move {
-        let name = daemon.agent().ledger().roster().name(voter);
-        (voter, name, key, fetch(daemon, voter, index).await)
+        let name = log.agent.lock().ledger().roster().name(voter);
+        (voter, name, key, fetch(log, voter, index).await)
     });
     let answers = futures::future::join_all(asking).await;
-    let comparing = daemon.audit.with_archive(move |archive| {
+    let comparing = log.audit.with_archive(move |archive| {
         let (before, mut views) = (std::mem::take(&mut archive.state.checkpoints), Vec::new());
         for (voter, name, key, answer) in answers {
             let known = before.get(&voter).copied().into_iter().chain(answer);
@@ -111,11 +128,11 @@ pub(super) async fn collect(daemon: &Daemon) -> Result<Vec<VoterView>, Failure> 
 }
 
 /// Whether most voters now sign exactly this chain, regardless of what they signed earlier.
-pub(super) async fn is_confirmed(daemon: &Daemon, head: Head, index: u64) -> bool {
-    let trust = daemon.trust.chain();
+pub(super) async fn is_confirmed(log: &AuditLog, head: Head, index: u64) -> bool {
+    let trust = log.trust.chain();
     let mesh = trust.mesh_id();
     let asking = trust.voters().into_iter().map(|(voter, key)| async move {
-        let answer = fetch(daemon, voter, index).await;
+        let answer = fetch(log, voter, index).await;
         answer.is_some_and(|one| one.head == head && one.is_signed_by(&mesh, key))
     });
     let answers = futures::future::join_all(asking).await;

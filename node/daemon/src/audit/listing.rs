@@ -5,7 +5,7 @@ use super::{
     chain_file::Reader,
     checkpoints, repair, writer,
 };
-use crate::context::Daemon;
+use crate::audit::checkpoints::AuditLog;
 use futures::StreamExt;
 use node_api::{
     Answer, Failure,
@@ -24,18 +24,18 @@ use std::{collections::VecDeque, sync::Arc};
 /// How many hosts are asked at once.
 const ASKED_AT_ONCE: usize = 32;
 
-pub(crate) async fn list(daemon: &Daemon, filter: Filter) -> Answer {
+pub(crate) async fn list(log: &AuditLog, filter: Filter) -> Answer {
     // With a full disk, the older entries can still be shown.
-    let written = writer::write_actions(daemon).await.and(repair::fill_gap(daemon).await);
-    let problem = written.err().map(|failure| failure.message).or_else(|| daemon.audit.problem());
+    let written = writer::write_actions(log).await.and(repair::fill_gap(log).await);
+    let problem = written.err().map(|failure| failure.message).or_else(|| log.audit.problem());
     let mut warnings = Vec::from_iter(problem);
-    let (actions, matching, is_intact) = actions(daemon, filter.clone()).await?;
+    let (actions, matching, is_intact) = actions(log, filter.clone()).await?;
     if !is_intact {
         warnings.push("entries are changed or missing: run `hearten audit verify`".to_owned());
     }
     let mut rejections = None;
     if filter.operator.is_none() && filter.incident.is_none() {
-        rejections = Some(all_rejections(daemon, &filter, &mut warnings).await);
+        rejections = Some(all_rejections(log, &filter, &mut warnings).await);
     }
     Ok(json!(AuditView {
         schema: SCHEMA,
@@ -47,12 +47,12 @@ pub(crate) async fn list(daemon: &Daemon, filter: Filter) -> Answer {
 }
 
 /// The newest matching actions, the number of all matching ones, and whether the chain is intact.
-async fn actions(daemon: &Daemon, filter: Filter) -> Result<(Vec<ActionRow>, u64, bool), Failure> {
-    let opening = daemon.audit.with_archive(|archive| {
+async fn actions(log: &AuditLog, filter: Filter) -> Result<(Vec<ActionRow>, u64, bool), Failure> {
+    let opening = log.audit.with_archive(|archive| {
         Ok((Reader::open(&archive.folder.join(ACTIONS), 0)?, archive.state.actions))
     });
     let (mut reader, end) = opening.await?;
-    let reading = daemon.audit.blocking(move || {
+    let reading = log.audit.blocking(move || {
         let (mut newest, mut matching, mut head, mut is_intact) =
             (VecDeque::new(), 0, Head::default(), true);
         while let Some(line) = reader.line::<Change>()? {
@@ -72,11 +72,11 @@ async fn actions(daemon: &Daemon, filter: Filter) -> Result<(Vec<ActionRow>, u64
 }
 
 async fn all_rejections(
-    daemon: &Daemon,
+    log: &AuditLog,
     filter: &Filter,
     warnings: &mut Vec<String>,
 ) -> Vec<RejectionRow> {
-    let mut hosts = PeerRow::all(&daemon.agent());
+    let mut hosts = PeerRow::all(&log.agent.lock());
     hosts.retain(|host| filter.host.as_ref().is_none_or(|name| host.name == *name));
     if let Some(name) = filter.host.as_ref().filter(|_| hosts.is_empty()) {
         warnings.push(format!(
@@ -84,10 +84,10 @@ async fn all_rejections(
         ));
     }
     let asking = futures::stream::iter(hosts).map(|host| async move {
-        let answer = if host.id == daemon.me {
-            rejections(daemon, filter.clone()).await.map_err(|failure| failure.message)
+        let answer = if host.id == log.me {
+            rejections(log, filter.clone()).await.map_err(|failure| failure.message)
         } else if matches!(host.state, PeerState::Up | PeerState::Suspect) {
-            checkpoints::ask(daemon, host.id, &PeerRequest::AuditRejections(filter.clone())).await
+            checkpoints::ask(log, host.id, &PeerRequest::AuditRejections(filter.clone())).await
         } else {
             Err("its agent is not up".to_owned())
         };
@@ -115,10 +115,10 @@ async fn all_rejections(
 }
 
 /// The newest rejections of this host, including those that are not written yet.
-pub(crate) async fn rejections(daemon: &Daemon, filter: Filter) -> Result<PeerResponse, Failure> {
-    let _serving = daemon.audit.serving.lock().await;
-    let recorder = Arc::clone(&daemon.audit);
-    let reading = daemon.audit.with_archive(move |archive| {
+pub(crate) async fn rejections(log: &AuditLog, filter: Filter) -> Result<PeerResponse, Failure> {
+    let _serving = log.audit.serving.lock().await;
+    let recorder = Arc::clone(&log.audit);
+    let reading = log.audit.with_archive(move |archive| {
         let mut newest = VecDeque::new();
         let mut add = |rejection: Rejection| {
             newest.extend(filter.covers(rejection.at).then_some(rejection));

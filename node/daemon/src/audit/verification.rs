@@ -6,7 +6,7 @@ use super::{
     chain_file::Reader,
     checkpoints, repair, writer,
 };
-use crate::context::Daemon;
+use crate::audit::checkpoints::AuditLog;
 use node_api::{
     Answer,
     views::{audit::VerificationView, envelope::SCHEMA},
@@ -22,23 +22,23 @@ use protocol::{
 };
 use std::io;
 
-pub(crate) async fn verify(daemon: &Daemon) -> Answer {
-    let audit = &daemon.audit;
-    let lengths = checkpoints::lengths(daemon).await;
-    writer::write_actions(daemon).await?;
-    writer::write_rejections(daemon).await?;
-    repair::fill_gap(daemon).await?;
+pub(crate) async fn verify(log: &AuditLog) -> Answer {
+    let audit = &log.audit;
+    let lengths = checkpoints::lengths(log).await;
+    writer::write_actions(log).await?;
+    writer::write_rejections(log).await?;
+    repair::fill_gap(log).await?;
     let opening = audit.with_archive(|archive| {
         let reader = Reader::open(&archive.folder.join(ACTIONS), 0)?;
         Ok((reader, archive.state.clone(), check_rejections(archive)?))
     });
     let (reader, state, in_rejections) = opening.await?;
-    let voters = checkpoints::collect(daemon).await?;
+    let voters = checkpoints::collect(log).await?;
     let mut check = ChainCheck::new(Head::default(), state.actions);
     for voter in &voters {
         check.compare_with(&voter.name, voter.checkpoint.map(|one| one.head).unwrap_or_default());
     }
-    let mesh = daemon.trust.chain().mesh_id();
+    let mesh = log.trust.chain().mesh_id();
     let in_actions = audit.blocking(move || check_actions(reader, check, mesh)).await?;
     let conflict = audit.with_archive(|archive| Ok(archive.state.conflict.clone())).await?;
     let own = state.actions.number;

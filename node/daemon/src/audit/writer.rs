@@ -1,7 +1,7 @@
 //! The background task of the audit log: writes new entries, collects checkpoints and fills gaps.
 
 use super::{checkpoints, repair};
-use crate::context::Daemon;
+use crate::audit::checkpoints::AuditLog;
 use node_api::Failure;
 use protocol::agent::alarms::state::Alarm;
 use std::{sync::Arc, time::Duration};
@@ -16,71 +16,71 @@ const EVERY: Duration = Duration::from_secs(30);
 /// Other hosts compare in every tenth round, because there can be thousands of them.
 const MEMBER_ROUNDS: u64 = 10;
 
-pub(crate) async fn run(daemon: Arc<Daemon>) {
+pub(crate) async fn run(log: Arc<AuditLog>) {
     let actions = async {
         loop {
-            report(&daemon, write_actions(&daemon).await);
-            update_alarm(&daemon);
+            report(&log, write_actions(&log).await);
+            update_alarm(&log);
             sleep(PAUSE).await;
             // A failed write is repeated after the timeout.
-            timeout(EVERY, daemon.audit.has_actions.notified()).await.unwrap_or_default();
+            timeout(EVERY, log.audit.has_actions.notified()).await.unwrap_or_default();
         }
     };
     let rounds = async {
         for round in 0_u64.. {
             sleep(EVERY).await;
             let is_full = round.is_multiple_of(MEMBER_ROUNDS);
-            if let Err(error) = run_round(&daemon, is_full).await {
-                report(&daemon, Err(error));
+            if let Err(error) = run_round(&log, is_full).await {
+                report(&log, Err(error));
             }
         }
     };
-    daemon.stop.run_until_cancelled(async { tokio::join!(actions, rounds) }).await;
-    report(&daemon, write_actions(&daemon).await.and(write_rejections(&daemon).await));
+    log.stop.run_until_cancelled(async { tokio::join!(actions, rounds) }).await;
+    report(&log, write_actions(&log).await.and(write_rejections(&log).await));
 }
 
-async fn run_round(daemon: &Daemon, is_full: bool) -> Result<(), Failure> {
-    write_rejections(daemon).await?;
-    if is_full || daemon.trust.chain().may_vote(daemon.me) {
-        checkpoints::collect(daemon).await?;
+async fn run_round(log: &AuditLog, is_full: bool) -> Result<(), Failure> {
+    write_rejections(log).await?;
+    if is_full || log.trust.chain().may_vote(log.me) {
+        checkpoints::collect(log).await?;
     }
     if is_full {
-        repair::fill_gap(daemon).await?;
+        repair::fill_gap(log).await?;
     }
     Ok(())
 }
 
 /// Notifies people of a conflict. Only voters do, because thousands of hosts can have the same one.
-fn update_alarm(daemon: &Daemon) {
-    let conflict = daemon.audit.pending().conflict.clone();
+fn update_alarm(log: &AuditLog) {
+    let conflict = log.audit.pending().conflict.clone();
     let message = conflict
-        .filter(|_| daemon.trust.chain().may_vote(daemon.me))
+        .filter(|_| log.trust.chain().may_vote(log.me))
         .map(|conflict| format!("{conflict}: run `hearten audit verify`"));
-    daemon.agent().set_alarm(Alarm::AuditConflict, message);
+    log.agent.lock().set_alarm(Alarm::AuditConflict, message);
 }
 
-fn report(daemon: &Daemon, written: Result<(), Failure>) {
+fn report(log: &AuditLog, written: Result<(), Failure>) {
     let error = written.err().map(|failure| failure.message);
-    let before = std::mem::replace(&mut daemon.audit.pending().write_error, error.clone());
+    let before = std::mem::replace(&mut log.audit.pending().write_error, error.clone());
     if let Some(error) = error.filter(|_| before.is_none()) {
         tracing::warn!(error, "could not write the audit log; will try again");
     }
 }
 
-pub(super) async fn write_actions(daemon: &Daemon) -> Result<(), Failure> {
-    let _writing = daemon.audit.writing.lock().await;
+pub(super) async fn write_actions(log: &AuditLog) -> Result<(), Failure> {
+    let _writing = log.audit.writing.lock().await;
     let (queued, changes, index) = {
-        let agent = daemon.agent();
+        let agent = log.agent.lock();
         let ledger = agent.ledger();
         let index = if agent.is_start_in_ledger() { u64::MAX } else { ledger.position().index };
-        (daemon.audit.take_actions(), ledger.changes().clone(), index)
+        (log.audit.take_actions(), ledger.changes().clone(), index)
     };
-    daemon.audit.with_archive(move |archive| archive.append_actions(&queued, &changes, index)).await
+    log.audit.with_archive(move |archive| archive.append_actions(&queued, &changes, index)).await
 }
 
-pub(super) async fn write_rejections(daemon: &Daemon) -> Result<(), Failure> {
-    let (recorder, index) = (Arc::clone(&daemon.audit), *daemon.applied.borrow());
-    let writing = daemon.audit.with_archive(move |archive| {
+pub(super) async fn write_rejections(log: &AuditLog) -> Result<(), Failure> {
+    let (recorder, index) = (Arc::clone(&log.audit), *log.applied.borrow());
+    let writing = log.audit.with_archive(move |archive| {
         let rejections = std::mem::take(&mut recorder.pending().rejections);
         if let Err(error) = archive.append_rejections(rejections.oldest_first(), index) {
             // This only loses the rejections that arrived during the attempt.

@@ -7,7 +7,7 @@ use node_net::{Contact, JoinBinding};
 use node_setup::join_messages::{JoinAnswer, JoinRequest};
 use protocol::{
     codec,
-    ledger::record_limits::check_size,
+    ledger::record_limits::check_limits,
     record::{Entry, Record},
     types::{
         peer_info::{PeerInfo, Run},
@@ -134,7 +134,8 @@ async fn admit(
         } else {
             Record::PeerJoined { token: request.token, peer: info, vote: Some(request.vote) }
         };
-        check_size(&record).map_err(|why| Turned::Away(Refusal::NotAllowed { by, why }))?;
+        check_limits(&record)
+            .map_err(|why| Turned::Away(Refusal::NotAllowed { by, why: why.to_string() }))?;
         let entry = Entry { at, by: daemon.me, term, record };
         let proposed = daemon.consensus.propose(entry).await;
         let (_, outcome) = proposed.map_err(|error| Turned::Later(error.to_string()))?;

@@ -10,12 +10,17 @@
 //! The stream also carries the state of the Raft group, so that followers know the leader.
 
 use crate::{
-    cluster::{raft_status::of_member, voter_search},
-    context::Daemon,
+    cluster::{
+        raft_status::{RaftView, of_member},
+        voter_search::{self, VoterSearch},
+    },
     full_disk,
+    recent_elections::RecentElections,
+    shared_agent::SharedAgent,
 };
-use consensus::FeedItem;
-use node_net::{FrameSink, FrameSource};
+use consensus::{Consensus, FeedItem};
+use node_net::{FrameSink, FrameSource, Net};
+use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
     agent::{Input, RaftStatus},
     codec,
@@ -29,9 +34,11 @@ use protocol::{
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
-    sync::Arc,
+    path::PathBuf,
+    sync::{Arc, Mutex, PoisonError},
     time::{Duration, Instant},
 };
+use tokio_util::sync::CancellationToken;
 
 /// How often a voter sends the state of the group when nothing changes.
 const RAFT_STATUS_EVERY: Duration = Duration::from_millis(1_400);
@@ -54,6 +61,20 @@ const PART_BYTES: usize = 4 << 20;
 
 /// The largest snapshot that a follower accepts, in bytes.
 const SNAPSHOT_BYTES_MAX: usize = 2 << 30;
+
+/// Reads the committed log, and serves it to other hosts.
+pub(crate) struct LogFollower {
+    pub(crate) agent: SharedAgent,
+    pub(crate) stop: CancellationToken,
+    pub(crate) data: PathBuf,
+    pub(crate) me: PeerId,
+    pub(crate) raft: RaftView,
+    pub(crate) consensus: Consensus,
+    pub(crate) net: Net,
+    pub(crate) trust: Arc<PinnedTrust>,
+    pub(crate) recent_elections: Arc<Mutex<RecentElections>>,
+    pub(crate) voter_search: Arc<VoterSearch>,
+}
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Subscription {
@@ -79,29 +100,33 @@ pub(crate) enum Frame {
 }
 
 /// Reports the state of the Raft group to the agent whenever it changes.
-pub(crate) async fn report_raft_status(daemon: Arc<Daemon>) {
-    let mut group = daemon.consensus.status();
-    let mut followed = daemon.raft.followed.subscribe();
+pub(crate) async fn report_raft_status(follower: Arc<LogFollower>) {
+    let mut group = follower.consensus.status();
+    let mut followed = follower.raft.followed.subscribe();
     let mut reported = None;
     let mut has_failed = false;
     loop {
-        let now = daemon.raft_status();
+        let now = follower.raft.status();
         if reported.as_ref() != Some(&now) {
-            daemon.note_leader(now.leader);
-            daemon.tell(Input::Standing(now.clone())).await;
+            follower
+                .recent_elections
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .note_leader(now.leader, Instant::now());
+            follower.agent.send(Input::Standing(now.clone())).await;
             reported = Some(now);
         }
         tokio::select! {
-            () = daemon.stop.cancelled() => return,
+            () = follower.stop.cancelled() => return,
             changed = group.changed(), if !has_failed => {
                 let fatal = group.borrow_and_update().fatal.clone();
-                if let Some(reason) = fatal.filter(|_| !daemon.stop.is_cancelled()) {
+                if let Some(reason) = fatal.filter(|_| !follower.stop.is_cancelled()) {
                     has_failed = true;
-                    if full_disk::stopped_store(&daemon.consensus, &daemon.data).is_some() {
+                    if full_disk::stopped_store(&follower.consensus, &follower.data).is_some() {
                         tracing::error!(%reason, "the disk is full; this host does not vote until there is space");
                     } else {
                         tracing::error!(%reason, "the Raft store has failed; the agent ends");
-                        daemon.stop.cancel();
+                        follower.stop.cancel();
                     }
                 } else if changed.is_err() {
                     return;
@@ -113,34 +138,34 @@ pub(crate) async fn report_raft_status(daemon: Arc<Daemon>) {
 }
 
 /// Passes the committed log to the agent, from this host's own store or from a voter.
-pub(crate) async fn bring(daemon: Arc<Daemon>) {
+pub(crate) async fn bring(follower: Arc<LogFollower>) {
     let mut tried = 0_u64;
     let mut reported = Instant::now();
-    while !daemon.stop.is_cancelled() {
-        own_ledger(&daemon).await;
-        let group = daemon.consensus.status().borrow().clone();
-        if daemon.raft.takes_part(&group) {
-            remember_group(&daemon, &group);
-            own_log(&daemon).await;
+    while !follower.stop.is_cancelled() {
+        own_ledger(&follower).await;
+        let group = follower.consensus.status().borrow().clone();
+        if follower.raft.takes_part(&group) {
+            remember_group(&follower, &group);
+            own_log(&follower).await;
             continue;
         }
         if reported.elapsed() > BELIEVED_FOR {
-            forget_leader(&daemon);
+            forget_leader(&follower);
         }
-        let Some(source) = subscribe(&daemon, tried).await else {
-            tried = pause(&daemon, tried).await;
+        let Some(source) = subscribe(&follower, tried).await else {
+            tried = pause(&follower, tried).await;
             continue;
         };
         let from = source.peer();
-        let before = daemon.raft.followed.borrow().clone();
+        let before = follower.raft.followed.borrow().clone();
         let why = tokio::select! {
-            why = follow(&daemon, source, &mut reported) => why,
-            () = voter_search::compare_regularly(&daemon, from) => continue,
+            why = follow(&follower, source, &mut reported) => why,
+            () = voter_search::compare_regularly(&follower.voter_search, from) => continue,
         };
         tracing::debug!(%from, why, "the follow stream ended");
         // A host that is not a voter ends the stream at once, without sending anything.
-        if *daemon.raft.followed.borrow() == before {
-            tried = pause(&daemon, tried).await;
+        if *follower.raft.followed.borrow() == before {
+            tried = pause(&follower, tried).await;
         } else {
             tried = 0;
         }
@@ -149,15 +174,15 @@ pub(crate) async fn bring(daemon: Arc<Daemon>) {
 
 /// Forgets a leader that no voter confirms any more. The voters stay known, so that one can be
 /// found that answers.
-fn forget_leader(daemon: &Daemon) {
-    daemon.raft.followed.send_if_modified(|known| known.leader.take().is_some());
+fn forget_leader(follower: &LogFollower) {
+    follower.raft.followed.send_if_modified(|known| known.leader.take().is_some());
 }
 
 /// Remembers the voters in this host's own log, in case it has to follow one of them later. The
 /// leader may have changed by then.
-fn remember_group(daemon: &Daemon, group: &consensus::GroupStatus) {
+fn remember_group(follower: &LogFollower, group: &consensus::GroupStatus) {
     let now = RaftStatus { leader: None, leads: false, ..of_member(group) };
-    daemon.raft.followed.send_if_modified(|known| {
+    follower.raft.followed.send_if_modified(|known| {
         let differs = *known != now;
         if differs {
             *known = now;
@@ -167,43 +192,43 @@ fn remember_group(daemon: &Daemon, group: &consensus::GroupStatus) {
 }
 
 /// Passes the ledger in this host's own store to the agent if it is newer than the agent's copy.
-async fn own_ledger(daemon: &Daemon) {
-    let own = daemon.consensus.ledger();
-    if own.position().index > daemon.agent().ledger().position().index {
+async fn own_ledger(follower: &LogFollower) {
+    let own = follower.consensus.ledger();
+    if own.position().index > follower.agent.lock().ledger().position().index {
         let ledger = Box::new((*own).clone());
         drop(own);
-        daemon.tell(Input::Restored(ledger)).await;
+        follower.agent.send(Input::Restored(ledger)).await;
     }
 }
 
 /// Waits before another voter is tried, and counts the attempt.
-async fn pause(daemon: &Daemon, tried: u64) -> u64 {
+async fn pause(follower: &LogFollower, tried: u64) -> u64 {
     tokio::select! {
-        () = daemon.stop.cancelled() => {}
+        () = follower.stop.cancelled() => {}
         () = tokio::time::sleep(AGAIN) => {}
     }
     tried + 1
 }
 
 /// Reads this host's own log while it takes part in the Raft group.
-async fn own_log(daemon: &Daemon) {
-    let reached = daemon.agent().ledger().position().index;
-    let mut feed = daemon.consensus.feed(reached);
-    let mut group = daemon.consensus.status();
+async fn own_log(follower: &LogFollower) {
+    let reached = follower.agent.lock().ledger().position().index;
+    let mut feed = follower.consensus.feed(reached);
+    let mut group = follower.consensus.status();
     loop {
         tokio::select! {
-            () = daemon.stop.cancelled() => return,
+            () = follower.stop.cancelled() => return,
             item = feed.next() => match item {
                 Some(FeedItem::Committed { position, entry }) => {
-                    daemon.tell(Input::Committed { position, entry }).await;
+                    follower.agent.send(Input::Committed { position, entry }).await;
                 }
-                Some(FeedItem::Snapshot { ledger, .. }) => restore(daemon, &ledger).await,
+                Some(FeedItem::Snapshot { ledger, .. }) => restore(follower, &ledger).await,
                 None => return,
             },
             changed = group.changed() => {
                 let now = group.borrow_and_update().clone();
-                remember_group(daemon, &now);
-                if changed.is_err() || !daemon.raft.takes_part(&now) {
+                remember_group(follower, &now);
+                if changed.is_err() || !follower.raft.takes_part(&now) {
                     return;
                 }
             }
@@ -211,23 +236,23 @@ async fn own_log(daemon: &Daemon) {
     }
 }
 
-async fn restore(daemon: &Daemon, bytes: &[u8]) {
+async fn restore(follower: &LogFollower, bytes: &[u8]) {
     match codec::decode::<Ledger>(bytes) {
-        Ok(ledger) => daemon.tell(Input::Restored(Box::new(ledger))).await,
+        Ok(ledger) => follower.agent.send(Input::Restored(Box::new(ledger))).await,
         Err(error) => tracing::error!(%error, "a snapshot of the ledger is unreadable"),
     }
 }
 
 /// Subscribes to a voter. Each attempt makes a new choice.
-async fn subscribe(daemon: &Arc<Daemon>, tried: u64) -> Option<FrameSource> {
-    let votes_now = daemon.raft.followed.borrow().voters.clone();
+async fn subscribe(follower: &Arc<LogFollower>, tried: u64) -> Option<FrameSource> {
+    let votes_now = follower.raft.followed.borrow().voters.clone();
     if (tried + 1).is_multiple_of(SEARCH_EVERY) {
-        voter_search::search(daemon, tried).await;
+        voter_search::search(&follower.voter_search, tried).await;
     }
-    let allowed = daemon.trust.chain().voters();
-    let voter = choose(daemon.me, allowed.into_keys(), &votes_now, tried)?;
-    let after = daemon.agent().ledger().position().index;
-    match daemon.net().follow(voter, &codec::encode(&Subscription { after })).await {
+    let allowed = follower.trust.chain().voters();
+    let voter = choose(follower.me, allowed.into_keys(), &votes_now, tried)?;
+    let after = follower.agent.lock().ledger().position().index;
+    match follower.net.follow(voter, &codec::encode(&Subscription { after })).await {
         Ok(source) => Some(source),
         Err(error) => {
             tracing::debug!(%voter, %error, "a voter could not be followed");
@@ -251,17 +276,21 @@ fn choose(
 
 /// Follows a voter until it falls silent or this host joins the Raft group. Records when the voter
 /// last sent the state of the group.
-async fn follow(daemon: &Daemon, mut source: FrameSource, reported: &mut Instant) -> &'static str {
-    let mut group = daemon.consensus.status();
+async fn follow(
+    follower: &LogFollower,
+    mut source: FrameSource,
+    reported: &mut Instant,
+) -> &'static str {
+    let mut group = follower.consensus.status();
     let mut snapshot: Vec<u8> = Vec::new();
     loop {
         let frame = tokio::select! {
-            () = daemon.stop.cancelled() => return "the agent stops",
+            () = follower.stop.cancelled() => return "the agent stops",
             frame = tokio::time::timeout(SILENT_AFTER, source.next()) => frame,
             // The channel closes when a full disk stops the store. This host then keeps following.
             Ok(()) = group.changed() => {
                 let now = group.borrow_and_update().clone();
-                if daemon.raft.takes_part(&now) {
+                if follower.raft.takes_part(&now) {
                     return "this host has become a member of the group";
                 }
                 continue;
@@ -273,13 +302,13 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, reported: &mut Instant
             Ok(Ok(None)) => return "it ended the stream",
             Ok(Ok(Some(bytes))) => codec::decode::<Frame>(&bytes),
         };
-        if !daemon.trust.chain().may_vote(source.peer()) {
+        if !follower.trust.chain().may_vote(source.peer()) {
             return "it may no longer vote";
         }
         match frame {
             Ok(Frame::Committed(position, entry)) => {
                 let entry = entry.map(|entry| *entry);
-                daemon.tell(Input::Committed { position, entry }).await;
+                follower.agent.send(Input::Committed { position, entry }).await;
             }
             Ok(Frame::Snapshot { part, last }) => {
                 if snapshot.len() + part.len() > SNAPSHOT_BYTES_MAX {
@@ -287,13 +316,13 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, reported: &mut Instant
                 }
                 snapshot.extend_from_slice(&part);
                 if last {
-                    restore(daemon, &std::mem::take(&mut snapshot)).await;
+                    restore(follower, &std::mem::take(&mut snapshot)).await;
                 }
             }
             Ok(Frame::RaftStatus { term, leader, voters, learners }) => {
                 *reported = Instant::now();
                 let raft_status = RaftStatus { term, leader, leads: false, voters, learners };
-                daemon.raft.followed.send_if_modified(|known| {
+                follower.raft.followed.send_if_modified(|known| {
                     let differs = *known != raft_status;
                     if differs {
                         *known = raft_status;
@@ -307,21 +336,26 @@ async fn follow(daemon: &Daemon, mut source: FrameSource, reported: &mut Instant
 }
 
 /// Sends the committed log to a follower while this host takes part in the Raft group.
-pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sink: FrameSink) {
+pub(crate) async fn serve(
+    follower: &LogFollower,
+    from: PeerId,
+    request: &[u8],
+    mut sink: FrameSink,
+) {
     let Ok(Subscription { after }) = codec::decode(request) else {
         tracing::debug!(%from, "a subscription was malformed");
         return;
     };
-    let mut group = daemon.consensus.status();
-    if !daemon.raft.takes_part(&group.borrow().clone()) {
+    let mut group = follower.consensus.status();
+    if !follower.raft.takes_part(&group.borrow().clone()) {
         return;
     }
-    let mut feed = daemon.consensus.feed(after);
+    let mut feed = follower.consensus.feed(after);
     let mut tick = tokio::time::interval(RAFT_STATUS_EVERY);
     let mut reported = None;
     loop {
         let sent = tokio::select! {
-            () = daemon.stop.cancelled() => return,
+            () = follower.stop.cancelled() => return,
             () = sink.closed() => return,
             item = feed.next() => match item {
                 Some(FeedItem::Committed { position, entry }) => {
@@ -332,11 +366,11 @@ pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sin
             },
             _ = tick.tick() => {
                 reported = None;
-                send_raft_status(daemon, &mut sink, &mut reported).await
+                send_raft_status(follower, &mut sink, &mut reported).await
             }
             changed = group.changed() => {
                 if changed.is_err() { return; }
-                send_raft_status(daemon, &mut sink, &mut reported).await
+                send_raft_status(follower, &mut sink, &mut reported).await
             }
         };
         if sent.is_err() {
@@ -347,12 +381,12 @@ pub(crate) async fn serve(daemon: &Daemon, from: PeerId, request: &[u8], mut sin
 
 /// Sends the state of the group, unless it equals the frame in `reported`. Most log entries don't change it.
 async fn send_raft_status(
-    daemon: &Daemon,
+    follower: &LogFollower,
     sink: &mut FrameSink,
     reported: &mut Option<Vec<u8>>,
 ) -> Result<(), node_net::NetError> {
-    let group = daemon.consensus.status().borrow().clone();
-    if !daemon.raft.takes_part(&group) {
+    let group = follower.consensus.status().borrow().clone();
+    if !follower.raft.takes_part(&group) {
         // This host may be outdated, so the follower has to find another voter.
         return Ok(());
     }

@@ -7,9 +7,9 @@
 //! A host that has seen the removal in the log answers with its time. An outdated host cannot do
 //! that, because a removal is final. But a host may lie, so one such answer is not enough.
 
-use crate::context::Daemon;
+use crate::{clock::Clock, cluster::raft_status::RaftView, shared_agent::SharedAgent};
 use node_api::peer_messages::PeerRequest;
-use node_net::{NetError, StreamKind};
+use node_net::{Net, NetError, StreamKind};
 use node_setup::{SetupError, departure_marker::DepartureMarker};
 use protocol::{
     codec,
@@ -17,7 +17,11 @@ use protocol::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::atomic::Ordering,
+    path::PathBuf,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -50,12 +54,23 @@ enum Answer {
     Removed(Timestamp),
 }
 
+/// Notices that this host has left the mesh, or was removed.
+pub(crate) struct RemovalWatcher {
+    pub(crate) agent: SharedAgent,
+    pub(crate) clock: Clock,
+    pub(crate) data: PathBuf,
+    pub(crate) me: PeerId,
+    pub(crate) raft: RaftView,
+    pub(crate) net: Net,
+    pub(crate) leaves: Arc<AtomicBool>,
+}
+
 /// Waits until the log says that this host is no longer a member. Returns since when.
-pub(crate) async fn left(daemon: &Daemon) -> Timestamp {
+pub(crate) async fn left(watcher: &RemovalWatcher) -> Timestamp {
     loop {
-        daemon.clock.tick(Duration::from_secs(1)).await;
-        let agent = daemon.agent();
-        let own = agent.ledger().roster().current_or_former(daemon.me);
+        watcher.clock.tick(Duration::from_secs(1)).await;
+        let agent = watcher.agent.lock();
+        let own = agent.ledger().roster().current_or_former(watcher.me);
         if let Some(member) = own.filter(|member| member.status() == Running::Left) {
             return member.since;
         }
@@ -64,28 +79,28 @@ pub(crate) async fn left(daemon: &Daemon) -> Timestamp {
 
 /// Waits until the other hosts have confirmed that this host is no longer a member. Returns since
 /// when, if they know it. Only counts while this host knows no leader.
-pub(crate) async fn put_out(daemon: &Daemon) -> Option<Timestamp> {
+pub(crate) async fn put_out(watcher: &RemovalWatcher) -> Option<Timestamp> {
     let mut removed: BTreeMap<PeerId, Timestamp> = BTreeMap::new();
     let (mut unproven_times, mut refused_times) = (0, 0);
     // The first of the other hosts to ask.
     let mut first = 0;
     loop {
-        if daemon.raft_status().leader.is_some() {
-            daemon.clock.tick(ASK_EVERY).await;
+        if watcher.raft.status().leader.is_some() {
+            watcher.clock.tick(ASK_EVERY).await;
         } else {
             tokio::time::sleep(ASK_EVERY).await;
         }
-        let raft_status = daemon.raft_status();
+        let raft_status = watcher.raft.status();
         if raft_status.leader.is_some() {
             removed.clear();
             (unproven_times, refused_times, first) = (0, 0, 0);
             continue;
         }
         let voters: BTreeSet<PeerId> =
-            raft_status.voters.into_keys().filter(|peer| *peer != daemon.me).collect();
-        let others = others(daemon, &voters);
+            raft_status.voters.into_keys().filter(|peer| *peer != watcher.me).collect();
+        let others = others(watcher, &voters);
         let asked: Vec<PeerId> = others.iter().copied().skip(first).take(ASKED_MAX).collect();
-        let asking: Vec<_> = asked.iter().map(|other| ask(daemon, *other)).collect();
+        let asking: Vec<_> = asked.iter().map(|other| ask(watcher, *other)).collect();
         let answers = futures::future::join_all(asking).await;
         let answers: BTreeMap<PeerId, Answer> =
             asked.iter().zip(answers).filter_map(|(peer, text)| Some((*peer, text?))).collect();
@@ -102,7 +117,7 @@ pub(crate) async fn put_out(daemon: &Daemon) -> Option<Timestamp> {
         }
         unproven_times += u32::from(!removed.is_empty());
         if unproven_times == REPORTS_NEEDED {
-            warn_of(daemon, &removed);
+            warn_of(watcher, &removed);
         }
         // The voters may all be gone, so the next hosts are asked in turn.
         if answers.len() < WITNESSES {
@@ -112,10 +127,10 @@ pub(crate) async fn put_out(daemon: &Daemon) -> Option<Timestamp> {
 }
 
 /// All other hosts that this host knows, with the voters first.
-fn others(daemon: &Daemon, voters: &BTreeSet<PeerId>) -> Vec<PeerId> {
-    let agent = daemon.agent();
+fn others(watcher: &RemovalWatcher, voters: &BTreeSet<PeerId>) -> Vec<PeerId> {
+    let agent = watcher.agent.lock();
     let members = agent.ledger().roster().members().map(|(peer, _)| peer);
-    let members = members.filter(|peer| *peer != daemon.me && !voters.contains(peer));
+    let members = members.filter(|peer| *peer != watcher.me && !voters.contains(peer));
     voters.iter().copied().chain(members).collect()
 }
 
@@ -147,9 +162,9 @@ fn is_refused(
 }
 
 /// Warns if a host says that this one was removed, but too few others confirm it.
-fn warn_of(daemon: &Daemon, removed: &BTreeMap<PeerId, Timestamp>) {
+fn warn_of(watcher: &RemovalWatcher, removed: &BTreeMap<PeerId, Timestamp>) {
     for (peer, at) in removed {
-        let host = daemon.agent().ledger().roster().name(*peer);
+        let host = watcher.agent.lock().ledger().roster().name(*peer);
         tracing::warn!(
             %host, %at,
             "a host says that this one was removed from the mesh, but too few others confirm it; if an operator removed it, stop this agent, and join with a new token and a new --data-dir"
@@ -158,9 +173,9 @@ fn warn_of(daemon: &Daemon, removed: &BTreeMap<PeerId, Timestamp>) {
 }
 
 /// Asks another host whether this one is a member. Returns `None` if there is no answer.
-async fn ask(daemon: &Daemon, other: PeerId) -> Option<Answer> {
+async fn ask(watcher: &RemovalWatcher, other: PeerId) -> Option<Answer> {
     let ask = codec::encode(&PeerRequest::Time);
-    match daemon.net().request(other, StreamKind::Forward, &ask, ASK_WITHIN).await {
+    match watcher.net.request(other, StreamKind::Forward, &ask, ASK_WITHIN).await {
         Ok(_) | Err(NetError::Failed { .. }) => Some(Answer::Member),
         Err(NetError::Removed { at, .. }) => Some(Answer::Removed(at)),
         Err(error) => error.says_not_in_roster().then_some(Answer::Unknown),
@@ -168,8 +183,8 @@ async fn ask(daemon: &Daemon, other: PeerId) -> Option<Answer> {
 }
 
 /// Whether another host refuses this one because it is no longer a member.
-pub(crate) async fn says_so(daemon: &Daemon, other: PeerId) -> bool {
-    ask(daemon, other).await.is_some_and(|answer| answer != Answer::Member)
+pub(crate) async fn says_so(watcher: &RemovalWatcher, other: PeerId) -> bool {
+    ask(watcher, other).await.is_some_and(|answer| answer != Answer::Member)
 }
 
 /// Records on disk that this host is no longer a member, and since when if that is known.
@@ -177,15 +192,15 @@ pub(crate) async fn says_so(daemon: &Daemon, other: PeerId) -> bool {
 /// # Errors
 /// [`SetupError::Gone`] if no operator of this host asked to leave, so that the agent reports the
 /// removal.
-pub(crate) fn part(daemon: &Daemon, at: Option<Timestamp>) -> Result<(), SetupError> {
-    let asked = daemon.leaves.load(Ordering::Relaxed);
+pub(crate) fn part(watcher: &RemovalWatcher, at: Option<Timestamp>) -> Result<(), SetupError> {
+    let asked = watcher.leaves.load(Ordering::Relaxed);
     let how = if asked { DepartureMarker::Left } else { DepartureMarker::Removed(at) };
-    how.keep(&daemon.data)?;
+    how.keep(&watcher.data)?;
     if asked {
         tracing::info!("this host has left the mesh");
         return Ok(());
     }
-    Err(SetupError::Gone { path: daemon.data.clone(), how })
+    Err(SetupError::Gone { path: watcher.data.clone(), how })
 }
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ impl Handler for PeerRequestHandler {
         if epoch != daemon.net().epoch() {
             daemon.epochs.suspect(from);
         } else if authorize(&daemon, from, &StreamKind::Follow).is_ok() {
-            log_follower::serve(&daemon, from, request, sink).await;
+            log_follower::serve(&daemon.log_follower(), from, request, sink).await;
         }
     }
 
@@ -102,7 +102,7 @@ impl Handler for PeerRequestHandler {
 
     fn refused(&self, stranger: Contact) {
         if let Some(daemon) = self.daemon() {
-            old_copy::ask_stranger(&daemon, stranger);
+            old_copy::ask_stranger(&daemon.old_copy_check(), stranger);
         }
     }
 
@@ -174,16 +174,20 @@ pub(crate) async fn answer_ask(
             Ok(PeerResponse::NotLeader(daemon.raft_status().leader))
         }
         PeerRequest::Troubles => Ok(PeerResponse::Troubles(daemon.troubles.all())),
-        PeerRequest::AuditCheckpoint { index } => {
-            Ok(PeerResponse::AuditCheckpoint(audit::checkpoints::sign(daemon, index).await))
-        }
-        PeerRequest::AuditActions { offset } => {
-            audit::repair::page(daemon, offset).await.map_err(|failure| failure.message)
-        }
+        PeerRequest::AuditCheckpoint { index } => Ok(PeerResponse::AuditCheckpoint(
+            audit::checkpoints::sign(&daemon.audit_log(), index).await,
+        )),
+        PeerRequest::AuditActions { offset } => audit::repair::page(&daemon.audit_log(), offset)
+            .await
+            .map_err(|failure| failure.message),
         PeerRequest::AuditRejections(filter) => {
-            audit::listing::rejections(daemon, filter).await.map_err(|failure| failure.message)
+            audit::listing::rejections(&daemon.audit_log(), filter)
+                .await
+                .map_err(|failure| failure.message)
         }
-        PeerRequest::Epoch => Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(daemon)))),
+        PeerRequest::Epoch => {
+            Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(&daemon.epoch_watcher()))))
+        }
         PeerRequest::Time => Ok(crate::cluster::clock_sync::time(&daemon.clock_sync)),
         PeerRequest::ReadIndex => {
             let committed =
@@ -195,11 +199,11 @@ pub(crate) async fn answer_ask(
         PeerRequest::BinaryPart { sha256, offset } => {
             upgrade::service::part(daemon, sha256, offset).await
         }
-        PeerRequest::Trust => Ok(voter_search::answer(daemon)),
+        PeerRequest::Trust => Ok(voter_search::answer(&daemon.voter_search())),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)
         }
-        PeerRequest::NewestStart => Ok(old_copy::newest_start(daemon, from)),
+        PeerRequest::NewestStart => Ok(old_copy::newest_start(&daemon.old_copy_check(), from)),
         PeerRequest::Confirm(asked) => Ok(confirmation::answer(daemon, from, &asked).await),
     }
 }

@@ -3,18 +3,19 @@
 //!
 //! Any member can answer, also one without a vote, because operators have signed the trust document.
 
-use crate::context::Daemon;
+use crate::shared_agent::SharedAgent;
 use futures::{StreamExt, stream::FuturesUnordered};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::blocking::run_blocking;
-use node_net::{Contact, Contacts, StreamKind};
+use node_net::{Book, Contact, Contacts, Net, StreamKind};
+use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
     codec,
     ledger::Ledger,
     record::trust_document::TrustChain,
     types::{id::PeerId, rendezvous_hash},
 };
-use std::{sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 /// How many hosts are asked at once.
 const ASKED_AT_ONCE: usize = 8;
@@ -24,6 +25,16 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 /// How often a host without a vote compares its trust document with that of another voter.
 const COMPARE_EVERY: Duration = Duration::from_secs(60);
+
+/// Keeps the trust document and the addresses of the voters current.
+pub(crate) struct VoterSearch {
+    pub(crate) agent: SharedAgent,
+    pub(crate) data: PathBuf,
+    pub(crate) me: PeerId,
+    pub(crate) net: Net,
+    pub(crate) trust: Arc<PinnedTrust>,
+    pub(crate) book: Arc<Book>,
+}
 
 /// How to reach every member. `known` is the current address book.
 ///
@@ -46,54 +57,54 @@ pub(crate) fn contacts(ledger: &Ledger, trust: &TrustChain, known: &Contacts) ->
 
 /// Asks the other voters in turn for the trust document, because the voter that this host follows
 /// could hide its own demotion. Never returns.
-pub(crate) async fn compare_regularly(daemon: &Arc<Daemon>, followed: PeerId) {
+pub(crate) async fn compare_regularly(search: &Arc<VoterSearch>, followed: PeerId) {
     for turn in 0.. {
         tokio::time::sleep(COMPARE_EVERY).await;
-        let voters = daemon.trust.chain().voters();
-        let others = voters.keys().filter(|peer| ![followed, daemon.me].contains(peer));
+        let voters = search.trust.chain().voters();
+        let others = voters.keys().filter(|peer| ![followed, search.me].contains(peer));
         let other = others.cycle().nth(turn % voters.len().max(1)).copied();
         if let Some(other) = other
-            && let Some((trust, _)) = ask(daemon, other).await
+            && let Some((trust, _)) = ask(search, other).await
         {
-            pin(daemon, trust).await;
+            pin(search, trust).await;
         }
     }
 }
 
 /// Asks some hosts of the mesh, and takes over what is newer. Each attempt asks other hosts.
-pub(crate) async fn search(daemon: &Arc<Daemon>, tried: u64) {
-    let mut hosts: Vec<PeerId> = daemon.book.entries().keys().copied().collect();
-    hosts.retain(|peer| *peer != daemon.me);
-    hosts.sort_by_key(|peer| rendezvous_hash::weight(daemon.me.bits() ^ tried, *peer));
+pub(crate) async fn search(search: &Arc<VoterSearch>, tried: u64) {
+    let mut hosts: Vec<PeerId> = search.book.entries().keys().copied().collect();
+    hosts.retain(|peer| *peer != search.me);
+    hosts.sort_by_key(|peer| rendezvous_hash::weight(search.me.bits() ^ tried, *peer));
     hosts.truncate(ASKED_AT_ONCE);
     let mut answers: FuturesUnordered<_> =
-        hosts.into_iter().map(|peer| ask(daemon, peer)).collect();
+        hosts.into_iter().map(|peer| ask(search, peer)).collect();
     while let Some(answer) = answers.next().await {
         if let Some((trust, voters)) = answer {
-            pin(daemon, trust).await;
-            introduce(daemon, voters);
+            pin(search, trust).await;
+            introduce(search, voters);
         }
     }
 }
 
 /// Pins what is newer in the ledger or in the copy of another host.
-pub(crate) async fn pin(daemon: &Arc<Daemon>, other: TrustChain) {
-    if *daemon.trust.chain() == other {
+pub(crate) async fn pin(search: &Arc<VoterSearch>, other: TrustChain) {
+    if *search.trust.chain() == other {
         return;
     }
-    let shared = Arc::clone(daemon);
+    let shared = Arc::clone(search);
     match run_blocking(move || shared.trust.learn(&shared.data, &other)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => tracing::error!(%error, "could not save the trust document"),
         Err(error) => tracing::error!(%error, "could not save the trust document"),
     }
-    let trust = daemon.trust.chain();
-    daemon.agent().pin_trust(&trust);
+    let trust = search.trust.chain();
+    search.agent.lock().pin_trust(&trust);
 }
 
-async fn ask(daemon: &Daemon, peer: PeerId) -> Option<(TrustChain, Contacts)> {
+async fn ask(search: &VoterSearch, peer: PeerId) -> Option<(TrustChain, Contacts)> {
     let ask = codec::encode(&PeerRequest::Trust);
-    let answer = daemon.net().request(peer, StreamKind::Forward, &ask, ASK_WITHIN).await.ok()?;
+    let answer = search.net.request(peer, StreamKind::Forward, &ask, ASK_WITHIN).await.ok()?;
     match codec::decode::<PeerResponse>(&answer) {
         Ok(PeerResponse::Trust { trust, voters }) => Some((*trust, voters)),
         Ok(_) | Err(_) => None,
@@ -102,21 +113,21 @@ async fn ask(daemon: &Daemon, peer: PeerId) -> Option<(TrustChain, Contacts)> {
 
 /// Adds the addresses of voters that joined while this host was away. The trust document has their
 /// keys, so a false address does no harm.
-fn introduce(daemon: &Daemon, voters: Contacts) {
-    let allowed = daemon.trust.chain().voters();
-    let mut book = (*daemon.book.entries()).clone();
+fn introduce(search: &VoterSearch, voters: Contacts) {
+    let allowed = search.trust.chain().voters();
+    let mut book = (*search.book.entries()).clone();
     for (peer, contact) in voters {
         if allowed.get(&peer) == Some(&contact.public_key) {
             book.entry(peer).or_insert(contact);
         }
     }
-    daemon.book.set(book);
+    search.book.set(book);
 }
 
 /// Answers a host that asks who may vote.
-pub(crate) fn answer(daemon: &Daemon) -> PeerResponse {
-    let trust = Box::new((*daemon.trust.chain()).clone());
-    let contact = |peer: PeerId| Some((peer, daemon.book.contact(peer)?));
+pub(crate) fn answer(search: &VoterSearch) -> PeerResponse {
+    let trust = Box::new((*search.trust.chain()).clone());
+    let contact = |peer: PeerId| Some((peer, search.book.contact(peer)?));
     let voters = trust.voters().into_keys().filter_map(contact).collect();
     PeerResponse::Trust { trust, voters }
 }

@@ -127,8 +127,8 @@ impl Client {
             let me = self.task.agent.lock().info().name.to_string();
             let none =
                 |error| Fault::other(format!("secret \"{}\" on {me}: {error}", login.password));
-            let secrets = self.task.secrets.open().map_err(none)?;
-            let password = secrets.get(&me, &login.password).map_err(none)?;
+            let secrets = self.task.secrets.load().map_err(none)?;
+            let password = secrets.value(&me, &login.password).map_err(none)?;
             connection.log_in(*mechanism, &login.user, password).await?;
         }
         Ok(connection)

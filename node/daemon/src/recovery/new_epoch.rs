@@ -5,7 +5,7 @@ use super::{
     epoch_watch,
     switch::{OLD_LEDGER, Switch},
 };
-use crate::{context::Daemon, saved_state};
+use crate::{recovery::epoch_watch::EpochWatcher, saved_state};
 use node_api::{Exit, Failure, peer_messages::EpochReport};
 use node_net::{Contact, Contacts};
 use protocol::{
@@ -52,33 +52,33 @@ impl Survey {
 }
 
 /// Also returns the newest data of this host.
-pub(crate) async fn survey(daemon: &Daemon) -> Result<(Survey, Ledger), Failure> {
-    let stored = daemon.consensus.ledger_with_pending().await;
+pub(crate) async fn survey(watcher: &EpochWatcher) -> Result<(Survey, Ledger), Failure> {
+    let stored = watcher.consensus.ledger_with_pending().await;
     let stored = stored.map_err(|error| Failure::unavailable(error.to_string()))?;
-    let followed = daemon.agent().ledger().clone();
+    let followed = watcher.agent.lock().ledger().clone();
     let mut ledger = std::cmp::max_by_key(stored, followed, |ledger| {
         (ledger.position().term, ledger.position().index)
     });
     if ledger.mesh().is_none() {
         // The first voter of this epoch was lost before it sent its data.
-        ledger = saved_state::load(&daemon.data, OLD_LEDGER);
+        ledger = saved_state::load(&watcher.data, OLD_LEDGER);
     }
-    let Some(mesh) = ledger.mesh().filter(|_| ledger.roster().member(daemon.me).is_some()) else {
+    let Some(mesh) = ledger.mesh().filter(|_| ledger.roster().member(watcher.me).is_some()) else {
         return Err(Failure::not_found(
             "this host has no data of the mesh: use another host, or `hearten restore FILE`",
         ));
     };
-    let mut own = epoch_watch::report(daemon);
+    let mut own = epoch_watch::report(watcher);
     (own.position, own.revision) = (ledger.position(), ledger.documents().revision());
     own.activity.last_at = ledger.last_at();
     let members: Vec<PeerId> = ledger.roster().members().map(|(id, _)| id).collect();
     let asking = members.into_iter().map(|id| {
         let (name, own) = (ledger.roster().name(id), &own);
         async move {
-            let report = if id == daemon.me {
+            let report = if id == watcher.me {
                 Some(own.clone())
             } else {
-                epoch_watch::ask(daemon, id).await
+                epoch_watch::ask(watcher, id).await
             };
             SurveyedHost { id, name, report }
         }
@@ -90,10 +90,10 @@ pub(crate) async fn survey(daemon: &Daemon) -> Result<(Survey, Ledger), Failure>
     for other in reported.chain([&mesh.trust]) {
         learn(&mut own.trust, other);
     }
-    let contact = Contact::from(daemon.agent().info());
-    let conflicts = daemon.epochs.conflicts().values().copied().collect();
+    let contact = Contact::from(watcher.agent.lock().info());
+    let conflicts = watcher.epochs.conflicts().values().copied().collect();
     let open_incidents = ledger.open_incidents().map(|incident| incident.id.to_string()).collect();
-    let (host, now) = (daemon.me, daemon.log_now());
+    let (host, now) = (watcher.me, watcher.agent.log_now());
     Ok((Survey { host, contact, own, now, hosts, conflicts, open_incidents }, ledger))
 }
 
@@ -106,14 +106,14 @@ fn learn(trust: &mut TrustChain, other: &TrustChain) {
 }
 
 /// Lets the agent restart as the only voter of a new epoch.
-pub(crate) async fn start(daemon: &Daemon, signed: SignedTrust) -> Result<(), Failure> {
-    let (survey, mut ledger) = survey(daemon).await?;
+pub(crate) async fn start(watcher: &EpochWatcher, signed: SignedTrust) -> Result<(), Failure> {
+    let (survey, mut ledger) = survey(watcher).await?;
     let mut trust = survey.own.trust.clone();
     trust.accept(signed).map_err(Refusal::TrustRefused)?;
     let epoch = &trust.newest().epoch;
     // Two hosts must never start the same epoch.
-    if epoch.started_by != Some(daemon.me)
-        || !epoch.follows(daemon.net().epoch())
+    if epoch.started_by != Some(watcher.me)
+        || !epoch.follows(watcher.net.epoch())
         || epoch.revision != survey.own.revision
     {
         let message = "the new epoch was signed for other data: run `hearten recover` again";
@@ -128,11 +128,11 @@ pub(crate) async fn start(daemon: &Daemon, signed: SignedTrust) -> Result<(), Fa
         reached: Position { index: highest(|at| at.index), term: highest(|at| at.term) },
         endorsed: survey.reports().map(|report| report.endorsed.clone()).collect(),
         at: survey.now,
-        host: daemon.me,
+        host: watcher.me,
         reason: format!("the mesh was recovered with the data of {}", ledger.last_at()),
     };
     ledger.recover(recovery);
     let switch = Switch { trust, ledger: Some(ledger), contacts: Contacts::new() };
-    let restarted = epoch_watch::restart_with(daemon, switch).await;
+    let restarted = epoch_watch::restart_with(watcher, switch).await;
     restarted.map_err(|error| Failure::new(Exit::Failed, format!("{error:#}")))
 }

@@ -83,7 +83,8 @@ fn back_up_if_due(task: &BackupTask, schedule: &BackupSchedule) -> anyhow::Resul
 }
 
 fn existing(directory: &Path, prefix: &str) -> io::Result<BTreeMap<Timestamp, PathBuf>> {
-    let time = |name: &str| Timestamp::parse(name.strip_prefix(prefix)?.strip_suffix(ENDING)?).ok();
+    let time =
+        |name: &str| Timestamp::from_rfc3339(name.strip_prefix(prefix)?.strip_suffix(ENDING)?).ok();
     let mut found = BTreeMap::new();
     for file in fs::read_dir(directory)? {
         let file = file?;

@@ -14,7 +14,7 @@ pub(super) fn processes() -> Result<String, String> {
         "{:>7} {:>7} {:<12} S {:>4} {:>9} {:>8} {:>8} COMMAND\n",
         "PID", "PARENT", "USER", "THR", "RSS_KB", "CPU_S", "AGE_S"
     );
-    for process in processes::read(Path::new(PROC))? {
+    for process in processes::list(Path::new(PROC)).map_err(|error| error.to_string())? {
         let age = uptime.saturating_sub(process.started_after_seconds);
         // A kernel thread has no command line.
         let command = match process.command.as_str() {

@@ -84,8 +84,8 @@ fn read_secret(
     message: &Notification,
     name: &Name,
 ) -> Result<String, DeliveryError> {
-    let secret = secrets.open().and_then(|all| Ok(all.get(&message.peer, name)?.to_owned()));
-    secret.map_err(DeliveryError::this_time)
+    let secret = secrets.load().and_then(|all| Ok(all.value(&message.peer, name)?.to_owned()));
+    secret.map_err(|error| DeliveryError::this_time(error.to_string()))
 }
 
 pub enum Destination<'a> {

@@ -31,6 +31,24 @@ use toml::{
 };
 use zeroize::Zeroizing;
 
+/// Why a secret is not available. It never quotes one.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum SecretError {
+    #[error("there is no file {0}: create it with mode 0600 and add the secret")]
+    NoFile(PathBuf),
+    #[error("{path} can be read or changed by other users (mode {mode:04o}): run chmod 600 {path}")]
+    Exposed { path: PathBuf, mode: u32 },
+    #[error(
+        "{path} belongs to user {owner}, but must belong to root or to the agent's own user: change it with chown"
+    )]
+    Owner { path: PathBuf, owner: u32 },
+    #[error("{0}")]
+    Unreadable(String),
+    #[error("{path} has no secret with this name, neither for all hosts nor under [host.{host}]")]
+    Missing { path: PathBuf, host: String },
+}
+
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The table with the secrets for single affected hosts.
@@ -63,29 +81,28 @@ impl Secrets {
     }
 
     /// Reads the file. An error says what is wrong with it.
-    pub fn open(&self) -> Result<Opened, String> {
-        let path = self.path.display();
-        let Some((file, found)) = self.file()? else {
-            return Err(format!(
-                "there is no file {path}: create it with mode 0600 and add the secret"
-            ));
+    pub fn load(&self) -> Result<Opened, SecretError> {
+        let path = self.path.clone();
+        let Some((file, found)) = self.file().map_err(SecretError::Unreadable)? else {
+            return Err(SecretError::NoFile(path));
         };
         let (mode, owner) = (found.mode() & 0o7777, found.uid());
         if mode & 0o077 != 0 {
-            return Err(format!(
-                "{path} can be read or changed by other users (mode {mode:04o}): run chmod 600 {path}"
-            ));
+            return Err(SecretError::Exposed { path, mode });
         }
         if owner != 0 && owner != geteuid().as_raw() {
-            return Err(format!(
-                "{path} belongs to user {owner}, but must belong to root or to the agent's own user: change it with chown"
-            ));
+            return Err(SecretError::Owner { path, owner });
         }
-        self.read(file)
+        self.read(file).map_err(SecretError::Unreadable)
+    }
+
+    #[deprecated = "use `load`, whose error is an enum"]
+    pub fn open(&self) -> Result<Opened, String> {
+        self.load().map_err(|error| error.to_string())
     }
 
     /// Returns a mask that hides all secrets of the file in a text. This also works if
-    /// [`Secrets::open`] refuses the file because other users can read it.
+    /// [`Secrets::load`] refuses the file because other users can read it.
     pub fn mask(&self) -> Mask {
         let read = self.file().and_then(|found| found.map(|(file, _)| self.read(file)).transpose());
         match read {
@@ -179,14 +196,16 @@ impl Opened {
 
     /// Returns a secret. If there is a value for this affected host, it takes precedence over the
     /// common one.
-    pub fn get(&self, peer: &str, name: &Name) -> Result<&str, String> {
+    pub fn value(&self, peer: &str, name: &Name) -> Result<&str, SecretError> {
         let own = self.of_peer.get(peer).and_then(|own| own.get(name.as_str()));
-        own.or_else(|| self.common.get(name.as_str())).map(|value| value.as_str()).ok_or_else(|| {
-            let path = self.path.display();
-            format!(
-                "{path} has no secret with this name, neither for all hosts nor under [host.{peer}]"
-            )
-        })
+        own.or_else(|| self.common.get(name.as_str()))
+            .map(|value| value.as_str())
+            .ok_or_else(|| SecretError::Missing { path: self.path.clone(), host: peer.to_owned() })
+    }
+
+    #[deprecated = "use `value`, whose error is an enum"]
+    pub fn get(&self, peer: &str, name: &Name) -> Result<&str, String> {
+        self.value(peer, name).map_err(|error| error.to_string())
     }
 
     fn values(&self) -> impl Iterator<Item = &str> {
@@ -224,27 +243,27 @@ mod tests {
     #[test]
     fn host_specific_secret_takes_precedence_over_the_common_one() {
         let (_folder, secrets) = file(TEXT, 0o600);
-        let opened = secrets.open().unwrap();
-        assert_eq!(opened.get("web-1", &name("bmc-password")).unwrap(), "for web-1");
-        assert_eq!(opened.get("web-2", &name("bmc-password")).unwrap(), "for all");
-        let unknown = opened.get("web-1", &name("bmc-passwort")).unwrap_err();
+        let opened = secrets.load().unwrap();
+        assert_eq!(opened.value("web-1", &name("bmc-password")).unwrap(), "for web-1");
+        assert_eq!(opened.value("web-2", &name("bmc-password")).unwrap(), "for all");
+        let unknown = opened.value("web-1", &name("bmc-passwort")).unwrap_err().to_string();
         assert!(unknown.contains("secrets.toml has no secret with this name"), "{unknown}");
         assert!(unknown.contains("[host.web-1]"), "{unknown}");
         // A change takes effect at once.
         fs::write(&secrets.path, "host = \"new\"\n").unwrap();
-        assert_eq!(secrets.open().unwrap().get("web-1", &name("host")).unwrap(), "new");
+        assert_eq!(secrets.load().unwrap().value("web-1", &name("host")).unwrap(), "new");
     }
 
     #[test]
     fn secrets_file_accessible_to_others_is_refused_but_still_masked() {
         for mode in [0o640, 0o604, 0o622, 0o666] {
             let (_folder, secrets) = file(TEXT, mode);
-            let refused = secrets.open().unwrap_err();
+            let refused = secrets.load().unwrap_err().to_string();
             assert!(refused.contains("chmod 600"), "{mode:o}: {refused}");
             assert_eq!(secrets.mask().apply("it is t0ken".to_owned()), "it is ***");
         }
         let (_folder, secrets) = file(TEXT, 0o400);
-        assert!(secrets.open().is_ok());
+        assert!(secrets.load().is_ok());
     }
 
     #[test]
@@ -255,7 +274,7 @@ mod tests {
         }
         let (_folder, secrets) = file(TEXT, 0o600);
         std::os::unix::fs::chown(&secrets.path, Some(12_345), None).unwrap();
-        let refused = secrets.open().unwrap_err();
+        let refused = secrets.load().unwrap_err().to_string();
         assert!(refused.contains("belongs to user 12345"), "{refused}");
     }
 
@@ -269,14 +288,14 @@ mod tests {
             ("[host.web-1]\na = [\"hunter2\"]\n", 2),
         ] {
             let (_folder, secrets) = file(text, 0o600);
-            let error = secrets.open().unwrap_err();
+            let error = secrets.load().unwrap_err().to_string();
             assert!(error.contains(&format!("secrets.toml:{line}: ")), "{text}: {error}");
             assert!(!error.contains("hunter2"), "{error}");
             let shown = secrets.mask().apply("hunter2".to_owned());
             assert!(shown.contains(&error) && !shown.contains("hunter2"), "{shown}");
         }
         let nowhere = Secrets::at("/nonexistent/secrets.toml".into());
-        let missing = nowhere.open().unwrap_err();
+        let missing = nowhere.load().unwrap_err().to_string();
         assert!(missing.contains("there is no file /nonexistent/secrets.toml"), "{missing}");
         assert_eq!(nowhere.mask().apply("as it is".to_owned()), "as it is");
     }

@@ -9,7 +9,7 @@ use super::{
     files::AttemptFiles,
     supervisor::{READY, StepOrder},
 };
-use crate::environment::inherited;
+use crate::{environment::inherited, steps::files::ReportError};
 use anyhow::{Context, ensure};
 use process_wrap::tokio::{CommandWrap, ProcessSession};
 use protocol::record::attempt_report::AttemptReport;
@@ -50,13 +50,18 @@ impl Supervisor {
     }
 
     /// Waits for the report. It comes through a pipe, which also works if the disk is full.
-    pub async fn report(mut self) -> Result<AttemptReport, String> {
+    pub async fn wait_for_report(mut self) -> Result<AttemptReport, ReportError> {
         if let Ok(Some(line)) = self.answers.next_line().await
             && let Ok(report) = serde_json::from_str(&line)
         {
             return Ok(report);
         }
-        self.files.report().await
+        self.files.wait_for_report().await
+    }
+
+    #[deprecated = "use `wait_for_report`, whose error is an enum"]
+    pub async fn report(self) -> Result<AttemptReport, String> {
+        self.wait_for_report().await.map_err(|error| error.to_string())
     }
 }
 

@@ -18,6 +18,14 @@ use std::{
     time::Duration,
 };
 
+/// Why an attempt has no report.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReportError {
+    #[error("the outcome of the step is unknown, because {reason}\n{log}")]
+    OutcomeUnknown { reason: String, log: String },
+}
+
 const FOLDER: &str = "steps";
 
 /// How often the agent and the supervisor look at the files.
@@ -76,7 +84,7 @@ impl AttemptFiles {
     }
 
     /// Waits until the command has ended, and reads the report. An error says why there is none.
-    pub async fn report(&self) -> Result<AttemptReport, String> {
+    pub async fn wait_for_report(&self) -> Result<AttemptReport, ReportError> {
         while self.is_locked() {
             tokio::time::sleep(POLL_EVERY).await;
         }
@@ -91,7 +99,12 @@ impl AttemptFiles {
             Err(error) => format!("its report cannot be read: {error}"),
         };
         let log = fs::read_to_string(self.log()).unwrap_or_default();
-        Err(format!("the outcome of the step is unknown, because {why}\n{log}"))
+        Err(ReportError::OutcomeUnknown { reason: why, log })
+    }
+
+    #[deprecated = "use `wait_for_report`, whose error is an enum"]
+    pub async fn report(&self) -> Result<AttemptReport, String> {
+        self.wait_for_report().await.map_err(|error| error.to_string())
     }
 
     /// Deletes the files. This ends the command if it still runs.

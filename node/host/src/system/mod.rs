@@ -93,7 +93,10 @@ impl Facts {
 
     pub async fn processes(&self) -> Found<Vec<Process>> {
         let proc = self.0.places.proc.clone();
-        self.collect(&self.0.processes, FRESH, move || processes::read(&proc)).await
+        self.collect(&self.0.processes, FRESH, move || {
+            processes::list(&proc).map_err(|error| error.to_string())
+        })
+        .await
     }
 
     pub async fn filesystems(&self) -> Found<Vec<Filesystem>> {

@@ -3,6 +3,14 @@
 use serde::Serialize;
 use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt, path::Path};
 
+/// Why the processes are not known.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProcessError {
+    #[error("{proc}: {reason}")]
+    Unreadable { proc: std::path::PathBuf, reason: String },
+}
+
 /// Longer command lines are cut. A pattern is matched against all of it.
 const COMMAND_BYTES_MAX: usize = 4_096;
 
@@ -89,14 +97,22 @@ impl Process {
 }
 
 /// Reads all processes, sorted by PID. A process that ends meanwhile is left out.
-pub fn read(proc: &Path) -> Result<Vec<Process>, String> {
+pub fn list(proc: &Path) -> Result<Vec<Process>, ProcessError> {
     let users = users();
-    let entries = fs::read_dir(proc).map_err(|error| format!("{}: {error}", proc.display()))?;
+    let entries = fs::read_dir(proc).map_err(|error| ProcessError::Unreadable {
+        proc: proc.to_owned(),
+        reason: error.to_string(),
+    })?;
     let pids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<i32>().ok());
     let mut found: Vec<Process> =
         pids.filter_map(|pid| process(&proc.join(pid.to_string()), pid, &users)).collect();
     found.sort_by_key(|process| process.pid);
     Ok(found)
+}
+
+#[deprecated = "use `list`, whose error is an enum"]
+pub fn read(proc: &Path) -> Result<Vec<Process>, String> {
+    list(proc).map_err(|error| error.to_string())
 }
 
 fn process(folder: &Path, pid: i32, users: &BTreeMap<u32, String>) -> Option<Process> {

@@ -42,7 +42,7 @@ pub(crate) fn read(proc: &Path) -> Result<Vec<Socket>, String> {
 /// Maps the inode of each socket to its processes, `PID/NAME`, as far as this user may see them.
 pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
     let mut holders: BTreeMap<u64, String> = BTreeMap::new();
-    for process in super::processes::read(proc).unwrap_or_default() {
+    for process in super::processes::list(proc).unwrap_or_default() {
         let name = format!("{}/{}", process.pid, process.name);
         // The process belongs to another user, or has ended.
         let Ok(files) = fs::read_dir(proc.join(process.pid.to_string()).join("fd")) else {

@@ -91,8 +91,8 @@ fn moment(key: &str, text: Option<&str>) -> Result<Option<Timestamp>, String> {
         None | Some("") => Ok(None),
         Some(text) if text.starts_with("0001-01-01") => Ok(None),
         Some(text) => {
-            let in_utc = |error| Timestamp::parse(&format!("{text}Z")).or(Err(error));
-            Timestamp::parse(text)
+            let in_utc = |error| Timestamp::from_rfc3339(&format!("{text}Z")).or(Err(error));
+            Timestamp::from_rfc3339(text)
                 .or_else(in_utc)
                 .map(Some)
                 .map_err(|error| format!("{key}: {error}"))

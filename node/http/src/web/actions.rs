@@ -81,7 +81,7 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
                 runbook,
                 host: ledger.roster().name(peer),
                 step: form.required("step", str::parse)?,
-                until: form.required("until", Timestamp::parse)?,
+                until: form.required("until", Timestamp::from_rfc3339)?,
                 reason: String::new(),
             }
         }

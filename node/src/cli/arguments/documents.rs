@@ -46,7 +46,7 @@ pub enum DocumentCommand {
     List(Shown),
     /// Show a document as its operator wrote it.
     Show {
-        #[arg(value_name = "KIND/NAME", value_parser = DocumentKey::parse)]
+        #[arg(value_name = "KIND/NAME", value_parser = DocumentKey::from_text)]
         document: DocumentKey,
         #[command(flatten)]
         output: Shown,

@@ -38,7 +38,7 @@ pub(super) fn parse_some_time(text: &str) -> Result<Duration, String> {
 }
 
 pub(super) fn parse_since(text: &str) -> Result<Since, String> {
-    match (Timestamp::parse(text), parse_span(text)) {
+    match (Timestamp::from_rfc3339(text), parse_span(text)) {
         (Ok(moment), _) => Ok(Since::Moment(moment)),
         (Err(_), Ok(span)) => Ok(Since::Ago(span)),
         (Err(_), Err(_)) => {

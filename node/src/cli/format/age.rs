@@ -25,7 +25,7 @@ mod tests {
 
     #[test]
     fn duration_is_shown_in_at_most_two_units() {
-        let moment = Timestamp::parse("2026-11-21T02:00:00Z").unwrap();
+        let moment = Timestamp::from_rfc3339("2026-11-21T02:00:00Z").unwrap();
         for (seconds, text) in
             [(0, "0s"), (59, "59s"), (61, "1m1s"), (3_661, "1h1m"), (90_061, "1d1h")]
         {

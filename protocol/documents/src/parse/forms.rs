@@ -66,11 +66,13 @@ pub(super) const PATH: Value = Value::Text(&Form::new("an absolute path", |text|
     no_reason(text.starts_with('/') && text.len() <= PATH_BYTES_MAX && is_printable(text))
 }));
 
-pub(super) const PATTERN: Value =
-    Value::Text(&Form::new("a regular expression", |text| Pattern::parse(text).map(drop)));
+pub(super) const PATTERN: Value = Value::Text(&Form::new("a regular expression", |text| {
+    Pattern::compile(text).map(drop).map_err(|error| error.to_string())
+}));
 
-pub(super) const TIME: Value =
-    Value::Text(&Form::new("a time in RFC 3339", |text| no_reason(Timestamp::parse(text).is_ok())));
+pub(super) const TIME: Value = Value::Text(&Form::new("a time in RFC 3339", |text| {
+    no_reason(Timestamp::from_rfc3339(text).is_ok())
+}));
 
 /// Names a secret instead of containing it.
 pub(super) const SECRET: Value = Value::Text(&SECRET_FORM);

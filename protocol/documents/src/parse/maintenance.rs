@@ -45,7 +45,7 @@ pub(super) fn maintenance(reader: &mut Reader<'_, '_>) -> Option<Maintenance> {
         return None;
     }
     let schedule = if once {
-        let time = |key| Timestamp::parse(reader.text(key)?).ok();
+        let time = |key| Timestamp::from_rfc3339(reader.text(key)?).ok();
         let (from, until) = (time("from")?, time("until")?);
         if until <= from {
             reader.complain("until", "\"until\" must be later than \"from\"", None);

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Param, ParamKind, ParamSource, SignalField,
-    params::{fits, pattern},
+    params::{check_value, pattern},
     schema::{Form, Value, table},
 };
 
@@ -64,7 +64,7 @@ fn param(name: &str, reader: &mut Reader<'_, '_>) -> Option<Param> {
     }
     let param = Param { name: name.to_owned(), kind, from, default, pattern };
     if let Some(default) = &param.default
-        && let Err(why) = fits(&param, default)
+        && let Err(why) = check_value(&param, default)
     {
         reader.complain("default", &format!("\"default\" {why}"), None);
     }

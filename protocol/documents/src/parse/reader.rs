@@ -145,7 +145,7 @@ impl<'a, 'r> Reader<'a, 'r> {
     }
 
     pub(super) fn pattern(&self, key: &str) -> Option<Pattern> {
-        Pattern::parse(self.text(key)?).ok()
+        Pattern::compile(self.text(key)?).ok()
     }
 
     /// The name of a secret, written as `secret:NAME`.

@@ -49,7 +49,7 @@ fn within(label: &str, table: &DeTable<'_>) -> Result<Condition, Fault> {
         "matches" => {
             one_value(label, "x")?;
             let text = value.as_str().ok_or_else(|| wrong_type("a string"))?;
-            Pattern::parse(text).map(Condition::Matches).map_err(|fault| {
+            Pattern::compile(text).map(Condition::Matches).map_err(|fault| {
                 let message = format!(
                     "label {}: {} is not a regular expression: {fault}",
                     quoted(label),

@@ -66,7 +66,7 @@ pub(crate) fn create_silence(
             "there are {SILENCES_MAX} silences, including those that ended within a day: use `hearten maintenance start`"
         ))
     } else {
-        silence.validate()
+        silence.check().map_err(|error| error.to_string())
     };
     checked.map_err(|why| Refusal::Forbidden { why })?;
     ledger.silences.retain(|_, stored| is_kept(stored));

@@ -120,7 +120,7 @@ fn merge(
 }
 
 fn check_fits(journal: &Journal, reserved: &Incident) -> Result<(), String> {
-    check_journal(journal)?;
+    check_journal(journal).map_err(|error| error.to_string())?;
     let fits = (1..=reserved.local_steps().count()).contains(&journal.reports.len())
         && reserved.plan.as_ref().is_some_and(|plan| plan.answers(journal.verdict))
         && journal.evidence.as_ref().is_none_or(|evidence| evidence.taken_by == reserved.peer);

@@ -1,7 +1,7 @@
 //! Resolves the parameters of a runbook from the trigger of an incident.
 
 use crate::Trigger;
-use protocol_documents::{HostFacts, Param, ParamSource, SignalField, params::fits};
+use protocol_documents::{HostFacts, Param, ParamSource, SignalField, params::check_value};
 use protocol_types::{id::Labels, refusal::Refusal};
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ pub fn resolve(
         let Some(value) = found.or_else(|| param.default.clone()) else {
             return Err(refused("has no value and no default".to_owned()));
         };
-        fits(param, &value).map_err(refused)?;
+        check_value(param, &value).map_err(|error| refused(error.to_string()))?;
         values.insert(param.name.clone(), value);
     }
     Ok(values)

@@ -253,7 +253,7 @@ mod tests {
     use super::*;
 
     fn at(text: &str) -> Timestamp {
-        Timestamp::parse(text).unwrap()
+        Timestamp::from_rfc3339(text).unwrap()
     }
 
     fn cron(expression: &str, zone: &str) -> Schedule {

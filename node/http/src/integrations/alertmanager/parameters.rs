@@ -75,7 +75,10 @@ impl ListOptions {
                 "active" => options.active = flag()?,
                 "silenced" => options.silenced = flag()?,
                 "receiver" if options.receiver.is_none() => {
-                    options.receiver = Some(Matcher::new("name", &value, true, true)?)
+                    options.receiver = Some(
+                        Matcher::try_new("name", &value, true, true)
+                            .map_err(|error| error.to_string())?,
+                    )
                 }
                 // No alert is `inhibited` or `unprocessed`.
                 _ => {}
@@ -99,5 +102,6 @@ fn matcher(text: &str) -> Result<Matcher, String> {
     // Other backslashes belong to a regular expression.
     let pieces = value.split(r"\\").map(|piece| piece.replace("\\\"", "\"").replace(r"\n", "\n"));
     let value = pieces.collect::<Vec<_>>().join("\\");
-    Matcher::new(name.trim(), &value, operator.ends_with('~'), operator.starts_with('='))
+    Matcher::try_new(name.trim(), &value, operator.ends_with('~'), operator.starts_with('='))
+        .map_err(|error| error.to_string())
 }

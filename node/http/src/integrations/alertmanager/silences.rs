@@ -50,17 +50,17 @@ impl PostedSilence {
         }
         let name = |id: String| Name::parse(&id).map_err(|error| format!("id: {error}"));
         let matchers = self.matchers.iter().map(|one| {
-            Matcher::new(&one.name, &one.value, one.is_regex, one.is_equal.unwrap_or(true))
+            Matcher::try_new(&one.name, &one.value, one.is_regex, one.is_equal.unwrap_or(true))
         });
         let silence = AlertSilence {
             id: name(random_uuid())?,
-            matchers: matchers.collect::<Result<_, _>>()?,
+            matchers: matchers.collect::<Result<_, _>>().map_err(|error| error.to_string())?,
             starts_at: moment("startsAt", self.starts_at.as_deref())?.unwrap_or(now),
             ends_at: moment("endsAt", self.ends_at.as_deref())?.ok_or("endsAt is missing")?,
             created_by: self.created_by,
             comment: self.comment,
         };
-        silence.validate()?;
+        silence.check().map_err(|error| error.to_string())?;
         Ok((silence, self.id.filter(|id| !id.is_empty()).map(name).transpose()?))
     }
 }

@@ -86,7 +86,7 @@ pub(super) fn sentence(text: &str) -> Markup {
             @if place % 2 == 1 { code { (part) } } @else {
                 @for token in part.split_inclusive(' ') {
                     @let bare = token.trim_end_matches([' ', ':', ';', ',', '.', ')']);
-                    @match Timestamp::parse(bare) {
+                    @match Timestamp::from_rfc3339(bare) {
                         Ok(at) => { (date(at)) (token[bare.len()..]) }
                         Err(_) => (token),
                     }
