@@ -143,6 +143,10 @@ pub(super) async fn assemble(
         trust: Arc::clone(&trust),
         last: tokio::sync::Mutex::default(),
     });
+    let facts = node_host::system::Facts::default();
+    let (service_watch, ends) = node_host::service_watch::ServiceWatch::new(facts.clone());
+    let passing_on = crate::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
+    tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let daemon = Arc::new_cyclic(|daemon| Daemon {
         data: data.to_owned(),
         me,
@@ -154,7 +158,8 @@ pub(super) async fn assemble(
         clock,
         clock_sync,
         http,
-        facts: node_host::system::Facts::default(),
+        facts,
+        service_watch,
         plugins: node_host::plugins::phase_results::Plugins::default(),
         check_models: anomaly_store::load(data),
         secrets: node_host::secrets::Secrets::at(config.secrets_path(data)),

@@ -46,6 +46,7 @@ pub(crate) struct Daemon {
     pub(crate) http: HttpClient,
     /// Facts about this host, cached for all checks.
     pub(crate) facts: Facts,
+    pub(crate) service_watch: node_host::service_watch::ServiceWatch,
     pub(crate) plugins: Plugins,
     pub(crate) check_models: crate::anomaly_store::SharedModels,
     /// The secrets that documents refer to as `secret:NAME`.

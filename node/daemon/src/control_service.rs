@@ -19,10 +19,7 @@ use node_api::{
     queries,
     views::{self, PreviewView, effect, envelope::SCHEMA, pause_job, time_zones::TimeZones},
 };
-use node_host::{
-    checks::{CheckRun, run_check},
-    environment::Environment,
-};
+use node_host::{checks::CheckRun, environment::Environment};
 use node_setup::data_dir;
 use protocol::{
     agent::{Input, checks::manual_run::ManualRunError, leader::TestMessageError},
@@ -191,7 +188,7 @@ async fn try_check(daemon: &Daemon, name: &Name) -> Result<Value, Failure> {
         };
         Failure::new(exit, why.to_string())
     })?;
-    let (environment, tools) = (Environment::from(variables), daemon.tools());
+    let (environment, tools) = (Environment::from(variables.clone()), daemon.tools());
     let (at, check_models) = (daemon.now().wall, daemon.check_models.lock().clone());
     let run = match count {
         // The result of an aggregate check, from this host's knowledge of the group.
@@ -200,7 +197,7 @@ async fn try_check(daemon: &Daemon, name: &Name) -> Result<Value, Failure> {
             // Cached facts could hide what the author of the check has just changed.
             tools.facts.forget();
             let mut run = tokio::select! {
-                run = run_check(&check, &environment, &tools) => run,
+                (run, _) = crate::check_runner::run(daemon, &check, variables) => run,
                 () = daemon.cancel_commands.cancelled() => {
                     return Err(Failure::unavailable("the agent is stopping"));
                 }

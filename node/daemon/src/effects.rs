@@ -13,7 +13,6 @@ use node_api::peer_messages::PeerRequest;
 use node_disk::blocking::run_blocking;
 use node_host::{
     attempt_journal::Recorded,
-    checks::{run_check, starts_process},
     environment::Environment,
     notifiers::{self as notify, webhook},
 };
@@ -43,10 +42,6 @@ const STEPPED_DOWN_FOR: Duration = Duration::from_secs(10);
 /// How long a record is retried until it reaches the leader.
 const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
-/// Starting a process blocks the agent's thread. If hundreds of checks did that at once, the agent
-/// would not answer probes.
-const BETWEEN_STARTS: Duration = Duration::from_millis(2);
-
 pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Output) {
     let shared = Arc::clone(daemon);
     daemon.work.spawn(async move {
@@ -64,20 +59,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     }
     match output {
         Output::RunCheck { check, variables } => {
-            if starts_process(&check.probe) {
-                let _turn = daemon.check_starts.lock().await;
-                tokio::time::sleep(BETWEEN_STARTS).await;
-            }
-            let environment = Environment::from(variables);
-            let tools = daemon.tools();
-            let run = run_check(&check, &environment, &tools);
-            let mut run = tokio::select! {
-                run = run => run,
-                () = daemon.cancel_commands.cancelled() => return None,
-            };
-            daemon.check_models.judge(&check, &mut run, daemon.now().wall);
-            let (verdict, summary) = (run.verdict, run.summary);
-            Some(Input::CheckRan { check: check.name, verdict, summary })
+            crate::check_runner::run_scheduled(daemon, check, variables).await
         }
         Output::Publish(report) => {
             publish(daemon, report).await;

@@ -22,6 +22,7 @@
 pub(crate) mod anomaly_store;
 mod assembly;
 pub mod audit;
+mod check_runner;
 pub mod clock;
 pub(crate) mod cluster;
 pub(crate) mod commit;

@@ -71,6 +71,9 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
             (fenced.outcome, fenced.exit_code, fenced.output)
         }
+        Work::RestartContainer(name) => {
+            restart_container(daemon, name.as_deref(), environment, timeout).await
+        }
         Work::Wake { mac, broadcast } => match wake_on_lan::send(*mac, *broadcast).await {
             Ok(sent) => (Outcome::Succeeded, None, sent),
             Err(why) => (Outcome::Failed, None, why.to_string()),
@@ -116,6 +119,33 @@ async fn request_within(
         Ok(answer) => (Outcome::Succeeded, None, answer),
         Err((outcome, why)) => (outcome, None, why),
     }
+}
+
+async fn restart_container(
+    daemon: &Daemon,
+    name: Option<&str>,
+    environment: &Environment,
+    timeout: Duration,
+) -> Ended {
+    let restart = async {
+        node_host::containers::Container::of_incident(name, environment).await?.restart().await
+    };
+    let (outcome, output) = match daemon
+        .cancel_commands
+        .run_until_cancelled(tokio::time::timeout(timeout, restart))
+        .await
+    {
+        Some(Ok(Ok(text))) => (Outcome::Succeeded, text),
+        Some(Ok(Err(error))) => (Outcome::Failed, error.to_string()),
+        Some(Err(_elapsed)) => {
+            (Outcome::TimedOut, format!("the container engine did not answer within {timeout:?}"))
+        }
+        None => (
+            Outcome::Unknown,
+            "it is unknown whether the container was restarted: the agent stopped".to_owned(),
+        ),
+    };
+    (outcome, None, output)
 }
 
 /// The parameters for a fence agent, with the secrets filled in.

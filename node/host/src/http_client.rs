@@ -8,7 +8,7 @@
 //!
 //! Certificates are verified against the root certificates of the host.
 
-use crate::checks::certificates::Trust;
+use crate::checks::certificates::{Identity, Trust};
 use std::{
     error::Error,
     sync::Arc,
@@ -95,14 +95,11 @@ impl HttpClient {
     }
 
     /// Each run of a check has its own client. A resumed TLS session would skip the certificate.
-    pub(super) fn for_check(trust: Arc<Trust>) -> Result<reqwest::ClientBuilder, HttpError> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = rustls::ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .dangerous()
-            .with_custom_certificate_verifier(trust)
-            .with_no_client_auth();
-        Ok(Self::builder().tls_backend_preconfigured(config))
+    pub(super) fn for_check(
+        trust: Arc<Trust>,
+        identity: Option<Identity>,
+    ) -> Result<reqwest::ClientBuilder, HttpError> {
+        Ok(Self::builder().tls_backend_preconfigured(trust.client_config(identity)?))
     }
 
     fn builder() -> reqwest::ClientBuilder {

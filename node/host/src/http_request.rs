@@ -68,15 +68,24 @@ fn build(
         .map(|variable| environment.get(variable).unwrap_or("0"))
         .join("/");
     built = built.header("idempotency-key", key);
-    if request.body.is_some() && !request.headers.contains_key("content-type") {
+    with_content(built, &request.headers, request.body.as_deref(), environment)
+}
+
+/// Adds the headers and the body of a step or a check.
+pub(crate) fn with_content(
+    mut built: reqwest::RequestBuilder,
+    headers: &std::collections::BTreeMap<String, String>,
+    body: Option<&str>,
+    environment: &Environment,
+) -> Result<reqwest::RequestBuilder, String> {
+    if body.is_some() && !headers.contains_key("content-type") {
         built = built.header("content-type", "application/json");
     }
-    for (name, value) in &request.headers {
-        let value = filled(value, environment, Escaping::None)?;
-        built = built.header(name, value);
+    for (name, value) in headers {
+        built = built.header(name, filled(value, environment, Escaping::None)?);
     }
-    if let Some(body) = &request.body {
-        let escaping = Escaping::of_body(request.headers.get("content-type").map(String::as_str));
+    if let Some(body) = body {
+        let escaping = Escaping::of_body(headers.get("content-type").map(String::as_str));
         built = built.body(filled(body, environment, escaping)?);
     }
     Ok(built)
@@ -96,7 +105,10 @@ fn objection(request: &HttpCall, status: u16, answer: &str) -> Option<String> {
 /// The names of all secrets that the headers and the body use as `${secret:NAME}`. The URL cannot
 /// use secrets, because servers and proxies log it.
 pub fn secrets_named_in(request: &HttpCall) -> BTreeSet<String> {
-    let texts = request.headers.values().chain(request.body.as_ref());
+    secrets_in_texts(request.headers.values().chain(request.body.as_ref()))
+}
+
+pub(crate) fn secrets_in_texts<'a>(texts: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
     texts
         .flat_map(|text| text.split("${secret:").skip(1))
         .filter_map(|rest| rest.split_once('}').map(|(name, _)| name.to_owned()))
@@ -120,7 +132,11 @@ fn filled_url(template: &str, environment: &Environment) -> Result<String, Strin
 
 /// Replaces each `${HEARTEN_…}` and `${secret:…}` by its value. Values are escaped, so that they
 /// cannot change the structure of the request.
-fn filled(template: &str, environment: &Environment, escaping: Escaping) -> Result<String, String> {
+pub(crate) fn filled(
+    template: &str,
+    environment: &Environment,
+    escaping: Escaping,
+) -> Result<String, String> {
     let mut text = String::with_capacity(template.len());
     let mut rest = template;
     while let Some((before, after)) = rest.split_once("${") {

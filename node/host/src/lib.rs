@@ -7,12 +7,15 @@
 //! - [`process`]: runs commands, and ends them with all their children; [`environment`]: their variables.
 //! - [`steps`]: runs the command of a step with its privileges and secrets, outside the agent.
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
+//! - [`service_watch`]: notices at once when the service of a check ends.
+//! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd.
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
 
 pub mod attempt_journal;
 pub mod checks;
+pub mod containers;
 pub mod environment;
 mod escaping;
 pub mod evidence;
@@ -23,6 +26,7 @@ pub mod notifiers;
 pub mod plugins;
 pub mod process;
 pub mod secrets;
+pub mod service_watch;
 pub mod ssh;
 pub mod steps;
 pub mod system;

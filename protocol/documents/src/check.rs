@@ -67,6 +67,11 @@ impl Check {
         }
     }
 
+    /// Whether this host can have an incident about the check.
+    pub fn is_about(&self, host: &Name, labels: &Labels) -> bool {
+        self.probe.subject() == Some(host) || self.selector.fits(labels)
+    }
+
     /// The first override that matches a host with these labels.
     pub fn override_for(&self, labels: &Labels) -> Option<&Override> {
         self.overrides.iter().find(|one| one.selector.fits(labels))

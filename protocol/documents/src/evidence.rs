@@ -37,6 +37,12 @@ pub enum Collect {
     Filesystems,
     /// The state of the whole host: the three tables above, memory, load, logs and packages.
     Snapshot,
+    /// The last lines in the log of a container.
+    Container {
+        /// Default: the container of the check.
+        name: Option<String>,
+        lines: u32,
+    },
 }
 
 impl Collect {
@@ -49,6 +55,7 @@ impl Collect {
             Self::Sockets => "sockets",
             Self::Filesystems => "filesystems",
             Self::Snapshot => "snapshot",
+            Self::Container { .. } => "container",
         }
     }
 }

@@ -11,16 +11,20 @@ pub mod anomaly;
 pub mod bundle;
 pub mod check;
 pub mod command;
+mod criteria;
 pub mod diff;
 pub mod evidence;
 pub mod host;
 pub mod host_facts;
 pub mod host_power;
+pub mod host_probes;
+pub mod items;
 pub mod ladder;
 pub mod later_formats;
 pub mod limits;
 pub mod maintenance;
 pub mod mesh_settings;
+pub mod network_probes;
 pub mod notification_policy;
 pub mod notifier;
 pub mod params;
@@ -48,6 +52,7 @@ pub mod validate;
 pub use agentless_host::AgentlessHost;
 pub use anomaly::{Ahead, Unusual};
 pub use check::Check;
+pub use criteria::{Expiry, TextMatch, Thresholds, TlsOptions};
 pub use evidence::{Collect, EvidenceItem};
 pub use host::Host;
 pub use host_facts::HostFacts;
@@ -59,9 +64,8 @@ pub use mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
 pub use notification_policy::{Escalate, Policy, Quiet, Route};
 pub use notifier::{Channel, Notifier, Where};
 pub use probe::{
-    AggregateProbe, AlertProbe, DiskProbe, Expiry, FactKind, FileProbe, HostLabel, HttpProbe,
-    IcmpProbe, JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting,
-    SmartProbe, TextMatch, Thresholds, TlsOptions,
+    AggregateProbe, AlertProbe, DiskProbe, FactKind, FileProbe, HostLabel, HttpProbe, IcmpProbe,
+    JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting, SmartProbe,
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},

@@ -1,6 +1,14 @@
 //! The kinds of probes that a check can use.
 
-use crate::{MeshProbe, Pattern, Selector, command::Command};
+use crate::{
+    MeshProbe, Pattern, Selector,
+    command::Command,
+    host_probes::{
+        Average, ContainerProbe, CpuTime, DiskOptions, ExitCodes, FileOptions, ItemRules, LogProbe,
+        ProcessOptions,
+    },
+    network_probes::{DnsProbe, RequestOptions, SocketProbe, Viewpoints},
+};
 use protocol_types::{
     alert::{self, Alert},
     id::Name,
@@ -14,6 +22,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
+
+pub use crate::criteria::{Expiry, TextMatch, Thresholds, TlsOptions};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Probe {
@@ -52,6 +62,31 @@ pub enum Probe {
     HttpWith(HttpProbe, TlsOptions),
     /// Like [`Self::Disk`], but fails unless the path is a mount point.
     Mount(DiskProbe),
+    CommandWith(Command, ExitCodes),
+    /// Like [`Self::Http`], with any request.
+    Request(HttpProbe, Box<RequestOptions>),
+    Socket(Box<SocketProbe>),
+    Dns(DnsProbe),
+    Container(ContainerProbe),
+    ProcessWith(ProcessProbe, ProcessOptions),
+    UnitWith {
+        name: String,
+        /// Whether a unit that is merely inactive passes.
+        only_failed: bool,
+    },
+    DiskWith(DiskProbe, DiskOptions),
+    FileWith(FileProbe, Box<FileOptions>),
+    Log(Box<LogProbe>),
+    Cpu(Average, CpuTime),
+    Swap(Average),
+    /// A network interface that must be up.
+    Link(String),
+    /// Like [`Self::Load`], but not divided by the number of processors.
+    TotalLoad(LoadProbe),
+    /// A probe with a pattern, and more rules for its items.
+    Each(#[serde(deserialize_with = "protocol_types::codec::nested")] Box<Self>, ItemRules),
+    /// A probe that several hosts run. The leader compares their results.
+    Remote(#[serde(deserialize_with = "protocol_types::codec::nested")] Box<Self>, Viewpoints),
 }
 
 /// Jobs that must check in, and when a problem with them is reported.
@@ -86,15 +121,22 @@ impl Probe {
     /// The name of the kind, which is also its key in TOML: `command`, `http`, …
     pub const fn kind(&self) -> &'static str {
         match self {
-            Self::Command(_) => "command",
-            Self::Http(_) | Self::HttpWith(..) => "http",
-            Self::Tcp { .. } => "tcp",
-            Self::Process(_) => "process",
-            Self::Unit(_) => "unit",
-            Self::Disk(_) | Self::Mount(_) => "disk",
+            Self::Command(_) | Self::CommandWith(..) => "command",
+            Self::Http(_) | Self::HttpWith(..) | Self::Request(..) => "http",
+            Self::Tcp { .. } | Self::Socket(_) => "tcp",
+            Self::Dns(_) => "dns",
+            Self::Process(_) | Self::ProcessWith(..) => "process",
+            Self::Unit(_) | Self::UnitWith { .. } => "unit",
+            Self::Container(_) => "container",
+            Self::Disk(_) | Self::Mount(_) | Self::DiskWith(..) => "disk",
             Self::Memory(_) => "memory",
-            Self::Load(_) => "load",
-            Self::File(_) => "file",
+            Self::Load(_) | Self::TotalLoad(_) => "load",
+            Self::Cpu(..) => "cpu",
+            Self::Swap(_) => "swap",
+            Self::Link(_) => "link",
+            Self::File(_) | Self::FileWith(..) => "file",
+            Self::Log(_) => "log",
+            Self::Each(probe, _) | Self::Remote(probe, _) => probe.kind(),
             Self::Plugin(_) => "plugin",
             Self::Aggregate(_) => "aggregate",
             Self::Mesh(_) => "mesh",
@@ -107,18 +149,31 @@ impl Probe {
 
     /// Whether its results contain metrics that a host can learn.
     pub const fn has_metrics(&self) -> bool {
-        matches!(
+        if let Self::Each(probe, _) | Self::Remote(probe, _) = self {
+            return probe.has_metrics();
+        }
+        !matches!(
             self,
-            Self::Command(_)
-                | Self::Process(_)
-                | Self::Disk(_)
-                | Self::Mount(_)
-                | Self::Memory(_)
-                | Self::Load(_)
-                | Self::File(_)
-                | Self::Icmp(_)
-                | Self::Smart(_)
+            Self::Unit(_)
+                | Self::UnitWith { .. }
+                | Self::Container(_)
+                | Self::Link(_)
+                | Self::Plugin(_)
+                | Self::Aggregate(_)
+                | Self::Mesh(_)
+                | Self::Alert(_)
+                | Self::Job(_)
         )
+    }
+
+    /// Whether the leader makes the verdict, and not the affected host.
+    pub const fn is_judged_by_leader(&self) -> bool {
+        matches!(self, Self::Aggregate(_) | Self::Job(_) | Self::Remote(..))
+    }
+
+    /// The host that a check with `from` is about.
+    pub const fn subject(&self) -> Option<&Name> {
+        if let Self::Remote(_, from) = self { from.host.as_ref() } else { None }
     }
 }
 
@@ -185,54 +240,6 @@ pub struct HttpProbe {
     pub tls_expires_within: Option<Expiry>,
 }
 
-/// How an `http` check verifies its server.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct TlsOptions {
-    /// Replaces the host of the URL in everything but the address of the connection.
-    pub server_name: Option<String>,
-    /// An absolute path, or a text in PEM.
-    pub ca: Option<String>,
-    pub insecure: bool,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TextMatch {
-    Contains(String),
-    /// The pattern matches the text or a part of it.
-    Matches(Pattern),
-}
-
-impl TextMatch {
-    pub fn fits(&self, text: &str) -> bool {
-        match self {
-            Self::Contains(part) => text.contains(part),
-            Self::Matches(pattern) => pattern.fits(text),
-        }
-    }
-}
-
-/// How long before a certificate expires the verdict is `warn` or `fail`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Expiry {
-    pub warn: Option<Duration>,
-    pub fail: Option<Duration>,
-}
-
-impl Expiry {
-    /// An expired certificate always fails.
-    pub fn judge(&self, left: Duration) -> Verdict {
-        let within = |limit: Option<Duration>| limit.is_some_and(|limit| left <= limit);
-        if left.is_zero() || within(self.fail) {
-            Verdict::Fail
-        } else if within(self.warn) {
-            Verdict::Warn
-        } else {
-            Verdict::Pass
-        }
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessProbe {
     pub name: Option<String>,
@@ -246,24 +253,6 @@ impl ProcessProbe {
     pub fn judge(&self, count: u32) -> Verdict {
         let enough = count >= self.min && self.max.is_none_or(|max| count <= max);
         if enough { Verdict::Pass } else { Verdict::Fail }
-    }
-}
-
-/// The verdict is `warn` or `fail` from these numbers on.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Thresholds {
-    pub warn: Option<u32>,
-    pub fail: Option<u32>,
-}
-
-impl Thresholds {
-    pub fn judge(&self, number: u32) -> Verdict {
-        let reached = |limit: Option<u32>| limit.is_some_and(|limit| number >= limit);
-        match (reached(self.fail), reached(self.warn)) {
-            (true, _) => Verdict::Fail,
-            (false, true) => Verdict::Warn,
-            (false, false) => Verdict::Pass,
-        }
     }
 }
 
@@ -371,25 +360,6 @@ impl Quorum {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn value_equal_to_a_threshold_exceeds_it() {
-        let thresholds = Thresholds { warn: Some(80), fail: Some(90) };
-        assert_eq!(thresholds.judge(79), Verdict::Pass);
-        assert_eq!(thresholds.judge(80), Verdict::Warn);
-        assert_eq!(thresholds.judge(90), Verdict::Fail);
-        assert_eq!(Thresholds { warn: None, fail: Some(90) }.judge(89), Verdict::Pass);
-    }
-
-    #[test]
-    fn expired_certificate_fails_regardless_of_the_limits() {
-        let day = Duration::from_secs(86_400);
-        let expiry = Expiry { warn: Some(21 * day), fail: Some(7 * day) };
-        assert_eq!(expiry.judge(30 * day), Verdict::Pass);
-        assert_eq!(expiry.judge(20 * day), Verdict::Warn);
-        assert_eq!(expiry.judge(7 * day), Verdict::Fail);
-        assert_eq!(Expiry { warn: Some(day), fail: None }.judge(Duration::ZERO), Verdict::Fail);
-    }
 
     #[test]
     fn percentage_of_hosts_is_rounded_up() {

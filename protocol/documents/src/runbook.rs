@@ -311,6 +311,8 @@ pub enum Action {
     Ssh(Ssh),
     /// Like `Run`, with keys that need format 6.
     RunWith(Command, StepOptions),
+    /// Restarts this container, or else the one of the check.
+    RestartContainer(Option<String>),
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -25,7 +25,8 @@ pub struct Key {
     pub default: &'static str,
     /// A value that works, for messages and the reference.
     pub example: &'static str,
-    /// Another key that must be written as well; or `kind=a|b` if the key belongs to some kinds only.
+    /// Another key that must be written as well, or `a|b` for one of several. `kind=a|b` means that the
+    /// key belongs to some kinds only.
     pub needs: &'static str,
     pub doc: &'static str,
 }

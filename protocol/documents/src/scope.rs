@@ -1,6 +1,6 @@
 //! Which documents an author with a scope may change: those that can't affect any other host.
 
-use crate::{Action, By, Condition, Document, On, Probe, Selector, Step};
+use crate::{Action, By, Condition, Document, On, Selector, Step};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     operators::Scope,
@@ -37,7 +37,7 @@ impl Document {
             && let Some(name) = runbook.on.check().cloned()
             && let Some(Self::Check(check)) =
                 all.get(&DocumentKey { kind: DocumentKind::Check, name })
-            && matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_))
+            && check.probe.is_judged_by_leader()
         {
             return Err(TriggerScopeError::GroupOrJob);
         }
@@ -55,7 +55,7 @@ impl Document {
         let stays =
             |step: &Step| step.by == By::Affected || matches!(step.action, Action::Notify(_));
         let selector = match self {
-            Self::Check(check) if matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_)) => {
+            Self::Check(check) if check.probe.is_judged_by_leader() => {
                 return Err("the leader evaluates it");
             }
             Self::Runbook(runbook)

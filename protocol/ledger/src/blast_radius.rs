@@ -342,7 +342,10 @@ fn peers_in_scope(ledger: &Ledger, plan: &Runbook) -> BTreeSet<PeerId> {
         .roster()
         .hosts()
         .filter(|(_, member)| plan.selector.fits(&member.labels))
-        .filter(|(_, member)| signal.fits(&member.labels))
+        .filter(|(_, member)| match check.and_then(|check| check.probe.subject()) {
+            Some(host) => member.info().name == *host,
+            None => signal.fits(&member.labels),
+        })
         .map(|(peer, _)| peer)
         .collect()
 }

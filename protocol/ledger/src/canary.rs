@@ -112,7 +112,7 @@ fn obstacle(
         }
         Some(Document::Check(new)) => {
             stable.check(&key.name).into_iter().chain([new]).find_map(|check| {
-                if matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_)) {
+                if check.probe.is_judged_by_leader() || matches!(check.probe, Probe::Alert(_)) {
                     Some("it is about alerts, jobs or a group")
                 } else {
                     (check.selector != new.selector).then_some("its `where` changes")

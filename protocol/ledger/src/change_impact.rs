@@ -76,7 +76,7 @@ fn concerns(document: &Document, key: &DocumentKey, incident: &Incident) -> bool
     let plan = incident.plan.as_ref();
     match document {
         Document::Check(_) => {
-            incident.trigger.checks(incident.peer).any(|(_, check)| *check == key.name)
+            incident.trigger.checks(incident.peer).any(|(_, check)| check.base() == key.name)
         }
         Document::Runbook(_) => plan.is_some_and(|plan| {
             let of_level =

@@ -84,6 +84,5 @@ pub(super) struct Batch {
 /// The key under which the last step is remembered: runbook, step and peer.
 pub(crate) fn step_on_peer(incident: &Incident) -> Option<(Name, String, PeerId)> {
     let last = incident.attempts.iter().rev().find(|attempt| attempt.part == Part::Act)?;
-    let (plan, step) = (incident.plan.as_ref()?, incident.step(last.step)?);
-    Some((plan.name.clone(), step.name.clone(), incident.peer))
+    Some((incident.runbook_and_item()?, incident.step(last.step)?.name.clone(), incident.peer))
 }

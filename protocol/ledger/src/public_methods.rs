@@ -387,7 +387,11 @@ impl Ledger {
     pub fn is_suspended(&self, check: &Check, host: Option<PeerId>, at: Timestamp) -> bool {
         let mut open = self.open_incidents().flat_map(|one| one.trigger.checks(one.peer));
         self.documents().closed_until(check, at).is_some()
-            && !open.any(|(peer, name)| *name == check.name && host.is_none_or(|host| host == peer))
+            && !open.any(|(peer, name)| {
+                name.base() == check.name
+                    && (host.is_none_or(|host| host == peer)
+                        || matches!(check.probe, protocol_documents::Probe::Remote(..)))
+            })
     }
 
     /// The incidents that were opened in the last days, newest first.

@@ -118,8 +118,8 @@ pub fn check_limits(record: &Record) -> Result<(), LimitError> {
         Record::PeerStopped { .. }
         | Record::PeerLeft { .. }
         | Record::Claimed { .. }
-        | Record::ReplacementOffered { .. }
-        | Record::BudgetRequested { .. } => Ok(()),
+        | Record::ReplacementOffered { .. } => Ok(()),
+        Record::BudgetRequested { request, .. } => check_plain(&request.check),
         // Only the leader writes these.
         Record::Founded(_)
         | Record::Opened { .. }
@@ -151,6 +151,7 @@ pub fn check_size(record: &Record) -> Result<(), String> {
 
 /// Checks what a host reports about itself. Its name is limited by its type.
 pub(super) fn check_host(host: &PeerInfo) -> Result<(), LimitError> {
+    check_plain(&host.name)?;
     limit("the host", host.labels.len(), "labels", LABELS_MAX)?;
     for (key, value) in &host.labels {
         limit("the key of a label", key.len(), "bytes", LABEL_BYTES_MAX)?;
@@ -158,6 +159,13 @@ pub(super) fn check_host(host: &PeerInfo) -> Result<(), LimitError> {
     }
     limit("the signature of the start", host.run.signature.len(), "bytes", SIGNATURE_BYTES)?;
     limit("the version", host.version.len(), "bytes", VERSION_BYTES_MAX)
+}
+
+/// Refuses a name that only the result of a check can have.
+fn check_plain(name: &protocol_types::id::Name) -> Result<(), LimitError> {
+    protocol_types::id::Name::parse(name.as_str())
+        .map(drop)
+        .map_err(|error| LimitError::Invalid(error.to_string()))
 }
 
 pub(super) fn check_journal(journal: &Journal) -> Result<(), LimitError> {

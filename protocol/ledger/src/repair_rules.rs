@@ -360,7 +360,8 @@ fn repeated(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), R
     if !one_by_one || step.tells().is_some() {
         return Ok(());
     }
-    let key = (plan.name.clone(), step.name.clone(), incident.peer);
+    let Some(runbook) = incident.runbook_and_item() else { return Ok(()) };
+    let key = (runbook, step.name.clone(), incident.peer);
     let within = plan.repeat.within;
     let all: Vec<_> = ledger.memory().on_peer(at, &key, within, incident.id).collect();
     let useless = all.last().filter(|last| !last.helped);

@@ -2,7 +2,7 @@
 
 use crate::{Ledger, incident::Incident};
 use protocol_documents::{Check, Probe};
-use protocol_types::job::is_host;
+use protocol_types::{id::Name, job::is_host};
 
 /// The check of an incident whose host only stands for a group, or for a job that runs elsewhere.
 /// Such a problem is silenced only if all hosts of the check are under maintenance.
@@ -11,7 +11,10 @@ pub fn check_of_others<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'
     let host = incident.source_labels.get("host");
     let host = host.zip(ledger.roster().current_or_former(incident.peer));
     let runs_there = host.is_some_and(|(name, member)| is_host(name, member));
+    let is_subject = |name: &Name| ledger.roster().name(incident.peer) == name.as_str();
     let stands_in = matches!(check.probe, Probe::Aggregate(_))
+        || (matches!(check.probe, Probe::Remote(..))
+            && !check.probe.subject().is_some_and(is_subject))
         || (matches!(check.probe, Probe::Job(_)) && !runs_there);
     stands_in.then_some(check)
 }

@@ -65,6 +65,7 @@ pub fn check_step(step: &Step, facts: &HostFacts<'_>) -> Result<(), Refusal> {
         | Action::RunWith(..)
         | Action::Http(_)
         | Action::Notify(_)
+        | Action::RestartContainer(_)
         | Action::Heal => {}
     }
     if step.by == By::Affected {

@@ -55,6 +55,8 @@ pub struct AgentContext {
     /// The documents that are valid after a revision, as operators signed it: for the newest revision,
     /// and those of open incidents.
     pub(crate) authorised: BTreeMap<u64, Vec<Document>>,
+    /// The checks in each of these revisions that set `fail_after`. A stored check doesn't tell.
+    pub(crate) with_fail_after: BTreeMap<u64, BTreeSet<Name>>,
     /// The incidents that were open when a newer revision came. They finish with their runbooks.
     pub(crate) finishing: BTreeSet<IncidentId>,
     /// The newest revision whose signatures this host has ever verified, also before a restart.

@@ -4,6 +4,7 @@
 //! each revision. A host remembers the newest revision that it has verified, and starts no step while
 //! its ledger has only older ones.
 
+use crate::document::parse::part::Parsed;
 use crate::{
     agent::{Agent, context::AgentContext},
     document::{Document, ladder::is_made_of, parse::parse, signatures::Endorsed},
@@ -47,11 +48,18 @@ impl AgentContext {
             .chain([latest, stable])
             .collect();
         self.authorised.retain(|revision, _| wanted.contains(revision));
+        self.with_fail_after.retain(|revision, _| wanted.contains(revision));
         for number in wanted {
             if !self.authorised.contains_key(&number)
                 && let Some(documents) = valid_documents(ledger, number, &self.trust)
             {
-                self.authorised.insert(number, documents);
+                let written = documents.iter().filter(|one| one.sets_fail_after());
+                self.with_fail_after
+                    .insert(number, written.map(|one| one.document.key().name).collect());
+                self.authorised.insert(
+                    number,
+                    documents.into_iter().map(|one| one.document.without_marks()).collect(),
+                );
             }
         }
         if self.authorised.contains_key(&latest) {
@@ -126,7 +134,7 @@ impl AgentContext {
 ///
 /// The revisions that contain the texts must be signed too. So whoever deceives an operator about the
 /// list still cannot add a command.
-fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Document>> {
+fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Parsed>> {
     if number == 0 {
         return Some(Vec::new());
     }
@@ -145,10 +153,9 @@ fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Do
             continue;
         };
         let parsed = revision.bundle.bundle.sources.iter().filter_map(|source| parse(source).ok());
-        let parsed = parsed.flatten().map(|parsed| parsed.document.without_marks());
         let scope = &revision.bundle.bundle.terms.scope;
-        let parsed = parsed.filter(|document| document.check_scope(scope).is_ok());
-        documents.extend(parsed.filter(|document| keys.contains(&document.key())));
+        let parsed = parsed.flatten().filter(|one| one.document.check_scope(scope).is_ok());
+        documents.extend(parsed.filter(|one| keys.contains(&one.document.key())));
     }
     Some(documents)
 }

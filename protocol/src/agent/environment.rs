@@ -3,7 +3,7 @@
 use super::output::Variables;
 use crate::{
     agent::context::AgentContext,
-    document::{Check, Scope},
+    document::{Check, Probe, Scope},
     ledger::incident::{Attempt, Incident},
     record::Trigger,
     types::{id::PeerId, outcome::Part},
@@ -15,9 +15,16 @@ pub const UMASK: &str = "HEARTEN_UMASK";
 /// Only set for a step that replaces its host. The value is empty, and the worker fills it in.
 pub const JOIN_TOKEN: &str = "HEARTEN_JOIN_TOKEN";
 
+/// The container of the check, and the API of its engine if the check names one.
+pub const CONTAINER: &str = "HEARTEN_CONTAINER";
+pub const CONTAINER_SOCKET: &str = "HEARTEN_CONTAINER_SOCKET";
+
+/// Only for `log` checks: the latest repair. When it changes, earlier lines no longer count.
+pub const LAST_REPAIR: &str = "HEARTEN_LAST_REPAIR";
+
 pub(super) fn for_check(context: &AgentContext, check: &Check) -> Variables {
     let mut variables = about_peer(context, context.info.id, context.info.id);
-    set(&mut variables, "CHECK", check.name.to_string());
+    set(&mut variables, "CHECK", check.name.base().to_string());
     variables
 }
 
@@ -45,8 +52,22 @@ pub(super) fn for_incident(
             set(&mut variables, &format!("PARAM_{}", name.to_ascii_uppercase()), value);
         }
     }
-    if let Some((_, check)) = incident.trigger.checks(incident.peer).next() {
-        set(&mut variables, "CHECK", check.to_string());
+    if let Some((peer, check)) = incident.trigger.checks(incident.peer).next() {
+        set(&mut variables, "CHECK", check.base().to_string());
+        if let Some(item) = check.item() {
+            set(&mut variables, "ITEM", item.to_owned());
+        }
+        let known = context.ledger.check_for(peer, check);
+        let of_item = known.zip(check.item()).and_then(|(known, item)| known.for_item(item));
+        if let Some(Probe::Container(container)) =
+            of_item.as_ref().or(known).map(|known| &known.probe)
+            && !container.name.contains('*')
+        {
+            variables.insert(CONTAINER.to_owned(), container.name.clone());
+            variables.extend(
+                container.socket.clone().map(|socket| (CONTAINER_SOCKET.to_owned(), socket)),
+            );
+        }
     }
     if let Some(verdict) = incident.trigger.properties().verdict {
         set(&mut variables, "VERDICT", verdict.to_owned());

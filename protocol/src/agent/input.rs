@@ -154,6 +154,28 @@ pub enum Input {
     Stopping {
         for_good: bool,
     },
+    /// A run has found more than its verdict. This comes right before its [`Self::CheckRan`].
+    CheckObserved {
+        check: Name,
+        observation: Observation,
+    },
+    /// The process, unit or container behind a check has ended.
+    ServiceEnded {
+        check: Name,
+        /// Whether it is certain that no one wanted this, and that nothing else starts it again.
+        is_crash: bool,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Observation {
+    /// The service has crashed, and nothing else starts it again.
+    Crash,
+    /// The connection was refused.
+    Refusal,
+    /// All that the pattern of the check covers now.
+    Items(Vec<String>),
 }
 
 #[derive(Debug, Clone)]

@@ -49,7 +49,7 @@ mod work_orders;
 mod worker_checks;
 
 pub use delivery_error::{DeliveryError, RetryAfter};
-pub use input::{AgentConfig, Input, LocalPolicy, RaftStatus};
+pub use input::{AgentConfig, Input, LocalPolicy, Observation, RaftStatus};
 pub use output::{
     Assignment, Notification, OtherNotice, Output, PendingFact, Proposal, Work, WorkOrder,
 };
@@ -109,6 +109,9 @@ pub struct Agent {
     /// The revision of the documents that the checks come from.
     checks_of: Option<u64>,
     suspended: checks::suspended::SuspendedChecks,
+    items: checks::items::KnownItems,
+    /// The checks with `from` that this host runs, and the log index at which they were chosen.
+    viewpoints: (u64, BTreeSet<crate::types::id::Name>),
     /// Whether a majority of the voters has the same time as this host.
     is_clock_confirmed: bool,
     /// The latest correction of the log's time that this agent has followed.
@@ -132,6 +135,7 @@ impl Agent {
             watched: WatchedPeers::default(),
             expected: OnceLock::new(),
             authorised: BTreeMap::new(),
+            with_fail_after: BTreeMap::new(),
             finishing: BTreeSet::new(),
             newest_revision: 0,
             alarms: BTreeMap::new(),
@@ -156,6 +160,8 @@ impl Agent {
             has_booted: false,
             checks_of: None,
             suspended: Default::default(),
+            items: Default::default(),
+            viewpoints: Default::default(),
             is_clock_confirmed: false,
             correction: ledger.correction(),
         };
@@ -242,6 +248,14 @@ impl Agent {
             Input::CheckRan { check, verdict, summary } => {
                 if self.check_ran(now, &check, verdict, &summary) {
                     self.tell(now, &mut out);
+                }
+            }
+            Input::CheckObserved { check, observation } => {
+                self.check_observed(now, &check, observation)
+            }
+            Input::ServiceEnded { check, is_crash } => {
+                if self.context.ledger.has(crate::types::format::Feature::ServiceEvents) {
+                    self.checks.service_ended(&check, is_crash, now.mono);
                 }
             }
             Input::ReportReceived(report) => self.context.view.hear(&self.context.ledger, report),

@@ -101,6 +101,8 @@ pub enum Work {
     },
     /// Run a command on the affected host over ssh.
     Ssh(Ssh),
+    /// Restart this container, or else the one in `HEARTEN_CONTAINER`.
+    RestartContainer(Option<String>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

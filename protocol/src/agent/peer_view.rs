@@ -80,8 +80,8 @@ impl View {
     }
 
     fn keep(&mut self, report: Arc<Report>) {
-        let ails = |(_, state): &(&Name, &CheckState)| {
-            state.verdict != Verdict::Pass || state.unstable_since.is_some()
+        let ails = |(name, state): &(&Name, &CheckState)| {
+            !name.is_remote() && (state.verdict != Verdict::Pass || state.unstable_since.is_some())
         };
         let ailing: BTreeSet<Name> =
             report.checks.iter().filter(ails).map(|(check, _)| check.clone()).collect();

@@ -29,11 +29,13 @@ impl AgentContext {
         let mut checks: Vec<(Name, CheckState)> =
             std::mem::take(&mut report.checks).into_iter().collect();
         let awaited = self.awaited_checks();
-        checks.sort_by_key(|(name, state)| match (state.verdict, awaited.contains(name)) {
-            (Verdict::Fail, _) => 0,
-            (_, true) => 1,
-            (Verdict::Warn | Verdict::Unknown, false) => 2,
-            (Verdict::Pass, false) => 3,
+        checks.sort_by_key(|(name, state)| {
+            match (state.verdict, awaited.contains(name) || name.is_remote()) {
+                (Verdict::Fail, _) => 0,
+                (_, true) => 1,
+                (Verdict::Warn | Verdict::Unknown, false) => 2,
+                (Verdict::Pass, false) => 3,
+            }
         });
         let mut room = BYTES_MAX.saturating_sub(codec::encode(&report).len() + SPARE_BYTES);
         let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();

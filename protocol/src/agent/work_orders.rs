@@ -83,6 +83,7 @@ impl AgentContext {
                 Ok(Work::Wake { mac, broadcast })
             }
             (Part::Act, Action::Ssh(ssh)) => Ok(Work::Ssh(ssh.clone())),
+            (Part::Act, Action::RestartContainer(name)) => Ok(Work::RestartContainer(name.clone())),
             (Part::Act, Action::Notify(_)) => Err(nothing),
         }
     }

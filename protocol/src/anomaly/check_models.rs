@@ -131,8 +131,8 @@ impl CheckModels {
     }
 
     pub fn retain(&mut self, checks: &BTreeSet<Name>) {
-        self.checks.retain(|name, _| checks.contains(name));
-        self.trends.retain(|name, _| checks.contains(name));
+        self.checks.retain(|name, _| checks.contains(&name.base()));
+        self.trends.retain(|name, _| checks.contains(&name.base()));
     }
 }
 

@@ -78,6 +78,8 @@ pub fn planned(step: &Step) -> PlannedStep {
             notes.clear();
             format!("notifies a person through notifier \"{notifier}\"")
         }
+        Action::RestartContainer(Some(name)) => format!("restarts the container {name}"),
+        Action::RestartContainer(None) => "restarts the container of the check".to_owned(),
         Action::Heal => "runs the heal phase of the check's plugin".to_owned(),
         Action::Http(call) => format!("requests {} {}", call.method, call.url),
         Action::Fence(fence) => match fence.power {

@@ -96,7 +96,20 @@ impl Agent {
         };
         let labels = &member.labels;
         let check = check.for_host(labels);
-        if !check.selector.fits(labels) {
+        if name.item().is_none()
+            && check.probe.items().is_some()
+            && let Some((item, _)) =
+                self.context.view.report(peer).into_iter().flat_map(|report| &report.checks).find(
+                    |(one, state)| {
+                        one.item().is_some()
+                            && one.base() == *name
+                            && state.verdict != Verdict::Pass
+                    },
+                )
+        {
+            return self.why_not(now, item, peer);
+        }
+        if !check.is_about(&member.info().name, labels) {
             let misfit = misfit(&check.selector, labels);
             let text = format!("check \"{name}\" is not for {called}: it is for {misfit}");
             return WhyNot::trigger(Reason::NotForThisPeer, text);
@@ -111,7 +124,7 @@ impl Agent {
         }
         let about = self.context.ledger.incidents.latest_about(peer, Subject::Check(name.clone()));
         // A check over a group opens one incident for the whole group, on one of its peers.
-        let is_counted = matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_));
+        let is_counted = check.probe.is_judged_by_leader();
         let on_ladder = || {
             let mut open = self.context.ledger.open_incidents();
             open.find(|open| {
@@ -126,6 +139,17 @@ impl Agent {
         if let Some(until) = documents.check(name).and_then(|own| documents.closed_until(own, at)) {
             let text = Refusal::ServiceHours { check: name.clone(), until }.to_string();
             return WhyNot { until: Some(until), ..WhyNot::trigger(Reason::ServiceHours, text) };
+        }
+        if let Some(opinion) = self.context.opinion(check) {
+            let reason = match opinion.verdict {
+                Verdict::Pass => Reason::Passing,
+                Verdict::Unknown => Reason::NotHeard,
+                Verdict::Warn | Verdict::Fail => Reason::NotOftenEnough,
+            };
+            return WhyNot::trigger(
+                reason,
+                format!("check \"{name}\" runs in several places: {}", opinion.summary),
+            );
         }
         if let Some(count) = self.context.count(check) {
             return self.counted(name, &count);
@@ -363,7 +387,7 @@ impl Agent {
             let text = "no runbook answers this silent host".to_owned();
             return WhyNot::trigger(Reason::NoRunbook, text);
         };
-        let answers = |runbook: &&Runbook| runbook.on.check() == Some(check);
+        let answers = |runbook: &&Runbook| runbook.on.check() == Some(&check.base());
         let runbooks: Vec<&Runbook> =
             self.context.ledger.documents().runbooks().filter(answers).collect();
         if let Some(strict) = runbooks.iter().find(|runbook| runbook.selector.fits(labels)) {

@@ -60,6 +60,8 @@ pub enum Feature {
     JobRules,
     /// The ledger drops old incidents when they take too many bytes.
     HistoryBytes,
+    /// Checks run when their service ends, and can cover many items.
+    ServiceEvents,
 }
 
 impl Feature {
@@ -76,7 +78,8 @@ impl Feature {
             | Self::ClockCorrection
             | Self::MoreForms
             | Self::JobRules
-            | Self::HistoryBytes => Format(6),
+            | Self::HistoryBytes
+            | Self::ServiceEvents => Format(6),
         }
     }
 }

@@ -119,7 +119,8 @@ impl Report {
             Verdict::Warn => 2,
             Verdict::Fail => 3,
         };
-        self.checks.values().map(|state| state.verdict).max_by_key(rank)
+        let own = self.checks.iter().filter(|(name, _)| !name.is_remote());
+        own.map(|(_, state)| state.verdict).max_by_key(rank)
     }
 
     pub const fn is_newer_than(&self, other: &Self) -> bool {

@@ -61,7 +61,16 @@ macro_rules! impl_number {
 }
 pub(super) use impl_number;
 
+/// Ends the name of one host's result for a check that runs in several places.
+const REMOTE: &str = " (remote)";
+
+/// The longest name of a systemd unit.
+const ITEM_BYTES_MAX: usize = 255;
+
 /// A name that an operator chose for a host or a document.
+///
+/// A check can have several results on a host. Their names are derived from its own:
+/// `disks:/var` for an item, and `site (remote)` for one of several opinions.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(String);
 
@@ -79,6 +88,43 @@ impl Name {
         } else {
             Err(NameError::Name { text: text.chars().take(80).collect() })
         }
+    }
+
+    /// Also reads the names that are derived from that of a check.
+    pub fn parse_derived(text: &str) -> Result<Self, NameError> {
+        let derived = match text.split_once(':') {
+            Some((check, item)) => Self::parse(check).ok().and_then(|check| check.with_item(item)),
+            None => {
+                text.strip_suffix(REMOTE).and_then(|check| Some(Self::parse(check).ok()?.remote()))
+            }
+        };
+        derived.map_or_else(|| Self::parse(text), Ok)
+    }
+
+    /// `None` if a step could not safely get this item as an argument.
+    pub fn with_item(&self, item: &str) -> Option<Self> {
+        let is_valid = (1..=ITEM_BYTES_MAX).contains(&item.len())
+            && !item.starts_with('-')
+            && !item.contains(char::is_control);
+        is_valid.then(|| Self(format!("{self}:{item}")))
+    }
+
+    pub fn item(&self) -> Option<&str> {
+        self.0.split_once(':').map(|(_, item)| item)
+    }
+
+    pub fn remote(&self) -> Self {
+        Self(format!("{self}{REMOTE}"))
+    }
+
+    /// Whether this names an opinion about another host, which says nothing about the own one.
+    pub fn is_remote(&self) -> bool {
+        self.item().is_none() && self.0.ends_with(REMOTE)
+    }
+
+    /// The name that this one is derived from, or else this one.
+    pub fn base(&self) -> Self {
+        Self(self.0.split([':', ' ']).next().unwrap_or_default().to_owned())
     }
 
     pub fn as_str(&self) -> &str {
@@ -100,7 +146,7 @@ impl Serialize for Name {
 
 impl<'de> Deserialize<'de> for Name {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::parse(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+        Self::parse_derived(&String::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }
 

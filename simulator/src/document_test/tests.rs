@@ -236,6 +236,49 @@ fn warning_and_unreachable_host_open_incidents_until_recovery() {
 }
 
 #[test]
+fn items_and_checks_from_several_places_can_be_tested() {
+    let text = r#"
+[[check]]
+name = "disks"
+disk = "*"
+[[check]]
+name = "site"
+http = "http://site/"
+from = { host = "d" }
+[[runbook]]
+name = "tidy"
+on = { check = "disks" }
+step = [{ name = "tidy", run = "true" }]
+[[runbook]]
+name = "mend"
+on = { check = "site" }
+step = [{ name = "restart", run = "true" }]
+[[test]]
+name = "item"
+hosts = { a = {} }
+given = [{ at = "5s", host = "a", check = "disks", item = "/var", says = "fail" }]
+steps = [{ step = "tidy", helps = true }]
+expect = [{ incident = "resolved", about = "disks:/var" }]
+[[test]]
+name = "one host"
+hosts = { a = {}, b = {}, c = {}, d = {} }
+given = [{ at = "5s", host = "a", check = "site", says = "fail" }]
+expect_no = [{ incident = "opened" }]
+[[test]]
+name = "two hosts"
+hosts = { a = {}, b = {}, c = {}, d = {} }
+given = [{ at = "5s", host = ["a", "b"], check = "site", says = "fail" }]
+steps = [{ step = "restart", helps = true }]
+expect = [{ incident = "resolved", host = "d" }]
+"#;
+    let suite =
+        Suite::of(vec![Source { file: "f.toml".to_owned(), text: text.to_owned() }]).unwrap();
+    for test in &suite.tests {
+        assert_eq!(suite.play(test, 1, |_, _| {}).faults, [], "{}", test.name);
+    }
+}
+
+#[test]
 fn test_runs_until_a_slow_check_has_its_verdict() {
     let slow = "[[check]]\nname = \"slow\"\nevery = \"10m\"\nfail_after = 3\ncommand = \"true\"\n\
                 [[test]]\nname = \"t\"\nhosts = { a = {} }\n\

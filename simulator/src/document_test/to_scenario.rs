@@ -40,7 +40,7 @@ const TAKES: Duration = Duration::from_millis(300);
 pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) -> Duration {
     let verdict = |given: &Given| match &given.what {
         Happens::Check { check, .. } => {
-            let key = DocumentKey { kind: DocumentKind::Check, name: check.clone() };
+            let key = DocumentKey { kind: DocumentKind::Check, name: check.base() };
             match documents.get(&key) {
                 Some(Document::Check(check)) => {
                     check.variants().map(to_verdict).max().unwrap_or_default()

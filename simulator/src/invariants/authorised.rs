@@ -30,7 +30,11 @@ impl Invariant for Authorised {
                 match &order.work {
                     Work::Command(command) => wanted.push(command),
                     Work::Heal(check) => wanted.extend(of_check(check)),
-                    Work::Http(_) | Work::Fence { .. } | Work::Wake { .. } | Work::Ssh(_) => {}
+                    Work::Http(_)
+                    | Work::Fence { .. }
+                    | Work::Wake { .. }
+                    | Work::Ssh(_)
+                    | Work::RestartContainer(_) => {}
                 }
             } else if let Output::TakeEvidence { items, .. } = output {
                 wanted.extend(of_evidence(items));
@@ -51,7 +55,12 @@ impl Invariant for Authorised {
 }
 
 fn of_check(check: &Check) -> Option<&Command> {
-    if let Probe::Command(command) = &check.probe { Some(command) } else { None }
+    let probe = if let Probe::Remote(probe, _) = &check.probe { probe } else { &check.probe };
+    if let Probe::Command(command) | Probe::CommandWith(command, _) = probe {
+        Some(command)
+    } else {
+        None
+    }
 }
 
 fn of_evidence(items: &[EvidenceItem]) -> impl Iterator<Item = &Command> {

@@ -119,7 +119,8 @@ fn well_held(
         Subject::Check(check) => {
             // An aggregate depends on the checks of many hosts.
             let known = world.truth().documents().check(&check);
-            let is_aggregate = known.is_some_and(|it| matches!(it.probe, Probe::Aggregate(_)));
+            let is_aggregate =
+                known.is_some_and(|it| matches!(it.probe, Probe::Aggregate(_) | Probe::Remote(..)));
             is_aggregate || !runs || ailing.contains(&(incident.peer, check))
         }
         Subject::Silence => !runs,

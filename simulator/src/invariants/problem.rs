@@ -38,6 +38,12 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let checks = ailing
         .iter()
         .filter(|(_, check)| !documents.check(check).is_some_and(is_closed))
+        // One host that sees a failure is no problem for a check with `from`.
+        .filter(|(_, check)| {
+            !documents
+                .check(check)
+                .is_some_and(|it| matches!(it.probe, protocol::document::Probe::Remote(..)))
+        })
         .filter(|(peer, check)| is_there(world, *peer) && !is_explained(*peer, check))
         .map(|(peer, check)| Problem::Check(*peer, check.clone()));
     let is_silent =

@@ -74,5 +74,6 @@ fn watched<'w>(world: &dyn Observed, incident: &'w Incident) -> Option<(&'w Inci
     };
     let member = world.truth().roster().member(incident.peer)?;
     let known = world.truth().documents().check(check)?;
-    known.selector.fits(&member.labels).then_some((incident, check))
+    let is_remote = matches!(known.probe, protocol::document::Probe::Remote(..));
+    (known.selector.fits(&member.labels) && !is_remote).then_some((incident, check))
 }

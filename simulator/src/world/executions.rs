@@ -15,6 +15,7 @@ use crate::{
     invariants::AttemptKey,
     scenario::{HostAction, Moment, ScenarioAction, Who},
 };
+use protocol::agent::Observation;
 use protocol::{
     agent::{Input, Work, WorkOrder},
     document::{AlertProbe, Check, EvidenceItem, Power, Probe},
@@ -39,7 +40,19 @@ impl World<'_> {
         if let Probe::Alert(probe) = &check.probe {
             return self.look_at_alerts(daemon, check, probe);
         }
-        let verdict = self.verdict_of(&(daemon.peer, check.name.clone()));
+        if check.probe.items().is_some() {
+            let own = self
+                .broken
+                .keys()
+                .filter(|(peer, name)| *peer == daemon.peer && name.base() == check.name);
+            let observation = Observation::Items(
+                own.filter_map(|(_, name)| name.item().map(str::to_owned)).collect(),
+            );
+            let input = Input::CheckObserved { check: check.name.clone(), observation };
+            self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input)));
+        }
+        let service = if check.name.is_remote() { check.name.base() } else { check.name.clone() };
+        let verdict = self.verdict_of(&(daemon.peer, service));
         let summary = match verdict {
             Verdict::Pass => "it answers",
             Verdict::Warn => "it answers slowly",
@@ -111,6 +124,7 @@ impl World<'_> {
         };
         let breaks = effect.and_then(|effect| effect.breaks.clone());
         let check = Name::parse(told("HEARTEN_CHECK")).ok();
+        let check = check.map(|check| check.with_item(told("HEARTEN_ITEM")).unwrap_or(check));
         let runs_out = ends == Outcome::TimedOut || takes >= task.timeout;
         let by = worker.host();
         let execution = Execution {
@@ -219,6 +233,11 @@ impl World<'_> {
         match &execution.check {
             Some(check) => {
                 self.restart_service((execution.target, check.clone()), key);
+                // All hosts see the same service.
+                let known = self.raft.truth.documents().check(check);
+                if known.is_some_and(|known| matches!(known.probe, Probe::Remote(..))) {
+                    self.broken.retain(|(_, name), _| name != check);
+                }
                 self.note(execution.target, &format!("{check} works again"));
             }
             None => {

@@ -67,6 +67,7 @@ WAITS = ("waits", "systemd is still working, and a restart would disturb it")
 BUSY = ["condition.service", "start-pre.service", "start.service", "start-post.service", "queued.service"]
 BUSY += ["reload.service", "stop.service", "stop-sigterm.service", "stop-post.service", "stop-watchdog.service"]
 INTENDED = dict.fromkeys([*BUSY, "start-pre.socket"], WAITS)
+INTENDED["auto-restart.service"] = ("waits", "systemd has queued a restart, which may help")
 INTENDED["worker@.service"] = ("unknown", "a template has no state")
 
 # States that only newer versions of systemd have, or that are too short to hold. The sources are systemd's

@@ -167,6 +167,8 @@ impl Observer {
             Input::Standing(raft_status) => self.stands(peer, raft_status),
             Input::Tick
             | Input::CheckRan { .. }
+            | Input::CheckObserved { .. }
+            | Input::ServiceEnded { .. }
             | Input::ReportReceived(_)
             | Input::Liveness { .. }
             | Input::PeerWatchChanged { .. }

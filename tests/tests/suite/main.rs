@@ -20,6 +20,7 @@ mod canary;
 mod check_kinds;
 mod churn;
 mod comparisons;
+mod containers;
 mod crontabs;
 mod damaged_files;
 mod demo;

@@ -3,7 +3,8 @@
 use super::{status::NO_NOTIFIER, time_zones::TimeZones};
 use protocol::{
     document::{
-        By, Document, HostFacts, Runbook, Selector, bundle::Source, parse::parse, problem::nearest,
+        By, Check, Document, HostFacts, Probe, Runbook, Selector, bundle::Source, command::Command,
+        parse::parse, problem::nearest,
     },
     ledger::{Ledger, change_impact::touched, step_facts::check_step},
     types::{
@@ -48,6 +49,12 @@ pub(super) fn warnings(
             let place = format!("{}:{}", parsed.file, parsed.line);
             warnings.extend(missing.into_iter().map(|missing| format!("{place}: {missing}")));
         }
+        if let Document::Check(check) = &parsed.document {
+            let found = [exit_code_hint(check), missing_subject(ledger, check, after)];
+            let place = format!("{}:{}: check \"{}\"", parsed.file, parsed.line, check.name);
+            warnings
+                .extend(found.into_iter().flatten().map(|warning| format!("{place} {warning}")));
+        }
         if let Some(warning) = zones.warning(ledger, &parsed) {
             warnings.push(format!("{}:{}: {warning}", parsed.file, parsed.line));
         }
@@ -58,6 +65,68 @@ pub(super) fn warnings(
         }
     }
     warnings
+}
+
+/// Programs that are often used as checks, but don't end with 2 when their service is down.
+const PLAIN_PROGRAMS: [&str; 24] = [
+    "curl",
+    "wget",
+    "redis-cli",
+    "valkey-cli",
+    "mysql",
+    "mysqladmin",
+    "mariadb",
+    "mariadb-admin",
+    "psql",
+    "pg_isready",
+    "mongosh",
+    "systemctl",
+    "service",
+    "docker",
+    "podman",
+    "nc",
+    "ping",
+    "dig",
+    "pgrep",
+    "pidof",
+    "grep",
+    "mountpoint",
+    "rabbitmqctl",
+    "varnishadm",
+];
+
+fn exit_code_hint(check: &Check) -> Option<String> {
+    let probe = if let Probe::Remote(probe, _) = &check.probe { probe } else { &check.probe };
+    let Probe::Command(command) = probe else { return None };
+    let words: Vec<&str> = match command {
+        Command::Script(script) => {
+            script.split(|c: char| c.is_whitespace() || ";|&()".contains(c)).collect()
+        }
+        Command::Argv(argv) => argv.iter().map(String::as_str).collect(),
+    };
+    let name = |word: &&str| word.rsplit('/').next().unwrap_or_default().to_owned();
+    if words.iter().map(name).any(|word| word == "exit" || word.starts_with("check_")) {
+        return None;
+    }
+    let is_plain = |word: &&&str| {
+        PLAIN_PROGRAMS.contains(&name(word).as_str()) || word.starts_with("/etc/init.d/")
+    };
+    let program = words.iter().find(is_plain)?;
+    Some(format!(
+        "runs {program}, which is no monitoring plugin: exit code 1 only warns, and codes above 2 are unknown; write exit_codes = \"plain\", so that every code but 0 fails"
+    ))
+}
+
+fn missing_subject(
+    ledger: &Ledger,
+    check: &Check,
+    after: &BTreeMap<DocumentKey, Document>,
+) -> Option<String> {
+    let host = check.probe.subject()?;
+    let is_agentless =
+        after.contains_key(&DocumentKey { kind: DocumentKind::AgentlessHost, name: host.clone() });
+    (ledger.roster().by_name(host.as_str()).is_none() && !is_agentless)
+        .then(|| format!("is about the host {host}, which is not in the mesh: correct the name, or write an [[agentless_host]]"))
 }
 
 /// Reports the steps that other hosts cannot run, because no document contains what they need to

@@ -35,7 +35,24 @@ struct Store {
     authorities: RootCertStore,
 }
 
+/// A client certificate with its chain, and its key.
+pub(crate) type Identity = (Vec<CertificateDer<'static>>, rustls_pki_types::PrivateKeyDer<'static>);
+
 impl Trust {
+    pub(crate) fn client_config(
+        self: std::sync::Arc<Self>,
+        identity: Option<Identity>,
+    ) -> Result<rustls::ClientConfig, Error> {
+        let builder = rustls::ClientConfig::builder_with_provider(ring::default_provider().into())
+            .with_safe_default_protocol_versions()?
+            .dangerous()
+            .with_custom_certificate_verifier(self);
+        match identity {
+            Some((chain, key)) => builder.with_client_auth_cert(chain, key),
+            None => Ok(builder.with_no_client_auth()),
+        }
+    }
+
     pub(crate) fn anyone() -> Self {
         Self { store: None, algorithms: ring::default_provider().signature_verification_algorithms }
     }

@@ -7,7 +7,7 @@ use crate::{
     process::{self, ExitReason, RunOptions, bounded_output::beginning},
 };
 use protocol::{
-    document::command::Command,
+    document::{command::Command, host_probes::ExitCodes},
     types::{perfdata::PluginOutput, verdict::Verdict},
 };
 use std::time::Duration;
@@ -19,6 +19,7 @@ const PRINTED_MAX_BYTES: usize = 64 << 10;
 
 pub(super) async fn run(
     command: &Command,
+    codes: ExitCodes,
     environment: &Environment,
     timeout: Duration,
 ) -> CheckRun {
@@ -35,6 +36,9 @@ pub(super) async fn run(
         }
     };
     let (verdict, summary) = match &ran.end {
+        ExitReason::Exited(code) if *code != 0 && codes == ExitCodes::Plain => {
+            (Verdict::Fail, first_line())
+        }
         ExitReason::Exited(code) => (Verdict::from_exit_code(*code), first_line()),
         ExitReason::TimedOut => (Verdict::Fail, timed_out(timeout)),
         ExitReason::Signalled(_) | ExitReason::NotStarted(_) | ExitReason::Cancelled => {

@@ -4,17 +4,66 @@
 //! is missing or forbidden is `unknown`, because the check may be wrong.
 
 use crate::{
-    checks::result::CheckRun,
-    system::{Facts, mounts::Usage},
+    checks::result::{CheckRun, limits_of},
+    system::{
+        Facts,
+        mounts::{self, Usage},
+    },
 };
 use protocol::{
-    document::{DiskProbe, Thresholds},
+    document::{Check, DiskProbe},
     types::verdict::Verdict,
 };
-use std::path::Path;
+use std::{
+    io::{self, Write},
+    path::{Path, PathBuf},
+};
 
-pub(super) async fn probe(facts: &Facts, probe: &DiskProbe, must_be_mounted: bool) -> CheckRun {
+/// Also tries to write. File systems can refuse that although they are mounted for writing.
+pub(super) async fn probe_writable(
+    facts: &Facts,
+    check: &Check,
+    probe: &DiskProbe,
+    must_be_mounted: bool,
+) -> CheckRun {
+    let run = self::probe(facts, check, probe, must_be_mounted).await;
+    if run.data.is_empty() {
+        return run;
+    }
+    let (proc, path) = (facts.places().proc.clone(), PathBuf::from(&probe.path));
+    let written = facts
+        .run_memory()
+        .blocking(check, move |(): &mut ()| {
+            Ok(mounts::folder_of(&proc, &path).and_then(|folder| try_to_write(&folder)))
+        })
+        .await;
+    run.and(match written {
+        Ok(Ok(())) => None,
+        Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
+            Some((Verdict::Unknown, format!("but the agent may not write there: {error}")))
+        }
+        Ok(Err(error)) => Some((Verdict::Fail, format!("but it is not writable: {error}"))),
+        Err(why) => Some((Verdict::Unknown, why)),
+    })
+}
+
+/// The file has no name where that is possible, so nothing can stay behind.
+fn try_to_write(folder: &Path) -> io::Result<()> {
+    tempfile::tempfile_in(folder)?.write_all(b"\n")
+}
+
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    probe: &DiskProbe,
+    must_be_mounted: bool,
+) -> CheckRun {
     let space = match facts.usage(Path::new(&probe.path)).await.as_ref() {
+        Ok(Usage::Measured { is_mount_point: false, .. } | Usage::Missing(_))
+            if check.name.item().is_some() && !must_be_mounted =>
+        {
+            return CheckRun::new(Verdict::Pass, format!("{} is no longer mounted", probe.path));
+        }
         Ok(Usage::Measured { is_mount_point: false, .. }) if must_be_mounted => {
             return CheckRun::new(Verdict::Fail, format!("nothing is mounted on {}", probe.path));
         }
@@ -33,9 +82,8 @@ pub(super) async fn probe(facts: &Facts, probe: &DiskProbe, must_be_mounted: boo
     if inodes != Verdict::Pass || (space.inodes > 0 && used == Verdict::Pass) {
         text = format!("{text}, {} % of its inodes are used", space.inodes_percent);
     }
-    let limits =
-        |thresholds: Thresholds| [thresholds.warn, thresholds.fail].map(|l| l.map(f64::from));
+
     CheckRun::new(used.worse(inodes), text)
-        .with(&probe.path, f64::from(space.used_percent), "%", limits(probe.used))
-        .with("inodes", f64::from(space.inodes_percent), "%", limits(probe.inodes))
+        .with(&probe.path, f64::from(space.used_percent), "%", limits_of(probe.used))
+        .with("inodes", f64::from(space.inodes_percent), "%", limits_of(probe.inodes))
 }

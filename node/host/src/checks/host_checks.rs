@@ -1,14 +1,21 @@
-//! Checks of the host itself: memory, load and files.
+//! Checks of the host itself: memory, load and network interfaces.
 
 use crate::{
     checks::result::CheckRun,
     system::{Facts, filesystems::percent},
 };
+use nix::net::if_::InterfaceFlags;
 use protocol::{
-    document::{FileProbe, LoadProbe, Thresholds},
-    types::{time::format_span, verdict::Verdict},
+    document::{LoadProbe, Thresholds},
+    types::verdict::Verdict,
 };
-use std::{fs, path::Path, time::Duration};
+use std::fs;
+
+/// A value of `/proc/meminfo`.
+pub(super) fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
+    line?.split_ascii_whitespace().next()?.parse().ok()
+}
 
 pub(super) fn memory(facts: &Facts, limits: &Thresholds) -> CheckRun {
     let path = facts.places().proc.join("meminfo");
@@ -18,10 +25,7 @@ pub(super) fn memory(facts: &Facts, limits: &Thresholds) -> CheckRun {
             return CheckRun::new(Verdict::Unknown, format!("{}: {error}", path.display()));
         }
     };
-    let kilobytes = |key: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
-        line?.split_ascii_whitespace().next()?.parse::<u64>().ok()
-    };
+    let kilobytes = |key: &str| kilobytes(&text, key);
     let Some(total) = kilobytes("MemTotal").filter(|total| *total > 0) else {
         return CheckRun::new(Verdict::Unknown, format!("{} cannot be read", path.display()));
     };
@@ -58,7 +62,7 @@ fn zfs_cache_kilobytes(facts: &Facts, total: u64) -> Option<u64> {
     size.checked_sub(kilobytes("c_min")?)
 }
 
-pub(super) fn load(facts: &Facts, probe: &LoadProbe) -> CheckRun {
+pub(super) fn load(facts: &Facts, probe: &LoadProbe, is_per_cpu: bool) -> CheckRun {
     let read = |name: &str| fs::read_to_string(facts.places().proc.join(name)).unwrap_or_default();
     let place = match probe.minutes {
         1 => 0,
@@ -79,6 +83,18 @@ pub(super) fn load(facts: &Facts, probe: &LoadProbe) -> CheckRun {
     let each = load.div_ceil(processors);
     let number = |hundredths: u32| f64::from(hundredths) / 100.0;
     let limits = probe.per_cpu_hundredths;
+    if !is_per_cpu {
+        let run = CheckRun::new(
+            limits.judge(load),
+            format!("load {:.2} over {} min", number(load), probe.minutes),
+        );
+        return run.with(
+            "load",
+            number(load),
+            "",
+            [limits.warn, limits.fail].map(|limit| limit.map(number)),
+        );
+    }
     let summary = format!(
         "load {:.2} over {} min on {processors} processors: {:.2} each",
         number(load),
@@ -93,34 +109,25 @@ pub(super) fn load(facts: &Facts, probe: &LoadProbe) -> CheckRun {
     )
 }
 
-pub(super) async fn file(facts: &Facts, probe: &FileProbe) -> CheckRun {
-    let found = facts.file(Path::new(&probe.path)).await;
-    let found = match found.as_ref() {
-        Ok(found) => *found,
-        // A file that cannot be examined fails the check, just like a missing one.
-        Err(reason) => return CheckRun::new(Verdict::Fail, reason.clone()),
-    };
-    // A file with a modification time in the future has age 0.
-    let age = found.written.elapsed().unwrap_or(Duration::ZERO);
-    let shown = format_span(Duration::from_secs(age.as_secs()));
-    let path = &probe.path;
-    let found = match probe.max_age {
-        Some(most) if age > most => {
-            let most = format_span(most);
-            CheckRun::new(
-                Verdict::Fail,
-                format!("{path} was written {shown} ago; the limit is {most}"),
-            )
+/// An interface that has no carrier to report, such as a tunnel, only has to be switched on.
+pub(super) fn link(name: &str) -> CheckRun {
+    let flags = match nix::ifaddrs::getifaddrs() {
+        Ok(mut all) => all.find(|one| one.interface_name == name).map(|one| one.flags),
+        Err(error) => {
+            return CheckRun::new(
+                Verdict::Unknown,
+                format!("the interfaces cannot be listed: {error}"),
+            );
         }
-        _ if found.bytes < u64::from(probe.min_bytes) => {
-            let (bytes, least) = (found.bytes, probe.min_bytes);
-            CheckRun::new(
-                Verdict::Fail,
-                format!("{path} holds {bytes} bytes; expected at least {least}"),
-            )
-        }
-        _ => CheckRun::new(Verdict::Pass, format!("{path} was written {shown} ago")),
     };
-    let most = probe.max_age.map(|most| most.as_secs_f64());
-    found.with("age", age.as_secs_f64().round(), "s", [None, most])
+    match flags {
+        None => CheckRun::new(Verdict::Fail, format!("there is no interface {name}")),
+        Some(flags) if !flags.contains(InterfaceFlags::IFF_UP) => {
+            CheckRun::new(Verdict::Fail, format!("{name} is switched off"))
+        }
+        Some(flags) if !flags.contains(InterfaceFlags::IFF_RUNNING) => {
+            CheckRun::new(Verdict::Fail, format!("{name} has no carrier"))
+        }
+        Some(_) => CheckRun::new(Verdict::Pass, format!("{name} is up")),
+    }
 }

@@ -6,181 +6,233 @@
 use super::{
     certificates::Trust,
     http_body::{self, Body},
+    tls,
 };
 use crate::{
     checks::result::{CheckRun, OUTPUT_MAX_BYTES},
+    environment::Environment,
     http_client::{HttpClient, parse_url, root_cause},
+    http_request::{secrets_in_texts, with_content},
     process::bounded_output::beginning,
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{Expiry, HttpProbe, TextMatch, TlsOptions},
-    types::{time::format_span, verdict::Verdict},
+    document::{
+        HttpProbe, TextMatch,
+        network_probes::{JsonTest, RequestOptions, UNIX},
+    },
+    types::verdict::Verdict,
 };
-use rustls::{AlertDescription as Alert, CertificateError as Certificate};
+use reqwest::{Method, RequestBuilder, Response, redirect::Policy};
+use serde_json::Value;
 use std::{
-    error::Error,
     net::SocketAddr,
     sync::Arc,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
-use x509_parser::prelude::{FromDer, X509Certificate};
+const REDIRECTS_MAX: usize = 10;
 
 pub(super) async fn probe(
     http: &HttpClient,
-    probe: &HttpProbe,
-    options: &TlsOptions,
+    (probe, options): (&HttpProbe, &RequestOptions),
+    environment: &Environment,
     timeout: Duration,
 ) -> CheckRun {
-    let stream_until = Instant::now() + timeout / 2;
-    match request(http, &probe.url, options).await {
-        Ok(response) => judge(probe, response, stream_until).await,
-        Err((verdict, why)) => CheckRun::new(verdict, why),
+    let request = match request(http, &probe.url, options, environment).await {
+        Ok(request) => request,
+        Err((verdict, why)) => return CheckRun::new(verdict, why),
+    };
+    let began = Instant::now();
+    match request.send().await {
+        Ok(response) => judge(probe, options, response, began, timeout).await,
+        Err(error) if error.is_builder() => CheckRun::new(Verdict::Unknown, root_cause(&error)),
+        Err(error) => {
+            let (verdict, why) = tls::explained(&error);
+            let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
+            CheckRun::new(verdict, socket.unwrap_or_default() + &why)
+        }
     }
+}
+
+/// The socket and the path in `unix:///run/app.sock:/health`.
+pub(crate) fn unix_socket(url: &str) -> Option<(&str, &str)> {
+    let rest = url.strip_prefix(UNIX)?;
+    Some(rest.split_once(":/").unwrap_or((rest, "")))
 }
 
 async fn request(
     http: &HttpClient,
     url: &str,
-    options: &TlsOptions,
-) -> Result<reqwest::Response, (Verdict, String)> {
+    options: &RequestOptions,
+    environment: &Environment,
+) -> Result<RequestBuilder, (Verdict, String)> {
     let unknown = |why: String| (Verdict::Unknown, why);
-    let mut url = parse_url(url).map_err(|error| unknown(error.to_string()))?;
-    let trust = match options.ca.clone() {
-        Some(ca) => {
-            let read = run_blocking(move || Trust::of_key(&ca)).await;
-            Arc::new(read.map_err(|error| error.to_string()).flatten().map_err(unknown)?)
-        }
-        None if options.insecure || url.scheme() == "http" => Arc::new(Trust::anyone()),
-        None => http.trust_of_checks().await.map_err(unknown)?,
+    let socket = unix_socket(url);
+    let url = socket.map_or_else(|| url.to_owned(), |(_, path)| format!("http://localhost/{path}"));
+    let mut url = parse_url(&url).map_err(|error| unknown(error.to_string()))?;
+    let trust = if url.scheme() == "http" && !options.follows_redirects {
+        Arc::new(Trust::anyone())
+    } else {
+        tls::trust(http, &options.tls).await.map_err(unknown)?
     };
-    let mut client = HttpClient::for_check(trust).map_err(|error| unknown(error.to_string()))?;
-    if let Some(name) = &options.server_name {
+    let identity = tls::identity(options.identity.as_ref()).await.map_err(unknown)?;
+    let mut client =
+        HttpClient::for_check(trust, identity).map_err(|error| unknown(error.to_string()))?;
+    if let Some((socket, _)) = socket {
+        client = client.unix_socket(socket);
+    }
+    if let Some(name) = &options.tls.server_name {
         let server = format!(
             "{}:{}",
             url.host_str().unwrap_or_default(),
             url.port_or_known_default().unwrap_or(0)
         );
         let addresses = tokio::net::lookup_host(&server).await;
-        let addresses: Vec<SocketAddr> =
-            addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?.collect();
+        let addresses = addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?;
+        // Without a port, they also serve a redirect to another one.
+        let addresses: Vec<SocketAddr> = addresses
+            .map(|mut address| {
+                address.set_port(0);
+                address
+            })
+            .collect();
         let renamed = url.set_host(Some(name.trim_end_matches('.'))).ok().and(url.domain());
         let name =
             renamed.ok_or_else(|| unknown(format!("server_name {name:?} is not a host name")))?;
         client = client.resolve_to_addrs(name, &addresses);
     }
+    if options.follows_redirects {
+        client = client.redirect(redirects(options));
+    }
     let client = client.build().map_err(|error| unknown(root_cause(&error)))?;
-    client.get(url).send().await.map_err(|error| explained(&error))
+    let usual = if options.body.is_some() { "POST" } else { "GET" };
+    let method = Method::from_bytes(options.method.as_deref().unwrap_or(usual).as_bytes());
+    let mut request = client.request(method.map_err(|error| unknown(error.to_string()))?, url);
+    if let Some((user, secret)) = &options.login {
+        let password = environment.get(&format!("secret:{secret}"));
+        request = request.basic_auth(
+            user,
+            Some(password.ok_or_else(|| unknown(format!("secret:{secret} is not set here")))?),
+        );
+    }
+    with_content(request, &options.headers, options.body.as_deref(), environment).map_err(unknown)
 }
 
-/// The verdict for a request without an answer, and what to do if the check may be the cause.
-#[expect(clippy::wildcard_enum_match_arm, reason = "all other errors of TLS speak for themselves")]
-fn explained(error: &reqwest::Error) -> (Verdict, String) {
-    let message = root_cause(error);
-    let unsupported = || {
-        (
-            Verdict::Unknown,
-            format!("no TLS version or algorithm suits both Hearten and the server: {message}"),
-        )
-    };
-    let Some(tls) = tls_error(error) else {
-        // Other clients accept more spaces in the first line.
-        let is_unclear = message.contains("invalid HTTP status-code");
-        return (if is_unclear { Verdict::Unknown } else { Verdict::Fail }, message);
-    };
-    let why = match tls {
-        rustls::Error::PeerIncompatible(_)
-        | rustls::Error::AlertReceived(Alert::HandshakeFailure | Alert::ProtocolVersion | Alert::InsufficientSecurity)
-        | rustls::Error::InvalidCertificate(
-            Certificate::UnsupportedSignatureAlgorithmContext { .. }
-            | Certificate::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
-        ) => return unsupported(),
-        rustls::Error::InvalidCertificate(Certificate::UnknownIssuer) => {
-            "no trusted authority has signed the certificate (UnknownIssuer): set \"ca\", or let the server send its chain".to_owned()
+/// A server must not be able to send the secrets of a check somewhere else.
+fn redirects(options: &RequestOptions) -> Policy {
+    let has_secrets = !secrets_in_texts(options.headers.values().chain(&options.body)).is_empty();
+    Policy::custom(move |attempt| {
+        let (next, before) = (attempt.url(), attempt.previous());
+        let leaves = before.last().is_some_and(|last| {
+            let is_upgrade =
+                last.host() == next.host() && next.scheme() == "https" && next.port().is_none();
+            last.origin() != next.origin() && !is_upgrade
+        });
+        if has_secrets && leaves {
+            attempt.stop()
+        } else if before.len() > REDIRECTS_MAX {
+            attempt.error(format!("more than {REDIRECTS_MAX} redirects"))
+        } else {
+            attempt.follow()
         }
-        rustls::Error::InvalidCertificate(Certificate::NotValidForNameContext { expected, presented }) => {
-            let (expected, names) = (expected.to_str(), presented.join(", "));
-            format!("the certificate is not for {expected}: set \"server_name\" to one of its names: {names}")
-        }
-        rustls::Error::InvalidCertificate(Certificate::Expired) => "the certificate has expired".to_owned(),
-        rustls::Error::InvalidCertificate(Certificate::NotValidYet) => "the certificate is not valid yet".to_owned(),
-        _ => message,
-    };
-    (Verdict::Fail, why)
+    })
 }
 
-fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
-    // The source of an I/O error skips the error that it contains.
-    let inner = error.downcast_ref::<std::io::Error>().and_then(std::io::Error::get_ref);
-    error
-        .downcast_ref()
-        .or_else(|| inner.map_or_else(|| tls_error(error.source()?), |inner| tls_error(inner)))
-}
-
-/// The beginning of the body, and whether it fits. That is unknown if a part was not searched.
-fn search(body: Body, wanted: Option<&TextMatch>) -> (String, Option<bool>) {
+/// The beginning of the body, and what is wrong with it.
+fn search(
+    body: Body,
+    wanted: Option<&TextMatch>,
+    json: Option<&JsonTest>,
+) -> (String, Option<(Verdict, String)>) {
     let (text, is_whole) = body.into_text();
     // As for grep, `ok$` matches a body that ends with a line end.
-    let fits = wanted.is_none_or(|wanted| {
-        wanted.fits(&text) || wanted.fits(text.trim_end_matches(['\r', '\n']))
+    let missing = wanted
+        .filter(|wanted| !wanted.fits(&text) && !wanted.fits(text.trim_end_matches(['\r', '\n'])));
+    let fault = missing.map(|wanted| format!("the body does not {}", describe(wanted)));
+    let fault = fault.or_else(|| json_fault(json?, &text)).map(|fault| match is_whole {
+        true => (Verdict::Fail, fault),
+        false => (
+            Verdict::Unknown,
+            "the body is too long to search, or has an unknown compression".to_owned(),
+        ),
     });
-    (beginning(&text, OUTPUT_MAX_BYTES).to_owned(), (fits || is_whole).then_some(fits))
+    (beginning(&text, OUTPUT_MAX_BYTES).to_owned(), fault)
 }
 
-async fn judge(probe: &HttpProbe, response: reqwest::Response, stream_until: Instant) -> CheckRun {
+/// Follows "does not".
+pub(super) fn describe(wanted: &TextMatch) -> String {
+    match wanted {
+        TextMatch::Contains(text) => format!("contain {text:?}"),
+        TextMatch::Matches(pattern) => format!("match {pattern}"),
+    }
+}
+
+fn json_fault(test: &JsonTest, text: &str) -> Option<String> {
+    let document: Value = match serde_json::from_str(text) {
+        Ok(document) => document,
+        Err(error) => return Some(format!("the body is no JSON: {error}")),
+    };
+    let at = &test.at;
+    let Some(value) = document.pointer(at) else { return Some(format!("the body has no {at}")) };
+    let found = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let number = found.parse::<f64>().ok();
+    let is_equal =
+        |wanted: &String| *wanted == found || (value.is_number() && wanted.parse().ok() == number);
+    let wanted = if !test.is.is_empty() && !test.is.iter().any(is_equal) {
+        test.is.join(" or ")
+    } else if let Some(min) =
+        test.min.filter(|min| !number.is_some_and(|number| number >= f64::from(*min)))
+    {
+        format!("at least {min}")
+    } else {
+        format!(
+            "at most {}",
+            test.max.filter(|max| !number.is_some_and(|number| number <= f64::from(*max)))?
+        )
+    };
+    Some(format!("{at} is {found:.60}, not {wanted}"))
+}
+
+async fn judge(
+    probe: &HttpProbe,
+    options: &RequestOptions,
+    response: Response,
+    began: Instant,
+    timeout: Duration,
+) -> CheckRun {
     let answered = response.status();
-    let certificate = probe.tls_expires_within.map(|expiry| certificate(&response, expiry));
-    let bytes = if probe.body.is_some() { http_body::BYTES_MAX } else { OUTPUT_MAX_BYTES };
-    let body = match Body::read(response, bytes, stream_until).await {
+    let info = response.extensions().get::<reqwest::tls::TlsInfo>();
+    let certificate = probe
+        .tls_expires_within
+        .map(|expiry| tls::lifetime(info.and_then(|info| info.peer_certificate()), expiry));
+    let is_searched = probe.body.is_some() || options.json.is_some();
+    let bytes = if is_searched { http_body::BYTES_MAX } else { OUTPUT_MAX_BYTES };
+    let body = match Body::read(response, bytes, began + timeout / 2).await {
         Ok(body) => body,
         Err(why) => return CheckRun::new(Verdict::Fail, format!("answered {answered}, but {why}")),
     };
-    let wanted = probe.body.clone();
+    let took = began.elapsed();
+    let (wanted, json) = (probe.body.clone(), options.json.clone());
     let searched = if body.is_quick_to_decode() {
-        Ok(search(body, wanted.as_ref()))
+        Ok(search(body, wanted.as_ref(), json.as_ref()))
     } else {
-        run_blocking(move || search(body, wanted.as_ref())).await
+        run_blocking(move || search(body, wanted.as_ref(), json.as_ref())).await
     };
-    let (output, fits) = match searched {
+    let (output, fault) = match searched {
         Ok(searched) => searched,
         Err(error) => return CheckRun::new(Verdict::Unknown, error.to_string()),
     };
-    let mut verdict = Verdict::Pass;
-    let mut message = vec![format!("answered {answered}")];
-    if answered.as_u16() != probe.status {
-        verdict = Verdict::Fail;
-        message = vec![format!("answered {answered}, not {}", probe.status)];
-    } else if fits.is_none() {
-        verdict = Verdict::Unknown;
-        message.push("the body is too long to search, or has an unknown compression".to_owned());
-    } else if let Some(wanted) = probe.body.as_ref().filter(|_| fits == Some(false)) {
-        verdict = Verdict::Fail;
-        message.push(match wanted {
-            TextMatch::Contains(text) => format!("the body does not contain {text:?}"),
-            TextMatch::Matches(pattern) => format!("the body does not match {pattern}"),
-        });
-    }
-    if let Some((judged, lasts)) = certificate {
-        verdict = verdict.worse(judged);
-        message.push(lasts);
-    }
-    CheckRun { output, ..CheckRun::new(verdict, message.join(", ")) }
-}
-
-fn certificate(response: &reqwest::Response, expiry: Expiry) -> (Verdict, String) {
-    let info = response.extensions().get::<reqwest::tls::TlsInfo>();
-    let Some(der) = info.and_then(|info| info.peer_certificate()) else {
-        return (Verdict::Unknown, "the server sent no certificate".to_owned());
+    let single = [(probe.status, probe.status)];
+    let ranges = if options.statuses.is_empty() { &single[..] } else { &options.statuses };
+    let run = if ranges.iter().any(|(first, last)| (*first..=*last).contains(&answered.as_u16())) {
+        CheckRun::new(Verdict::Pass, format!("answered {answered}")).and(fault)
+    } else {
+        let text = |(first, last): &(u16, u16)| {
+            if first == last { first.to_string() } else { format!("{first} to {last}") }
+        };
+        let wanted: Vec<String> = ranges.iter().map(text).collect();
+        CheckRun::new(Verdict::Fail, format!("answered {answered}, not {}", wanted.join(" or ")))
     };
-    let Ok((_, certificate)) = X509Certificate::from_der(der) else {
-        return (Verdict::Unknown, "the certificate cannot be read".to_owned());
-    };
-    let ends = u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0);
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let left = Duration::from_secs(ends).saturating_sub(now);
-    // Show whole days if more than two days are left.
-    let unit = if left > Duration::from_secs(2 * 86_400) { 86_400 } else { 60 };
-    let shown = Duration::from_secs(left.as_secs() / unit * unit);
-    (expiry.judge(left), format!("certificate expires in {}", format_span(shown)))
+    CheckRun { output, ..run }.and(certificate).timed(took, options.response_millis)
 }

@@ -3,23 +3,32 @@
 //! A service that does not answer in time is unhealthy, so a timeout is `fail`. If the probe itself
 //! cannot run (no such program, invalid URL), the verdict is `unknown`.
 //!
-//! - `command`, `http`, `tcp` and `icmp` test a service.
-//! - `host_checks`, `processes`, `disk`, `smart` and `systemd_unit` test the host itself.
+//! - `command`, `http`, `tcp`, `dns`, `icmp` and `container` test a service.
+//! - `host_checks`, `averages`, `processes`, `disk`, `file`, `log`, `smart` and `systemd_unit` test the host.
+//! - `items` lists what a pattern covers.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
 
+mod averages;
 pub(super) mod certificates;
 mod command;
+mod container;
 mod disk;
+mod dns;
+mod file;
 mod host_checks;
-mod http;
+pub(crate) mod http;
 mod http_body;
 pub(crate) mod icmp;
-mod processes;
+mod items;
+mod log;
+mod log_file;
+pub(crate) mod processes;
 pub(crate) mod result;
 mod smart;
 mod systemd_unit;
 mod tcp;
+mod tls;
 pub mod tools;
 
 pub use result::CheckRun;
@@ -31,11 +40,19 @@ use crate::{
     system::shortage::{self, Shortage},
 };
 use protocol::{
-    document::{Check, Probe, TlsOptions},
+    agent::Observation,
+    document::{
+        Check, Probe,
+        host_probes::{ExitCodes, FileOptions, ProcessOptions},
+        network_probes::RequestOptions,
+    },
     types::verdict::Verdict,
 };
 use result::timed_out;
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 use tokio::time;
 use tools::Tools;
 
@@ -48,33 +65,139 @@ const SUMMARY_MAX_BYTES: usize = 200;
 ///
 /// [`process::RunOptions::longest`]: crate::process::RunOptions::longest
 pub async fn run_check(check: &Check, environment: &Environment, tools: &Tools) -> CheckRun {
-    let started = Instant::now();
-    let limit = check.timeout;
+    observe(check, environment, tools, None).await.0
+}
+
+/// Like [`run_check`], and returns what else the run has found. It masks the `secrets` of the host.
+pub async fn observe(
+    check: &Check,
+    environment: &Environment,
+    tools: &Tools,
+    secrets: Option<&crate::secrets::Secrets>,
+) -> (CheckRun, Option<Observation>) {
+    let (started, facts) = (Instant::now(), &tools.facts);
     let was_short = shortage::of_descriptors();
-    let mut run = match &check.probe {
-        Probe::Command(command) => command::run(command, environment, limit).await,
-        Probe::Http(probe) => {
-            in_time(limit, http::probe(&tools.http, probe, &TlsOptions::default(), limit)).await
+    facts.run_memory().expire();
+    let (mut run, mut observation) = match check.probe.items() {
+        Some(items) => match time::timeout(check.timeout, items::list(facts, items)).await {
+            Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
+            Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
+            Err(_elapsed) => (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None),
+        },
+        None => Box::pin(probe(check, environment, tools)).await,
+    };
+    if run.verdict != Verdict::Pass
+        && let Some(why) = lacks_resources(&check.probe, was_short)
+    {
+        run = CheckRun::new(Verdict::Unknown, format!("{why}: {}", run.summary));
+    }
+    let refusal = std::io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
+    if run.verdict == Verdict::Fail
+        && ["http", "tcp"].contains(&check.probe.kind())
+        && run.summary.ends_with(&refusal)
+    {
+        observation = Some(Observation::Refusal);
+    }
+    // A server can repeat a secret, and a log can contain one. Half of it could not be masked later.
+    let may_quote = matches!(check.probe, Probe::Log(_) | Probe::Container(_))
+        || !secrets_named_in(&check.probe).is_empty();
+    if let Some(mask) = secrets.filter(|_| may_quote).map(|secrets| secrets.mask()) {
+        (run.summary, run.output) = (mask.apply(run.summary), mask.apply(run.output));
+    }
+    run.summary = summary_of(&run.summary);
+    run.took = started.elapsed();
+    (run, observation)
+}
+
+/// The secrets that a check needs, as variables with the names `secret:NAME`.
+pub fn secrets_named_in(probe: &Probe) -> BTreeSet<String> {
+    use crate::http_request::secrets_in_texts;
+    if let Probe::Request(_, options) = probe {
+        let mut names = secrets_in_texts(options.headers.values().chain(&options.body));
+        names.extend(options.login.iter().map(|(_, secret)| secret.to_string()));
+        names
+    } else if let Probe::Socket(probe) = probe {
+        secrets_in_texts(probe.send.iter())
+    } else {
+        BTreeSet::new()
+    }
+}
+
+async fn probe(
+    check: &Check,
+    environment: &Environment,
+    tools: &Tools,
+) -> (CheckRun, Option<Observation>) {
+    let (limit, facts) = (check.timeout, &tools.facts);
+    let request = async |probe, options: &RequestOptions| {
+        in_time(limit, http::probe(&tools.http, (probe, options), environment, limit)).await
+    };
+    let run = match &check.probe {
+        Probe::Command(command) => {
+            command::run(command, ExitCodes::Plugin, environment, limit).await
         }
-        Probe::HttpWith(probe, options) => {
-            in_time(limit, http::probe(&tools.http, probe, options, limit)).await
+        Probe::CommandWith(command, codes) => {
+            command::run(command, *codes, environment, limit).await
         }
+        Probe::Http(probe) => request(probe, &RequestOptions::default()).await,
+        Probe::HttpWith(probe, tls) => {
+            let mut options = RequestOptions::default();
+            options.tls.clone_from(tls);
+            request(probe, &options).await
+        }
+        Probe::Request(probe, options) => request(probe, options).await,
         Probe::Tcp { address } => in_time(limit, tcp::probe(address, limit)).await,
+        Probe::Socket(probe) => {
+            in_time(limit, tcp::exchange(&tools.http, probe, environment, limit)).await
+        }
+        Probe::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
         Probe::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
         Probe::Smart(probe) => smart::probe(probe, environment, limit).await,
-        Probe::Process(probe) => in_time(limit, processes::probe(&tools.facts, probe)).await,
-        Probe::Unit(name) => {
+        Probe::Process(probe) => {
+            in_time(limit, processes::probe(facts, check, probe, &ProcessOptions::default())).await
+        }
+        Probe::ProcessWith(probe, options) => {
+            in_time(limit, processes::probe(facts, check, probe, options)).await
+        }
+        Probe::Unit(name) | Probe::UnitWith { name, .. } => {
+            let only_failed = matches!(check.probe, Probe::UnitWith { only_failed: true, .. });
             // A slow systemd says nothing about the unit.
             let late = |_elapsed| {
-                CheckRun::new(Verdict::Unknown, format!("systemctl {}", timed_out(limit)))
+                (CheckRun::new(Verdict::Unknown, format!("systemctl {}", timed_out(limit))), None)
             };
-            time::timeout(limit, systemd_unit::probe(&tools.facts, name)).await.unwrap_or_else(late)
+            return time::timeout(limit, systemd_unit::probe(facts, check, name, only_failed))
+                .await
+                .unwrap_or_else(late);
         }
-        Probe::Disk(probe) => in_time(limit, disk::probe(&tools.facts, probe, false)).await,
-        Probe::Mount(probe) => in_time(limit, disk::probe(&tools.facts, probe, true)).await,
-        Probe::Memory(limits) => host_checks::memory(&tools.facts, limits),
-        Probe::Load(probe) => host_checks::load(&tools.facts, probe),
-        Probe::File(probe) => in_time(limit, host_checks::file(&tools.facts, probe)).await,
+        Probe::Container(probe) => {
+            or_unknown(limit, async { Ok(container::probe(facts, check, probe).await) }).await
+        }
+        Probe::Disk(probe) => in_time(limit, disk::probe(facts, check, probe, false)).await,
+        Probe::Mount(probe) => in_time(limit, disk::probe(facts, check, probe, true)).await,
+        Probe::DiskWith(probe, options) if options.must_be_writable => {
+            in_time(limit, disk::probe_writable(facts, check, probe, options.must_be_mounted)).await
+        }
+        Probe::DiskWith(probe, options) => {
+            in_time(limit, disk::probe(facts, check, probe, options.must_be_mounted)).await
+        }
+        Probe::Memory(limits) => host_checks::memory(facts, limits),
+        Probe::Load(probe) => host_checks::load(facts, probe, true),
+        Probe::TotalLoad(probe) => host_checks::load(facts, probe, false),
+        Probe::Cpu(average, of) => {
+            or_unknown(limit, averages::cpu(facts, check, *average, *of)).await
+        }
+        Probe::Swap(average) => or_unknown(limit, averages::swap(facts, check, *average)).await,
+        Probe::Link(name) => host_checks::link(name),
+        Probe::File(probe) => {
+            in_time(limit, file::probe(facts, check, probe, &FileOptions::default())).await
+        }
+        Probe::FileWith(probe, options) => {
+            in_time(limit, file::probe(facts, check, probe, options)).await
+        }
+        Probe::Log(probe) => or_unknown(limit, log::probe(facts, check, probe, environment)).await,
+        Probe::Each(..) | Probe::Remote(..) => {
+            CheckRun::new(Verdict::Unknown, "only a running agent can divide this check")
+        }
         Probe::Plugin(probe) => plugin::scan(check, probe, environment, tools).await,
         Probe::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
@@ -100,14 +223,17 @@ pub async fn run_check(check: &Check, environment: &Environment, tools: &Tools) 
             None => CheckRun::new(Verdict::Unknown, "only a running agent receives alerts"),
         },
     };
-    if run.verdict != Verdict::Pass
-        && let Some(why) = lacks_resources(&check.probe, was_short)
-    {
-        run = CheckRun::new(Verdict::Unknown, format!("{why}: {}", run.summary));
-    }
-    run.summary = summary_of(&run.summary);
-    run.took = started.elapsed();
-    run
+    (run, None)
+}
+
+/// For a probe whose own trouble says nothing about its service.
+async fn or_unknown(
+    timeout: Duration,
+    probe: impl Future<Output = Result<CheckRun, String>>,
+) -> CheckRun {
+    let found =
+        time::timeout(timeout, probe).await.unwrap_or_else(|_elapsed| Err(timed_out(timeout)));
+    found.unwrap_or_else(|why| CheckRun::new(Verdict::Unknown, why))
 }
 
 /// Whether the agent itself may have caused a bad result.
@@ -120,7 +246,7 @@ fn lacks_resources(probe: &Probe, before: Option<Shortage>) -> Option<Shortage> 
 }
 
 pub const fn starts_process(probe: &Probe) -> bool {
-    matches!(probe, Probe::Command(_) | Probe::Plugin(_) | Probe::Smart(_))
+    matches!(probe, Probe::Command(_) | Probe::CommandWith(..) | Probe::Plugin(_) | Probe::Smart(_))
 }
 
 async fn in_time(timeout: Duration, probe: impl Future<Output = CheckRun>) -> CheckRun {

@@ -9,35 +9,156 @@ use crate::{
     },
 };
 use node_net::identity::token;
-use protocol::{document::ProcessProbe, types::verdict::Verdict};
-use std::path::Path;
+use protocol::{
+    document::{Check, ProcessProbe, Thresholds, host_probes::ProcessOptions},
+    types::verdict::Verdict,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// The kernel counts processor time in steps of 10 ms, so a shorter period says little.
+const PERIOD_MIN: Duration = Duration::from_secs(1);
+
+/// The processor time of each process at the last run, and their use until then.
+#[derive(Default)]
+struct CpuSample {
+    at: Option<Instant>,
+    times: BTreeMap<i32, Duration>,
+    percent: Option<u32>,
+}
 
 /// How many processes the output lists.
 const NAMED_MAX: usize = 20;
 
-pub(super) async fn probe(facts: &Facts, probe: &ProcessProbe) -> CheckRun {
-    match find(facts, probe).await {
-        Ok(found) => judge(probe, &found),
-        Err(reason) => CheckRun::new(Verdict::Unknown, reason),
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    probe: &ProcessProbe,
+    options: &ProcessOptions,
+) -> CheckRun {
+    let found = match find(facts, probe, options).await {
+        Ok(found) => found,
+        Err(reason) => return CheckRun::new(Verdict::Unknown, reason),
+    };
+    let mut run = judge(probe, options, &found);
+    if options.memory_kib != Thresholds::default() {
+        let kib = u32::try_from(found.iter().map(|one| one.rss_bytes >> 10).sum::<u64>())
+            .unwrap_or(u32::MAX);
+        run = run.limited(
+            ("memory", kib, "KB"),
+            options.memory_kib,
+            format!("using {} MiB of memory", kib >> 10),
+        );
+    }
+    if options.cpu_percent != Thresholds::default()
+        && let Some(percent) =
+            facts.run_memory().lock::<CpuSample>(check).await.update(&facts.places().proc, &found)
+    {
+        run = run.limited(
+            ("cpu", percent, "%"),
+            options.cpu_percent,
+            format!("using {percent} % of a core"),
+        );
+    }
+    run
+}
+
+impl CpuSample {
+    /// The use since the last run, in percent of one core.
+    fn update(&mut self, proc: &Path, found: &[Process]) -> Option<u32> {
+        let period = self.at.map(|at| at.elapsed());
+        let is_known = |one: &Process| self.times.contains_key(&one.pid);
+        if period.is_none_or(|period| period >= PERIOD_MIN) || !found.iter().any(is_known) {
+            let times: BTreeMap<i32, Duration> = found
+                .iter()
+                .filter_map(|one| Some((one.pid, processes::cpu_time(proc, one.pid)?)))
+                .collect();
+            let used: Duration = times
+                .iter()
+                .map(|(pid, now)| {
+                    now.saturating_sub(self.times.get(pid).copied().unwrap_or_default())
+                })
+                .sum();
+            // The start of a service says nothing about its load.
+            let period = period.filter(|_| found.iter().any(is_known));
+            let percent = period.map(|period| {
+                u32::try_from(used.as_millis() * 100 / period.as_millis().max(1))
+                    .unwrap_or(u32::MAX)
+            });
+            *self = Self { at: Some(Instant::now()), times, percent };
+        }
+        self.percent
     }
 }
 
-async fn find(facts: &Facts, probe: &ProcessProbe) -> Result<Vec<Process>, String> {
+pub(crate) async fn find(
+    facts: &Facts,
+    probe: &ProcessProbe,
+    options: &ProcessOptions,
+) -> Result<Vec<Process>, String> {
     let uid = match &probe.user {
         None => None,
-        Some(user) => Some(match processes::local_uid(user) {
-            Some(uid) => uid,
-            None => account::uid_of(user).await?,
-        }),
+        Some(user) => Some(account::id_of(user, false).await?),
     };
-    let (all, proc, probe) = (facts.processes().await, facts.places().proc.clone(), probe.clone());
+    let needs_all = options.pidfile.is_none() || options.includes_children;
+    let all = if needs_all { facts.processes().await } else { Arc::new(Ok(Vec::new())) };
+    let (proc, probe, options) = (facts.places().proc.clone(), probe.clone(), options.clone());
     let search = move || {
+        let all = all.as_ref().as_ref()?;
+        let named = options.pidfile.as_deref().map(|path| in_pidfile(&proc, path)).transpose()?;
         let wanted = |one: &&Process| {
-            !one.is_dead() && uid.is_none_or(|uid| one.uid == uid) && fits(&proc, &probe, one)
+            !one.is_dead()
+                && uid.is_none_or(|uid| one.uid == uid)
+                && fits(&proc, &probe, one)
+                && !(options.is_host_only && processes::is_in_container(&proc, one.pid))
         };
-        Ok(all.as_ref().as_ref()?.iter().filter(wanted).cloned().collect())
+        let candidates = named.as_ref().map_or(all.as_slice(), Option::as_slice);
+        let mut found: Vec<Process> = candidates.iter().filter(wanted).cloned().collect();
+        if options.includes_children {
+            add_descendants(&mut found, all);
+        }
+        Ok(found)
     };
     node_disk::blocking::run_blocking(search).await.map_err(|error| error.to_string())?
+}
+
+/// A missing or empty file names no process.
+fn in_pidfile(proc: &Path, path: &str) -> Result<Option<Process>, String> {
+    use std::{io::Read, os::unix::fs::OpenOptionsExt};
+    let mut bytes = Vec::new();
+    let flags = rustix::fs::OFlags::NONBLOCK.bits().cast_signed();
+    let file = std::fs::File::options().read(true).custom_flags(flags).open(path);
+    match file.and_then(|file| file.take(64).read_to_end(&mut bytes)) {
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
+            return Err(format!("{path}: {error}"));
+        }
+        Ok(_) | Err(_) => {}
+    }
+    let text = String::from_utf8_lossy(&bytes);
+    let Some(word) = text.split_whitespace().next() else { return Ok(None) };
+    let pid = word
+        .parse()
+        .ok()
+        .filter(|pid| *pid > 0)
+        .ok_or_else(|| format!("{path} does not begin with the ID of a process"))?;
+    Ok(processes::one(proc, pid))
+}
+
+fn add_descendants(found: &mut Vec<Process>, all: &[Process]) {
+    let mut known: BTreeSet<i32> = found.iter().map(|one| one.pid).collect();
+    let mut next = 0;
+    while let Some(parent) = found.get(next).map(|one| one.pid) {
+        found.extend(
+            all.iter()
+                .filter(|one| one.parent == parent && !one.is_dead() && known.insert(one.pid))
+                .cloned(),
+        );
+        next += 1;
+    }
 }
 
 fn fits(proc: &Path, probe: &ProcessProbe, process: &Process) -> bool {
@@ -45,7 +166,7 @@ fn fits(proc: &Path, probe: &ProcessProbe, process: &Process) -> bool {
         && probe.pattern.as_ref().is_none_or(|pattern| pattern.fits(&process.whole_command(proc)))
 }
 
-fn judge(probe: &ProcessProbe, found: &[Process]) -> CheckRun {
+fn judge(probe: &ProcessProbe, options: &ProcessOptions, found: &[Process]) -> CheckRun {
     let count = u32::try_from(found.len()).unwrap_or(u32::MAX);
     let wanted = match (probe.min, probe.max) {
         (min, None) => format!("at least {min}"),
@@ -56,6 +177,8 @@ fn judge(probe: &ProcessProbe, found: &[Process]) -> CheckRun {
         probe.name.as_ref().map(|name| format!("called {name}")),
         probe.pattern.as_ref().map(|pattern| format!("matching {pattern}")),
         probe.user.as_ref().map(|user| format!("of {user}")),
+        options.pidfile.as_ref().map(|path| format!("named in {path}")),
+        options.includes_children.then(|| "with children".to_owned()),
     ];
     let what: Vec<String> = what.into_iter().flatten().collect();
     let noun = if count == 1 { "process" } else { "processes" };

@@ -1,6 +1,7 @@
 //! The result of a check.
 
 use crate::{plugins::output::Finding, process::ExitReason};
+use protocol::document::Thresholds;
 use protocol::types::{
     perfdata::{Datum, Range},
     time::format_span,
@@ -44,6 +45,40 @@ impl CheckRun {
         }
     }
 
+    /// Adds another finding. The worse verdict counts.
+    pub(super) fn and(mut self, finding: Option<(Verdict, String)>) -> Self {
+        if let Some((verdict, text)) = finding {
+            self.verdict = self.verdict.worse(verdict);
+            self.summary = format!("{}, {text}", self.summary);
+        }
+        self
+    }
+
+    /// Judges a number by its thresholds, and adds it as a metric. The summary has `text` if that is bad.
+    pub(super) fn limited(
+        self,
+        (label, value, unit): (&str, u32, &str),
+        limits: Thresholds,
+        text: String,
+    ) -> Self {
+        let verdict = limits.judge(value);
+        self.and((verdict != Verdict::Pass).then_some((verdict, text))).with(
+            label,
+            f64::from(value),
+            unit,
+            limits_of(limits),
+        )
+    }
+
+    /// Adds the response time.
+    pub(super) fn timed(self, took: Duration, millis: Thresholds) -> Self {
+        let whole = u32::try_from(took.as_millis()).unwrap_or(u32::MAX);
+        let verdict = millis.judge(whole);
+        let slow = (verdict != Verdict::Pass).then(|| (verdict, format!("but took {whole} ms")));
+        let seconds = limits_of(millis).map(|limit| limit.map(|millis| millis / 1_000.0));
+        self.and(slow).with("time", (took.as_secs_f64() * 1e6).round() / 1e6, "s", seconds)
+    }
+
     /// Adds a metric with its thresholds for `warn` and `fail`.
     pub fn with(mut self, label: &str, value: f64, unit: &str, limits: [Option<f64>; 2]) -> Self {
         let [warn, crit] = limits
@@ -53,6 +88,10 @@ impl CheckRun {
         self.data.push(Datum { label, value, unit, warn, crit, min, max: None });
         self
     }
+}
+
+pub(super) fn limits_of(thresholds: Thresholds) -> [Option<f64>; 2] {
+    [thresholds.warn, thresholds.fail].map(|limit| limit.map(f64::from))
 }
 
 pub(crate) fn timed_out(timeout: Duration) -> String {

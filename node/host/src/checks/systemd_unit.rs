@@ -1,55 +1,100 @@
-//! The `unit` check: a systemd unit must be active.
+//! The `unit` check: a systemd unit must be active, or at least not have failed.
+//!
+//! A warning means that systemd is working on the unit.
 
 use crate::{
     checks::result::CheckRun,
     system::{
         Facts,
-        systemd_units::{self, Unit},
+        systemd_units::{self, Unit, UnitState},
     },
 };
-use protocol::types::verdict::Verdict;
+use protocol::{agent::Observation, document::Check, types::verdict::Verdict};
 
-pub(super) async fn probe(facts: &Facts, name: &str) -> CheckRun {
-    let units = facts.units().await;
-    let known = match units.as_ref() {
-        Ok(units) => units
-            .iter()
-            .find(|unit| unit.name == name || unit.name.strip_suffix(".service") == Some(name))
-            .cloned(),
-        Err(reason) => return CheckRun::new(Verdict::Unknown, reason.clone()),
-    };
-    // The list contains neither unloaded units nor aliases, so ask for this unit by name. That
-    // also shows whether a unit that is down waits for its start.
-    let unit = match known.filter(|unit| !matches!(unit.active.as_str(), "inactive" | "failed")) {
-        Some(unit) => Ok(Some((unit, false))),
-        None => systemd_units::one_with_job(facts.places(), name).await,
-    };
-    match unit {
-        Ok(Some((unit, has_job))) => judge(name, &unit, has_job),
-        Ok(None) => {
-            CheckRun::new(Verdict::Unknown, format!("systemd returned no status for {name}"))
-        }
-        Err(reason) => CheckRun::new(Verdict::Unknown, reason),
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    name: &str,
+    only_failed: bool,
+) -> (CheckRun, Option<Observation>) {
+    match judge(facts, check, name, only_failed).await {
+        Ok((run, is_crash)) => (run, is_crash.then_some(Observation::Crash)),
+        Err(reason) => (CheckRun::new(Verdict::Unknown, reason), None),
     }
 }
 
-fn judge(name: &str, unit: &Unit, has_job: bool) -> CheckRun {
-    let verdict = match (unit.load.as_str(), unit.active.as_str(), unit.sub.as_str()) {
-        ("not-found", "inactive", _) => {
-            return CheckRun::new(Verdict::Fail, format!("there is no unit {name}"));
+async fn judge(
+    facts: &Facts,
+    check: &Check,
+    name: &str,
+    only_failed: bool,
+) -> Result<(CheckRun, bool), String> {
+    let mut has_failed = facts.run_memory().lock::<bool>(check).await;
+    // One list serves all checks. After an event, one unit is asked for much sooner.
+    if !facts.has_just_changed() {
+        let units = facts.units().await;
+        let is_named =
+            |unit: &&Unit| unit.name == name || unit.name.strip_suffix(".service") == Some(name);
+        if let Some(unit) =
+            units.as_ref().as_ref()?.iter().find(is_named).filter(|unit| unit.active == "active")
+        {
+            *has_failed = false;
+            return Ok((CheckRun::new(Verdict::Pass, described(name, unit)), false));
         }
-        (_, "active", _) => Verdict::Pass,
-        // The unit has ended, and systemd is about to restart it.
-        (_, "activating", "auto-restart" | "auto-restart-queued") => Verdict::Fail,
-        (_, "inactive" | "failed", _) if has_job => {
+    }
+    let state = systemd_units::state(facts.places(), name).await?;
+    let state = state.ok_or_else(|| format!("systemd returned no status for {name}"))?;
+    let (unit, timer) = (&state.unit, state.timer());
+    let run = if (unit.load.as_str(), unit.active.as_str()) == ("not-found", "inactive") {
+        let verdict = match (check.name.item(), only_failed) {
+            (Some(_), _) => Verdict::Pass,
+            (None, true) => Verdict::Unknown,
+            (None, false) => Verdict::Fail,
+        };
+        CheckRun::new(verdict, format!("there is no unit {name}"))
+    } else if let Some(timer) =
+        timer.filter(|_| unit.active == "inactive" && !only_failed && !state.has_job())
+    {
+        let is_active = systemd_units::state(facts.places(), timer)
+            .await?
+            .is_some_and(|timer| timer.unit.active == "active");
+        match is_active {
+            true => CheckRun::new(Verdict::Pass, format!("{name} waits for {timer}")),
+            false => CheckRun::new(Verdict::Fail, format!("{name} is inactive, and so is {timer}")),
+        }
+    } else {
+        let mut run = of_state(name, &state);
+        let is_idle = unit.active == "inactive" && only_failed;
+        // A job may run for hours. But if it has failed, the next start doesn't end the problem.
+        let is_busy =
+            run.verdict == Verdict::Warn && (only_failed || timer.is_some()) && !*has_failed;
+        if is_idle || is_busy {
+            run.verdict = Verdict::Pass;
+        }
+        run
+    };
+    if run.verdict != Verdict::Warn {
+        *has_failed = run.verdict == Verdict::Fail;
+    }
+    let is_crash = run.verdict == Verdict::Fail && state.has_crashed();
+    Ok((run, is_crash))
+}
+
+fn of_state(name: &str, state: &UnitState) -> CheckRun {
+    let verdict = match state.unit.active.as_str() {
+        "active" => Verdict::Pass,
+        "activating" if state.is_crash_loop() => Verdict::Fail,
+        "inactive" | "failed" if state.has_job() => {
             return CheckRun::new(Verdict::Warn, format!("{name} waits for its start"));
         }
-        (_, "activating" | "reloading" | "refreshing" | "deactivating" | "maintenance", _) => {
-            Verdict::Warn
-        }
-        (_, "inactive" | "failed", _) => Verdict::Fail,
-        (_, _, _) => Verdict::Unknown,
+        "activating" | "reloading" | "refreshing" | "deactivating" | "maintenance" => Verdict::Warn,
+        "inactive" | "failed" => Verdict::Fail,
+        _ => Verdict::Unknown,
     };
+    CheckRun::new(verdict, described(name, &state.unit))
+}
+
+fn described(name: &str, unit: &Unit) -> String {
     let masked = if unit.load == "masked" { ", masked" } else { "" };
-    CheckRun::new(verdict, format!("{name} is {} ({}){masked}", unit.active, unit.sub))
+    format!("{name} is {} ({}){masked}", unit.active, unit.sub)
 }

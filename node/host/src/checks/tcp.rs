@@ -1,28 +1,171 @@
-//! The `tcp` check: a connection must succeed.
+//! The `tcp` check: a connection must succeed, and the server can have to say something.
 
-use crate::checks::result::{CheckRun, timed_out};
-use protocol::types::verdict::Verdict;
-use std::time::Duration;
-use tokio::{
-    net::{TcpStream, lookup_host},
-    time,
+use super::{http::describe, tls};
+use crate::{
+    checks::result::{CheckRun, OUTPUT_MAX_BYTES, timed_out},
+    environment::Environment,
+    escaping::Escaping,
+    http_client::HttpClient,
+    http_request::filled,
+    process::bounded_output::beginning,
 };
+use protocol::{
+    document::{
+        TextMatch, Thresholds,
+        network_probes::{SocketProbe, UNIX},
+    },
+    types::verdict::Verdict,
+};
+use rustls_pki_types::ServerName;
+use std::{sync::Arc, time::Duration};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    net::{TcpStream, UnixStream, lookup_host},
+    time::{self, Instant},
+};
+
+/// How much of an answer is searched.
+const ANSWER_BYTES_MAX: usize = 64 << 10;
+
+trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
+
+type Failure = (Verdict, String);
+
+pub(super) async fn probe(address: &str, timeout: Duration) -> CheckRun {
+    let began = Instant::now();
+    match connect(address, timeout).await {
+        Ok((_, peer)) => CheckRun::new(Verdict::Pass, format!("connected to {peer}"))
+            .timed(began.elapsed(), Thresholds::default()),
+        Err((verdict, why)) => CheckRun::new(verdict, why),
+    }
+}
+
+pub(super) async fn exchange(
+    http: &HttpClient,
+    probe: &SocketProbe,
+    environment: &Environment,
+    timeout: Duration,
+) -> CheckRun {
+    talk(http, probe, environment, timeout)
+        .await
+        .unwrap_or_else(|(verdict, why)| CheckRun::new(verdict, why))
+}
+
+async fn talk(
+    http: &HttpClient,
+    probe: &SocketProbe,
+    environment: &Environment,
+    timeout: Duration,
+) -> Result<CheckRun, Failure> {
+    let unknown = |why: String| (Verdict::Unknown, why);
+    // Ends a little before the check does, so that the result can say what has arrived.
+    let deadline = Instant::now() + timeout - timeout / 50;
+    let send = probe
+        .send
+        .as_deref()
+        .map(|text| filled(text, environment, Escaping::None))
+        .transpose()
+        .map_err(unknown)?;
+    let mut handshake = None;
+    if let Some(options) = &probe.tls {
+        let trust = tls::trust(http, options).await.map_err(unknown)?;
+        let identity = tls::identity(probe.identity.as_ref()).await.map_err(unknown)?;
+        let config = trust.client_config(identity).map_err(|error| unknown(error.to_string()))?;
+        let host = probe.address.rsplit_once(':').filter(|_| !probe.address.starts_with(UNIX));
+        let name = options
+            .server_name
+            .as_deref()
+            .or(host.map(|(host, _)| host.trim_matches(['[', ']'])))
+            .unwrap_or("localhost");
+        let name = ServerName::try_from(name.to_owned())
+            .map_err(|error| unknown(format!("{name}: {error}: set \"server_name\"")))?;
+        handshake = Some((tokio_rustls::TlsConnector::from(Arc::new(config)), name));
+    }
+    let began = Instant::now();
+    let (mut stream, peer) = connect(&probe.address, timeout).await?;
+    let mut run = CheckRun::new(Verdict::Pass, format!("connected to {peer}"));
+    let mut lifetime = None;
+    if let Some((connector, name)) = handshake {
+        let secured =
+            connector.connect(name, stream).await.map_err(|error| tls::explained(&error))?;
+        let certificate = secured.get_ref().1.peer_certificates().and_then(<[_]>::first);
+        lifetime = probe
+            .tls_expires_within
+            .map(|expiry| tls::lifetime(certificate.map(AsRef::as_ref), expiry));
+        stream = Box::new(secured);
+    }
+    if let Some(text) = send {
+        let sent = async {
+            stream.write_all(text.as_bytes()).await?;
+            stream.flush().await
+        };
+        sent.await.map_err(|error| {
+            (Verdict::Fail, format!("connected to {peer}, but cannot send: {error}"))
+        })?;
+    }
+    if let Some(wanted) = &probe.expect {
+        let (answer, fault) = read_until(&mut stream, wanted, deadline).await;
+        run = run.and(fault.map(|fault| (Verdict::Fail, format!("but {fault}"))));
+        run.output = beginning(&answer, OUTPUT_MAX_BYTES).to_owned();
+    }
+    Ok(run.and(lifetime).timed(began.elapsed(), probe.response_millis))
+}
+
+/// Returns the answer, and why it is not the wanted one.
+async fn read_until(
+    stream: &mut dyn Stream,
+    wanted: &TextMatch,
+    deadline: Instant,
+) -> (String, Option<String>) {
+    let mut bytes = Vec::with_capacity(OUTPUT_MAX_BYTES);
+    loop {
+        let end = match time::timeout_at(deadline, stream.read_buf(&mut bytes)).await {
+            Ok(Ok(0)) => Some("it closed the connection".to_owned()),
+            Ok(Ok(_)) => (bytes.len() >= ANSWER_BYTES_MAX).then(String::new),
+            Ok(Err(error)) => Some(error.to_string()),
+            Err(_elapsed) => Some("it does not answer".to_owned()),
+        };
+        let text = String::from_utf8_lossy(&bytes).into_owned();
+        if !text.is_empty()
+            && (wanted.fits(&text) || wanted.fits(text.trim_end_matches(['\r', '\n'])))
+        {
+            return (text, None);
+        }
+        if let Some(end) = end {
+            let first = text
+                .lines()
+                .next()
+                .map(|line| format!("its answer does not {}: {line}", describe(wanted)));
+            return (text, first.or(Some(end)));
+        }
+    }
+}
 
 /// Tries each address of the name. Each gets an equal share of the timeout, so that an address that
 /// never answers does not use it up.
-pub(super) async fn probe(address: &str, timeout: Duration) -> CheckRun {
+async fn connect(address: &str, timeout: Duration) -> Result<(Box<dyn Stream>, String), Failure> {
+    if let Some(path) = address.strip_prefix(UNIX) {
+        return match UnixStream::connect(path).await {
+            Ok(stream) => Ok((Box::new(stream), path.to_owned())),
+            Err(error) => {
+                let is_forbidden = error.kind() == std::io::ErrorKind::PermissionDenied;
+                Err((
+                    if is_forbidden { Verdict::Unknown } else { Verdict::Fail },
+                    format!("{path}: {error}"),
+                ))
+            }
+        };
+    }
     // The resolver knows the interface in `fe80::1%eth0`, but no brackets.
-    let addresses: Vec<_> = match lookup_host(address.replace(['[', ']'], "")).await {
-        Ok(addresses) => addresses.collect(),
-        Err(error) => return CheckRun::new(Verdict::Fail, format!("{address}: {error}")),
-    };
+    let addresses = lookup_host(address.replace(['[', ']'], "")).await;
+    let addresses: Vec<_> =
+        addresses.map_err(|error| (Verdict::Fail, format!("{address}: {error}")))?.collect();
     let share = timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
     let mut reasons = Vec::new();
     for candidate in addresses {
         match time::timeout(share, TcpStream::connect(candidate)).await {
-            Ok(Ok(_connection)) => {
-                return CheckRun::new(Verdict::Pass, format!("connected to {candidate}"));
-            }
+            Ok(Ok(stream)) => return Ok((Box::new(stream), candidate.to_string())),
             Ok(Err(error)) => reasons.push(format!("{candidate}: {error}")),
             Err(_elapsed) => reasons.push(format!("{candidate}: {}", timed_out(share))),
         }
@@ -30,5 +173,5 @@ pub(super) async fn probe(address: &str, timeout: Duration) -> CheckRun {
     if reasons.is_empty() {
         reasons.push(format!("{address} does not resolve to an IP address"));
     }
-    CheckRun::new(Verdict::Fail, reasons.join("; "))
+    Err((Verdict::Fail, reasons.join("; ")))
 }

@@ -95,6 +95,18 @@ async fn find(
                 Err(error) => failed(&error),
             }
         }
+        Collect::Container { name, lines } => {
+            let log = async {
+                crate::containers::Container::of_incident(name.as_deref(), environment)
+                    .await?
+                    .log(*lines)
+                    .await
+            };
+            match tokio::time::timeout(item.timeout, log).await {
+                Ok(log) => log.map_or_else(|error| failed(&std::io::Error::other(error)), whole),
+                Err(elapsed) => failed(&elapsed.into()),
+            }
+        }
         Collect::Processes => table(item.timeout, tables::processes).await,
         Collect::Sockets => table(item.timeout, tables::sockets).await,
         Collect::Filesystems => table(item.timeout, tables::filesystems).await,
@@ -112,6 +124,12 @@ fn describe(collect: &Collect) -> String {
         Collect::Files(paths) => format!("files {}", paths.join(" ")),
         Collect::Journal { unit, lines } => {
             format!("the last {lines} lines of {unit} in the journal")
+        }
+        Collect::Container { name, lines } => {
+            format!(
+                "the last {lines} lines in the log of {}",
+                name.as_deref().unwrap_or("the container")
+            )
         }
         Collect::Processes | Collect::Sockets | Collect::Filesystems | Collect::Snapshot => {
             collect.as_str().to_owned()

@@ -17,7 +17,7 @@ use std::{
 };
 
 /// Opens a regular file for reading. Refuses links, and everything in or below the `private` paths.
-pub(super) fn open(path: &Path, private: &[PathBuf]) -> io::Result<File> {
+pub(crate) fn open(path: &Path, private: &[PathBuf]) -> io::Result<File> {
     // Comparing inodes also recognizes a directory that is mounted a second time.
     let inode = |metadata: &Metadata| (metadata.dev(), metadata.ino());
     let private: Vec<_> = private.iter().flat_map(fs::metadata).map(|it| inode(&it)).collect();

@@ -69,10 +69,20 @@ impl Account {
     }
 }
 
-/// The number of any user that this host knows.
-pub(crate) async fn uid_of(user: &str) -> Result<u32, String> {
-    let entry = look_up("user", ["getent", "passwd", user]).await;
-    let entry = entry.map_err(|why| why.replace("in the step", "in the check"))?;
+/// The number of a user or a group in a check. Local names and numbers need no program.
+pub(crate) async fn id_of(name: &str, is_group: bool) -> Result<u32, String> {
+    let (kind, database) = if is_group { ("group", "group") } else { ("user", "passwd") };
+    let local = std::fs::read(format!("/etc/{database}")).unwrap_or_default();
+    let local = String::from_utf8_lossy(&local);
+    let entry =
+        match (local.lines().find(|line| line.split(':').next() == Some(name)), name.parse()) {
+            (Some(entry), _) => entry.to_owned(),
+            (None, Ok(number)) => return Ok(number),
+            (None, Err(_)) => {
+                let entry = look_up(kind, ["getent", database, name]).await;
+                entry.map_err(|why| why.replace("in the step", "in the check"))?
+            }
+        };
     parse_id(entry.split(':').nth(2).unwrap_or_default())
 }
 

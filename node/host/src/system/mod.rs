@@ -14,6 +14,7 @@ pub mod filesystems;
 pub(crate) mod mounts;
 pub(crate) mod places;
 pub mod processes;
+mod run_memory;
 pub mod shortage;
 pub mod sockets;
 pub mod systemd_units;
@@ -62,6 +63,7 @@ struct Inner {
     /// When the host was last changed, for example by a repair.
     changed: Mutex<Option<Instant>>,
     collections: Arc<AtomicU64>,
+    run_memory: run_memory::RunMemory,
 }
 
 /// One slot for each requested path.
@@ -85,6 +87,14 @@ impl Facts {
     /// Marks all cached facts as outdated. Call this after a change to the host.
     pub fn forget(&self) {
         *self.0.changed.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    pub(crate) fn has_just_changed(&self) -> bool {
+        self.changed().is_some_and(|at| at.elapsed() < FRESH)
+    }
+
+    pub(crate) fn run_memory(&self) -> &run_memory::RunMemory {
+        &self.0.run_memory
     }
 
     pub fn collections(&self) -> u64 {

@@ -45,6 +45,74 @@ struct Mount {
     device: String,
     point: PathBuf,
     source: PathBuf,
+    kind: String,
+}
+
+/// File systems that store nothing, or that are always full.
+const NO_STORAGE: [&str; 31] = [
+    "autofs",
+    "binfmt_misc",
+    "bpf",
+    "cgroup",
+    "cgroup2",
+    "configfs",
+    "debugfs",
+    "devpts",
+    "devtmpfs",
+    "efivarfs",
+    "erofs",
+    "fuse.gvfsd-fuse",
+    "fuse.lxcfs",
+    "fuse.portal",
+    "fuse.snapfuse",
+    "fusectl",
+    "hugetlbfs",
+    "iso9660",
+    "mqueue",
+    "nfsd",
+    "nsfs",
+    "proc",
+    "pstore",
+    "ramfs",
+    "rpc_pipefs",
+    "securityfs",
+    "selinuxfs",
+    "squashfs",
+    "sysfs",
+    "tracefs",
+    "udf",
+];
+
+/// Mounts below these folders belong to the kernel, to sessions or to containers.
+const NOT_OWN: [&str; 7] =
+    ["/proc", "/sys", "/dev", "/run", "/var/lib/docker", "/var/lib/containers", "/var/lib/kubelet"];
+
+/// The mount points of the file systems that can fill up, among those that are wanted. One that is
+/// mounted several times is named once.
+pub(crate) fn mount_points(
+    proc: &Path,
+    is_wanted: impl Fn(&str) -> bool,
+) -> io::Result<Vec<String>> {
+    let (mut points, mut devices) = (Vec::new(), Vec::new());
+    let mut all = table(proc)?;
+    all.sort_by_key(|mount| mount.point.as_os_str().len());
+    for mount in all {
+        let is_foreign = NOT_OWN
+            .iter()
+            .any(|folder| mount.point.parent().is_some_and(|parent| parent.starts_with(folder)));
+        let is_storage = !NO_STORAGE.contains(&mount.kind.as_str())
+            && !is_foreign
+            && mount.point != Path::new("/dev");
+        if let Some(point) = mount.point.to_str().filter(|point| is_storage && is_wanted(point))
+            && !devices.contains(&mount.device)
+        {
+            points.push(point.to_owned());
+            devices.push(mount.device);
+        }
+    }
+    points.sort();
+    points.dedup();
+    Ok(points)
 }
 
 pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
@@ -70,6 +138,16 @@ pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
         Some(errno) if !UNCLEAR.contains(&errno) => Ok(Usage::Broken(why(path, &error))),
         Some(_) | None => Err(why(path, &error)),
     })
+}
+
+/// A folder on the file system of a path or a device.
+pub(crate) fn folder_of(proc: &Path, path: &Path) -> io::Result<PathBuf> {
+    let found = fs::metadata(path)?;
+    if found.file_type().is_block_device() {
+        return mount_point(proc, path, found.rdev())?
+            .ok_or_else(|| io::ErrorKind::NotFound.into());
+    }
+    Ok(path.parent().filter(|_| !found.is_dir()).unwrap_or(path).to_owned())
 }
 
 fn is_mount_point(proc: &Path, path: &Path) -> bool {
@@ -111,7 +189,13 @@ fn table(proc: &Path) -> io::Result<Vec<Mount>> {
         let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
         let source = fields.iter().skip_while(|field| **field != b"-").nth(2)?;
         let device = String::from_utf8_lossy(fields.get(2)?).into_owned();
-        Some(Mount { device, point: unescaped(fields.get(4)?), source: unescaped(source) })
+        let kind = fields.iter().skip_while(|field| **field != b"-").nth(1)?;
+        Some(Mount {
+            kind: String::from_utf8_lossy(kind).into_owned(),
+            device,
+            point: unescaped(fields.get(4)?),
+            source: unescaped(source),
+        })
     };
     Ok(fs::read(proc.join("self/mountinfo"))?
         .split(|byte| *byte == b'\n')

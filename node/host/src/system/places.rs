@@ -25,7 +25,7 @@ impl Default for Places {
 }
 
 /// Formats a system error together with its path.
-pub(super) fn why(path: &Path, error: &io::Error) -> String {
+pub(crate) fn why(path: &Path, error: &io::Error) -> String {
     let shown = path.display();
     if error.kind() == io::ErrorKind::NotFound {
         format!("{shown} does not exist")

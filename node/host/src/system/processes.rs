@@ -115,6 +115,61 @@ pub fn read(proc: &Path) -> Result<Vec<Process>, String> {
     list(proc).map_err(|error| error.to_string())
 }
 
+/// `None` if there is no such process.
+pub(crate) fn one(proc: &Path, pid: i32) -> Option<Process> {
+    process(&proc.join(pid.to_string()), pid, &users())
+}
+
+/// A field of `/proc/PID/stat`, by its number in proc(5). The third is the first after the name.
+fn stat_fields<const N: usize>(
+    proc: &Path,
+    pid: i32,
+    numbers: [usize; N],
+) -> Option<[Option<u64>; N]> {
+    let stat = fs::read(proc.join(format!("{pid}/stat"))).ok()?;
+    let stat = String::from_utf8_lossy(&stat);
+    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_ascii_whitespace().collect();
+    Some(numbers.map(|number| fields.get(number - 3)?.parse().ok()))
+}
+
+/// The processor time that a process has used so far.
+pub(crate) fn cpu_time(proc: &Path, pid: i32) -> Option<std::time::Duration> {
+    let [user, system] = stat_fields(proc, pid, [14, 15])?;
+    Some(std::time::Duration::from_millis(
+        user?.saturating_add(system?).saturating_mul(1_000) / ticks_per_second(),
+    ))
+}
+
+/// The status of a process that has ended, as `wait` returns it. It is known until the parent has fetched it.
+pub(crate) fn exit_status(proc: &Path, pid: i32) -> Option<u32> {
+    let [status] = stat_fields(proc, pid, [52])?;
+    u32::try_from(status?).ok()
+}
+
+/// Whether the process is in a PID namespace below that of this host.
+pub(crate) fn is_in_container(proc: &Path, pid: i32) -> bool {
+    let status = fs::read(proc.join(format!("{pid}/status"))).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    status
+        .lines()
+        .filter_map(|line| line.strip_prefix("NSpid:"))
+        .any(|ids| ids.split_whitespace().count() > 1)
+}
+
+/// The system service that a process belongs to.
+pub(crate) fn unit_of(proc: &Path, pid: i32) -> Option<String> {
+    let groups = fs::read_to_string(proc.join(format!("{pid}/cgroup"))).ok()?;
+    let mut paths = groups.lines().filter_map(|line| {
+        line.strip_prefix("0::").or(line.split_once(":name=systemd:").map(|(_, path)| path))
+    });
+    let unit = |path: &str| {
+        path.split('/')
+            .find(|part| !part.is_empty() && !part.ends_with(".slice"))
+            .map(str::to_owned)
+    };
+    paths.find_map(unit).filter(|unit| unit.ends_with(".service") && !unit.starts_with("user@"))
+}
+
 fn process(folder: &Path, pid: i32, users: &BTreeMap<u32, String>) -> Option<Process> {
     let stat = fs::read(folder.join("stat")).ok()?;
     let stat = String::from_utf8_lossy(&stat);
@@ -148,12 +203,6 @@ fn page_bytes() -> u64 {
 
 fn ticks_per_second() -> u64 {
     rustix::param::clock_ticks_per_second().max(1)
-}
-
-/// The number of a local user, who may be given by number.
-pub(crate) fn local_uid(user: &str) -> Option<u32> {
-    let named = local_users().into_iter().find(|(_, name)| name == user);
-    named.map(|(uid, _)| uid).or_else(|| user.parse().ok())
 }
 
 /// The first name of each local user. Users from a directory service appear as numbers.

@@ -4,6 +4,7 @@ use serde::Serialize;
 use std::{
     collections::BTreeMap,
     fs,
+    io::{self, BufRead},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     path::Path,
 };
@@ -59,6 +60,51 @@ pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
         }
     }
     holders
+}
+
+/// The inodes of the sockets that accept connections to an address of this host.
+pub(crate) fn listening_on(proc: &Path, address: SocketAddr) -> Vec<u64> {
+    let fits = |one: &Socket| {
+        one.state == "listen"
+            && one.local.port() == address.port()
+            && (one.local.ip().is_unspecified() || one.local.ip().to_canonical() == address.ip())
+    };
+    let listening = |file| {
+        let lines = fs::File::open(proc.join("net").join(file))
+            .into_iter()
+            .flat_map(|file| io::BufReader::new(file).lines());
+        // The kernel lists them first, and the rest can be long.
+        let sockets = lines.map_while(Result::ok).skip(1).filter_map(|line| socket("tcp", &line));
+        sockets
+            .take_while(|one| one.state == "listen")
+            .filter(fits)
+            .map(|one| one.inode)
+            .collect::<Vec<_>>()
+    };
+    ["tcp", "tcp6"].into_iter().flat_map(listening).collect()
+}
+
+/// The inodes of the Unix sockets with this path.
+pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
+    let table = fs::read(proc.join("net/unix")).unwrap_or_default();
+    let real = fs::canonicalize(path).ok();
+    let inode = |line: &str| {
+        let mut fields = line.split_ascii_whitespace().skip(6);
+        let (inode, bound) = (fields.next()?, Path::new(fields.next()?));
+        let is_same = bound.file_name() == path.file_name() && fs::canonicalize(bound).ok() == real;
+        inode.parse().ok().filter(|_| is_same)
+    };
+    String::from_utf8_lossy(&table).lines().filter_map(inode).collect()
+}
+
+/// Whether a process has one of these sockets open.
+pub(crate) fn is_held_by(proc: &Path, pid: i32, inodes: &[u64]) -> bool {
+    let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
+    // A server opens the socket early, and may have many thousands of connections.
+    let mut targets = files.take(1_024).filter_map(|file| fs::read_link(file.path()).ok());
+    targets.any(|target| {
+        inodes.iter().any(|inode| target.as_os_str() == format!("socket:[{inode}]").as_str())
+    })
 }
 
 fn socket(protocol: &'static str, line: &str) -> Option<Socket> {

@@ -30,31 +30,99 @@ pub struct Unit {
 
 /// Reads all units that systemd has loaded.
 pub(super) async fn read(places: &Places) -> Result<Vec<Unit>, String> {
-    Ok(parse(&show(places, "*").await?))
+    Ok(parse(&show(places, "*", LISTED).await?))
 }
 
 /// Reads one unit, even if it is not loaded.
 pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
-    Ok(one_with_job(places, name).await?.map(|(unit, _)| unit))
+    Ok(state(places, name).await?.map(|state| state.unit))
 }
 
-/// Also returns whether systemd has queued a job for the unit, such as a start.
-pub(crate) async fn one_with_job(
-    places: &Places,
-    name: &str,
-) -> Result<Option<(Unit, bool)>, String> {
-    let shown = show(places, name).await?;
-    let has_job = shown
-        .lines()
-        .any(|line| line.strip_prefix("Job=").is_some_and(|job| !matches!(job.trim(), "" | "0")));
-    Ok(parse(&shown).into_iter().next().map(|unit| (unit, has_job)))
+const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job";
+const DETAILS: &str = "--property=Id,LoadState,ActiveState,SubState,Job,Result,Restart,NRestarts,MainPID,TriggeredBy,\
+    ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ActiveExitTimestampMonotonic";
+
+/// After so many restarts by systemd, a short run is part of a crash loop.
+const LOOP_AFTER: u64 = 3;
+const SHORT_RUN: Duration = Duration::from_secs(60);
+
+/// What systemd does with a unit, and why.
+#[derive(Debug, Clone)]
+pub(crate) struct UnitState {
+    pub(crate) unit: Unit,
+    properties: String,
 }
 
-async fn show(places: &Places, pattern: &str) -> Result<String, String> {
+impl UnitState {
+    pub(crate) fn of(properties: String) -> Option<Self> {
+        Some(Self { unit: parse(&properties).into_iter().next()?, properties })
+    }
+
+    pub(crate) fn text(&self, key: &str) -> &str {
+        property(&self.properties, key)
+    }
+
+    fn number(&self, key: &str) -> Option<u64> {
+        self.text(key).parse().ok()
+    }
+
+    /// Whether systemd has queued a job for the unit, such as a start.
+    pub(crate) fn has_job(&self) -> bool {
+        !matches!(self.text("Job"), "" | "0")
+    }
+
+    pub(crate) fn main_pid(&self) -> i32 {
+        self.text("MainPID").parse().unwrap_or(0)
+    }
+
+    pub(crate) fn timer(&self) -> Option<&str> {
+        self.text("TriggeredBy").split(' ').find(|unit| unit.ends_with(".timer"))
+    }
+
+    pub(crate) fn waits_for_restart(&self) -> bool {
+        self.unit.sub.starts_with("auto-restart")
+    }
+
+    /// Whether the restarts of systemd don't help.
+    pub(crate) fn is_crash_loop(&self) -> bool {
+        let [start, exit, _] = self.times();
+        self.waits_for_restart()
+            && self.number("NRestarts").is_none_or(|count| count >= LOOP_AFTER)
+            && exit.saturating_sub(start) < SHORT_RUN
+    }
+
+    /// Whether it has failed by itself, and systemd will leave it so.
+    pub(crate) fn has_crashed(&self) -> bool {
+        let [start, exit, left_active] = self.times();
+        let result = self.text("Result");
+        // A program can end with an error when it is asked to stop.
+        let was_stopped =
+            start < left_active && left_active < exit && !matches!(result, "watchdog" | "oom-kill");
+        let is_final = self.unit.active == "failed"
+            || (self.unit.active == "deactivating" && self.text("Restart") == "no");
+        is_final && !self.has_job() && !matches!(result, "" | "success") && !was_stopped
+    }
+
+    fn times(&self) -> [Duration; 3] {
+        ["ExecMainStart", "ExecMainExit", "ActiveExit"].map(|event| {
+            Duration::from_micros(self.number(&format!("{event}TimestampMonotonic")).unwrap_or(0))
+        })
+    }
+}
+
+pub(crate) async fn state(places: &Places, name: &str) -> Result<Option<UnitState>, String> {
+    Ok(UnitState::of(show(places, name, DETAILS).await?))
+}
+
+fn property<'a>(block: &'a str, key: &str) -> &'a str {
+    block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap_or("").trim()
+}
+
+async fn show(places: &Places, pattern: &str, properties: &str) -> Result<String, String> {
     if !places.systemd.exists() {
         return Err("this host is not run by systemd".to_owned());
     }
-    let properties = "--property=Id,LoadState,ActiveState,SubState,Job";
+
     let words = [places.systemctl.as_str(), "show", "--no-pager", properties, "--", pattern];
     let command = Command::Argv(words.map(str::to_owned).to_vec());
     let options =
@@ -71,10 +139,7 @@ async fn show(places: &Places, pattern: &str) -> Result<String, String> {
 /// Parses blocks of `Property=value`, with an empty line between two units.
 fn parse(text: &str) -> Vec<Unit> {
     let block = |block: &str| {
-        let value = |key: &str| {
-            let line = block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-            line.unwrap_or("").trim().to_owned()
-        };
+        let value = |key: &str| property(block, key).to_owned();
         let unit = Unit {
             name: value("Id"),
             load: value("LoadState"),

@@ -94,7 +94,8 @@ pub enum CheckCommand {
     List(Shown),
     /// Run a check once on this host and show all details. Exits with 7 if it doesn't pass.
     Run {
-        #[arg(value_parser = parse_name)]
+        /// The check, or `CHECK:ITEM` for one item of a check with a pattern.
+        #[arg(value_parser = Name::parse_derived)]
         name: Name,
         #[command(flatten)]
         output: Shown,

@@ -2,7 +2,7 @@
 
 use super::{
     RunOptions,
-    values::{parse_incident, parse_name, parse_since},
+    values::{parse_incident, parse_since},
 };
 use crate::cli::arguments::common::{KeyOption, Shown};
 use clap::{Args, Subcommand};
@@ -112,7 +112,7 @@ pub struct SearchOptions {
 #[derive(Debug, Clone, Args)]
 pub struct ExplainOptions {
     /// The check that did not lead to a repair.
-    #[arg(long, value_parser = parse_name)]
+    #[arg(long, value_parser = Name::parse_derived)]
     pub check: Name,
     /// The name or id of the host.
     #[arg(long)]

@@ -1,7 +1,7 @@
 //! `[[runbook.evidence]]`: data to collect before a repair destroys it.
 
 use super::{
-    forms::{JOURNAL_UNIT, PATH},
+    forms::{CONTAINER_OR_OWN, JOURNAL_UNIT, PATH},
     reader::Reader,
 };
 use crate::{
@@ -11,6 +11,7 @@ use crate::{
 };
 use regex::RegexBuilder;
 
+const CONTAINER_LINES: u32 = 200;
 const PATTERN_BYTES_MAX: usize = 1_024;
 const COMPILED_BYTES_MAX: usize = 256 << 10;
 
@@ -38,7 +39,7 @@ const PATTERN: Value = Value::Text(&Form::new("a regular expression", |pattern| 
 table! {
     /// Evidence is collected on the affected host before the first step, and copied to other hosts.
     EVIDENCE = "[[runbook.evidence]]",
-        one_of = &["run", "files", "journal", "processes", "sockets", "filesystems", "snapshot"];
+        one_of = &["run", "files", "journal", "processes", "sockets", "filesystems", "snapshot", "container"];
     /// The output of a command.
     run: Value::Command, example = "ps aux";
     /// Files. Those of up to 64 MiB are stored completely.
@@ -53,6 +54,8 @@ table! {
     filesystems: Value::True, example = "true";
     /// Processes, sockets, file systems, memory, load, kernel log, journal and package versions.
     snapshot: Value::True, example = "true";
+    /// The last 200 lines in the log of a container: its name, or `true` for the container of the check.
+    container: CONTAINER_OR_OWN, example = "web";
     /// Collecting stops after this time.
     timeout: DURATION, default = "10s";
     /// Text that matches one of these patterns is removed before the evidence is stored.
@@ -98,6 +101,10 @@ fn collect(item: &mut Reader<'_, '_>) -> Option<Collect> {
             unit: journal.string("unit")?,
             lines: journal.number("lines")?,
         });
+    }
+    if item.has("container") {
+        item.note_newer_unless(false, "container");
+        return Some(Collect::Container { name: item.string("container"), lines: CONTAINER_LINES });
     }
     let kinds = [
         ("processes", Collect::Processes),

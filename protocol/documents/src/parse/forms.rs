@@ -3,6 +3,7 @@
 use super::address;
 use crate::{
     Pattern, Template, TemplateError,
+    network_probes::UNIX,
     problem::did_you_mean,
     schema::{Form, Value},
     template::PLACES,
@@ -35,6 +36,18 @@ pub(super) const NAME: Value = Value::Text(&Form::new("a name", |text| {
 
 pub(super) const URL: Value = Value::Text(&Form::new("an HTTP address", address::url));
 
+pub(super) const URL_OR_SOCKET: Value = Value::Text(&Form::new("an HTTP address", |text| {
+    text.strip_prefix(UNIX).map_or_else(|| address::url(text), unix_socket)
+}));
+
+fn unix_socket(path: &str) -> Result<(), String> {
+    if is_path(path) {
+        Ok(())
+    } else {
+        Err("write a Unix socket as unix:///run/app.sock".to_owned())
+    }
+}
+
 pub(super) const HOST_OR_IP: Value =
     Value::Text(&Form::new("a host name or an IP address", address::host));
 
@@ -43,6 +56,9 @@ pub(super) const HOST_AND_PORT: Value =
 
 /// A link-local address can name its interface: `[fe80::1%eth0]:22`.
 pub(super) const SOCKET: Value = Value::Text(&Form::new("an address, HOST:PORT", |text| {
+    if let Some(path) = text.strip_prefix(UNIX) {
+        return unix_socket(path);
+    }
     let zone =
         text.split_once('%').and_then(|(address, rest)| Some((address, rest.split_once(']')?)));
     match zone.filter(|(_, (zone, _))| address::host(zone).is_ok()) {
@@ -62,9 +78,8 @@ pub(super) const IP: Value = Value::Text(&Form::new("the IP address of a host", 
     no_reason(text.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified()))
 }));
 
-pub(super) const PATH: Value = Value::Text(&Form::new("an absolute path", |text| {
-    no_reason(text.starts_with('/') && text.len() <= PATH_BYTES_MAX && is_printable(text))
-}));
+pub(super) const PATH: Value =
+    Value::Text(&Form::new("an absolute path", |text| no_reason(is_path(text))));
 
 pub(super) const PATTERN: Value = Value::Text(&Form::new("a regular expression", |text| {
     Pattern::compile(text).map(drop).map_err(|error| error.to_string())
@@ -92,11 +107,44 @@ pub(super) const SHA256: Value = Value::Text(&Form::secret("64 hexadecimal digit
     no_reason(text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }));
 
-/// The full name of a systemd unit, with its type: `nginx.service`.
 /// As for `systemctl`, a name without a type is that of a service.
 pub(super) const UNIT: Value = Value::Text(&Form::new("the name of a systemd unit", |text| {
-    no_reason(is_unit(text) || matches!(text, "-.mount" | "-.slice"))
+    no_reason(is_unit(&text.replace('*', "x")) || matches!(text, "-.mount" | "-.slice"))
 }));
+
+pub(super) const PATH_OR_ALL: Value =
+    Value::Text(&Form::new("an absolute path", |text| no_reason(text == "*" || is_path(text))));
+
+pub(super) const CONTAINERS: Value = Value::Text(&Form::new("the name of a container", |text| {
+    no_reason(is_container(&text.replace('*', "x")))
+}));
+
+pub(super) const CONTAINER_OR_OWN: Value = Value::Either(
+    &Value::Text(&Form::new("the name of a container", |text| no_reason(is_container(text)))),
+    &Value::True,
+);
+
+pub(super) const SIZE: Value = Value::Text(&Form::new("a size in KiB, MiB or GiB", |text| {
+    no_reason(parse_size(text).is_some())
+}));
+
+pub(super) fn parse_size(text: &str) -> Option<u64> {
+    [("KiB", 10), ("MiB", 20), ("GiB", 30)].into_iter().find_map(|(unit, shift)| {
+        let count: u32 = text.strip_suffix(unit)?.trim_end().parse().ok()?;
+        (count > 0).then(|| u64::from(count) << shift)
+    })
+}
+
+pub(super) fn is_path(text: &str) -> bool {
+    text.starts_with('/') && text.len() <= PATH_BYTES_MAX && is_printable(text)
+}
+
+/// The rule of Docker and Podman.
+fn is_container(text: &str) -> bool {
+    text.len() <= UNIT_BYTES_MAX
+        && text.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
+}
 
 /// Whether formats 4 and 5 accept this name of a unit.
 pub(super) fn is_full_unit(text: &str) -> bool {

@@ -1,13 +1,32 @@
-//! Checks of the host itself: processes, file systems, drives, memory, load, files and its network.
+//! Checks of the host itself: processes, file systems, drives, memory, processors and its network.
 
 use super::{
-    forms::{HOST_OR_IP, PATH, PATTERN, SHORT_TEXT, is_printable, no_reason},
+    forms::{
+        HOST_OR_IP, PATH, PATH_OR_ALL, PATTERN, SHORT_TEXT, SIZE, is_printable, no_reason,
+        parse_size,
+    },
     reader::Reader,
 };
 use crate::{
-    DiskProbe, FileProbe, IcmpProbe, LoadProbe, ProcessProbe, SmartProbe, Thresholds,
-    schema::{DURATION, Form, Value, table},
+    DiskProbe, IcmpProbe, LoadProbe, Probe, ProcessProbe, SmartProbe, Thresholds,
+    host_probes::{Average, CpuTime, DiskOptions, ProcessOptions},
+    schema::{DURATION, Form, Value, table, words},
 };
+use std::time::Duration;
+
+/// The kernel's rule for the names of interfaces.
+pub(super) const INTERFACE: Value =
+    Value::Text(&Form::new("the name of a network interface", |text| {
+        let is_special = |c: char| c.is_whitespace() || c.is_control() || "/:*".contains(c);
+        no_reason(
+            (1..=15).contains(&text.len())
+                && !text.contains(is_special)
+                && ![".", ".."].contains(&text),
+        )
+    }));
+
+/// Each run adds a sample, so the period limits their number.
+const PERIOD: Value = Value::Duration { min: Duration::ZERO, max: Duration::from_secs(86_400) };
 
 pub(super) const PROCESS_NAME: Value = Value::Text(&Form::new("the name of a process", |text| {
     no_reason(!text.is_empty() && is_printable(text))
@@ -31,13 +50,53 @@ table! {
     min: COUNT, example = "1";
     /// The highest number of processes. Default: no limit.
     max: COUNT, example = "20";
+    /// A file with the ID of the process.
+    pidfile: PATH, example = "/run/nginx.pid";
+    /// Processes in containers don't count.
+    host_only: Value::Boolean, default = "false";
+    /// All descendants count too, for the number and for the limits.
+    children: Value::Boolean, default = "false";
+    /// The processor use since the last run that leads to a warning, in percent of one core.
+    cpu_warn: POSITIVE, example = "80";
+    /// The processor use that leads to a failure.
+    cpu_fail: POSITIVE, example = "200";
+    /// The resident memory of all these processes that leads to a warning.
+    memory_warn: SIZE, example = "512MiB";
+    /// The resident memory that leads to a failure.
+    memory_fail: SIZE, example = "2GiB";
+}
+
+table! {
+    /// The use of all processors together, in percent.
+    CPU = "cpu";
+    /// The use that leads to a warning. Default: 90, if `fail` is missing too.
+    warn: PERCENT, example = "90";
+    /// The use that leads to a failure. Default: 98, if `warn` is missing too.
+    fail: PERCENT, example = "98";
+    /// The period of the average. `0s` means since the last run.
+    over: PERIOD, default = "5m";
+    /// The time that counts. `busy` is all but idle time and waiting for disks.
+    of: Value::Choice(&words(&CpuTime::WORDS)), default = "busy";
+}
+
+table! {
+    /// The used swap space, in percent.
+    SWAP = "swap";
+    /// The used space that leads to a warning. Default: 80, if `fail` is missing too.
+    warn: PERCENT, example = "80";
+    /// The used space that leads to a failure. Default: 95, if `warn` is missing too.
+    fail: PERCENT, example = "95";
+    /// The period of the average.
+    over: PERIOD, default = "0s", example = "10m";
 }
 
 table! {
     /// The used space of a file system, in percent.
     DISK = "disk";
-    /// Any path on the file system, or its device.
-    path: PATH, required = true, example = "/";
+    /// Any path on the file system, or its device. With `*`, all mount points that match.
+    path: PATH_OR_ALL, required = true, example = "/";
+    /// Whether a file can be written there.
+    writable: Value::Boolean, default = "false";
     /// Whether the path must be a mount point. Otherwise, a missing mount shows the file system above it.
     mounted: Value::Boolean, default = "false";
     /// The used space that leads to a warning. Default: 80, if `fail` is missing too.
@@ -68,17 +127,8 @@ table! {
     fail: Value::Decimal, example = "4.0";
     /// The period of the average: 1, 5 or 15 minutes.
     minutes: Value::Number { min: 1, max: 15 }, default = "5";
-}
-
-table! {
-    /// A file that must exist.
-    FILE = "file";
-    /// The file.
-    path: PATH, required = true, example = "/var/backups/last";
-    /// The check fails if the file was changed longer ago.
-    max_age: DURATION, example = "26h";
-    /// The check fails if the file is smaller.
-    min_bytes: Value::Number { min: 0, max: u32::MAX }, default = "0";
+    /// With `false`, the load is not divided by the number of processors.
+    per_cpu: Value::Boolean, default = "true";
 }
 
 table! {
@@ -119,20 +169,20 @@ table! {
     temperature_fail: CELSIUS, example = "70";
 }
 
-pub(super) fn process(reader: &mut Reader<'_, '_>) -> Option<ProcessProbe> {
+pub(super) fn process(reader: &mut Reader<'_, '_>) -> Option<Probe> {
     let Some(mut table) = reader.table("process") else {
-        let name = reader.string("process");
-        return Some(ProcessProbe {
-            name: Some(name?),
+        let name = Some(reader.string("process")?);
+        return Some(Probe::Process(ProcessProbe {
+            name,
             pattern: None,
             user: None,
             min: 1,
             max: None,
-        });
+        }));
     };
-    if !table.has("name") && !table.has("pattern") {
+    if !table.has("name") && !table.has("pattern") && !table.has("pidfile") {
         let hint = Some("write name = \"nginx\"");
-        table.complain("name", "\"name\" or \"pattern\" is missing", hint);
+        table.complain("name", "\"name\", \"pattern\" or \"pidfile\" is missing", hint);
     }
     let max = table.number("max");
     let min = table.number("min").unwrap_or_else(|| max.map_or(1, |max| max.min(1)));
@@ -140,18 +190,67 @@ pub(super) fn process(reader: &mut Reader<'_, '_>) -> Option<ProcessProbe> {
         table.complain("max", "\"max\" must not be less than \"min\"", None);
     }
     let (name, pattern) = (table.string("name"), table.pattern("pattern"));
-    Some(ProcessProbe { name, pattern, user: table.string("user"), min, max })
+    let probe = ProcessProbe { name, pattern, user: table.string("user"), min, max };
+    if !table.has_newer(&[
+        "pidfile",
+        "host_only",
+        "children",
+        "cpu_warn",
+        "cpu_fail",
+        "memory_warn",
+        "memory_fail",
+    ]) {
+        return Some(Probe::Process(probe));
+    }
+    let kib = |key| Some(u32::try_from(parse_size(table.text(key)?)? >> 10).unwrap_or(u32::MAX));
+    let options = ProcessOptions {
+        pidfile: table.string("pidfile"),
+        is_host_only: table.boolean("host_only"),
+        includes_children: table.boolean("children"),
+        cpu_percent: Thresholds { warn: table.number("cpu_warn"), fail: table.number("cpu_fail") },
+        memory_kib: Thresholds { warn: kib("memory_warn"), fail: kib("memory_fail") },
+    };
+    check_order(&mut table, options.cpu_percent, "cpu_warn", "cpu_fail");
+    check_order(&mut table, options.memory_kib, "memory_warn", "memory_fail");
+    Some(Probe::ProcessWith(probe, options))
 }
 
-pub(super) fn disk(reader: &mut Reader<'_, '_>) -> Option<DiskProbe> {
+pub(super) fn disk(reader: &mut Reader<'_, '_>) -> Option<Probe> {
     const USUAL: (u32, u32) = (80, 90);
     let Some(mut table) = reader.table("disk") else {
-        let usual = Thresholds { warn: Some(USUAL.0), fail: Some(USUAL.1) };
-        return Some(DiskProbe { path: reader.string("disk")?, used: usual, inodes: usual });
+        let (path, usual) =
+            (reader.string("disk")?, Thresholds { warn: Some(USUAL.0), fail: Some(USUAL.1) });
+        reader.note_newer_unless(path != "*", "disk");
+        return Some(Probe::Disk(DiskProbe { path, used: usual, inodes: usual }));
     };
     let used = thresholds(&mut table, "warn", "fail", USUAL);
     let inodes = thresholds(&mut table, "inodes_warn", "inodes_fail", USUAL);
-    Some(DiskProbe { path: table.string("path")?, used, inodes })
+    let probe = DiskProbe { path: table.string("path")?, used, inodes };
+    table.note_newer_unless(probe.path != "*", "disk");
+    table.has_newer(&["mounted", "writable"]);
+    Some(match (table.boolean("mounted"), table.boolean("writable")) {
+        (false, false) => Probe::Disk(probe),
+        (true, false) => Probe::Mount(probe),
+        (must_be_mounted, must_be_writable) => {
+            Probe::DiskWith(probe, DiskOptions { must_be_mounted, must_be_writable })
+        }
+    })
+}
+
+pub(super) fn cpu(reader: &mut Reader<'_, '_>) -> Option<Probe> {
+    let mut table = reader.table("cpu")?;
+    Some(Probe::Cpu(average(&mut table, (90, 98))?, table.choice("of", &CpuTime::WORDS)?))
+}
+
+pub(super) fn swap(reader: &mut Reader<'_, '_>) -> Option<Average> {
+    average(&mut reader.table("swap")?, (80, 95))
+}
+
+fn average(table: &mut Reader<'_, '_>, usual: (u32, u32)) -> Option<Average> {
+    Some(Average {
+        percent: thresholds(table, "warn", "fail", usual),
+        over: table.duration("over")?,
+    })
 }
 
 pub(super) fn memory(reader: &mut Reader<'_, '_>) -> Option<Thresholds> {
@@ -173,13 +272,13 @@ fn thresholds(
     found
 }
 
-fn check_order(table: &mut Reader<'_, '_>, found: Thresholds, warn: &str, fail: &str) {
+pub(super) fn check_order(table: &mut Reader<'_, '_>, found: Thresholds, warn: &str, fail: &str) {
     if found.fail.is_some() && found.warn > found.fail {
         table.complain(warn, &format!("\"{warn}\" must not be more than \"{fail}\""), None);
     }
 }
 
-pub(super) fn load(reader: &mut Reader<'_, '_>) -> Option<LoadProbe> {
+pub(super) fn load(reader: &mut Reader<'_, '_>) -> Option<Probe> {
     let mut table = reader.table("load")?;
     let per_cpu_hundredths = if table.has("warn") || table.has("fail") {
         let found = Thresholds { warn: table.hundredths("warn"), fail: table.hundredths("fail") };
@@ -192,15 +291,9 @@ pub(super) fn load(reader: &mut Reader<'_, '_>) -> Option<LoadProbe> {
     if ![1, 5, 15].contains(&minutes) {
         table.complain("minutes", "\"minutes\" must be 1, 5 or 15", None);
     }
-    Some(LoadProbe { per_cpu_hundredths, minutes })
-}
-
-pub(super) fn file(reader: &mut Reader<'_, '_>) -> Option<FileProbe> {
-    let Some(table) = reader.table("file") else {
-        return Some(FileProbe { path: reader.string("file")?, max_age: None, min_bytes: 0 });
-    };
-    let (max_age, min_bytes) = (table.duration("max_age"), table.number("min_bytes")?);
-    Some(FileProbe { path: table.string("path")?, max_age, min_bytes })
+    let probe = LoadProbe { per_cpu_hundredths, minutes };
+    let is_total = table.has_newer(&["per_cpu"]) && !table.boolean("per_cpu");
+    Some(if is_total { Probe::TotalLoad(probe) } else { Probe::Load(probe) })
 }
 
 pub(super) fn icmp(reader: &mut Reader<'_, '_>) -> Option<IcmpProbe> {
@@ -211,8 +304,7 @@ pub(super) fn icmp(reader: &mut Reader<'_, '_>) -> Option<IcmpProbe> {
         return Some(IcmpProbe { host, count: 3, loss_percent, rtt_millis: Thresholds::default() });
     };
     let loss_percent = thresholds(&mut table, "loss_warn", "loss_fail", LOSS);
-    let millis = |key| Some(u32::try_from(table.duration(key)?.as_millis()).unwrap_or(u32::MAX));
-    let rtt_millis = Thresholds { warn: millis("rtt_warn"), fail: millis("rtt_fail") };
+    let rtt_millis = Thresholds { warn: table.millis("rtt_warn"), fail: table.millis("rtt_fail") };
     check_order(&mut table, rtt_millis, "rtt_warn", "rtt_fail");
     Some(IcmpProbe {
         host: table.string("host")?,

@@ -16,7 +16,7 @@ use toml::{
 };
 
 /// Keys that must be the same on all hosts, because the leader or other documents rely on them.
-const FIXED: [&str; 5] = ["name", "where", "service_hours", "depends_on", "override"];
+const FIXED: [&str; 6] = ["name", "where", "service_hours", "depends_on", "override", "from"];
 
 table! {
     /// Other values for a group of hosts. All values that it doesn't name stay the same.
@@ -34,6 +34,10 @@ pub(super) fn overrides(
     probe: Option<&Probe>,
     read: fn(&mut Reader<'_, '_>) -> Option<Check>,
 ) -> Vec<Override> {
+    if check.has("override") && check.has("from") {
+        let message = "\"override\" cannot be combined with \"from\", because all hosts must run the same check";
+        check.complain("override", message, Some("leave one of them out"));
+    }
     if check.has("override") && (check.has("job") || check.has("aggregate")) {
         let message = "\"override\" has no effect, because no host runs this check";
         check.complain("override", message, Some("write a [[check]] for each group"));
@@ -79,8 +83,12 @@ pub(super) fn overrides(
 fn threshold_count(probe: &Probe) -> usize {
     let count = |pair: &Thresholds| pair.warn.iter().chain(&pair.fail).count();
     match probe {
-        Probe::Disk(disk) | Probe::Mount(disk) => count(&disk.used) + count(&disk.inodes),
-        Probe::Load(load) => count(&load.per_cpu_hundredths),
+        Probe::Disk(disk) | Probe::Mount(disk) | Probe::DiskWith(disk, _) => {
+            count(&disk.used) + count(&disk.inodes)
+        }
+        Probe::Each(probe, _) | Probe::Remote(probe, _) => threshold_count(probe),
+        Probe::Cpu(average, _) | Probe::Swap(average) => count(&average.percent),
+        Probe::Load(load) | Probe::TotalLoad(load) => count(&load.per_cpu_hundredths),
         Probe::Icmp(icmp) => usize::from(icmp.loss_percent.warn.is_some()),
         Probe::Memory(pair) | Probe::Mesh(MeshProbe::Disk(pair) | MeshProbe::Leader(pair)) => {
             count(pair)
@@ -100,6 +108,16 @@ fn threshold_count(probe: &Probe) -> usize {
         | Probe::Aggregate(_)
         | Probe::Alert(_)
         | Probe::Job(_)
+        | Probe::CommandWith(..)
+        | Probe::Request(..)
+        | Probe::Socket(_)
+        | Probe::Dns(_)
+        | Probe::Container(_)
+        | Probe::ProcessWith(..)
+        | Probe::UnitWith { .. }
+        | Probe::FileWith(..)
+        | Probe::Log(_)
+        | Probe::Link(_)
         | Probe::Smart(_) => 0,
     }
 }

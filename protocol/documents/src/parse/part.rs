@@ -21,6 +21,11 @@ impl Parsed {
         self.parts.contains_key(&Part::TimeZone)
     }
 
+    /// Whether the document is a check that sets `fail_after`, itself or in an override.
+    pub fn sets_fail_after(&self) -> bool {
+        self.parts.contains_key(&Part::FailAfter)
+    }
+
     /// Reports `${secret:…}` in a URL or a message, where it would be sent as it is. Formats 4 and 5 accept that, so
     /// the parser must still read it.
     pub fn secret_in_url(&self) -> Option<Problem> {
@@ -34,7 +39,7 @@ impl Parsed {
                 "{}: a secret is not replaced in a URL or a message, which others can read",
                 self.document.key()
             ),
-            hint: Some("secrets work in the headers and the body of an http step, and in the body of a webhook".to_owned()),
+            hint: Some("secrets work in the headers and the body of an http step or check, in basic_auth, and in the body of a webhook".to_owned()),
         })
     }
 
@@ -66,4 +71,5 @@ pub enum Part {
     SecretInUrl,
     /// A key that formats 4 and 5 can't read, or can't read with this value.
     Newer(&'static str),
+    FailAfter,
 }

@@ -1,6 +1,9 @@
 //! The keys of a step that restrict its commands or give them secrets.
 
-use super::{forms::no_reason, reader::Reader};
+use super::{
+    forms::{SIZE, parse_size},
+    reader::Reader,
+};
 use crate::{
     privileges::{Privileges, Resources, StepSecrets},
     problem::quoted,
@@ -10,10 +13,6 @@ use protocol_types::id::Name;
 use std::{collections::BTreeMap, time::Duration};
 
 const KEYS: [&str; 6] = ["user", "group", "no_new_privs", "resources", "secrets", "secret_files"];
-
-const SIZE: Value = Value::Text(&Form::new("a size in KiB, MiB or GiB", |text| {
-    no_reason(parse_size(text).is_some())
-}));
 
 pub(super) const STEP_SECRET: Value = Value::Text(&Form::secret("the name of a secret", |text| {
     let reason = "write \"secret:NAME\", and NAME = \"…\" in the secrets file of the worker";
@@ -88,11 +87,4 @@ fn is_variable(name: &str) -> bool {
 
 fn parse_secret(text: &str) -> Option<Name> {
     Name::parse(text.strip_prefix("secret:")?).ok()
-}
-
-fn parse_size(text: &str) -> Option<u64> {
-    [("KiB", 10), ("MiB", 20), ("GiB", 30)].into_iter().find_map(|(unit, shift)| {
-        let count: u32 = text.strip_suffix(unit)?.trim_end().parse().ok()?;
-        (count > 0).then(|| u64::from(count) << shift)
-    })
 }

@@ -1,44 +1,14 @@
-//! What a check looks at: HTTP servers, plugins, other checks and alerts.
+//! What a check looks at: plugins, other checks and alerts.
 
 use super::{
-    forms::{NAME, PATTERN, no_reason},
+    forms::NAME,
     plugin::{argv, settings},
     reader::Reader,
 };
 use crate::{
-    AggregateProbe, AlertProbe, Expiry, FactKind, HostLabel, HttpProbe, PluginProbe, Probe, Quorum,
-    TextMatch, TlsOptions,
-    schema::{DURATION, Form, Value, table},
+    AggregateProbe, AlertProbe, FactKind, HostLabel, PluginProbe, Quorum,
+    schema::{Value, table},
 };
-
-/// The longest text that an answer is searched for.
-const BODY_TEXT_BYTES_MAX: usize = 1_024;
-
-pub(super) const BODY_TEXT: Value = Value::Text(&Form::new("a text of 1 to 1024 bytes", |text| {
-    no_reason((1..=BODY_TEXT_BYTES_MAX).contains(&text.len()))
-}));
-
-pub(super) const CERTIFICATES: Value =
-    Value::Text(&Form::new("an absolute path, or certificates in PEM", |text| {
-        let is_valid = text.starts_with('/') || text.contains("-----BEGIN CERTIFICATE-----");
-        no_reason(is_valid && text.len() <= 64 << 10)
-    }));
-
-table! {
-    /// A pattern for the answer of an HTTP server.
-    BODY = "body";
-    /// The pattern that the answer must match.
-    matches: PATTERN, required = true, example = "^ok";
-}
-
-table! {
-    /// How soon a certificate may expire.
-    EXPIRY = "tls_expires_within";
-    /// The remaining time that leads to a warning.
-    warn: DURATION, example = "21d";
-    /// The remaining time that leads to a failure.
-    fail: DURATION, example = "7d";
-}
 
 table! {
     /// On how many hosts another check has to pass.
@@ -49,64 +19,6 @@ table! {
     at_least: Value::Number { min: 1, max: 100_000 }, example = "2";
     /// The share of the hosts.
     at_least_percent: Value::Number { min: 1, max: 100 }, example = "51";
-}
-
-pub(super) fn http(reader: &mut Reader<'_, '_>) -> Option<HttpProbe> {
-    let url = reader.string("http")?;
-    if reader.has("tls_expires_within") && url.starts_with("http:") {
-        let message = "\"tls_expires_within\" has no effect for http://, which has no certificate";
-        reader.complain("tls_expires_within", message, None);
-    }
-    let tls_expires_within = match reader.table("tls_expires_within") {
-        None => reader
-            .duration("tls_expires_within")
-            .map(|warn| Expiry { warn: Some(warn), fail: None }),
-        Some(mut table) => {
-            let (warn, fail) = (table.duration("warn"), table.duration("fail"));
-            if warn.is_none() && fail.is_none() {
-                table.complain("warn", "\"warn\" or \"fail\" is missing", None);
-            }
-            if fail > warn && warn.is_some() {
-                table.complain("fail", "\"fail\" must not be longer than \"warn\"", None);
-            }
-            Some(Expiry { warn, fail })
-        }
-    };
-    let body = match reader.table("body") {
-        None => reader.string("body").map(TextMatch::Contains),
-        Some(table) => table.pattern("matches").map(TextMatch::Matches),
-    };
-    let status = u16::try_from(reader.number("status")?).ok()?;
-    Some(HttpProbe { url, status, body, tls_expires_within })
-}
-
-pub(super) fn with_tls_options(reader: &mut Reader<'_, '_>, probe: HttpProbe) -> Probe {
-    for key in ["server_name", "ca", "insecure"] {
-        reader.note_newer_unless(!reader.has(key), key);
-    }
-    let options = TlsOptions {
-        server_name: reader.string("server_name"),
-        ca: reader.string("ca"),
-        insecure: reader.boolean("insecure"),
-    };
-    for (key, is_set) in [("ca", options.ca.is_some()), ("insecure", options.insecure)] {
-        if is_set && probe.url.starts_with("http:") {
-            let message = format!("\"{key}\" has no effect for http://, which has no certificate");
-            reader.complain(key, &message, None);
-        }
-    }
-    if options.insecure && options.ca.is_some() {
-        reader.complain(
-            "ca",
-            "\"ca\" has no effect with \"insecure\"",
-            Some("leave one of them out"),
-        );
-    }
-    if options == TlsOptions::default() {
-        Probe::Http(probe)
-    } else {
-        Probe::HttpWith(probe, options)
-    }
 }
 
 pub(super) fn aggregate(reader: &mut Reader<'_, '_>) -> Option<AggregateProbe> {

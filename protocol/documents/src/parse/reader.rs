@@ -96,6 +96,13 @@ impl<'a, 'r> Reader<'a, 'r> {
         }
     }
 
+    /// Whether one of these keys is written. Formats 4 and 5 know none of them.
+    pub(super) fn has_newer(&mut self, keys: &[&'static str]) -> bool {
+        let written = keys.iter().copied().find(|key| self.has(key));
+        self.report.newer_key = written.or(self.report.newer_key);
+        written.is_some()
+    }
+
     /// Whether the file has a problem so far.
     pub(super) fn has_problems(&self) -> bool {
         !self.report.is_empty()
@@ -172,6 +179,10 @@ impl<'a, 'r> Reader<'a, 'r> {
 
     pub(super) fn duration(&self, key: &str) -> Option<Duration> {
         parse_span(self.text(key)?).ok()
+    }
+
+    pub(super) fn millis(&self, key: &str) -> Option<u32> {
+        Some(u32::try_from(self.duration(key)?.as_millis()).unwrap_or(u32::MAX))
     }
 
     pub(super) fn boolean(&self, key: &str) -> bool {

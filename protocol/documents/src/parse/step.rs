@@ -19,8 +19,9 @@ const TRIES_MAX: u32 = 1_000;
 const BODY_BYTES_MAX: usize = 64 << 10;
 
 const EFFECTS: [(&str, Effect); 2] = [("idempotent", Effect::Idempotent), ("once", Effect::Once)];
-const ACTIONS: [&str; 7] = ["run", "notify", "http", "heal", "fence", "wake", "ssh"];
-const STATUS: Value = Value::Number { min: 100, max: 599 };
+const ACTIONS: [&str; 8] =
+    ["run", "notify", "http", "heal", "fence", "wake", "ssh", "restart_container"];
+pub(super) const STATUS: Value = Value::Number { min: 100, max: 599 };
 
 /// A name has to fit into a line of the timeline.
 const STEP_NAME: Value = Value::Text(&Form::new("1 to 64 printable characters", |text| {
@@ -46,6 +47,8 @@ table! {
     wake: Value::Table(&WAKE), example = "{ mac = \"label:mac\", broadcast = \"10.0.0.255:9\" }";
     /// Runs a command on the host over ssh.
     ssh: Value::Table(&SSH), example = "{ user = \"root\", command = \"systemctl start hearten\" }";
+    /// Restarts a container of Docker or Podman: its name, or `true` for the container of the check.
+    restart_container: super::forms::CONTAINER_OR_OWN, example = "web";
     /// The host that runs the step. Default: `affected`, or `neighbor` for `fence`, `wake`, `ssh` and
     /// `replaces_host`.
     by: Value::Choice(&words(&By::WORDS)), example = "neighbor";
@@ -149,7 +152,7 @@ table! {
     answer_contains: TEXT, example = "done";
 }
 
-const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", |text| {
+pub(super) const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", |text| {
     no_reason(text.len() <= BODY_BYTES_MAX)
 }));
 
@@ -258,6 +261,9 @@ fn action(reader: &mut Reader<'_, '_>) -> Option<Action> {
         fence(reader.table("fence")?).map(Action::Fence)
     } else if reader.has("wake") {
         wake(&reader.table("wake")?).map(Action::Wake)
+    } else if reader.has("restart_container") {
+        reader.note_newer_unless(false, "restart_container");
+        Some(Action::RestartContainer(reader.string("restart_container")))
     } else if reader.has("ssh") {
         ssh(reader.table("ssh")?).map(Action::Ssh)
     } else {
@@ -311,7 +317,8 @@ fn approve(reader: &mut Reader<'_, '_>) -> Option<Approve> {
     })
 }
 
-fn http(mut table: Reader<'_, '_>) -> Option<HttpCall> {
+/// The key `headers`, with the names in lower case.
+pub(super) fn headers(table: &mut Reader<'_, '_>) -> BTreeMap<String, String> {
     let headers: BTreeMap<String, String> =
         table.strings("headers").into_iter().map(|(k, v)| (k.to_ascii_lowercase(), v)).collect();
     let is_token = |name: &str| {
@@ -321,6 +328,11 @@ fn http(mut table: Reader<'_, '_>) -> Option<HttpCall> {
         let message = "\"headers\" contains something that is not an HTTP header";
         table.complain("headers", message, None);
     }
+    headers
+}
+
+fn http(mut table: Reader<'_, '_>) -> Option<HttpCall> {
+    let headers = headers(&mut table);
     let status = status(&mut table)?;
     let (method, url) = (table.string("method")?, table.string("url")?);
     let answer_contains = table.string("answer_contains");

@@ -84,8 +84,8 @@ pub(super) fn check_table(schema: &Table, table: TomlTable<'_>, title: &str, rep
 /// The key that `key` depends on, if it is not written.
 fn missing_need(key: &Key, table: TomlTable<'_>) -> Option<String> {
     match key.needs.split_once('=') {
-        None if key.needs.is_empty() || table.has(key.needs) => None,
-        None => Some(format!("\"{}\"", key.needs)),
+        None if key.needs.is_empty() || key.needs.split('|').any(|other| table.has(other)) => None,
+        None => Some(format!("\"{}\"", key.needs.replace('|', "\" or \""))),
         Some((other, words)) => {
             let found = table.entries.get(other).and_then(|value| value.get_ref().as_str());
             let fits = found.is_none_or(|found| words.split('|').any(|word| word == found));
@@ -251,6 +251,11 @@ fn check(place: &mut Place<'_>, wanted: &Value, value: &Spanned<DeValue<'_>>) {
         // `check_tables` has the best hint for a header with single brackets.
         Value::Either(short, long @ Value::Tables(..)) => {
             check(place, if found.is_str() { short } else { long }, value);
+        }
+        Value::Either(short, long @ (Value::True | Value::OneOrMore(_))) => {
+            let is_short =
+                has_type(short, found) || (matches!(long, Value::True) && !found.is_bool());
+            check(place, if is_short { short } else { long }, value);
         }
         Value::Either(short, long) => {
             let is_list = matches!(long, Value::List(..));

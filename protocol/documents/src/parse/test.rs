@@ -103,6 +103,8 @@ table! {
     host: Value::OneOrMore(&NAME), example = "web-1";
     /// From now on, this check has the verdict `says`.
     check: NAME, needs = "says", example = "web-alive";
+    /// The unit, container or mount point, if the check covers many.
+    item: super::forms::SHORT_TEXT, needs = "check", example = "nginx.service";
     /// The verdict of the check.
     says: Value::Choice(&words(&Verdict::WORDS)), needs = "check", example = "fail";
     /// The new state of the host.
@@ -305,6 +307,8 @@ fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option
         reader.complain("host", "\"host\" is missing", Some("write host = \"NAME\""));
     }
     let what = if let Some(check) = reader.name("check") {
+        reader.note_newer_unless(!reader.has("item"), "item");
+        let check = reader.text("item").and_then(|item| check.with_item(item)).unwrap_or(check);
         Happens::Check { check, says: reader.choice("says", &Verdict::WORDS)? }
     } else if let Some(event) = reader.choice("is", &HostEvent::WORDS) {
         Happens::Fate(event)
@@ -390,9 +394,9 @@ fn parse_about(text: &str) -> Option<About> {
     match text.split_once('/') {
         Some(("ladder", name)) => Name::parse(name).ok().map(About::Ladder),
         Some(("runbook", name)) => Name::parse(name).ok().map(About::Runbook),
-        Some(_) => None,
+        Some(_) => Name::parse_derived(text).ok().map(About::Check),
         None if text == "silence" => Some(About::Silence),
         None if text == "storm" => Some(About::Storm),
-        None => Name::parse(text).ok().map(About::Check),
+        None => Name::parse_derived(text).ok().map(About::Check),
     }
 }

@@ -62,6 +62,17 @@ impl<'a> Reference<'a> {
             if let Happens::Check { check, .. } = &given.what
                 && let Some(known) = self.check(given.place, "check", check)
             {
+                if let Some(item) = check
+                    .item()
+                    .filter(|item| known.variants().all(|one| one.for_item(item).is_none()))
+                {
+                    let message = format!(
+                        "check \"{}\" does not cover the item {}",
+                        known.name,
+                        quoted(item)
+                    );
+                    self.complain(given.place, "item", &message, None);
+                }
                 for peer in &given.peers {
                     self.runs_on(given.place, known, peer);
                 }
@@ -191,6 +202,7 @@ impl<'a> Reference<'a> {
         kind: DocumentKind,
         name: &Name,
     ) -> Option<&'a Document> {
+        let name = &name.base();
         let found = self.documents.get(&DocumentKey { kind, name: name.clone() });
         if found.is_none() {
             let known = self.documents.keys().filter(|key| key.kind == kind);

@@ -123,7 +123,7 @@ impl Change<'_> {
         }
     }
 
-    fn check_named(&self, name: &Name) -> Option<&Check> {
+    pub(super) fn check_named(&self, name: &Name) -> Option<&Check> {
         let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
         match self.after.get(&key) {
             Some(Document::Check(check)) => Some(check),

@@ -11,6 +11,7 @@ pub mod change;
 mod checks;
 mod cycles;
 mod notifiers;
+mod single_results;
 
 use crate::{
     Document, Runbook,
@@ -138,6 +139,7 @@ pub fn validate(
             unchanged: after.iter().filter(|(key, _)| !bundle.contains_key(key)).collect(),
         };
         for (place, one) in parsed.iter().enumerate() {
+            change.single_results(one, &mut problems);
             match &one.document {
                 Document::Runbook(runbook) => change.runbook(place, one, runbook, &mut problems),
                 Document::Remove(key) => change.removal(one, key, &mut problems),

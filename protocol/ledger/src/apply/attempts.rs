@@ -152,6 +152,14 @@ impl IncidentStore {
     fn remember_acting(&mut self, id: IncidentId, at: Timestamp, outcome: Outcome) {
         let Some(incident) = self.all.get(&id) else { return };
         if let Some(plan) = &incident.plan {
+            if incident.trigger.check().is_some_and(|check| check.item().is_some()) {
+                // Items come and go, so their cooldowns must not pile up.
+                self.last_repair_at.retain(|(name, ..), last| {
+                    name.item().is_none()
+                        || name.base() != plan.name
+                        || at.since(*last) < plan.cooldown
+                });
+            }
             self.last_repair_at.extend(incident.cooldown_key().map(|key| (key, at)));
             let came_to_nothing = match outcome {
                 Outcome::Failed | Outcome::TimedOut | Outcome::Unknown => {

@@ -133,7 +133,7 @@ pub(crate) fn draft(
         Trigger::Job { .. } if has_no_host => jobs::apply::job_is_due(ledger, trigger)?,
         Trigger::Check { check, .. } | Trigger::Job { check, .. } => {
             let known = ledger.documents_for(peer).check(check);
-            if known.is_none_or(|check| !check.selector.fits(&member.labels)) {
+            if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                 return Err(Refusal::Misassigned {
                     why: format!("check \"{check}\" is not for this host"),
                 });

@@ -8,7 +8,7 @@ use crate::{
     outcome::Context,
     repair_rules,
 };
-use protocol_documents::Probe;
+
 use protocol_records::{Position, Trigger, budget::BudgetRequest};
 use protocol_types::{
     id::{IncidentId, PeerId},
@@ -39,8 +39,7 @@ pub(crate) fn local_incident(
     let incident =
         incident_lifecycle::draft(ledger, &Context { position, at, by: peer }, peer, trigger)?;
     let check = trigger.check().and_then(|check| ledger.documents_for(peer).check(check));
-    let needs_leader =
-        check.is_none_or(|check| matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_)));
+    let needs_leader = check.is_none_or(|check| check.probe.is_judged_by_leader());
     if needs_leader || incident.local_steps().next().is_none() {
         return Err(Refusal::no_budget("no step may run without a quorum"));
     }

@@ -85,7 +85,7 @@ macro_rules! accessors {
 }
 
 accessors! {
-    Check: checks check;
+    Check: checks;
     Runbook: runbooks runbook;
     Notifier: notifiers notifier;
     Ladder: ladders ladder;
@@ -96,6 +96,19 @@ accessors! {
 }
 
 impl DocumentStore {
+    /// For the name of an item, this is the check that covers it.
+    pub fn check(&self, name: &Name) -> Option<&Check> {
+        let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };
+        let Document::Check(check) = self.documents.get(&key)? else { return None };
+        let is_known = match name.item() {
+            Some(item) => {
+                check.variants().filter_map(|one| one.probe.items()).any(|items| items.covers(item))
+            }
+            None => !name.is_remote(),
+        };
+        is_known.then_some(check)
+    }
+
     pub fn set(&mut self, documents: BTreeMap<DocumentKey, Document>) {
         self.documents = documents;
         let mut answers: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();
@@ -208,7 +221,7 @@ impl DocumentStore {
         {
             return None;
         }
-        let names = self.answers.get(&trigger.check().cloned()).into_iter().flatten();
+        let names = self.answers.get(&trigger.check().map(Name::base)).into_iter().flatten();
         names
             .filter_map(|name| self.runbook(name))
             .filter(|runbook| runbook.selector.fits(labels))

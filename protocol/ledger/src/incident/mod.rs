@@ -130,7 +130,14 @@ impl Incident {
 
     /// `None` without a runbook.
     pub fn cooldown_key(&self) -> Option<CooldownKey> {
-        Some((self.plan.as_ref()?.name.clone(), self.peer, self.trigger.silence()))
+        Some((self.runbook_and_item()?, self.peer, self.trigger.silence()))
+    }
+
+    /// The name under which its repairs are remembered. Each item of a check has its own.
+    pub(crate) fn runbook_and_item(&self) -> Option<Name> {
+        let runbook = &self.plan.as_ref()?.name;
+        let item = self.trigger.check().and_then(Name::item);
+        Some(item.and_then(|item| runbook.with_item(item)).unwrap_or_else(|| runbook.clone()))
     }
 
     /// The ladder that its steps come from, and the highest level among them. `None` if its steps

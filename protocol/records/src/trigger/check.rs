@@ -46,5 +46,5 @@ pub const fn says(verdict: Verdict) -> &'static str {
 }
 
 pub(super) fn is_answered_by(runbook: &Runbook, check: &Name, verdict: Verdict) -> bool {
-    runbook.on.check() == Some(check) && runbook.answers(verdict)
+    runbook.on.check() == Some(&check.base()) && runbook.answers(verdict)
 }

@@ -48,7 +48,7 @@ fn from_signal(field: SignalField, trigger: &Trigger) -> Option<String> {
         return None;
     };
     match field {
-        SignalField::Check => Some(check.to_string()),
+        SignalField::Check => Some(check.base().to_string()),
         SignalField::Verdict | SignalField::Summary => {
             Some(summary.lines().next().unwrap_or_default().to_owned())
         }

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::{Agent, environment, output::Variables},
-    document::{Check, Document},
+    document::{Check, Document, Probe},
     types::id::Name,
 };
 
@@ -37,6 +37,14 @@ impl Agent {
             return Err(ManualRunError::NotAuthorised { check: name.clone() });
         }
         let check = check.for_host(&self.context.labels());
-        Ok((check.clone(), environment::for_check(&self.context, check)))
+        let mut check = match name.item() {
+            Some(item) => check.for_item(item).ok_or_else(unknown)?,
+            None => check.clone(),
+        };
+        if let Probe::Remote(probe, _) = &check.probe {
+            check.probe = (**probe).clone();
+        }
+        let variables = environment::for_check(&self.context, &check);
+        Ok((check, variables))
     }
 }

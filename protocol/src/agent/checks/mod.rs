@@ -7,8 +7,10 @@
 pub(crate) mod alert_checks;
 mod dependencies;
 mod flapping;
+pub(crate) mod items;
 pub mod manual_run;
 pub(crate) mod planning;
+mod service_events;
 mod starting;
 pub(crate) mod suspended;
 
@@ -63,6 +65,7 @@ struct ScheduledCheck {
     has_passed: bool,
     state: Option<CheckState>,
     verifying: Option<Verifying>,
+    events: service_events::ServiceEvents,
 }
 
 /// The check verifies whether this repair helped.
@@ -118,6 +121,7 @@ impl CheckScheduler {
                 has_passed: false,
                 state: None,
                 verifying: None,
+                events: Default::default(),
             });
             self.tracked.insert(check.name, tracked);
         }
@@ -199,6 +203,7 @@ impl CheckScheduler {
         if !known {
             tracked.verifying =
                 Some(Verifying { incident, attempt, from: mono, settled_at: mono + settle });
+            tracked.events.end_grace();
             tracked.due = mono;
             if self.format.has(Feature::TimeToStart) {
                 // The step may have started a service that this check depends on.
@@ -225,6 +230,7 @@ impl CheckScheduler {
             tracked.history.end_if_dead(tracked.check.fail_after);
         }
         let flapping = tracked.history.flaps() && tracked.check.flapping;
+        tracked.hasten(result, began, mono);
         let verdict = tracked.count(result);
         let verified = tracked.verified(self.format, result, began, mono);
         if let Some(verdict) = verdict {

@@ -1,10 +1,10 @@
 //! Selects the checks that this host runs, and runs them again after repairs.
 
 use crate::{
-    agent::{Agent, BOOT_ID, Output, context::AgentContext, environment},
+    agent::{Agent, BOOT_ID, Observation, Output, context::AgentContext, environment},
     document::{Check, Document, Probe},
     record::Trigger,
-    types::{incident_state::IncidentState, time::Now},
+    types::{format::Feature, id::Name, incident_state::IncidentState, time::Now},
 };
 
 impl Agent {
@@ -16,21 +16,59 @@ impl Agent {
         let mut changed = self.checks_of != Some(revision);
         if changed || self.suspended.due <= now.mono {
             changed |= self.suspended.update(&self.context, now);
+            changed |= self.choose_viewpoints();
         }
         if changed {
             self.checks_of = Some(revision);
             let mut mine = self.context.own_checks();
             mine.retain(|check| !self.suspended.names.contains(&check.name));
+            mine.retain_mut(|check| {
+                let Probe::Remote(probe, _) = &check.probe else { return true };
+                let is_chosen = self.viewpoints.1.contains(&check.name);
+                (check.name, check.probe) = (check.name.remote(), (**probe).clone());
+                is_chosen
+            });
+            self.items.expand(&mut mine);
             removed = self.checks.set(mine.into_iter(), now.mono, self.context.info.id.bits());
+            let written = self
+                .context
+                .with_fail_after
+                .get(&self.context.ledger.revision_for(self.context.info.id));
+            for (name, tracked) in &mut self.checks.tracked {
+                tracked.events.has_fail_after =
+                    written.is_some_and(|all| all.contains(&name.base()));
+            }
         }
         let at = self.context.clock.now(now);
         if self.checks.expire(now.mono, at) || removed {
             self.tell(now, out);
         }
         for check in self.checks.due(now.mono) {
-            let variables = environment::for_check(&self.context, &check);
+            let mut variables = environment::for_check(&self.context, &check);
+            let repair = self.checks.tracked.get(&check.name).and_then(|tracked| tracked.verifying);
+            if let (Probe::Log(_), Some(repair)) = (&check.probe, repair) {
+                let value = format!("{}/{}", repair.incident, repair.attempt);
+                variables.insert(environment::LAST_REPAIR.to_owned(), value);
+            }
             out.push(Output::RunCheck { check, variables });
         }
+    }
+
+    /// Returns whether this host now runs other checks with `from`.
+    fn choose_viewpoints(&mut self) -> bool {
+        let (context, index) = (&self.context, self.context.ledger.position().index);
+        if self.viewpoints.0 == index {
+            return false;
+        }
+        let checks = context.ledger.documents().checks();
+        let chosen = checks.filter(|check| context.viewpoints(check).contains(&context.info.id));
+        let chosen = chosen.map(|check| check.name.clone()).collect();
+        std::mem::replace(&mut self.viewpoints, (index, chosen)).1 != self.viewpoints.1
+    }
+
+    /// Whether this host runs a check or an item with this name.
+    pub fn runs_check(&self, name: &Name) -> bool {
+        self.checks.tracked.contains_key(name)
     }
 
     /// The host has booted if the log knows another boot. This lasts only until the new one is announced.
@@ -53,6 +91,14 @@ impl Agent {
                 continue;
             }
             let settle = incident.time_to_recover(self.context.ledger.format());
+            if let Some(check) = incident.trigger.check() {
+                self.checks.verify(
+                    &check.remote(),
+                    (incident.id, attempt.number),
+                    now.mono,
+                    settle,
+                );
+            }
             let checks = incident.trigger.checks(incident.peer).filter(|(peer, _)| *peer == me);
             for (_, check) in checks {
                 // For an aggregate, verify the underlying check on this host.
@@ -80,6 +126,33 @@ impl Agent {
         }
         if redated {
             self.tell(now, out);
+        }
+    }
+}
+
+impl Agent {
+    pub(in crate::agent) fn check_observed(
+        &mut self,
+        now: Now,
+        name: &Name,
+        observation: Observation,
+    ) {
+        let is_active = self.context.ledger.has(Feature::ServiceEvents);
+        let Some(tracked) = self.checks.tracked.get_mut(name).filter(|_| is_active) else { return };
+        match observation {
+            Observation::Crash => tracked.finds_crash(),
+            Observation::Refusal => tracked.events.was_refused = true,
+            Observation::Items(items) => {
+                let own = self
+                    .context
+                    .ledger
+                    .open_incidents()
+                    .filter(|one| one.peer == self.context.info.id);
+                let open = own.filter_map(|incident| incident.trigger.check());
+                if self.items.update(&self.checks, (name, &items), open, now.mono) {
+                    self.checks_of = None;
+                }
+            }
         }
     }
 }

@@ -28,7 +28,21 @@ impl Agent {
         summary: &str,
     ) -> bool {
         let at = self.context.clock.now(now);
-        match self.why_starting(now, name, result, summary) {
+        let lists_items =
+            self.checks.tracked.get(name).is_some_and(|one| one.check.probe.items().is_some());
+        if lists_items && !self.context.ledger.has(Feature::ServiceEvents) {
+            let why = "a pattern needs format 6: upgrade all hosts first";
+            return self.checks.record_result(name, Verdict::Unknown, why, now.mono, at);
+        }
+        let starting = self.why_starting(now, name, result, summary);
+        if self.checks.excuses(
+            name,
+            starting.as_ref().map_or(result, |_| Verdict::Unknown),
+            now.mono,
+        ) {
+            return false;
+        }
+        match starting {
             Some(why) => self.checks.record_start(name, &why, now.mono, at),
             None => self.checks.record_result(name, result, summary, now.mono, at),
         }
@@ -41,13 +55,18 @@ impl Agent {
         result: Verdict,
         summary: &str,
     ) -> Option<String> {
-        let is_bad = matches!(result, Verdict::Warn | Verdict::Fail);
-        if !is_bad || !self.context.ledger.has(Feature::TimeToStart) {
+        if result == Verdict::Pass || !self.context.ledger.has(Feature::TimeToStart) {
             return None;
         }
         let tracked = self.checks.tracked.get(name)?;
+        let kind = tracked.check.probe.kind();
+        if result == Verdict::Unknown {
+            // These checks ask systemd or the container engine why their service is down.
+            let asks = ["http", "tcp", "process", "container"].contains(&kind);
+            return summary.strip_prefix(STARTING).filter(|_| asks).map(str::to_owned);
+        }
         // A unit only warns while systemd starts, reloads or stops it.
-        if result == Verdict::Warn && matches!(tracked.check.probe, Probe::Unit(_)) {
+        if result == Verdict::Warn && kind == "unit" {
             return Some(summary.to_owned());
         }
         let delay = self.start_delay(&tracked.check, result).filter(|_| !tracked.has_passed)?;
@@ -58,7 +77,7 @@ impl Agent {
     /// How long this check may fail after the start of the agent.
     fn start_delay(&self, check: &Check, verdict: Verdict) -> Option<Duration> {
         let (since, summary) = (Timestamp::default(), String::new());
-        let trigger = Trigger::Check { check: check.name.clone(), verdict, since, summary };
+        let trigger = Trigger::Check { check: check.name.base(), verdict, since, summary };
         let documents = self.context.ledger.documents_for(self.context.info.id);
         let runbook = documents.runbook_for(&trigger, &self.context.labels());
         if let Some(On::StartedCheck { start_delay, .. }) = runbook.map(|runbook| &runbook.on) {
@@ -72,6 +91,9 @@ impl Agent {
                 | Probe::Disk(_)
                 | Probe::Mount(_)
                 | Probe::Smart(_)
+                | Probe::DiskWith(..)
+                | Probe::Swap(_)
+                | Probe::Log(_)
                 | Probe::Memory(_)
         );
         (self.has_booted && is_service).then_some(START_DELAY)

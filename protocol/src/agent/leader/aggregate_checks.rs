@@ -51,6 +51,8 @@ pub(super) struct Counted {
 pub(in crate::agent) struct LeaderChecks {
     pub(super) aggregates: BTreeMap<Name, Counted>,
     pub(super) agentless_hosts: BTreeMap<(PeerId, Name), CheckState>,
+    /// The checks with `from`.
+    pub(super) remote: BTreeMap<Name, CheckState>,
 }
 
 impl Count {
@@ -140,7 +142,7 @@ impl AgentContext {
         }
     }
 
-    fn has_open_incident_about(&self, name: &Name) -> bool {
+    pub(super) fn has_open_incident_about(&self, name: &Name) -> bool {
         self.ledger.open_incidents().any(
             |incident| matches!(&incident.trigger, Trigger::Check { check, .. } if check == name),
         )
@@ -161,7 +163,7 @@ impl LeaderChecks {
         }
         match self.aggregates.get(check) {
             Some(counted) => Some(&counted.state),
-            None => context.view.check(peer, check),
+            None => self.remote.get(check).or_else(|| context.view.check(peer, check)),
         }
     }
 

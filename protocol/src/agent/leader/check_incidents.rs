@@ -46,10 +46,14 @@ pub(super) fn open_failing_checks(
         }
         for check in checks {
             let meant = context.ledger.documents_for(peer).check(check);
-            let meant = meant.filter(|meant| meant.selector.fits(&member.labels));
+            let meant = meant.filter(|meant| {
+                meant.selector.fits(&member.labels)
+                    && !matches!(meant.probe, crate::document::Probe::Remote(..))
+            });
             let known = meant.zip(report.checks.get(check));
-            let trigger =
-                known.and_then(|(meant, state)| context.needed(member, report, meant, state, at));
+            let trigger = known.and_then(|(meant, state)| {
+                context.needed(member, report, (check, meant), state, at)
+            });
             let Some(trigger) = trigger else { continue };
             if context.ledger.incidents.can_open(peer, &trigger).is_ok() {
                 failing.push((peer, trigger));
@@ -69,11 +73,10 @@ impl AgentContext {
         &self,
         member: &Member,
         report: &Report,
-        check: &Check,
+        (name, check): (&Name, &Check),
         state: &CheckState,
         at: Timestamp,
     ) -> Option<Trigger> {
-        let (name, labels) = (&check.name, &member.labels);
         let lasts = |since: Timestamp| at >= since.plus(NOTICED_AFTER);
         // Another problem explains this one, and people hear of that one.
         let is_explained = || {
@@ -98,6 +101,19 @@ impl AgentContext {
             let summary = format!("its result changes all the time; latest: {result}: {latest}");
             return unclear(since, summary).filter(|_| is_due);
         }
+        self.needed_for_verdict(member, name, state, at)
+            .filter(|_| state.verdict != Verdict::Unknown || !is_explained())
+    }
+
+    /// The trigger for a verdict that is stable, and that no other check explains.
+    pub(super) fn needed_for_verdict(
+        &self,
+        member: &Member,
+        name: &Name,
+        state: &CheckState,
+        at: Timestamp,
+    ) -> Option<Trigger> {
+        let lasts = at >= state.since.plus(NOTICED_AFTER);
         match state.verdict {
             Verdict::Pass => None,
             Verdict::Fail if self.is_left_to_ladder(member.info().id, name, state.since, at) => {
@@ -109,14 +125,19 @@ impl AgentContext {
                 let is_repaired = self
                     .ledger
                     .documents_for(member.info().id)
-                    .runbook_for(&trigger, labels)
+                    .runbook_for(&trigger, &member.labels)
                     .is_some();
-                (is_repaired || lasts(state.since)).then_some(trigger)
+                (is_repaired || lasts).then_some(trigger)
             }
             Verdict::Unknown => {
                 let why = if state.is_starting() { "it is still " } else { "it cannot run: " };
                 let summary = format!("{why}{}", state.summary);
-                unclear(state.since, summary).filter(|_| lasts(state.since) && !is_explained())
+                lasts.then(|| Trigger::Check {
+                    check: name.clone(),
+                    verdict: Verdict::Unknown,
+                    since: state.since,
+                    summary,
+                })
             }
         }
     }

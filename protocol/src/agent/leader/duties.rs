@@ -36,6 +36,12 @@ impl Agent {
             now,
             out,
         );
+        self.leader.leader_checks.compare_viewpoints(
+            &mut self.leader.proposals,
+            &self.context,
+            now,
+            out,
+        );
         self.leader.failing_ladders.open_ladders(
             &mut self.leader.proposals,
             &self.leader.leader_checks,

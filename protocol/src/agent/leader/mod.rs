@@ -28,6 +28,7 @@ mod notification_text;
 mod notifications;
 pub(super) mod proposals;
 mod recovery;
+mod remote_checks;
 mod replacing;
 #[deprecated = "this module has no public items"]
 pub mod state;

@@ -62,7 +62,7 @@ impl LeaderChecks {
         match &incident.trigger {
             Trigger::Check { check, verdict, since, .. } => {
                 let known = context.ledger.documents_for(incident.peer).check(check);
-                if known.is_none_or(|check| !check.selector.fits(&member.labels)) {
+                if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }
                 let state = self.state_of(context, incident.peer, check)?;
@@ -123,7 +123,8 @@ impl LeaderChecks {
                     verified.incident == incident.id && verified.attempt == attempt.number
                 });
                 // An aggregate does not record which attempt its result verifies.
-                let seen = seen || self.aggregates.contains_key(check);
+                let seen =
+                    seen || self.aggregates.contains_key(check) || self.remote.contains_key(check);
                 (seen && state.verdict == Verdict::Pass)
                     .then(|| format!("check \"{check}\" passes after step \"{step}\""))
             }

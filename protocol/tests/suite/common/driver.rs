@@ -46,6 +46,8 @@ pub(crate) struct Host {
     pub(crate) verdict: Verdict,
     /// The verdicts of single checks that differ from `verdict`.
     pub(crate) findings: BTreeMap<String, Verdict>,
+    /// What each run of a check observes besides its verdict.
+    pub(crate) observations: BTreeMap<String, protocol::agent::Observation>,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
     pub(crate) trust: Trust,
     pub(crate) policy: LocalPolicy,
@@ -175,6 +177,11 @@ impl Driver {
             up: true,
             verdict,
             findings,
+            observations: self
+                .hosts
+                .get(&n)
+                .map(|host| host.observations.clone())
+                .unwrap_or_default(),
             started,
             trust,
             policy,

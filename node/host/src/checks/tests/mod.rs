@@ -1,8 +1,11 @@
 //! Tests for all kinds of checks, with real servers and the real kernel.
 
+mod files;
 mod host;
+mod requests;
 mod services;
 mod tls;
+mod watching;
 
 use super::*;
 use crate::{
@@ -40,6 +43,17 @@ async fn run_with(tools: &Tools, lines: &str, timeout: Duration) -> CheckRun {
     let check = Check { timeout, ..written(lines) };
     let variables = BTreeMap::from([("HEARTEN_HOST".to_owned(), "web-1".to_owned())]);
     run_check(&check, &Environment::from(variables), tools).await
+}
+
+/// Asserts the verdict, and a part of the summary.
+#[track_caller]
+fn is(run: &CheckRun, verdict: Verdict, part: &str) {
+    assert!(
+        run.verdict == verdict && run.summary.contains(part),
+        "{:?}: {}",
+        run.verdict,
+        run.summary
+    );
 }
 
 async fn run(lines: &str) -> CheckRun {

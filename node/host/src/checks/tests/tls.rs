@@ -57,6 +57,21 @@ async fn ask(ends_after: Duration, lines: &str) -> CheckRun {
     run_with(&tools, &format!("http = \"https://{address}/\"\n{lines}"), LONG).await
 }
 
+#[tokio::test]
+async fn tcp_check_speaks_tls_and_judges_the_certificate() {
+    let (address, root) = serve(15 * DAY + Duration::from_secs(3_600)).await;
+    let lines =
+        format!("tcp = '{address}'\ntls = true\nsend = 'hello'\nexpect = '200 OK'\n{LIMITS}");
+    let trusting = Tools { http: HttpClient::trusting(&[&root]).unwrap(), ..tools() };
+    is(&run_with(&trusting, &lines, LONG).await, Verdict::Fail, "certificate expires in 5d");
+    is(&run(&lines).await, Verdict::Fail, "set \"ca\"");
+    is(
+        &run(&format!("tcp = '{address}'\ntls = true\ninsecure = true")).await,
+        Verdict::Pass,
+        "connected",
+    );
+}
+
 const LIMITS: &str = "tls_expires_within = { warn = \"21d\", fail = \"7d\" }";
 
 #[tokio::test]

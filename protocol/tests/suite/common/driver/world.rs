@@ -15,6 +15,11 @@ impl Driver {
     pub(super) fn carry_out(&mut self, n: u64, output: Output) {
         let answer = match output {
             Output::RunCheck { check, .. } => {
+                if let Some(observation) =
+                    self.hosts[&n].observations.get(check.name.as_str()).cloned()
+                {
+                    self.post(n, Input::CheckObserved { check: check.name.clone(), observation });
+                }
                 let host = &self.hosts[&n];
                 let (verdict, summary) = if let Probe::Alert(probe) = &check.probe {
                     host.agent.context().judge_alerts(probe, self.clock(n))

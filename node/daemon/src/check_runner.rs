@@ -1,0 +1,86 @@
+//! Runs the checks of this host, and passes the end of their services to the agent.
+
+use crate::{context::Daemon, shared_agent::SharedAgent};
+use node_host::{
+    checks::{self, CheckRun, starts_process},
+    environment::Environment,
+    secrets::Secrets,
+    service_watch::{Ended, ServiceWatch},
+};
+use protocol::{
+    agent::{Input, Observation, output::Variables},
+    document::Check,
+    types::{id::Name, verdict::Verdict},
+};
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// Starting a process blocks the agent's thread. If hundreds of checks did that at once, the agent
+/// would not answer probes.
+const BETWEEN_STARTS: Duration = Duration::from_millis(2);
+
+/// How soon the services of removed checks are no longer watched.
+const TIDY_EVERY: Duration = Duration::from_secs(60);
+
+/// Returns `None` if the agent stops.
+pub(crate) async fn run_scheduled(
+    daemon: &Daemon,
+    check: Check,
+    variables: Variables,
+) -> Option<Input> {
+    if starts_process(&check.probe) {
+        let _turn = daemon.check_starts.lock().await;
+        tokio::time::sleep(BETWEEN_STARTS).await;
+    }
+    let observed = async {
+        let (mut run, observation) = run(daemon, &check, variables).await;
+        let explained = daemon.service_watch.explain(&check, &mut run).await;
+        (run, explained.or(observation))
+    };
+    let (mut run, observation) =
+        daemon.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
+    daemon.service_watch.watch(&check, run.verdict);
+    daemon.check_models.judge(&check, &mut run, daemon.now().wall);
+    if let Some(observation) = observation {
+        daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
+    }
+    Some(Input::CheckRan { check: check.name, verdict: run.verdict, summary: run.summary })
+}
+
+/// Runs a check with the secrets that it names.
+pub(crate) async fn run(
+    daemon: &Daemon,
+    check: &Check,
+    mut variables: Variables,
+) -> (CheckRun, Option<Observation>) {
+    if let Err(why) = add_secrets(&daemon.secrets, check, &mut variables) {
+        return (CheckRun::new(Verdict::Unknown, why), None);
+    }
+    checks::observe(check, &Environment::from(variables), &daemon.tools(), Some(&daemon.secrets))
+        .await
+}
+
+fn add_secrets(secrets: &Secrets, check: &Check, variables: &mut Variables) -> Result<(), String> {
+    let host = variables.get("HEARTEN_HOST").cloned().unwrap_or_default();
+    for named in checks::secrets_named_in(&check.probe) {
+        let missing = |why: &dyn std::fmt::Display| format!("secret \"{named}\": {why}");
+        let name = Name::parse(&named).map_err(|error| missing(&error))?;
+        let value = secrets.load().and_then(|all| Ok(all.value(&host, &name)?.to_owned()));
+        variables.insert(format!("secret:{named}"), value.map_err(|error| missing(&error))?);
+    }
+    Ok(())
+}
+
+pub(crate) async fn pass_on_ends(
+    agent: SharedAgent,
+    watch: ServiceWatch,
+    mut ends: mpsc::UnboundedReceiver<Ended>,
+) {
+    let mut tidy = tokio::time::interval(TIDY_EVERY);
+    loop {
+        tokio::select! {
+            Some(Ended { check, is_crash, .. }) = ends.recv() => agent.send(Input::ServiceEnded { check, is_crash }).await,
+            _ = tidy.tick() => watch.retain(|check| agent.lock().runs_check(check)),
+        }
+    }
+}

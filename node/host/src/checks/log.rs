@@ -1,0 +1,168 @@
+//! The `log` check: counts the new lines of a file or the journal that match a pattern.
+
+use super::log_file::LogFile;
+use crate::{
+    checks::result::CheckRun,
+    environment::Environment,
+    process::{self, RunOptions, bounded_output::beginning},
+    system::{Facts, places::why},
+};
+use node_net::identity::token;
+use protocol::{
+    agent::environment::LAST_REPAIR,
+    document::{
+        Check,
+        command::Command,
+        host_probes::{LogProbe, LogSource},
+    },
+    types::{time::format_span, verdict::Verdict},
+};
+use serde_json::Value;
+use std::{collections::VecDeque, path::Path, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+const JOURNAL_BYTES_MAX: usize = 16 << 20;
+
+/// A secret in the line is masked later, so the line must not be cut much earlier than that.
+const LINE_BYTES_MAX: usize = 4 << 10;
+
+#[derive(Default)]
+struct Followed {
+    file: LogFile,
+    cursor: Option<String>,
+    /// When lines have matched, and how many.
+    matches: VecDeque<(Instant, u32)>,
+    last_line: String,
+    last_repair: Option<String>,
+}
+
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    probe: &LogProbe,
+    environment: &Environment,
+) -> Result<CheckRun, String> {
+    let mut journal = (Vec::new(), false);
+    if let LogSource::Journal(unit) = &probe.source {
+        let mut followed = facts.run_memory().lock::<Followed>(check).await;
+        journal = read_journal(&mut followed.cursor, unit.as_deref(), check).await?;
+    }
+    let (probe, repair) = (probe.clone(), environment.get(LAST_REPAIR).map(str::to_owned));
+    let judged = facts.run_memory().blocking(check, move |followed: &mut Followed| {
+        let (mut count, last_line) = (0_u32, &mut followed.last_line);
+        let mut take = |line: &str| {
+            if probe.matches.fits(line)
+                && !probe.ignore.as_ref().is_some_and(|ignore| ignore.fits(line))
+            {
+                count = count.saturating_add(1);
+                beginning(line, LINE_BYTES_MAX).clone_into(last_line);
+            }
+        };
+        let (lines, mut has_skipped) = journal;
+        lines.iter().for_each(|line| take(line));
+        if let LogSource::File(path) = &probe.source {
+            has_skipped = followed
+                .file
+                .read(Path::new(path), &mut take)
+                .map_err(|error| why(Path::new(path), &error))?;
+        }
+        followed.matches.extend((count > 0).then(|| (Instant::now(), count)));
+        // Lines from before a repair don't say whether it has helped.
+        if repair.is_some() && repair != followed.last_repair {
+            followed.matches.clear();
+            followed.last_repair = repair;
+        }
+        followed.matches.retain(|(at, _)| at.elapsed() <= probe.within);
+        let skipped = has_skipped
+            .then(|| (Verdict::Pass, "and the log grows too fast to read all lines".to_owned()));
+        Ok(judge(&probe, followed).and(skipped))
+    });
+    judged.await
+}
+
+fn judge(probe: &LogProbe, followed: &Followed) -> CheckRun {
+    let count = followed.matches.iter().fold(0_u32, |sum, (_, count)| sum.saturating_add(*count));
+    let (within, last) = (format_span(probe.within), token::redacted(&followed.last_line));
+    let summary = match count {
+        0 => format!("no line matches within {within}"),
+        1 => format!("1 line matches within {within}: {last}"),
+        _ => format!("{count} lines match within {within}; the last: {last}"),
+    };
+    let verdict = if count >= probe.count { Verdict::Fail } else { Verdict::Pass };
+    CheckRun::new(verdict, summary).with(
+        "lines",
+        f64::from(count),
+        "",
+        [None, Some(f64::from(probe.count))],
+    )
+}
+
+/// The messages after the cursor, and whether some were skipped. The first call only finds the end.
+async fn read_journal(
+    cursor: &mut Option<String>,
+    unit: Option<&str>,
+    check: &Check,
+) -> Result<(Vec<String>, bool), String> {
+    let mut argv: Vec<String> = [
+        "journalctl",
+        "--no-pager",
+        "--quiet",
+        "--all",
+        "--output=json",
+        "--output-fields=MESSAGE,_COMM",
+    ]
+    .map(str::to_owned)
+    .into();
+    match cursor.as_ref() {
+        // With a filter, `--after-cursor` of systemd 252 skips the first match.
+        Some(cursor) => argv.extend(
+            [format!("--cursor={cursor}")]
+                .into_iter()
+                .chain(unit.map(|unit| format!("--unit={unit}"))),
+        ),
+        None => argv.push("--lines=1".to_owned()),
+    }
+    let options = RunOptions {
+        output_max_bytes: JOURNAL_BYTES_MAX,
+        apart: true,
+        ..RunOptions::new(check.timeout)
+    };
+    let ran = process::run(
+        &Command::Argv(argv),
+        &Environment::default(),
+        options,
+        &CancellationToken::new(),
+    )
+    .await;
+    if !ran.end.is_success() {
+        return Err(format!("journalctl: {} {}", ran.end, ran.errors.trim()));
+    }
+    let before = cursor.clone();
+    let parsed = node_disk::blocking::run_blocking(move || entries(&ran.output, before)).await;
+    let (messages, has_skipped, last) = parsed.map_err(|error| error.to_string())?;
+    *cursor = Some(last.ok_or("the journal is empty, or the agent may not read it")?);
+    Ok((messages, has_skipped))
+}
+
+fn entries(output: &str, before: Option<String>) -> (Vec<String>, bool, Option<String>) {
+    let (mut messages, mut has_skipped, mut last) = (Vec::new(), false, before.clone());
+    for line in output.lines() {
+        let Ok(entry) = serde_json::from_str::<Value>(line) else {
+            has_skipped = true;
+            continue;
+        };
+        last = entry["__CURSOR"].as_str().map(str::to_owned).or(last);
+        // The agent logs the lines that it has found, which would match again.
+        if before.is_some() && last != before && entry["_COMM"] != "hearten" {
+            // A message that is not printable comes as a list of bytes.
+            let bytes =
+                || serde_json::from_value::<Vec<u8>>(entry["MESSAGE"].clone()).unwrap_or_default();
+            messages.push(
+                entry["MESSAGE"]
+                    .as_str()
+                    .map_or_else(|| String::from_utf8_lossy(&bytes()).into_owned(), str::to_owned),
+            );
+        }
+    }
+    (messages, has_skipped, last)
+}

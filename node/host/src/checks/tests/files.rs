@@ -1,0 +1,183 @@
+//! Tests for the checks that read files: `file`, `log`, `cpu` and `swap`.
+
+use super::*;
+use crate::system::Places;
+use std::{
+    fs,
+    io::Write,
+    os::unix::fs::{MetadataExt, PermissionsExt},
+    path::Path,
+    time::SystemTime,
+};
+
+fn append(path: &Path, text: &str) {
+    fs::File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .unwrap()
+        .write_all(text.as_bytes())
+        .unwrap();
+}
+
+#[tokio::test]
+async fn wildcard_dates_the_newest_file_and_tests_them_all() {
+    let folder = tempfile::tempdir().unwrap();
+    let look = async |keys: &str| {
+        run(&format!("file = {{ path = '{}/db-*.sql', {keys} }}", folder.path().display())).await
+    };
+    is(&look("max_age = '1h'").await, Verdict::Fail, "no file matches");
+    let (old, new) = (folder.path().join("db-2.sql"), folder.path().join("db-1.sql"));
+    append(&old, &format!("{}\nERROR: token\n-- done\n", "x".repeat(1_024)));
+    fs::File::open(&old)
+        .unwrap()
+        .set_modified(SystemTime::now() - Duration::from_secs(7_200))
+        .unwrap();
+    is(&look("max_age = '1h'").await, Verdict::Fail, "db-2.sql was written 2h");
+    append(&new, "-- done\n");
+    for path in [&old, &new] {
+        fs::set_permissions(path, PermissionsExt::from_mode(0o640)).unwrap();
+    }
+    let found = fs::metadata(&new).unwrap();
+    let all = format!(
+        "max_age = '1h', contains = {{ matches = '^-- done$' }}, mode = '640', owner = '{}', group = '{}'",
+        found.uid(),
+        found.gid()
+    );
+    is(&look(&all).await, Verdict::Pass, "db-1.sql was written");
+    for (keys, verdict, part) in [
+        ("max_size = '1KiB'", Verdict::Fail, "db-2.sql holds 1046 bytes"),
+        ("not_contains = 'ERROR'", Verdict::Fail, "but line 2 does"),
+        ("contains = 'ERROR'", Verdict::Fail, "db-1.sql does not contain"),
+        ("mode = '0600'", Verdict::Fail, "has the mode 0640, not 0600"),
+        ("owner = '54321'", Verdict::Fail, "not to 54321"),
+        ("group = 'no-such-group'", Verdict::Unknown, "has no group"),
+        (&format!("sha256 = '{}'", "0".repeat(64)), Verdict::Fail, "has changed"),
+    ] {
+        is(&look(keys).await, verdict, part);
+    }
+}
+
+#[tokio::test]
+async fn log_check_sees_each_new_line_once_through_rotations() {
+    let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
+    let path = folder.path().canonicalize().unwrap().join("app.log");
+    let rotated = path.with_added_extension("1");
+    let check = written(&format!(
+        "log = {{ path = '{}', matches = 'ERROR', ignore = 'harmless' }}",
+        path.display()
+    ));
+    let look = async || run_check(&check, &Environment::default(), &tools).await;
+    append(&path, "ERROR from before the first run\n");
+    is(&look().await, Verdict::Pass, "no line");
+    append(&path, "fine\nERROR, but harmless\nERR");
+    is(&look().await, Verdict::Pass, "no line");
+    append(&path, "OR 1\n");
+    is(&look().await, Verdict::Fail, "1 line matches within 5m: ERROR 1");
+
+    append(&path, "ERROR 2\n");
+    fs::rename(&path, &rotated).unwrap();
+    is(&look().await, Verdict::Fail, "2 lines");
+    append(&path, "ERROR 3\n");
+    is(&look().await, Verdict::Fail, "3 lines");
+    append(&rotated, "ERROR 4, before the program opens the new file\n");
+    is(&look().await, Verdict::Fail, "4 lines");
+
+    append(&path, "ERROR 5\n");
+    fs::remove_file(&rotated).unwrap();
+    fs::copy(&path, &rotated).unwrap();
+    fs::write(&path, "ERROR 6, in a file that has outgrown the old offset\n").unwrap();
+    is(&look().await, Verdict::Fail, "6 lines");
+
+    append(&path, "ERROR 7, before the repair has ended\n");
+    let repaired = Environment::from(BTreeMap::from([(
+        "HEARTEN_LAST_REPAIR".to_owned(),
+        "INC-1/1".to_owned(),
+    )]));
+    is(&run_check(&check, &repaired, &tools).await, Verdict::Pass, "no line");
+    append(&path, "ERROR 8\n");
+    is(&run_check(&check, &repaired, &tools).await, Verdict::Fail, "1 line");
+}
+
+#[tokio::test]
+async fn log_that_appears_later_is_read_from_its_beginning() {
+    let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
+    let path = folder.path().canonicalize().unwrap().join("app.log");
+    let lines = format!("log = {{ path = '{}', matches = 'ERROR', count = 2 }}", path.display());
+    is(&run_with(&tools, &lines, LONG).await, Verdict::Unknown, "does not exist");
+    append(&path, "ERROR\n");
+    is(&run_with(&tools, &lines, LONG).await, Verdict::Pass, "1 line");
+    append(&path, "ERROR\n");
+    is(&run_with(&tools, &lines, LONG).await, Verdict::Fail, "2 lines");
+}
+
+#[tokio::test]
+async fn cpu_and_swap_are_averaged_over_their_period() {
+    let proc = tempfile::tempdir().unwrap();
+    let tools = Tools {
+        facts: Facts::of(Places { proc: proc.path().into(), ..Places::default() }),
+        ..tools()
+    };
+    let checks = [
+        "cpu = { over = '0s' }",
+        "cpu = { over = '0s', of = 'iowait', warn = 5 }",
+        "cpu = { warn = 50 }",
+    ];
+    fs::write(proc.path().join("stat"), "cpu  900 0 100 9000 0 0 0 0 0 0\ncpu0 1").unwrap();
+    for lines in checks {
+        is(&run_with(&tools, lines, LONG).await, Verdict::Pass, "were 0 %");
+    }
+    fs::write(proc.path().join("stat"), "cpu  980 5 107 9000 8 0 0 0 80 0\ncpu0 1").unwrap();
+    is(&run_with(&tools, checks[0], LONG).await, Verdict::Warn, "92 % busy");
+    is(&run_with(&tools, checks[1], LONG).await, Verdict::Warn, "8 % iowait");
+    is(&run_with(&tools, checks[2], LONG).await, Verdict::Unknown, "of 5m");
+
+    let swap = async |total: u32, free: u32, lines: &str| {
+        fs::write(
+            proc.path().join("meminfo"),
+            format!("SwapTotal: {total} kB\nSwapFree: {free} kB\n"),
+        )
+        .unwrap();
+        run_with(&tools, lines, LONG).await
+    };
+    is(&swap(0, 0, "swap = {}").await, Verdict::Pass, "no swap");
+    is(&swap(1_000, 1_000, "swap = {}").await, Verdict::Pass, "0 %");
+    is(&swap(1_000, 40, "swap = {}").await, Verdict::Fail, "96 %");
+    is(&swap(1_000, 1_000, "swap = { over = '1h' }").await, Verdict::Pass, "0 %");
+    is(&swap(1_000, 0, "swap = { over = '1h' }").await, Verdict::Pass, "50 %");
+}
+
+#[tokio::test]
+async fn pattern_lists_real_file_systems_and_names_its_limit() {
+    let proc = tempfile::tempdir().unwrap();
+    let mounts = [
+        ("8:1", "/", "ext4"),
+        ("0:5", "/proc", "proc"),
+        ("8:2", "/srv/my\\040data", "xfs"),
+        ("8:1", "/etc/hosts", "ext4"),
+        ("7:0", "/snap/core/1", "squashfs"),
+        ("0:9", "/run/user/0", "tmpfs"),
+        ("0:7", "/tmp", "tmpfs"),
+        ("8:3", "/boot", "vfat"),
+    ];
+    fs::create_dir(proc.path().join("self")).unwrap();
+    let table =
+        mounts.map(|(device, point, kind)| format!("1 1 {device} / {point} rw - {kind} x rw\n"));
+    fs::write(proc.path().join("self/mountinfo"), table.concat()).unwrap();
+    let tools = Tools {
+        facts: Facts::of(Places { proc: proc.path().into(), ..Places::default() }),
+        ..tools()
+    };
+    let list =
+        async |lines: &str| observe(&written(lines), &Environment::default(), &tools, None).await;
+    let (_, items) = list("disk = '*'\nexcept = '/boot*'").await;
+    assert_eq!(
+        items,
+        Some(Observation::Items(["/", "/srv/my data", "/tmp"].map(str::to_owned).into()))
+    );
+    is(
+        &list("disk = '*'\nmax_items = 3").await.0,
+        Verdict::Unknown,
+        "4 file systems match, but only 3 are checked",
+    );
+}

@@ -1,0 +1,162 @@
+//! Tests for what `http` and `tcp` checks send and expect.
+
+use super::*;
+use crate::secrets::Secrets;
+use axum::{
+    Router,
+    http::{HeaderMap, Method, StatusCode},
+    response::Redirect,
+    routing::{any, get},
+};
+use std::{net::SocketAddr, os::unix::fs::PermissionsExt};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::{TcpListener, UnixListener},
+};
+
+fn routes(other: Option<SocketAddr>) -> Router {
+    let echo = async |method: Method, headers: HeaderMap, body: String| {
+        format!("{method} {headers:?} {body}")
+    };
+    let slow = async || time::sleep(Duration::from_millis(60)).await;
+    Router::new()
+        .route("/echo", any(echo))
+        .route("/slow", get(slow))
+        .route("/empty", get(async || StatusCode::NO_CONTENT))
+        .route("/json", get(async || r#"{"status":"green","queue":{"length":7.0},"up":true}"#))
+        .route("/moved", get(async || Redirect::to("/echo")))
+        .route("/loop", get(async || Redirect::to("/loop")))
+        .route("/away", get(async move || Redirect::to(&format!("http://{}/echo", other.unwrap()))))
+}
+
+async fn serve(other: Option<SocketAddr>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move { axum::serve(listener, routes(other)).await });
+    address
+}
+
+#[tokio::test]
+async fn http_check_sends_and_judges_what_is_written() {
+    let address = serve(None).await;
+    for (path, keys, verdict, part) in [
+        (
+            "echo",
+            "headers = { Host = '${HEARTEN_HOST}.test' }\nbody = '\"host\": \"web-1.test\"'",
+            Verdict::Pass,
+            "200",
+        ),
+        (
+            "echo",
+            "request_body = '{}'\nbody = { matches = '^POST .*application/json.* \\{\\}$' }",
+            Verdict::Pass,
+            "200",
+        ),
+        ("echo", "method = 'PUT'\nanswer_contains = 'POST'", Verdict::Fail, "does not contain"),
+        ("echo", "headers = { a = '${HEARTEN_NOTHING}' }", Verdict::Unknown, "is not set"),
+        ("json", "method = 'HEAD'", Verdict::Pass, "200"),
+        ("empty", "status = '2xx'", Verdict::Pass, "204"),
+        ("empty", "status = [200, '300-399', 404]", Verdict::Fail, "not 200 or 300 to 399 or 404"),
+        ("moved", "", Verdict::Fail, "303"),
+        ("moved", "follow_redirects = true", Verdict::Pass, "200"),
+        ("loop", "follow_redirects = true", Verdict::Fail, "more than 10 redirects"),
+        ("json", "json = { at = '/status', is = ['green', 'yellow'] }", Verdict::Pass, "200"),
+        ("json", "json = { at = '/up', is = false }", Verdict::Fail, "/up is true, not false"),
+        ("json", "json = { at = '/queue/length', is = 7, min = 7, max = 7 }", Verdict::Pass, "200"),
+        ("json", "json = { at = '/queue/length', max = 6 }", Verdict::Fail, "not at most 6"),
+        ("json", "json = { at = '/status', min = 0 }", Verdict::Fail, "not at least 0"),
+        ("json", "json = { at = '/nothing' }", Verdict::Fail, "has no /nothing"),
+        ("echo", "json = { at = '' }", Verdict::Fail, "no JSON"),
+        ("slow", "response_time = { warn = '50ms' }", Verdict::Warn, "but took"),
+    ] {
+        is(&run(&format!("http = 'http://{address}/{path}'\n{keys}")).await, verdict, part);
+    }
+    assert_eq!(run(&format!("http = 'http://{address}/echo'")).await.data[0].label, "time");
+}
+
+#[tokio::test]
+async fn secret_reaches_only_its_server_and_is_masked() {
+    let address = serve(Some(serve(None).await)).await;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "token = 'correct-horse'").unwrap();
+    std::fs::set_permissions(&file, PermissionsExt::from_mode(0o600)).unwrap();
+    let variables = Environment::from(BTreeMap::from([(
+        "secret:token".to_owned(),
+        "correct-horse".to_owned(),
+    )]));
+    let ask = async |path: &str, keys: &str| {
+        let check =
+            written(&format!("http = 'http://{address}/{path}'\nfollow_redirects = true\n{keys}"));
+        observe(&check, &variables, &tools(), Some(&Secrets::at(file.path().into()))).await.0
+    };
+    let header = "headers = { x-token = '${secret:token}' }\nbody = 'correct-horse'";
+    let ran = ask("moved", header).await;
+    is(&ran, Verdict::Pass, "200");
+    assert!(
+        ran.output.contains("x-token") && !ran.output.contains("correct-horse"),
+        "{}",
+        ran.output
+    );
+    is(&ask("away", header).await, Verdict::Fail, "303");
+    is(&ask("away", "").await, Verdict::Pass, "200");
+    let login = "basic_auth = { user = 'u', password = 'secret:token' }\nbody = 'Sensitive'";
+    is(
+        &ask("echo", &login.replace("Sensitive", "Basic dTpjb3JyZWN0LWhvcnNl")).await,
+        Verdict::Pass,
+        "200",
+    );
+}
+
+#[tokio::test]
+async fn unix_socket_serves_http_and_tcp() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("app.sock");
+    let address = format!("unix://{}", path.display());
+    is(&run(&format!("tcp = '{address}'")).await, Verdict::Fail, "No such file");
+    let listener = UnixListener::bind(&path).unwrap();
+    tokio::spawn(async move { axum::serve(listener, routes(None)).await });
+    is(&run(&format!("http = '{address}:/json'\nbody = 'green'")).await, Verdict::Pass, "200");
+    is(&run(&format!("http = '{address}'")).await, Verdict::Fail, "404");
+    is(&run(&format!("tcp = '{address}'")).await, Verdict::Pass, "connected");
+}
+
+#[tokio::test]
+async fn tcp_check_needs_the_expected_answer() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let lines = format!(
+        "tcp = '{}'\nsend = \"PING\\r\\n\"\nexpect = '+PONG'",
+        listener.local_addr().unwrap()
+    );
+    for (pieces, verdict, part) in [
+        (&["+PO", "NG\r\n"][..], Verdict::Pass, "connected"),
+        (&["-LOADING\r\n"], Verdict::Fail, "does not contain \"+PONG\": -LOADING"),
+        (&[], Verdict::Fail, "closed the connection"),
+    ] {
+        let answer = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut request = [0; 6];
+            stream.read_exact(&mut request).await.unwrap();
+            assert_eq!(&request, b"PING\r\n");
+            for piece in pieces {
+                stream.write_all(piece.as_bytes()).await.unwrap();
+                tokio::task::yield_now().await;
+            }
+        };
+        is(&tokio::join!(run(&lines), answer).0, verdict, part);
+    }
+    // The kernel still accepts connections for a frozen server.
+    assert_eq!(run_with(&tools(), &lines, SHORT).await.verdict, Verdict::Fail);
+    drop(listener);
+    let (_, observation) = observe(&written(&lines), &Environment::default(), &tools(), None).await;
+    assert_eq!(observation, Some(Observation::Refusal));
+}
+
+#[tokio::test]
+async fn plain_exit_codes_only_pass_or_fail() {
+    for (code, verdict) in [(0, Verdict::Pass), (1, Verdict::Fail), (7, Verdict::Fail)] {
+        assert_eq!(
+            run(&format!("command = 'exit {code}'\nexit_codes = 'plain'")).await.verdict,
+            verdict
+        );
+    }
+}

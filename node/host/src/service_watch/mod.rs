@@ -1,0 +1,256 @@
+//! Notices at once when the service behind a check ends, and tells a crash from a restart.
+//!
+//! A check that passes gets a task that waits for its process, unit or container. That costs nothing
+//! until it ends. Every doubt means "no crash", so the check then needs its usual second opinion.
+//!
+//! - `targets` finds the processes behind a check.
+//! - `exits` waits for a process, and `kill_events` learns whether a signal has killed it.
+//! - `unit_events` hears when systemd has stopped a unit.
+
+mod descriptor;
+mod exits;
+mod kill_events;
+mod targets;
+mod unit_events;
+
+use crate::{
+    checks::CheckRun,
+    containers::Container,
+    system::{Facts, systemd_units},
+};
+use exits::Watched;
+use kill_events::KillEvents;
+use protocol::{
+    agent::Observation,
+    document::{Check, Probe, host_probes::ContainerProbe},
+    types::{health_report::STARTING, id::Name, verdict::Verdict},
+};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    time::{Duration, Instant},
+};
+use tokio::{sync::mpsc, time::sleep};
+use tokio_util::task::AbortOnDropHandle;
+use unit_events::UnitEvents;
+
+/// Searching for a listener is expensive, and most that are not found are on another host.
+const SEARCH_AGAIN: Duration = Duration::from_secs(600);
+
+/// A service that ends more often in quick succession is only watched again after a pause.
+const BURST_MAX: u32 = 16;
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// How long an engine may need to record that someone has stopped a container.
+const ENGINE_RECORDS_WITHIN: Duration = Duration::from_millis(300);
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Ended {
+    pub check: Name,
+    pub is_crash: bool,
+}
+
+/// Clones share the watches.
+#[derive(Clone)]
+pub struct ServiceWatch {
+    sources: Arc<Sources>,
+    watches: Arc<Mutex<BTreeMap<Name, Watch>>>,
+}
+
+struct Sources {
+    facts: Facts,
+    ended: mpsc::UnboundedSender<Ended>,
+    kills: OnceLock<KillEvents>,
+    units: OnceLock<Option<UnitEvents>>,
+}
+
+struct Watch {
+    probe: Probe,
+    task: AbortOnDropHandle<()>,
+    since: Instant,
+    burst: u32,
+    service: Arc<Mutex<Service>>,
+}
+
+/// What is known about the processes behind a check. It lasts from one watch to the next.
+#[derive(Default)]
+struct Service {
+    /// Their systemd unit, unless that has crashed.
+    unit: Option<String>,
+    were_found: bool,
+}
+
+fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl ServiceWatch {
+    pub fn new(facts: Facts) -> (Self, mpsc::UnboundedReceiver<Ended>) {
+        let (ended, receiver) = mpsc::unbounded_channel();
+        let sources = Sources { facts, ended, kills: OnceLock::new(), units: OnceLock::new() };
+        (Self { sources: Arc::new(sources), watches: Arc::default() }, receiver)
+    }
+
+    /// Stops watching for the other checks.
+    pub fn retain(&self, is_wanted: impl Fn(&Name) -> bool) {
+        locked(&self.watches).retain(|name, _| is_wanted(name));
+    }
+
+    /// Watches the service of a check that has just run, unless that is done already.
+    pub fn watch(&self, check: &Check, verdict: Verdict) {
+        let kind = check.probe.kind();
+        let is_up =
+            matches!(verdict, Verdict::Pass | Verdict::Warn) && check.probe.items().is_none();
+        if kind != "unit" && !(is_up && ["process", "http", "tcp", "container"].contains(&kind)) {
+            return;
+        }
+        let mut watches = locked(&self.watches);
+        let known = watches.get(&check.name).filter(|watch| watch.probe == check.probe);
+        if known.is_some_and(|watch| !watch.task.is_finished()) {
+            return;
+        }
+        let burst = known
+            .filter(|watch| watch.since.elapsed() < 2 * PAUSE)
+            .map_or(0, |watch| watch.burst + 1);
+        let service = known.map(|watch| Arc::clone(&watch.service)).unwrap_or_default();
+        let (sources, owned, of_task) =
+            (Arc::clone(&self.sources), check.clone(), Arc::clone(&service));
+        let task = AbortOnDropHandle::new(tokio::spawn(async move {
+            if burst > BURST_MAX {
+                sleep(PAUSE).await;
+            }
+            let end = sources.wait(&owned, &of_task).await;
+            let were_found = std::mem::replace(&mut locked(&of_task).were_found, end.is_some());
+            match end {
+                Some(is_crash) => sources.report(&owned.name, is_crash),
+                // The last ones have ended since the run.
+                None if were_found => sources.report(&owned.name, false),
+                None if ["http", "tcp"].contains(&owned.probe.kind()) => sleep(SEARCH_AGAIN).await,
+                None => {}
+            }
+        }));
+        watches.insert(
+            check.name.clone(),
+            Watch { probe: check.probe.clone(), task, since: Instant::now(), burst, service },
+        );
+    }
+
+    /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
+    pub async fn explain(&self, check: &Check, run: &mut CheckRun) -> Option<Observation> {
+        let unit = locked(&self.watches)
+            .get(&check.name)
+            .and_then(|watch| locked(&watch.service).unit.clone());
+        let unit = unit.filter(|_| run.verdict == Verdict::Fail)?;
+        let state = systemd_units::state(self.sources.facts.places(), &unit).await.ok()??;
+        if (state.has_job() || state.unit.active == "activating") && !state.is_crash_loop() {
+            let (active, sub) = (&state.unit.active, &state.unit.sub);
+            (run.verdict, run.summary) = (
+                Verdict::Unknown,
+                format!("{STARTING}{unit} is {active} ({sub}); {}", run.summary),
+            );
+        }
+        state.has_crashed().then_some(Observation::Crash)
+    }
+}
+
+impl Sources {
+    fn report(&self, check: &Name, is_crash: bool) {
+        tracing::debug!(%check, is_crash, "the service of a check has ended");
+        self.facts.forget();
+        if self.ended.send(Ended { check: check.clone(), is_crash }).is_err() {
+            tracing::debug!("the agent is stopping");
+        }
+    }
+
+    /// Returns whether the end was a crash, or `None` if there is nothing to wait for.
+    async fn wait(&self, check: &Check, service: &Mutex<Service>) -> Option<bool> {
+        if check.probe.kind() == "unit" {
+            return self.follow_units(check).await;
+        } else if let Probe::Container(probe) = &check.probe {
+            return self.wait_for_container(check, probe).await;
+        }
+        let kills = self.kills.get_or_init(KillEvents::listen);
+        let mut all = Vec::new();
+        for process in targets::processes(&self.facts, &check.probe).await? {
+            match Watched::open(&self.facts, &process).await {
+                Ok(Some(watched)) => all.push(watched),
+                Ok(None) => return Some(false),
+                Err(error) => {
+                    tracing::debug!(%error, check = %check.name, "a process cannot be watched")
+                }
+            }
+        }
+        locked(service).unit.clone_from(&all.first()?.unit);
+        let ends = all.iter().map(|one| {
+            Box::pin(async move {
+                one.end().await;
+                one
+            })
+        });
+        let (ended, ..) = futures::future::select_all(ends).await;
+        let is_crash = ended.has_crashed(&self.facts, kills).await;
+        if is_crash {
+            locked(service).unit = None;
+        }
+        Some(is_crash)
+    }
+
+    /// The check itself finds out whether a unit has crashed.
+    async fn follow_units(&self, check: &Check) -> Option<bool> {
+        let places = self.facts.places();
+        let mut stops = self.units.get_or_init(|| UnitEvents::listen(places)).as_ref()?.subscribe();
+        let (items, mut name) = (check.probe.items(), check.name.item().map(str::to_owned));
+        if let (Probe::Unit(written) | Probe::UnitWith { name: written, .. }, None, None) =
+            (&check.probe, items, &name)
+        {
+            // The name can be an alias, or lack its type.
+            name = Some(systemd_units::state(places, written).await.ok()??.unit.name);
+        }
+        loop {
+            let is_concerned = match stops.recv().await {
+                Ok(unit) => items.map_or(Some(&unit) == name.as_ref(), |items| {
+                    items.covers(&unit) && !unit.ends_with(".scope")
+                }),
+                Err(tokio::sync::broadcast::error::RecvError::Lagged(_)) => true,
+                Err(tokio::sync::broadcast::error::RecvError::Closed) => return None,
+            };
+            if is_concerned && items.is_some() {
+                // Listing all units is slow, so one run serves the events of this pause.
+                sleep(PAUSE).await;
+                stops = stops.resubscribe();
+            }
+            if is_concerned {
+                self.report(&check.name, false);
+            }
+        }
+    }
+
+    async fn wait_for_container(&self, check: &Check, probe: &ContainerProbe) -> Option<bool> {
+        let find = || Container::find(&probe.name, probe.socket.as_deref());
+        let pid = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?.details.state.pid;
+        if let Some(process) = exits::open(pid).ok()? {
+            exits::end_of(&process).await;
+        }
+        let crashed = async {
+            let mut container = find().await.ok()?;
+            while container.details.state.status == "running" && container.details.state.pid == pid
+            {
+                sleep(ENGINE_RECORDS_WITHIN / 10).await;
+                container = find().await.ok()?;
+            }
+            if container.was_seen_stopping(&self.facts, check).await
+                || !container.has_ended()
+                || container.has_ended_well()
+                || container.is_restarted_by_engine()
+            {
+                return None;
+            }
+            sleep(ENGINE_RECORDS_WITHIN).await;
+            Some(!container.was_ended_by(&["stop", "kill"]).await.ok()?)
+        };
+        Some(tokio::time::timeout(ANSWER_WITHIN, crashed).await.ok().flatten().unwrap_or(false))
+    }
+}

@@ -1,0 +1,58 @@
+//! What a check remembers from one run to the next, such as its place in a log.
+
+use protocol::document::Check;
+use std::{
+    any::Any,
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+    time::Instant,
+};
+use tokio::sync::OwnedMutexGuard;
+
+#[derive(Debug, Default)]
+pub(crate) struct RunMemory(Mutex<BTreeMap<String, Slot>>);
+
+#[derive(Debug)]
+struct Slot {
+    value: Arc<dyn Any + Send + Sync>,
+    until: Instant,
+}
+
+impl RunMemory {
+    /// Waits until no other run of this check uses the value. A changed check starts anew.
+    pub(crate) async fn lock<T: Default + Send + 'static>(
+        &self,
+        check: &Check,
+    ) -> OwnedMutexGuard<T> {
+        let value = {
+            let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let key = format!("{} {} {:?}", check.name, std::any::type_name::<T>(), check.probe);
+            let known = slots.remove(&key).and_then(|slot| slot.value.downcast().ok());
+            let value: Arc<tokio::sync::Mutex<T>> = known.unwrap_or_default();
+            slots.insert(
+                key,
+                Slot { value: value.clone(), until: Instant::now() + check.stale_after },
+            );
+            value
+        };
+        value.lock_owned().await
+    }
+
+    /// Runs blocking work with the value. If the kernel hangs, later runs wait without a thread.
+    pub(crate) async fn blocking<T: Default + Send + 'static, R: Send + 'static>(
+        &self,
+        check: &Check,
+        work: impl FnOnce(&mut T) -> Result<R, String> + Send + 'static,
+    ) -> Result<R, String> {
+        let mut value = self.lock::<T>(check).await;
+        node_disk::blocking::run_blocking(move || work(&mut value))
+            .await
+            .map_err(|error| error.to_string())?
+    }
+
+    /// Forgets the checks that no longer run.
+    pub(crate) fn expire(&self) {
+        let now = Instant::now();
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|_, slot| now < slot.until);
+    }
+}

@@ -1,0 +1,180 @@
+//! Checks with `from`: a few hosts run them, and the leader compares their results.
+//!
+//! Every host chooses the same ones from its ledger, so no record is needed. A host without a result
+//! counts for neither side.
+
+use super::aggregate_checks::LeaderChecks;
+use crate::{
+    agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
+    document::{Check, Probe},
+    record::Record,
+    types::{health_report::CheckState, id::PeerId, rendezvous_hash, time::Now, verdict::Verdict},
+};
+use std::collections::BTreeMap;
+
+/// What the hosts of a check see together.
+pub(crate) struct Opinion {
+    pub(crate) verdict: Verdict,
+    /// Who sees what.
+    pub(crate) summary: String,
+    affected: Option<PeerId>,
+}
+
+impl AgentContext {
+    /// The hosts that run a check with `from`: one from each zone first, and the checked host last.
+    pub(crate) fn viewpoints(&self, check: &Check) -> Vec<PeerId> {
+        let Probe::Remote(_, from) = &check.probe else { return Vec::new() };
+        let seed = check
+            .name
+            .as_str()
+            .bytes()
+            .fold(0_u64, |hash, byte| hash.wrapping_mul(257).wrapping_add(byte.into()));
+        let ledger = &self.ledger;
+        let is_up = |peer: PeerId| {
+            ledger.roster().is_running(peer) && ledger.incidents.silence_of(peer).is_none()
+        };
+        let mut hosts: Vec<_> =
+            ledger.roster().selected(&check.selector).filter(|(peer, _)| is_up(*peer)).collect();
+        hosts.sort_by_key(|(peer, _)| rendezvous_hash::weight(seed, *peer));
+        let mut in_zone: BTreeMap<&str, u32> = BTreeMap::new();
+        let ranked = hosts.into_iter().map(|(peer, member)| {
+            if from.host.as_ref() == Some(&member.info().name) {
+                return (u32::MAX, peer);
+            }
+            let count = in_zone.entry(member.zone()).or_default();
+            *count += 1;
+            (*count, peer)
+        });
+        let mut ranked: Vec<(u32, PeerId)> = ranked.collect();
+        ranked.sort_by_key(|(rank, _)| *rank);
+        ranked.into_iter().zip(0..from.hosts).map(|((_, peer), _)| peer).collect()
+    }
+
+    /// `None` for a check without `from`.
+    pub(crate) fn opinion(&self, check: &Check) -> Option<Opinion> {
+        let Probe::Remote(_, from) = &check.probe else { return None };
+        let (roster, name) = (self.ledger.roster(), check.name.remote());
+        let result = |peer: PeerId| {
+            let is_heard = peer == self.info.id || self.view.is_alive(peer) != Some(false);
+            let generation = roster.member(peer).filter(|_| is_heard)?.info().generation;
+            self.view
+                .report(peer)
+                .filter(|report| report.generation == generation)?
+                .checks
+                .get(&name)
+        };
+        let hosts = self.viewpoints(check).into_iter();
+        let mut results: Vec<_> =
+            hosts.map(|peer| (roster.name(peer), peer, result(peer))).collect();
+        results.sort_by(|left, right| left.0.cmp(&right.0));
+        let verdict_of =
+            |state: Option<&CheckState>| state.map_or(Verdict::Unknown, |state| state.verdict);
+        let with = |verdict: Verdict| {
+            results.iter().filter(move |(.., state)| verdict_of(*state) == verdict)
+        };
+        let [fail, warn, unknown, pass] =
+            [Verdict::Fail, Verdict::Warn, Verdict::Unknown, Verdict::Pass]
+                .map(|verdict| with(verdict).count());
+        let agree = usize::try_from(from.agree).unwrap_or(usize::MAX);
+        let mut verdict = if fail >= agree {
+            Verdict::Fail
+        } else if fail + warn >= agree {
+            Verdict::Warn
+        } else if fail + warn + unknown >= agree || pass == 0 {
+            Verdict::Unknown
+        } else {
+            Verdict::Pass
+        };
+        let groups = [
+            (Verdict::Fail, "fails"),
+            (Verdict::Warn, "warns"),
+            (Verdict::Unknown, "no result"),
+            (Verdict::Pass, "passes"),
+        ];
+        let groups = groups.into_iter().filter_map(|(verdict, word)| {
+            // Hosts that say the same are named together.
+            let mut by_summary: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+            for (host, _, state) in with(verdict) {
+                let summary =
+                    state.filter(|_| verdict != Verdict::Pass).map_or("", |state| &state.summary);
+                by_summary.entry(summary).or_default().push(host);
+            }
+            let named = by_summary.into_iter().map(|(summary, hosts)| match summary {
+                "" => hosts.join(", "),
+                summary => format!("{} ({summary})", hosts.join(", ")),
+            });
+            let named: Vec<String> = named.collect();
+            (!named.is_empty()).then(|| format!("{word} from {}", named.join(" and ")))
+        });
+        let mut parts: Vec<String> = groups.collect();
+        if results.len() < agree {
+            parts.push(format!(
+                "{agree} hosts must agree, but only {} can run the check",
+                results.len()
+            ));
+        }
+        let subject =
+            from.host.as_ref().and_then(|host| roster.by_name(host.as_str())).map(|(peer, _)| peer);
+        if let (Some(host), None) = (&from.host, subject) {
+            // The runbook must not act on the host that stands in.
+            verdict = if verdict == Verdict::Pass { verdict } else { Verdict::Unknown };
+            parts.push(format!("there is no host {host} to repair"));
+        }
+        let stand_in = with(Verdict::Fail).chain(&results).map(|(_, peer, _)| *peer).next();
+        Some(Opinion { verdict, summary: parts.join("; "), affected: subject.or(stand_in) })
+    }
+}
+
+impl LeaderChecks {
+    /// Judges each check with `from`, and opens an incident for each one that needs it.
+    pub(super) fn compare_viewpoints(
+        &mut self,
+        proposals: &mut PendingProposals,
+        context: &AgentContext,
+        now: Now,
+        out: &mut Vec<Output>,
+    ) {
+        let at = context.clock.now(now);
+        let before = std::mem::take(&mut self.remote);
+        for check in context.ledger.documents().checks() {
+            let Some(opinion) =
+                context.opinion(check).filter(|_| !context.ledger.is_suspended(check, None, at))
+            else {
+                continue;
+            };
+            let known = before.get(&check.name);
+            // Missing results do not clear a failure.
+            let verdict = match (known.map(|known| known.verdict), opinion.verdict) {
+                (Some(Verdict::Fail), Verdict::Unknown)
+                    if context.has_open_incident_about(&check.name) =>
+                {
+                    Verdict::Fail
+                }
+                (_, verdict) => verdict,
+            };
+            let since =
+                known.filter(|known| known.verdict == verdict).map_or(at, |known| known.since);
+            let state = CheckState {
+                verdict,
+                since,
+                summary: opinion.summary,
+                verified: None,
+                flapping: false,
+                muted_by: None,
+                unstable_since: None,
+            };
+            let affected = opinion
+                .affected
+                .and_then(|peer| Some((peer, context.ledger.roster().member(peer)?)));
+            if let Some((peer, member)) = affected
+                && !context.has_open_incident_about(&check.name)
+                && let Some(trigger) = context.needed_for_verdict(member, &check.name, &state, at)
+                && context.ledger.incidents.can_open(peer, &trigger).is_ok()
+            {
+                let proposal = Proposal::Open(peer, check.name.clone());
+                proposals.propose(context, now, proposal, Record::Opened { peer, trigger }, out);
+            }
+            self.remote.insert(check.name.clone(), state);
+        }
+    }
+}
