@@ -14,7 +14,7 @@ PROGRAMS = {
     "redis-server": "redis-server", "cron": "cron", "sshd": "openssh-server", "ssh": "openssh-client",
     "ipmi_sim": "openipmi", "ipmitool": "ipmitool", "fence_ipmilan": "fence-agents", "ip": "iproute2",
     "arping": "iputils-arping", "ping": "iputils-ping", "curl": "curl", "pgrep": "procps",
-    "faketime": "faketime", "nft": "nftables",
+    "faketime": "faketime", "nft": "nftables", "dnsmasq": "dnsmasq-base", "openssl": "openssl",
 }
 
 NSPAWN = ["systemd-nspawn", "--quiet", "--register=no", "--keep-unit", "--link-journal=no",
