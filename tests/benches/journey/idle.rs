@@ -70,7 +70,7 @@ impl Usage {
 }
 
 /// Reads a value from a line such as `VmRSS:  1024 kB`.
-fn mebibytes(file: &str, key: &str) -> Result<f64> {
+pub(crate) fn mebibytes(file: &str, key: &str) -> Result<f64> {
     let text = fs::read_to_string(file)?;
     let line = text.lines().find_map(|line| line.strip_prefix(key)).context("no such line")?;
     Ok(line.trim().trim_end_matches(" kB").parse::<f64>()? / 1024.0)

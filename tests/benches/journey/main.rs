@@ -8,6 +8,7 @@
 //! The benchmarks run real agents with default settings, in a mesh of five on loopback. They use
 //! the release profile, or the binary in `HEARTEN_BIN`.
 //!
+//! - `crash`: from `kill -9` of a service to the start of the step, compared with monit.
 //! - `check`: from the end of a check's second failing run to the start of the step.
 //! - `neighbor`: from `kill -9` of an agent that is not the leader to the start of a neighbor's
 //!   step.
@@ -21,6 +22,7 @@
 //! - `flood`: the effect of 10,000 alerts per second on one agent.
 //! - `jobs`: the cost of 10,000 jobs that check in once per minute, for `--runs` minutes.
 //! - `idle`: the cost of an idle agent.
+//! - `idle-checks`: its cost without checks and with 20 of them, compared with serf.
 //!
 //! Options: `--runs N` (default: `HEARTEN_BENCH_RUNS` or 20), `--out DIR` for the raw numbers, and
 //! the names of benchmarks (default: all). The table goes to standard output. The raw numbers go to
@@ -31,8 +33,10 @@
 
 mod alert;
 mod check;
+mod crash;
 mod figures;
 mod idle;
+mod idle_checks;
 mod jobs;
 mod leader;
 mod neighbor;
@@ -44,8 +48,10 @@ use std::{path::PathBuf, process::ExitCode, time::SystemTime};
 use tests::{Mesh, until};
 
 /// The benchmarks in the order in which they run. `idle` is first because it needs a quiet mesh.
-const NAMES: [&str; 10] = [
+const NAMES: [&str; 12] = [
     "idle",
+    "idle-checks",
+    "crash",
     "check",
     "neighbor",
     "neighbor-leader",
@@ -58,6 +64,9 @@ const NAMES: [&str; 10] = [
 ];
 
 const HOSTS: usize = 5;
+
+/// So many that the median agent is no voter.
+const IDLE_HOSTS: usize = 30;
 
 struct Options {
     runs: u32,
@@ -95,7 +104,7 @@ fn main() -> Result<ExitCode> {
             continue;
         }
         let figures = Figures::new(name, &options.out)?;
-        if let Err(error) = run(name, options.runs, figures) {
+        if let Err(error) = run(name, &options, figures) {
             failed = true;
             println!("{name}: FAILED: {error:?}");
         }
@@ -104,7 +113,8 @@ fn main() -> Result<ExitCode> {
     Ok(if failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-fn run(name: &str, runs: u32, mut figures: Figures) -> Result<()> {
+fn run(name: &str, options: &Options, mut figures: Figures) -> Result<()> {
+    let runs = options.runs;
     let by = match name {
         "prometheus" => Some(prometheus::By::Prometheus),
         "alertmanager" => Some(prometheus::By::Alertmanager),
@@ -115,9 +125,12 @@ fn run(name: &str, runs: u32, mut figures: Figures) -> Result<()> {
         figures.show(runs);
         return done;
     }
-    let mut mesh = Mesh::with_http(HOSTS)?;
+    let mut mesh =
+        if name == "idle-checks" { Mesh::sized(IDLE_HOSTS)? } else { Mesh::with_http(HOSTS)? };
     let done = match name {
         "idle" => return idle::measure(&mesh, &mut figures),
+        "idle-checks" => return idle_checks::measure(&mesh, &mut figures),
+        "crash" => crash::measure(&mesh, runs, &mut figures, &options.out),
         "jobs" => return jobs::measure(&mut mesh, runs, &mut figures),
         "flood" => return alert::flood(&mesh, &mut figures),
         "alert" => alert::measure(&mesh, runs, &mut figures),
