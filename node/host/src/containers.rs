@@ -87,6 +87,7 @@ pub(crate) struct HealthRun {
 #[serde(default, rename_all = "PascalCase")]
 struct Config {
     tty: bool,
+    stop_timeout: Option<i64>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -194,6 +195,12 @@ impl Container {
         .into_owned())
     }
 
+    /// How long the state `stopping` lasts if the container ignores SIGTERM. Only Podman has this state.
+    pub(crate) async fn stopping_lasts(&self) -> Option<std::time::Duration> {
+        let seconds = u64::try_from(self.details.config.stop_timeout.unwrap_or(10)).ok()?;
+        self.engine.is_podman().await.ok()?.then(|| std::time::Duration::from_secs(seconds.max(1)))
+    }
+
     /// Remembers the state `stopping`, and returns whether this run of the container has had it.
     /// Podman 4.3 doesn't always log a stop.
     pub(crate) async fn was_seen_stopping(&self, facts: &Facts, check: &Check) -> bool {
@@ -226,7 +233,7 @@ impl Container {
         let [started, finished] = [&state.started_at, &state.finished_at]
             .map(|at| at.parse::<Timestamp>().unwrap_or_default());
         let since = started.as_second().max(finished.as_second() - STOP_TAKES_SECONDS).max(0);
-        let is_podman = self.engine.call(Method::GET, "/libpod/_ping").await?.is_some();
+        let is_podman = self.engine.is_podman().await?;
         // Both must not wait for new events. With `until` in the past, Podman returns none at all.
         let now = Timestamp::now();
         let end = match is_podman {
@@ -253,6 +260,10 @@ impl Container {
 impl Engine {
     fn error(&self, reason: String) -> ContainerError {
         ContainerError::Engine { socket: self.0.clone(), reason }
+    }
+
+    async fn is_podman(&self) -> Result<bool, ContainerError> {
+        Ok(self.call(Method::GET, "/libpod/_ping").await?.is_some())
     }
 
     async fn json<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, ContainerError> {

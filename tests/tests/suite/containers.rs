@@ -76,7 +76,7 @@ impl Podman {
         let program =
             ["--rootfs", &image, "/bin/sh", "-c", "echo serving since today; exec sleep 600"];
         self.ok(
-            &[&["run", "--detach", "--stop-timeout=1", "--name", name], options, &program].concat()
+            &[&["run", "--detach", "--stop-timeout=4", "--name", name], options, &program].concat()
         )
     }
 

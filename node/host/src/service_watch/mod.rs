@@ -230,9 +230,26 @@ impl Sources {
 
     async fn wait_for_container(&self, check: &Check, probe: &ContainerProbe) -> Option<bool> {
         let find = || Container::find(&probe.name, probe.socket.as_deref());
-        let pid = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?.details.state.pid;
+        let running = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?;
+        let pid = running.details.state.pid;
+        // Each stop of such a container ends with SIGKILL, which Podman may not log.
+        let look_for_stops = async {
+            let lasts = running.stopping_lasts().await?;
+            loop {
+                if !crate::system::processes::handles_sigterm(&self.facts.places().proc, pid)
+                    && let Ok(container) = find().await
+                    && container.was_seen_stopping(&self.facts, check).await
+                {
+                    return Some(());
+                }
+                sleep(lasts / 3).await;
+            }
+        };
         if let Some(process) = exits::open(pid).ok()? {
-            exits::end_of(&process).await;
+            tokio::select! {
+                () = exits::end_of(&process) => {}
+                _ = look_for_stops => exits::end_of(&process).await,
+            }
         }
         let crashed = async {
             let mut container = find().await.ok()?;

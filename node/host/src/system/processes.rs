@@ -156,6 +156,18 @@ pub(crate) fn is_in_container(proc: &Path, pid: i32) -> bool {
         .any(|ids| ids.split_whitespace().count() > 1)
 }
 
+/// Whether the process has a handler for SIGTERM. The first process of a container ignores it otherwise.
+pub(crate) fn handles_sigterm(proc: &Path, pid: i32) -> bool {
+    let status = fs::read(proc.join(format!("{pid}/status"))).unwrap_or_default();
+    let status = String::from_utf8_lossy(&status);
+    // An init program blocks the signal and waits for it.
+    let masks = status
+        .lines()
+        .filter_map(|line| line.strip_prefix("SigCgt:").or(line.strip_prefix("SigBlk:")));
+    let bit = 1 << (rustix::process::Signal::TERM.as_raw() - 1);
+    masks.filter_map(|mask| u64::from_str_radix(mask.trim(), 16).ok()).any(|mask| mask & bit != 0)
+}
+
 /// The system service that a process belongs to.
 pub(crate) fn unit_of(proc: &Path, pid: i32) -> Option<String> {
     let groups = fs::read_to_string(proc.join(format!("{pid}/cgroup"))).ok()?;
