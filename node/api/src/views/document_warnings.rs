@@ -126,7 +126,7 @@ fn missing_subject(
     let is_agentless =
         after.contains_key(&DocumentKey { kind: DocumentKind::AgentlessHost, name: host.clone() });
     (ledger.roster().by_name(host.as_str()).is_none() && !is_agentless)
-        .then(|| format!("is about the host {host}, which is not in the mesh: correct the name, or write an [[agentless_host]]"))
+        .then(|| format!("is about the host {host}, which is not in the mesh: correct the name, or write an [[agentless]] document"))
 }
 
 /// Reports the steps that other hosts cannot run, because no document contains what they need to
