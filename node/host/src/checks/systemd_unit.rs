@@ -60,7 +60,10 @@ async fn judge(
             .is_some_and(|timer| timer.unit.active == "active" && timer.unit.sub != "elapsed");
         match is_active {
             true => CheckRun::new(Verdict::Pass, format!("{name} waits for {timer}")),
-            false => CheckRun::new(Verdict::Fail, format!("{name} is inactive, and {timer} won't start it")),
+            false => CheckRun::new(
+                Verdict::Fail,
+                format!("{name} is inactive, and {timer} won't start it"),
+            ),
         }
     } else {
         let mut run = of_state(name, &state);
