@@ -68,6 +68,7 @@ BUSY = ["condition.service", "start-pre.service", "start.service", "start-post.s
 BUSY += ["reload.service", "stop.service", "stop-sigterm.service", "stop-post.service", "stop-watchdog.service"]
 INTENDED = dict.fromkeys([*BUSY, "start-pre.socket"], WAITS)
 INTENDED["auto-restart.service"] = ("waits", "systemd has queued a restart, which may help")
+INTENDED["never-started.service"] = ("pass", "it waits for a timer, so it is not meant to run now")
 INTENDED["worker@.service"] = ("unknown", "a template has no state")
 
 # States that only newer versions of systemd have, or that are too short to hold. The sources are systemd's
