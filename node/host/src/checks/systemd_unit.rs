@@ -44,7 +44,7 @@ async fn judge(
     }
     let state = systemd_units::state(facts.places(), name).await?;
     let state = state.ok_or_else(|| format!("systemd returned no status for {name}"))?;
-    let (unit, timer) = (&state.unit, state.timer());
+    let (unit, timers) = (&state.unit, state.timers());
     let run = if (unit.load.as_str(), unit.active.as_str()) == ("not-found", "inactive") {
         let verdict = match (check.name.item(), only_failed) {
             (Some(_), _) => Verdict::Pass,
@@ -52,25 +52,14 @@ async fn judge(
             (None, false) => Verdict::Fail,
         };
         CheckRun::new(verdict, format!("there is no unit {name}"))
-    } else if let Some(timer) =
-        timer.filter(|_| unit.active == "inactive" && !only_failed && !state.has_job())
-    {
-        let is_active = systemd_units::state(facts.places(), timer)
-            .await?
-            .is_some_and(|timer| timer.unit.active == "active" && timer.unit.sub != "elapsed");
-        match is_active {
-            true => CheckRun::new(Verdict::Pass, format!("{name} waits for {timer}")),
-            false => CheckRun::new(
-                Verdict::Fail,
-                format!("{name} is inactive, and {timer} won't start it"),
-            ),
-        }
+    } else if !timers.is_empty() && unit.active == "inactive" && !only_failed && !state.has_job() {
+        between_runs(facts, name, &timers).await?
     } else {
         let mut run = of_state(name, &state);
         let is_idle = unit.active == "inactive" && only_failed;
         // A job may run for hours. But if it has failed, the next start doesn't end the problem.
         let is_busy =
-            run.verdict == Verdict::Warn && (only_failed || timer.is_some()) && !*has_failed;
+            run.verdict == Verdict::Warn && (only_failed || !timers.is_empty()) && !*has_failed;
         if is_idle || is_busy {
             run.verdict = Verdict::Pass;
         }
@@ -81,6 +70,20 @@ async fn judge(
     }
     let is_crash = run.verdict == Verdict::Fail && state.has_crashed();
     Ok((run, is_crash))
+}
+
+/// One of the timers must start the unit again.
+async fn between_runs(facts: &Facts, name: &str, timers: &[&str]) -> Result<CheckRun, String> {
+    for timer in timers {
+        let state = systemd_units::state(facts.places(), timer).await?;
+        if state.is_some_and(|state| state.unit.active == "active" && state.unit.sub != "elapsed") {
+            return Ok(CheckRun::new(Verdict::Pass, format!("{name} waits for {timer}")));
+        }
+    }
+    Ok(CheckRun::new(
+        Verdict::Fail,
+        format!("{name} is inactive, and {} won't start it", timers.join(" or ")),
+    ))
 }
 
 fn of_state(name: &str, state: &UnitState) -> CheckRun {

@@ -75,8 +75,8 @@ impl UnitState {
         self.text("MainPID").parse().unwrap_or(0)
     }
 
-    pub(crate) fn timer(&self) -> Option<&str> {
-        self.text("TriggeredBy").split(' ').find(|unit| unit.ends_with(".timer"))
+    pub(crate) fn timers(&self) -> Vec<&str> {
+        self.text("TriggeredBy").split(' ').filter(|unit| unit.ends_with(".timer")).collect()
     }
 
     pub(crate) fn waits_for_restart(&self) -> bool {
