@@ -1,4 +1,4 @@
-//! What a check compares its findings with: thresholds, texts and certificates.
+//! The criteria of checks: thresholds, texts and certificates.
 
 use crate::regex::Pattern;
 use protocol_types::verdict::Verdict;

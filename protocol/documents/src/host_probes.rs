@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 word_enum! {
-    /// What the exit code of a command means.
+    /// The meaning of the exit codes of a command.
     pub enum ExitCodes {
         /// 0 passes, 1 warns, 2 fails, and all others are unknown.
         Plugin = "plugin",

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// Begins the address of a Unix socket.
 pub const UNIX: &str = "unix://";
 
-/// What an `http` check sends and expects, besides a plain GET request and its status.
+/// The settings of an `http` check beyond a plain GET request and its status.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RequestOptions {

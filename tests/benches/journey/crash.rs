@@ -67,7 +67,7 @@ impl Drop for Service {
     }
 }
 
-/// Each run has a service of its own, so that Hearten can keep its default cooldown.
+/// Each run has its own service, so that Hearten can keep its default cooldown.
 pub(crate) fn measure(mesh: &Mesh, runs: u32, ours: &mut Figures, out: &Path) -> Result<()> {
     let (folder, mut theirs) = (mesh.folder(), Figures::new("crash-monit", out)?);
     let (mut documents, mut services) = (String::new(), Vec::new());

@@ -17,7 +17,7 @@ const MARK_BYTES: u64 = 64;
 #[derive(Default)]
 pub(super) struct LogFile {
     current: Option<Position>,
-    /// A program writes to its old file until it is told to open the new one.
+    /// A program writes to its old file until it opens the new one.
     rotated: Option<Position>,
     has_started: bool,
 }

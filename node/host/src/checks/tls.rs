@@ -1,4 +1,4 @@
-//! TLS for `http` and `tcp` checks: whom they trust, and what its errors and dates mean.
+//! TLS for `http` and `tcp` checks: trusted certificates, errors and expiry dates.
 
 use super::certificates::{Identity, Trust};
 use crate::http_client::{HttpClient, root_cause};

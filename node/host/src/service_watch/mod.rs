@@ -75,7 +75,7 @@ struct Watch {
     service: Arc<Mutex<Service>>,
 }
 
-/// What is known about the processes behind a check. It lasts from one watch to the next.
+/// Facts about the processes behind a check. It lasts from one watch to the next.
 #[derive(Default)]
 struct Service {
     /// Their systemd unit, unless that has crashed.

@@ -1,4 +1,4 @@
-//! What a check remembers from one run to the next, such as its place in a log.
+//! The state that a check keeps from one run to the next, such as its place in a log.
 
 use protocol::document::Check;
 use std::{

@@ -46,7 +46,7 @@ const DETAILS: &str = "--property=Id,LoadState,ActiveState,SubState,Job,Result,R
 const LOOP_AFTER: u64 = 3;
 const SHORT_RUN: Duration = Duration::from_secs(60);
 
-/// What systemd does with a unit, and why.
+/// The state of a unit, with its job and its last result.
 #[derive(Debug, Clone)]
 pub(crate) struct UnitState {
     pub(crate) unit: Unit,

@@ -1,4 +1,4 @@
-//! What a check looks at: plugins, other checks and alerts.
+//! Checks of plugins, other checks and alerts.
 
 use super::{
     forms::NAME,

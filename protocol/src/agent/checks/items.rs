@@ -1,5 +1,5 @@
 //! The items of checks with a pattern. The check itself only lists them, and each one is scheduled
-//! as a check of its own.
+//! as a separate check.
 //!
 //! An item leaves the list when it stops, which may be its failure. So it is only dropped after it
 //! has passed once more, and when it has no open incident.

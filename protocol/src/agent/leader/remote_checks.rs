@@ -12,10 +12,10 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// What the hosts of a check see together.
+/// The combined result of the hosts that run a check.
 pub(crate) struct Opinion {
     pub(crate) verdict: Verdict,
-    /// Who sees what.
+    /// The result of each host.
     pub(crate) summary: String,
     affected: Option<PeerId>,
 }

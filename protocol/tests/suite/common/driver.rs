@@ -46,7 +46,7 @@ pub(crate) struct Host {
     pub(crate) verdict: Verdict,
     /// The verdicts of single checks that differ from `verdict`.
     pub(crate) findings: BTreeMap<String, Verdict>,
-    /// What each run of a check observes besides its verdict.
+    /// The observation that each run of a check reports.
     pub(crate) observations: BTreeMap<String, protocol::agent::Observation>,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
     pub(crate) trust: Trust,
