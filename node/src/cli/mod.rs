@@ -46,6 +46,7 @@ mod session;
 mod setup;
 mod signing;
 mod status;
+mod step_processes;
 mod streams;
 #[cfg(test)]
 mod tests;
@@ -58,8 +59,8 @@ pub(crate) use format::table::wrapped;
 
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
-    GuardOptions, HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, NotifierCommand,
-    OperatorCommand, RunbookCommand, StreamCommand, TokenCommand,
+    HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, NotifierCommand, OperatorCommand,
+    RunbookCommand, StreamCommand, TokenCommand,
 };
 use clap::Parser;
 use format::table::cells;
@@ -68,23 +69,23 @@ use node_api::{
     views::{CountersView, NotifierTestView, StatsRow},
 };
 use node_daemon::logging::{self, LogFormat};
-use node_host::{
-    process::watchdog::{self, Guarded, WatchdogConfig},
-    steps::{launcher, supervisor},
-};
+use node_host::{process::watchdog, steps::launcher};
 use node_setup::SetupError;
 use protocol::{
     record::operator_command::Action,
     types::document_key::{DocumentKey, DocumentKind},
 };
 use session::Session;
-use std::{path::Path, process::ExitCode, time::Duration};
+use std::{path::Path, process::ExitCode};
 
 /// Runs the command that this process was started with.
 pub fn main() -> ExitCode {
     if std::env::args_os().len() == 1 {
         format::message(&overview::text());
         return ExitCode::from(Exit::Usage.code());
+    }
+    if let Some(result) = step_processes::run_if_named() {
+        return exit_code(result.map(|()| 0));
     }
     let line = protocol_compat::commands::upgrade(std::env::args_os().collect());
     let advice = line.words.advice();
@@ -106,6 +107,10 @@ pub fn main() -> ExitCode {
     } else {
         carry_out(&Session::new(data_dir), command)
     };
+    exit_code(result)
+}
+
+fn exit_code(result: Result<u8, Failure>) -> ExitCode {
     match result {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
@@ -319,12 +324,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::DemoService(options) => {
             crate::demo::service::serve(options.listen, &options.pid_file).map_err(failure)?;
         }
-        Command::Guard(options) => guard(options)?,
-        Command::Supervise => {
-            logging::start(LogFormat::Text)
-                .and_then(|()| supervisor::supervise())
-                .map_err(failure)?;
-        }
+        Command::Guard(options) => step_processes::guard(options)?,
+        Command::Supervise => step_processes::supervise()?,
         Command::Launch { restrictions, command } => {
             launcher::launch(&restrictions, &command).map_err(failure)?;
         }
@@ -333,26 +334,4 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         }
     }
     Ok(0)
-}
-
-/// Runs the watchdog of one command. The agent that started the command holds the other end of
-/// standard input.
-fn guard(options: GuardOptions) -> Result<(), Failure> {
-    let GuardOptions { run, millis, leftovers_end } = options;
-    let charge = WatchdogConfig { run, within: Duration::from_millis(millis), leftovers_end };
-    let guarded = watchdog::guard(&charge, std::io::stdin());
-    let guarded =
-        guarded.map_err(|error| Failure::new(Exit::Failed, format!("the watchdog: {error}")))?;
-    if let Guarded::Ended { gone, processes, survivors } = guarded {
-        let why = if gone { "its parent process is gone" } else { "its time is over" };
-        let left = if survivors.is_empty() {
-            String::new()
-        } else {
-            format!("; these processes are stuck in the kernel: {survivors:?}")
-        };
-        format::message(&format!(
-            "ended the command of a step ({processes} processes): {why}{left}"
-        ));
-    }
-    Ok(())
 }
