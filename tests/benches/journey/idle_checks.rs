@@ -105,14 +105,22 @@ fn compare(checks: u32, pids: [&[u32]; 2], figures: &mut Figures) -> Result<()> 
             .iter()
             .zip(&before[place])
             .map(|(after, before)| (*after - *before).as_secs_f64() / seconds * 100.0);
-        let memory =
-            pids[place].iter().map(|pid| mebibytes(&format!("/proc/{pid}/status"), "VmRSS:"));
-        let (percent, resident) = (median(used.collect()), median(memory.collect::<Result<_>>()?));
+        let memory = |key| {
+            let all = pids[place].iter().map(|pid| mebibytes(&format!("/proc/{pid}/status"), key));
+            all.collect::<Result<_>>().map(median)
+        };
+        // The rest of the resident memory is code, which the kernel can drop and read again.
+        let (percent, resident, data) =
+            (median(used.collect()), memory("VmRSS:")?, memory("RssAnon:")?);
         println!(
-            "{name:<8} {checks:>2} checks   {percent:.3} % of a core   {resident:.1} MiB resident   load {}",
+            "{name:<8} {checks:>2} checks   {percent:.3} % of a core   {resident:.1} MiB resident   \
+             {data:.1} MiB data   load {}",
             figures::load_average()
         );
-        figures.keep(json!({"program": name, "checks": checks, "cpu_percent": percent, "resident_mib": resident}))?;
+        figures.keep(json!({
+            "program": name, "checks": checks, "cpu_percent": percent,
+            "resident_mib": resident, "data_mib": data,
+        }))?;
     }
     Ok(())
 }
