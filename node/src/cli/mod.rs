@@ -22,6 +22,7 @@ mod doctor;
 mod documents;
 mod editor_schema;
 mod evidence;
+mod failures;
 mod format;
 mod hosts;
 mod incidents;
@@ -63,6 +64,7 @@ use arguments::{
     RunbookCommand, StreamCommand, TokenCommand,
 };
 use clap::Parser;
+use failures::failure;
 use format::table::cells;
 use node_api::{
     Exit, Failure, Query, Request,
@@ -70,7 +72,6 @@ use node_api::{
 };
 use node_daemon::logging::{self, LogFormat};
 use node_host::{process::watchdog, steps::launcher};
-use node_setup::SetupError;
 use protocol::{
     record::operator_command::Action,
     types::document_key::{DocumentKey, DocumentKind},
@@ -131,17 +132,6 @@ fn run_agent(data: &Path, log_format: LogFormat) -> anyhow::Result<()> {
 /// Prints data to standard output.
 pub(crate) fn print(text: &str) -> Result<(), Failure> {
     format::data(text)
-}
-
-/// Converts an error of the agent into a message and an exit code.
-fn failure(error: anyhow::Error) -> Failure {
-    match error.downcast::<Failure>() {
-        Ok(failure) => failure,
-        Err(error) => match error.downcast::<SetupError>() {
-            Ok(error) => error.into(),
-            Err(error) => Failure::new(Exit::Failed, format!("{error:#}")),
-        },
-    }
 }
 
 fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {

@@ -3,7 +3,7 @@
 //! The description of all commands takes milliseconds to build. A repair would wait for that, so
 //! these two are recognized first.
 
-use super::{arguments::GuardOptions, failure, format};
+use super::{arguments::GuardOptions, failures::failure, format};
 use clap::Parser;
 use node_api::{Exit, Failure};
 use node_daemon::logging::{self, LogFormat};
