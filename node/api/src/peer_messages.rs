@@ -18,7 +18,7 @@ use protocol::{
     types::{
         hash_chain::Link,
         health_report::SignedReport,
-        id::{IncidentId, PeerId},
+        id::{IncidentId, Name, PeerId},
         peer_info::PeerInfo,
         time::Timestamp,
     },
@@ -81,6 +81,8 @@ pub enum PeerRequest {
     BinaryPart { sha256: [u8; 32], offset: u64 },
     /// Like `Time`, but only a leader answers, with an index that covers every acknowledged write.
     ReadIndex,
+    /// Say which of these secrets the receiver lacks.
+    MissingSecrets(Vec<Name>),
 }
 
 /// The response to a [`PeerRequest`].
@@ -136,6 +138,7 @@ pub enum PeerResponse {
     Upgrade(Box<Result<UpgradeState, String>>),
     /// Empty at the end of the file.
     BinaryPart(#[serde(with = "serde_bytes")] Vec<u8>),
+    MissingSecrets(Vec<Name>),
 }
 
 /// The epoch of a host, and how much data it has.

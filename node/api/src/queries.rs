@@ -47,6 +47,8 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
     Ok(match query {
         Query::Status => json(&views::full_status::FullStatus::of(agent, now))?,
         Query::Peers => views::peers(agent),
+        Query::Secrets => views::secrets::secrets(ledger),
+        Query::Recipients => views::secrets::recipients(ledger),
         Query::Peer { name } => {
             let (id, member) = peer(name)?;
             views::peer(agent, id, member)

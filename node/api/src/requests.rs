@@ -101,6 +101,9 @@ pub enum Query {
         by: Grouping,
         days: u32,
     },
+    Secrets,
+    /// The hosts with their public keys.
+    Recipients,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

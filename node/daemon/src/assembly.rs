@@ -147,6 +147,7 @@ pub(super) async fn assemble(
     let (service_watch, ends) = node_host::service_watch::ServiceWatch::new(facts.clone());
     let passing_on = crate::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
+    let mesh_secrets = node_host::secrets::MeshSecrets::default();
     let daemon = Arc::new_cyclic(|daemon| Daemon {
         data: data.to_owned(),
         me,
@@ -162,7 +163,9 @@ pub(super) async fn assemble(
         service_watch,
         plugins: node_host::plugins::phase_results::Plugins::default(),
         check_models: anomaly_store::load(data),
-        secrets: node_host::secrets::Secrets::at(config.secrets_path(data)),
+        secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
+            .with_mesh(mesh_secrets.clone()),
+        mesh_secrets,
         evidence: Arc::new(node_host::evidence::archive::Archive::new(
             data,
             config.evidence_budget_mib,

@@ -51,6 +51,8 @@ pub(crate) struct Daemon {
     pub(crate) check_models: crate::anomaly_store::SharedModels,
     /// The secrets that documents refer to as `secret:NAME`.
     pub(crate) secrets: Secrets,
+    /// The part of `secrets` that comes from the mesh.
+    pub(crate) mesh_secrets: node_host::secrets::MeshSecrets,
     pub(crate) evidence: Arc<node_host::evidence::archive::Archive>,
     /// Evidence never includes these files and directories.
     pub(crate) private_paths: Vec<PathBuf>,

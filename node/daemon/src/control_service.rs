@@ -17,13 +17,16 @@ use node_api::{
     forward_error::COMMAND_WITHIN,
     peer_messages::{PeerRequest, PeerResponse},
     queries,
-    views::{self, PreviewView, effect, envelope::SCHEMA, pause_job, time_zones::TimeZones},
+    views::{
+        self, PreviewView, effect, envelope::SCHEMA, pause_job, secrets::MissingSecret,
+        time_zones::TimeZones,
+    },
 };
 use node_host::{checks::CheckRun, environment::Environment};
 use node_setup::data_dir;
 use protocol::{
     agent::{Input, checks::manual_run::ManualRunError, leader::TestMessageError},
-    document::bundle::SignedBundle,
+    document::bundle::{Bundle, SignedBundle},
     ledger::outcome::Effect,
     record::{Record, trust_document::SignedTrust},
     types::{id::Name, member::MemberStatus as Running, refusal::Refusal},
@@ -126,19 +129,23 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
     if query == Query::Mesh {
         catch_up(daemon).await;
     }
+    let missing_secrets = missing_secrets(daemon, &query).await;
     let asked = Arc::clone(daemon);
     // Listing a large mesh takes a tenth of a second, which must not block the network tasks.
     let looking = tokio::task::spawn_blocking(move || {
         if let Query::Preview { sources } = &query {
             let zones = TimeZones::of(&asked.agent());
             let ledger = Arc::clone(asked.agent().context().shared_ledger());
-            return queries::json(&PreviewView::of_ledger(&ledger, &zones, sources));
+            let mut preview = PreviewView::of_ledger(&ledger, &zones, sources);
+            preview.warnings.extend(missing_secrets.iter().map(ToString::to_string));
+            return queries::json(&preview);
         }
         if query == Query::Status {
             let mut status = views::full_status::FullStatus::of(&asked.agent(), asked.now());
             // These problems are local to the host, and the agent does not know them.
             status.mesh.http_problem = asked.http_problem().clone();
             status.mesh.audit_problem = asked.audit.problem();
+            status.missing_secrets = missing_secrets;
             return queries::json(&status);
         }
         let (now, counters) = (asked.now(), asked.counters());
@@ -146,6 +153,30 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
     });
     let failed = |error| format!("the agent could not look it up: {error}");
     looking.await.map_err(|error| Failure::new(Exit::Failed, failed(error)))?
+}
+
+/// For the status, the secrets that hosts lack now. For a preview, those that they would lack.
+async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
+    let survey = daemon.secret_survey();
+    let is_up = |peer| peer == daemon.me || daemon.agent().view().is_alive(peer) == Some(true);
+    let ledger = || Arc::clone(daemon.agent().context().shared_ledger());
+    if *query == Query::Status {
+        let ledger = ledger();
+        return survey.missing(&ledger, ledger.documents().documents(), is_up).await;
+    }
+    let Query::Preview { sources } = query else { return Vec::new() };
+    // Reading large documents twice would take long.
+    if !sources.iter().any(|source| source.text.contains("secret")) {
+        return Vec::new();
+    }
+    let ledger = ledger();
+    let bundle = Bundle::new([0; 32], ledger.documents().revision() + 1, sources.clone());
+    let reading = Arc::clone(&ledger);
+    match tokio::task::spawn_blocking(move || reading.read_documents(&bundle)).await {
+        Ok(Ok(after)) => survey.missing(&ledger, &after, is_up).await,
+        // The preview reports why.
+        Ok(Err(_)) | Err(_) => Vec::new(),
+    }
 }
 
 /// After a start, waits until the ledger has everything that was acknowledged before.

@@ -4,12 +4,14 @@ use crate::{
     audit::recorder::Recorder,
     clock::Clock,
     cluster::voter_search::{self, VoterSearch},
+    mesh_secrets::Unsealer,
     shared_agent::SharedAgent,
     test_hooks::TestHooks,
     unsaved_entries::Unsaved,
 };
 use node_disk::blocking::run_blocking;
-use node_net::{Book, Contacts};
+use node_host::secrets::MeshSecrets;
+use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
 use protocol::{
     agent::{Input, Output, TICK},
@@ -32,6 +34,8 @@ pub(crate) struct EventLoop {
     pub(crate) stop: CancellationToken,
     pub(crate) data: PathBuf,
     pub(crate) me: PeerId,
+    pub(crate) key: PeerKey,
+    pub(crate) mesh_secrets: MeshSecrets,
     pub(crate) work: TaskTracker,
     pub(crate) last_loop_at: Arc<AtomicU64>,
     pub(crate) test_hooks: Arc<TestHooks>,
@@ -52,6 +56,8 @@ pub(super) async fn drive(
     let ended = CancellationToken::new();
     task.work.spawn(save_book(task.data.clone(), task.book.watch(), ended.clone()));
     let _ends_with_this_loop = ended.drop_guard();
+    let mut unsealer = Unsealer::new(task.key.clone(), task.mesh_secrets.clone());
+    unsealer.update(task.agent.lock().context().sealed_secrets());
     loop {
         let sleep = {
             let now = task.clock.now();
@@ -84,6 +90,7 @@ pub(super) async fn drive(
             let position = agent.ledger().position();
             if position != before || is_restored {
                 task.unsaved.note(committed.filter(|(applied, _)| *applied == position));
+                unsealer.update(agent.context().sealed_secrets());
             }
             if position != before {
                 task.applied.send_replace(position.index);

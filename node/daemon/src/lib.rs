@@ -41,6 +41,7 @@ pub(crate) mod local_alerts;
 pub mod local_pause;
 pub mod logging;
 pub(crate) mod mesh_memory;
+pub(crate) mod mesh_secrets;
 pub(crate) mod old_copy;
 pub(crate) mod other_epochs;
 pub(crate) mod own_problems;

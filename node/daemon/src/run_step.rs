@@ -42,7 +42,9 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     let (started_at, timeout) = (daemon.log_now(), order.timeout);
     let environment = &Environment::from(order.variables.clone());
     let secrets = order.secrets.try_map(|name| secret(daemon, name, environment))?;
-    let masked = secrets.all().cloned().collect();
+    // The supervisor can only read the file.
+    let of_mesh = daemon.secrets.of_mesh();
+    let masked = secrets.all().chain(of_mesh.values().map(|value| &**value)).cloned().collect();
     let (outcome, exit_code, output) = match &order.work {
         Work::Command(command) => {
             // The time limit already runs while the token is stored.

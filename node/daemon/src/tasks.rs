@@ -11,6 +11,7 @@ use crate::{
     full_disk::DiskWatcher,
     host_facts::FactCollector,
     kafka::StreamReader,
+    mesh_secrets::SecretSurvey,
     old_copy::OldCopyCheck,
     own_problems::ProblemWatcher,
     recovery::{epoch_watch::EpochWatcher, schedule::BackupTask},
@@ -220,8 +221,14 @@ impl Daemon {
         })
     }
 
+    pub(crate) fn secret_survey(&self) -> SecretSurvey {
+        SecretSurvey { me: self.me, net: self.net.clone(), secrets: self.secrets.clone() }
+    }
+
     pub(crate) fn event_loop(&self) -> Arc<EventLoop> {
         Arc::new(EventLoop {
+            key: self.key.clone(),
+            mesh_secrets: self.mesh_secrets.clone(),
             agent: self.agent.clone(),
             clock: self.clock.clone(),
             stop: self.stop.clone(),

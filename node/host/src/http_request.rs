@@ -108,7 +108,8 @@ pub fn secrets_named_in(request: &HttpCall) -> BTreeSet<String> {
     secrets_in_texts(request.headers.values().chain(request.body.as_ref()))
 }
 
-pub(crate) fn secrets_in_texts<'a>(texts: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
+/// The names in `${secret:NAME}`.
+pub fn secrets_in_texts<'a>(texts: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
     texts
         .flat_map(|text| text.split("${secret:").skip(1))
         .filter_map(|rest| rest.split_once('}').map(|(name, _)| name.to_owned()))

@@ -30,7 +30,12 @@ use protocol::{
         validate::read_bundle,
     },
     record::proposal::Proposal,
-    types::{document_key::DocumentKey, operators::Role, refusal::Refusal},
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        id::Name,
+        operators::Role,
+        refusal::Refusal,
+    },
 };
 use serde_json::json;
 use simulator::user_files::DocumentFiles;
@@ -41,11 +46,35 @@ use std::{
 
 pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
-    let shown = options.change.shown;
     let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {
         sources.extend(removals(&sources, &session.rows(Query::Documents)?));
     }
+    apply_sources(session, operator, sources, options.canary, options.change)
+}
+
+/// The operator for documents that a command writes itself, or `None` for a dry run.
+pub(super) fn author(
+    session: &Session,
+    change: &ChangeOptions,
+) -> Result<Option<Operator>, Failure> {
+    let operator = session.operator_unless_dry(change)?;
+    if operator.as_ref().is_some_and(|operator| operator.mesh.canary.is_some()) {
+        let message = "a canary is running, and this change would bring it to all hosts: apply it everywhere or roll it back first";
+        return Err(Failure::new(Exit::Conflict, message));
+    }
+    Ok(operator)
+}
+
+/// Shows what the documents change, and applies them if there is an operator.
+pub(super) fn apply_sources(
+    session: &Session,
+    operator: Option<Operator>,
+    sources: Vec<Source>,
+    canary_hosts: Vec<Name>,
+    change: ChangeOptions,
+) -> Result<(), Failure> {
+    let shown = change.shown;
     let answer = session.ask(Query::Preview { sources: sources.clone() })?;
     let preview: PreviewView = envelope::read(&answer)?;
     refuse(&preview.problems, preview.more_problems, "nothing was applied")?;
@@ -61,7 +90,7 @@ pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Fail
     let base = preview.revision;
     let running = &operator.mesh.canary;
     let stable = running.as_ref().map_or(base, |canary| canary.stable);
-    let canary = Some(Canary { hosts: options.canary.into_iter().collect(), stable });
+    let canary = Some(Canary { hosts: canary_hosts.into_iter().collect(), stable });
     let canary = canary.filter(|canary| !canary.hosts.is_empty());
     if changes.is_empty() && (running.is_none() || canary == *running) {
         format::message(&format!("nothing changes: the mesh is at revision {base} already"));
@@ -69,7 +98,7 @@ pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Fail
     }
     let bundle = Bundle { canary, ..Bundle::new(operator.mesh_id, base + 1, sources) };
     format::message((changes + &reach(&bundle, running.as_ref())).trim_end());
-    sign_and_send(session, &operator, &preview, bundle, options.change)
+    sign_and_send(session, &operator, &preview, bundle, change)
 }
 
 /// Says which hosts get a revision, if it starts or ends a canary.
@@ -89,7 +118,8 @@ fn removals(sources: &[Source], current: &[DocumentRow]) -> Option<Source> {
         parsed.ok()?.iter().flatten().map(|one| one.document.key()).collect();
     let gone = current.iter().filter_map(|DocumentRow { kind, name, .. }| {
         let key = DocumentKey::from_text(&format!("{kind}/{name}")).ok()?;
-        (!kept.contains(&key)).then(|| removal(&key))
+        // Secrets come from a command, and not from files.
+        (key.kind != DocumentKind::Secret && !kept.contains(&key)).then(|| removal(&key))
     });
     let text: String = gone.collect();
     (!text.is_empty()).then(|| Source { file: "--prune".to_owned(), text })

@@ -32,10 +32,12 @@ mod manual;
 #[cfg(test)]
 mod manual_tests;
 mod migrate;
+mod notifiers;
 mod operator_commands;
 mod operator_keys;
 mod operators;
 mod pause;
+mod prompt;
 mod proposal_text;
 mod recover;
 mod reference;
@@ -43,6 +45,7 @@ mod review;
 mod revisions;
 mod rollout;
 mod runbooks;
+mod secrets;
 mod session;
 mod setup;
 mod signing;
@@ -60,15 +63,15 @@ pub(crate) use format::table::wrapped;
 
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
-    HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, NotifierCommand, OperatorCommand,
-    RunbookCommand, StreamCommand, TokenCommand,
+    HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
+    StreamCommand, TokenCommand,
 };
 use clap::Parser;
 use failures::failure;
 use format::table::cells;
 use node_api::{
     Exit, Failure, Query, Request,
-    views::{CountersView, NotifierTestView, StatsRow},
+    views::{CountersView, StatsRow},
 };
 use node_daemon::logging::{self, LogFormat};
 use node_host::{process::watchdog, steps::launcher};
@@ -221,13 +224,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             }
             RunbookCommand::Run(options) => runbooks::run(session, options)?,
         },
-        Command::Notifier { command: NotifierCommand::Test { name, output } } => {
-            session.show(Request::TestNotifier { name }, output, |test: &NotifierTestView| {
-                let NotifierTestView { notifier, kind, host, .. } = test;
-                let answer = format::table::text(&test.answer);
-                format!("{notifier} ({kind}) on {host}: {answer}\n")
-            })?;
-        }
+        Command::Notifier { command } => notifiers::run(session, command)?,
+        Command::Secret { command } => secrets::run(session, command)?,
         Command::Approve { id, step, reason, key } => {
             operator_commands::approve(session, id, step, reason, key)?
         }

@@ -36,6 +36,7 @@ pub mod regex;
 pub mod runbook;
 pub mod schema;
 mod scope;
+pub mod secret;
 pub mod selector;
 pub mod self_check;
 pub mod service_hours;
@@ -76,6 +77,7 @@ pub use runbook::{
     Action, Approve, Breaker, By, Effect, HttpCall, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Param,
     ParamKind, ParamSource, Repeat, Retry, Rollout, Runbook, SignalField, Step, StepOptions,
 };
+pub use secret::Secret;
 pub use selector::{Condition, Selector};
 pub use self_check::{Measured, MeshProbe};
 use serde::{Deserialize, Serialize};
@@ -102,6 +104,7 @@ pub enum Document {
     Host(Host),
     /// Like [`Self::Mesh`], with keys that formats 4 and 5 don't have.
     MeshWith(MeshSettings, LaterSettings),
+    Secret(Secret),
 }
 
 impl Document {
@@ -123,6 +126,7 @@ impl Document {
                 named(DocumentKind::AgentlessHost, &agentless_host.name)
             }
             Self::Host(host) => named(DocumentKind::Host, &host.name),
+            Self::Secret(secret) => named(DocumentKind::Secret, &secret.name),
             Self::Limits(_) => single(DocumentKind::Limits),
             Self::Mesh(_) | Self::MeshWith(..) => single(DocumentKind::Mesh),
             Self::Remove(key) => key.clone(),

@@ -1,9 +1,9 @@
 //! Notifiers: the channels through which people are notified.
 
 use crate::{Mail, Policy, Route, Template, command::Command};
-use protocol_types::id::Name;
+use protocol_types::{id::Name, word_enum};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 pub use crate::limits::{Bounds, GROUP_MIN, Limits};
 pub use crate::mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
@@ -67,12 +67,48 @@ pub enum Channel {
     /// Forwards to other notifiers: those of the first route that matches. The last route matches
     /// everything.
     Route(Vec<Route>),
+    /// A webhook with keys that formats 4 and 5 don't have.
+    Request(WebhookRequest),
+    Service(ServiceChannel),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebhookRequest {
+    pub url: Where,
+    pub method: String,
+    /// The names are in lower case. Values can contain `${secret:NAME}`.
+    pub headers: BTreeMap<String, String>,
+    /// Name of the secret that signs the body.
+    pub secret: Option<Name>,
+}
+
+word_enum! {
+    /// A service for chats or push messages.
+    pub enum Service {
+        Telegram = "telegram",
+        Discord = "discord",
+        Teams = "teams",
+        Matrix = "matrix",
+        Pushover = "pushover",
+        Gotify = "gotify",
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceChannel {
+    pub service: Service,
+    /// The webhook, or the server of the API.
+    pub url: Where,
+    pub token: Option<Name>,
+    /// The chat, room or user.
+    pub recipient: Option<Where>,
 }
 
 impl Channel {
     pub const fn kind(&self) -> &'static str {
         match self {
-            Self::Webhook { .. } | Self::SignedWebhook { .. } => "webhook",
+            Self::Webhook { .. } | Self::SignedWebhook { .. } | Self::Request(_) => "webhook",
+            Self::Service(channel) => channel.service.as_str(),
             Self::Slack { .. } => "slack",
             Self::PagerDuty { .. } => "pagerduty",
             Self::Ntfy { .. } => "ntfy",
@@ -92,6 +128,6 @@ impl Channel {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Where {
     At(String),
-    /// `secret:NAME`: a secret from the local secrets file of the sending host.
+    /// `secret:NAME`: a secret of the sending host.
     Secret(Name),
 }

@@ -75,6 +75,7 @@ impl Document {
             | Self::Ladder(_)
             | Self::Stream(_)
             | Self::AgentlessHost(_)
+            | Self::Secret(_)
             | Self::Host(_) => return Err("this kind of document affects the whole mesh"),
         };
         if scope.contains(&selector.scope()) {

@@ -57,6 +57,7 @@ fn is_for(
         Document::Notifier(_)
         | Document::Stream(_)
         | Document::AgentlessHost(_)
+        | Document::Secret(_)
         | Document::Remove(_) => false,
     }
 }
@@ -94,6 +95,7 @@ fn concerns(document: &Document, key: &DocumentKey, incident: &Incident) -> bool
         | Document::MeshWith(..)
         | Document::Stream(_)
         | Document::AgentlessHost(_)
+        | Document::Secret(_)
         | Document::Host(_)
         | Document::Remove(_) => false,
     }

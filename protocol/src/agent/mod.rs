@@ -36,6 +36,7 @@ pub mod leader;
 mod local_pause;
 mod local_repair;
 pub mod log_clock;
+mod mesh_secrets;
 pub mod output;
 pub mod peer_view;
 pub mod quorum_watch;

@@ -27,12 +27,13 @@ word_enum! {
         /// `[[agentless]]`
         AgentlessHost = "agentless",
         Host = "host",
+        Secret = "secret",
     }
 }
 
 impl DocumentKind {
     /// All kinds, in the order of listings.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Check,
         Self::Runbook,
         Self::Ladder,
@@ -41,6 +42,7 @@ impl DocumentKind {
         Self::Stream,
         Self::Host,
         Self::AgentlessHost,
+        Self::Secret,
         Self::Limits,
         Self::Mesh,
     ];

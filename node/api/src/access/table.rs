@@ -49,7 +49,8 @@ calls! {
         Control: Query {
             Group => Status Peers Peer Incidents Incident Explain WhyNot Documents Document History
                 Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
-                Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats,
+                Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
+                Recipients,
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
@@ -73,7 +74,7 @@ calls! {
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
-                Upgrade BinaryPart,
+                Upgrade BinaryPart MissingSecrets,
         }
     ]
     Http {

@@ -188,6 +188,7 @@ fn selectors(document: &Document) -> Vec<(String, &Selector)> {
         | Document::Remove(_)
         | Document::Stream(_)
         | Document::AgentlessHost(_)
+        | Document::Secret(_)
         | Document::Host(_) => Vec::new(),
     }
 }

@@ -1,6 +1,6 @@
 //! The answer to `hearten status`: the state of the mesh, and what Hearten leaves alone.
 
-use super::StatusView;
+use super::{StatusView, secrets::MissingSecret};
 use protocol::{
     agent::Agent,
     types::time::{Now, Timestamp},
@@ -32,6 +32,10 @@ pub struct FullStatus {
     /// The number of missed or failed jobs that no check selects.
     #[serde(default)]
     unwatched_jobs: usize,
+    /// Only `hearten status` asks the hosts for this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    pub missing_secrets: Vec<MissingSecret>,
 }
 
 impl PauseRow {
@@ -56,6 +60,7 @@ impl FullStatus {
             pauses: PauseRow::all(agent, now),
             unmatched_alerts: agent.ledger().unmatched_alerts(at),
             unwatched_jobs: agent.context().unwatched_jobs().count(),
+            missing_secrets: Vec::new(),
         }
     }
 
@@ -69,6 +74,6 @@ impl FullStatus {
             let counted = protocol::text::counted(count, what);
             format!("no check handles {counted}: see `hearten {what} list`")
         });
-        paused.chain(counts).collect()
+        paused.chain(counts).chain(self.missing_secrets.iter().map(ToString::to_string)).collect()
     }
 }

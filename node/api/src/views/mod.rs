@@ -20,6 +20,7 @@ pub mod jobs;
 mod mesh;
 mod peer;
 pub mod runbooks;
+pub mod secrets;
 mod statistics;
 mod status;
 pub mod streams;

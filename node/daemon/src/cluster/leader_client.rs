@@ -47,6 +47,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Time(..)
         | PeerResponse::Upgrade(_)
         | PeerResponse::BinaryPart(_)
+        | PeerResponse::MissingSecrets(_)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }

@@ -199,6 +199,9 @@ pub(crate) async fn answer_ask(
         PeerRequest::BinaryPart { sha256, offset } => {
             upgrade::service::part(daemon, sha256, offset).await
         }
+        PeerRequest::MissingSecrets(names) => {
+            Ok(PeerResponse::MissingSecrets(crate::mesh_secrets::lacking(&daemon.secrets, names)))
+        }
         PeerRequest::Trust => Ok(voter_search::answer(&daemon.voter_search())),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)

@@ -1,4 +1,4 @@
-//! Sends notifications to people and systems: webhooks, Slack, PagerDuty, ntfy, email and commands.
+//! Sends notifications to people and systems: webhooks, chats, push services, email and commands.
 //!
 //! A notification is delivered at least once. Webhooks, commands and emails get a key of the mesh,
 //! the incident and the notification, so that a receiver can detect duplicates. All PagerDuty
@@ -8,6 +8,7 @@
 //! After a permanent error, nothing is sent again, so that other notifiers can report the failure
 //! early. Errors that an operator can correct, such as a wrong password, are retried.
 
+mod services;
 mod slack;
 pub mod smtp;
 pub mod webhook;
@@ -34,7 +35,7 @@ use serde_json::{Value, json};
 use sha2::Sha256;
 use std::{collections::BTreeMap, time::Duration};
 use tokio_util::sync::CancellationToken;
-use webhook::Post;
+use webhook::{Post, Request};
 
 /// The header with the signature of the body: `sha256=` and the HMAC-SHA256 in hexadecimal.
 const SIGNATURE: &str = "x-hearten-signature";
@@ -56,11 +57,10 @@ pub async fn send(
     cancel: &CancellationToken,
 ) -> Result<String, DeliveryError> {
     match way(notifier, message, |name| read_secret(secrets, message, name))? {
-        Way::Post(post) => {
-            let answer = webhook::send(http, post, webhook::TIMEOUT).await?;
+        Way::Post(request) => {
+            let answer = webhook::send_request(http, request, webhook::TIMEOUT).await?;
             // Only a webhook of the operator's own may answer with a page.
-            let is_own =
-                matches!(notifier.channel, Channel::Webhook { .. } | Channel::SignedWebhook { .. });
+            let is_own = notifier.channel.kind() == "webhook";
             let body = answer.split_once(": ").map(|(_, body)| body.to_ascii_lowercase());
             if !is_own
                 && body.is_some_and(|body| {
@@ -76,6 +76,25 @@ pub async fn send(
         }
         Way::Mail(mail, password) => smtp::send(mail, password, message).await,
         Way::Run(command, timeout) => run(command, timeout, message, cancel).await,
+    }
+}
+
+/// The message with which a notifier is tried before the mesh has it. `number` makes it unique.
+pub fn test_message(notifier: Name, mesh: Name, host: &str, number: u32) -> Notification {
+    let problem = format!("{mesh}/{host}/test/{number}");
+    Notification {
+        incident: protocol::types::id::IncidentId(0),
+        notice: number,
+        news: protocol::ledger::incident::NotificationKind::Called,
+        title: format!("test from {host}"),
+        text: format!("{host}: this is a test of notifier \"{notifier}\". Nothing is wrong."),
+        notifier,
+        mesh,
+        peer: host.to_owned(),
+        runbook: None,
+        facts: [(PROBLEM.to_owned(), problem)].into(),
+        others: Vec::new(),
+        job_addresses: String::new(),
     }
 }
 
@@ -101,7 +120,7 @@ pub fn destination<'a>(
     message: &Notification,
 ) -> Result<Destination<'a>, DeliveryError> {
     Ok(match way(notifier, message, |name| read_secret(secrets, message, name))? {
-        Way::Post(post) => {
+        Way::Post(Request { post, .. }) => {
             let url = reqwest::Url::parse(&post.url).ok();
             let server = url.and_then(|url| {
                 Some(format!("{}:{}", url.host_str()?, url.port_or_known_default()?))
@@ -118,7 +137,7 @@ pub fn destination<'a>(
 
 /// A notification that is ready to send, with its secrets filled in.
 enum Way<'a> {
-    Post(Post),
+    Post(Request),
     Mail(&'a Mail, Option<String>),
     Run(&'a Command, Duration),
 }
@@ -176,17 +195,7 @@ pub fn webhook(
     let is_key = |key: &str| key.starts_with(char::is_alphabetic) && !key.contains(['{', '"', ' ']);
     let is_form = template.as_str().split_once('=').is_some_and(|(key, _)| is_key(key));
     let escaping = if is_form { Escaping::Percent } else { Escaping::Json };
-    let mut secrets = BTreeMap::new();
-    for (name, _) in template.as_str().split(SECRET).skip(1).filter_map(|rest| rest.split_once('}'))
-    {
-        let known = Name::parse(name).map_err(|error| DeliveryError::this_time(error.to_string()));
-        let value = known.and_then(|name| secret(&name));
-        let named = |error: DeliveryError| DeliveryError {
-            why: format!("secret \"{name}\": {}", error.why),
-            ..error
-        };
-        secrets.insert(name, escaping.apply(&value.map_err(named)?));
-    }
+    let secrets = secrets_in(template.as_str(), escaping, secret)?;
     // Only the template's own words can name a secret, and not the text of an alert.
     let body = template.fill_body(
         &message.facts,
@@ -197,6 +206,25 @@ pub fn webhook(
 }
 
 const SECRET: &str = "${secret:";
+
+/// The escaped values of the secrets that a text names.
+fn secrets_in(
+    text: &str,
+    escaping: Escaping,
+    secret: impl Fn(&Name) -> Result<String, DeliveryError>,
+) -> Result<BTreeMap<&str, String>, DeliveryError> {
+    let mut secrets = BTreeMap::new();
+    for (name, _) in text.split(SECRET).skip(1).filter_map(|rest| rest.split_once('}')) {
+        let known = Name::parse(name).map_err(|error| DeliveryError::this_time(error.to_string()));
+        let value = known.and_then(|name| secret(&name));
+        let named = |error: DeliveryError| DeliveryError {
+            why: format!("secret \"{name}\": {}", error.why),
+            ..error
+        };
+        secrets.insert(name, escaping.apply(&value.map_err(named)?));
+    }
+    Ok(secrets)
+}
 
 fn with_secrets(words: &str, secrets: &BTreeMap<&str, String>) -> String {
     let mut parts = words.split(SECRET);
@@ -221,7 +249,32 @@ fn way<'a>(
     message: &Notification,
     secret: impl Fn(&Name) -> Result<String, DeliveryError>,
 ) -> Result<Way<'a>, DeliveryError> {
+    let filled = |value: &Where| match value {
+        Where::At(text) => Ok(text.clone()),
+        Where::Secret(name) => secret(name),
+    };
     let post = match &notifier.channel {
+        Channel::Request(own) => {
+            let mut post = webhook(&filled(&own.url)?, notifier, message, &secret)?;
+            if let Some(name) = &own.secret {
+                post.headers.push((SIGNATURE, signature(&secret(name)?, &post.body)));
+            }
+            let mut request = Request::from(post);
+            request.method = own.method.parse().unwrap_or(request.method);
+            for (name, value) in &own.headers {
+                let secrets = secrets_in(value, Escaping::None, &secret)?;
+                request.headers.push((name.clone(), with_secrets(value, &secrets)));
+            }
+            return Ok(Way::Post(request));
+        }
+        Channel::Service(to) => {
+            let account = services::Account {
+                url: &filled(&to.url)?,
+                token: &to.token.as_ref().map(&secret).transpose()?.unwrap_or_default(),
+                recipient: &to.recipient.as_ref().map(filled).transpose()?.unwrap_or_default(),
+            };
+            return Ok(Way::Post(services::request(to.service, &account, message)));
+        }
         Channel::Webhook { url } => webhook(url, notifier, message, &secret)?,
         Channel::SignedWebhook { url, secret: name } => {
             let mut post = webhook(url, notifier, message, &secret)?;
@@ -230,10 +283,7 @@ fn way<'a>(
             post
         }
         Channel::Slack { url } => {
-            let url = match url {
-                Where::At(url) => url.clone(),
-                Where::Secret(name) => secret(name)?,
-            };
+            let url = filled(url)?;
             let post =
                 Post::json(&url, slack::message(notifier, message, &url).to_string().into_bytes());
             // https://api.slack.com/messaging/webhooks#handling_errors: the body is invalid, an
@@ -278,7 +328,7 @@ fn way<'a>(
             )));
         }
     };
-    Ok(Way::Post(post))
+    Ok(Way::Post(post.into()))
 }
 
 fn shortened(text: &str, bytes_max: usize) -> String {

@@ -75,7 +75,7 @@ fn entities(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-fn without_mentions(text: &str) -> String {
+pub(super) fn without_mentions(text: &str) -> String {
     let (mut safe, mut before) = (String::new(), ' ');
     for character in text.chars() {
         if before == ']' && matches!(character, '(' | ':') {
@@ -92,7 +92,7 @@ fn without_mentions(text: &str) -> String {
 }
 
 /// Escapes everything but `link`, which is ours.
-fn without_markdown(text: &str, link: &str) -> String {
+pub(super) fn without_markdown(text: &str, link: &str) -> String {
     if !link.is_empty() && text.contains(link) {
         return text
             .split(link)

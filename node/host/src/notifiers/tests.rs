@@ -40,7 +40,7 @@ fn posted(channel: &Channel, news: NotificationKind) -> (Post, Value) {
 
 fn posted_by(notifier: &Notifier, news: NotificationKind) -> (Post, Value) {
     let way = way(notifier, &message(news), |name| Ok(format!("s3cret of {name}"))).unwrap();
-    let Way::Post(post) = way else { panic!("it is posted") };
+    let Way::Post(Request { post, .. }) = way else { panic!("it is posted") };
     let value = serde_json::from_slice(&post.body).unwrap_or(Value::Null);
     (post, value)
 }

@@ -45,18 +45,57 @@ impl Post {
     }
 }
 
+/// A message with what only some receivers need.
+#[derive(Debug, Clone)]
+pub(super) struct Request {
+    pub(super) post: Post,
+    pub(super) method: reqwest::Method,
+    /// An operator's headers. They replace ours.
+    pub(super) headers: Vec<(String, String)>,
+    /// The receiver allows no earlier retry.
+    pub(super) shortest_wait: Duration,
+}
+
+impl From<Post> for Request {
+    fn from(post: Post) -> Self {
+        let method = reqwest::Method::POST;
+        Self { post, method, headers: Vec::new(), shortest_wait: Duration::ZERO }
+    }
+}
+
 /// Posts a message and returns the status and the beginning of the answer.
 pub async fn send(
     http: &HttpClient,
     post: Post,
     timeout: Duration,
 ) -> Result<String, DeliveryError> {
-    let request = http.request(reqwest::Method::POST, url(&post.url)?);
-    let mut request = request.header("content-type", post.media_type);
-    for (name, value) in post.headers {
+    send_request(http, post.into(), timeout).await
+}
+
+pub(super) async fn send_request(
+    http: &HttpClient,
+    Request { post, method, headers, shortest_wait }: Request,
+    timeout: Duration,
+) -> Result<String, DeliveryError> {
+    let mut request = http.request(method.clone(), url(&post.url)?);
+    let ours = [("content-type", post.media_type.to_owned())].into_iter().chain(post.headers);
+    for (name, value) in ours.filter(|(name, _)| !headers.iter().any(|(own, _)| own == name)) {
         request = request.header(name, value);
     }
-    exchange(request.body(post.body), post.permanent_errors, timeout).await
+    for (name, value) in headers {
+        request = request.header(name, value);
+    }
+    if method != reqwest::Method::GET {
+        request = request.body(post.body);
+    }
+    exchange(request, post.permanent_errors, timeout).await.map_err(|error| {
+        let is_early = error.again == RetryAfter::Later && !shortest_wait.is_zero();
+        if is_early {
+            DeliveryError { again: RetryAfter::After(shortest_wait), ..error }
+        } else {
+            error
+        }
+    })
 }
 
 /// Sends a request without a body and returns the answer.
@@ -98,7 +137,7 @@ async fn exchange(
             });
         }
         let code = hidden.unwrap_or_else(|| status.as_u16());
-        let again = match after {
+        let again = match after.or_else(|| wait_in_body(answer)) {
             Some(after) if matches!(code, 413 | 429 | 503) => RetryAfter::After(after),
             _ if permanent_errors.contains(&code) => RetryAfter::Never,
             Some(_) | None => RetryAfter::Later,
@@ -125,6 +164,16 @@ fn hidden_error(answer: &str) -> Option<u16> {
     let is_refused =
         serde_json::from_str::<serde_json::Value>(answer).is_ok_and(|answer| answer["ok"] == false);
     (is_refused || compact.starts_with("{\"ok\":false")).then_some(500)
+}
+
+/// The wait that Discord, Telegram or Matrix asks for.
+fn wait_in_body(answer: &str) -> Option<Duration> {
+    let answer: serde_json::Value = serde_json::from_str(answer).ok()?;
+    let places =
+        [("/retry_after", 1.0), ("/parameters/retry_after", 1.0), ("/retry_after_ms", 1e3)];
+    places.into_iter().find_map(|(at, per_second)| {
+        Duration::try_from_secs_f64(answer.pointer(at)?.as_f64()? / per_second).ok()
+    })
 }
 
 /// Parses a `Retry-After` header (RFC 9110): a number of seconds or a date.
@@ -210,5 +259,17 @@ mod tests {
         assert!(!refused.perhaps && refused.why.contains("Connection refused"), "{refused:?}");
         let mail = super::send(&http, Post::json("mailto:x", Vec::new()), TIMEOUT).await;
         assert!(mail.unwrap_err().why.starts_with("not a valid webhook URL"));
+    }
+
+    #[test]
+    fn wait_is_read_from_the_answers_of_discord_telegram_and_matrix() {
+        for (answer, millis) in [
+            (r#"{"message":"You are being rate limited.","retry_after":1.5}"#, Some(1_500)),
+            (r#"{"ok":false,"error_code":429,"parameters":{"retry_after":31}}"#, Some(31_000)),
+            (r#"{"errcode":"M_LIMIT_EXCEEDED","retry_after_ms":2000}"#, Some(2_000)),
+            (r#"{"retry_after":-1}"#, None),
+        ] {
+            assert_eq!(wait_in_body(answer), millis.map(Duration::from_millis), "{answer}");
+        }
     }
 }

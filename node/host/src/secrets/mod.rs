@@ -1,5 +1,5 @@
-//! The secrets file of a host. Documents refer to its entries as `secret:NAME`, and no other host
-//! has them.
+//! The secrets of a host, to which documents refer as `secret:NAME`. They come from the mesh, or from
+//! a file that no other host has. The file wins.
 //!
 //! ```toml
 //! bmc-password = "…"            # for all affected hosts
@@ -8,11 +8,14 @@
 //! bmc-password = "…"            # only for web-1
 //! ```
 //!
-//! The file is read at each use, so that changes take effect at once and no secret stays in memory.
+//! The file is read at each use, so that changes take effect at once.
 //! It is refused if users other than root and the agent's own user can read or change it. The
 //! operator then has to correct this.
 
+mod of_mesh;
 mod redact;
+
+pub use of_mesh::{MeshSecrets, Texts};
 
 use protocol::{text, types::id::Name};
 use protocol_compat::files::{FileKind, upgrade};
@@ -35,7 +38,9 @@ use zeroize::Zeroizing;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SecretError {
-    #[error("there is no file {0}: create it with mode 0600 and add the secret")]
+    #[error(
+        "there is no file {0}: create it with mode 0600 and add the secret, or run `hearten secret set`"
+    )]
     NoFile(PathBuf),
     #[error("{path} can be read or changed by other users (mode {mode:04o}): run chmod 600 {path}")]
     Exposed { path: PathBuf, mode: u32 },
@@ -45,7 +50,9 @@ pub enum SecretError {
     Owner { path: PathBuf, owner: u32 },
     #[error("{0}")]
     Unreadable(String),
-    #[error("{path} has no secret with this name, neither for all hosts nor under [host.{host}]")]
+    #[error(
+        "{path} has no secret with this name, neither for all hosts nor under [host.{host}]: add it, or run `hearten secret set`"
+    )]
     Missing { path: PathBuf, host: String },
 }
 
@@ -58,6 +65,8 @@ const OF_PEER: &str = "host";
 #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Secrets {
     path: PathBuf,
+    #[serde(skip)]
+    of_mesh: Option<MeshSecrets>,
 }
 
 /// The content of the file when it was read.
@@ -68,12 +77,19 @@ pub struct Opened {
     of_peer: BTreeMap<String, Texts>,
 }
 
-type Texts = BTreeMap<String, Zeroizing<String>>;
-
 impl Secrets {
     /// The file need not exist.
     pub const fn at(path: PathBuf) -> Self {
-        Self { path }
+        Self { path, of_mesh: None }
+    }
+
+    pub fn with_mesh(self, of_mesh: MeshSecrets) -> Self {
+        Self { of_mesh: Some(of_mesh), ..self }
+    }
+
+    /// A serialized copy lacks these.
+    pub fn of_mesh(&self) -> Texts {
+        self.of_mesh.as_ref().map(MeshSecrets::values).unwrap_or_default()
     }
 
     pub fn path(&self) -> &Path {
@@ -82,9 +98,12 @@ impl Secrets {
 
     /// Reads the file. An error says what is wrong with it.
     pub fn load(&self) -> Result<Opened, SecretError> {
-        let path = self.path.clone();
+        let (path, mut common) = (self.path.clone(), self.of_mesh());
         let Some((file, found)) = self.file().map_err(SecretError::Unreadable)? else {
-            return Err(SecretError::NoFile(path));
+            if common.is_empty() {
+                return Err(SecretError::NoFile(path));
+            }
+            return Ok(Opened { path, common, of_peer: BTreeMap::new() });
         };
         let (mode, owner) = (found.mode() & 0o7777, found.uid());
         if mode & 0o077 != 0 {
@@ -93,7 +112,9 @@ impl Secrets {
         if owner != 0 && owner != geteuid().as_raw() {
             return Err(SecretError::Owner { path, owner });
         }
-        self.read(file).map_err(SecretError::Unreadable)
+        let opened = self.read(file).map_err(SecretError::Unreadable)?;
+        common.extend(opened.common);
+        Ok(Opened { common, ..opened })
     }
 
     #[deprecated = "use `load`, whose error is an enum"]
@@ -101,12 +122,16 @@ impl Secrets {
         self.load().map_err(|error| error.to_string())
     }
 
-    /// Returns a mask that hides all secrets of the file in a text. This also works if
+    /// Returns a mask that hides all secrets in a text. This also works if
     /// [`Secrets::load`] refuses the file because other users can read it.
     pub fn mask(&self) -> Mask {
         let read = self.file().and_then(|found| found.map(|(file, _)| self.read(file)).transpose());
         match read {
-            Ok(opened) => opened.map(|opened| Mask::of(opened.values())).unwrap_or_default(),
+            Ok(opened) => {
+                let of_mesh = self.of_mesh();
+                let of_mesh = of_mesh.values().map(|value| value.as_str());
+                Mask::of(opened.iter().flat_map(Opened::values).chain(of_mesh))
+            }
             Err(error) => {
                 tracing::warn!(%error, "secrets cannot be masked in the output of commands");
                 Mask::everything(error)
@@ -208,6 +233,11 @@ impl Opened {
         self.value(peer, name).map_err(|error| error.to_string())
     }
 
+    /// Whether it has a value for at least one affected host.
+    pub fn has(&self, name: &Name) -> bool {
+        self.of_peer.values().chain([&self.common]).any(|texts| texts.contains_key(name.as_str()))
+    }
+
     fn values(&self) -> impl Iterator<Item = &str> {
         let own = self.of_peer.values().flat_map(BTreeMap::values);
         self.common.values().chain(own).map(|value| value.as_str())
@@ -298,5 +328,19 @@ mod tests {
         let missing = nowhere.load().unwrap_err().to_string();
         assert!(missing.contains("there is no file /nonexistent/secrets.toml"), "{missing}");
         assert_eq!(nowhere.mask().apply("as it is".to_owned()), "as it is");
+    }
+
+    #[test]
+    fn secret_of_the_mesh_needs_no_file_and_the_file_wins() {
+        let folder = tempfile::tempdir().unwrap();
+        let of_mesh = MeshSecrets::default();
+        let secrets = Secrets::at(folder.path().join("secrets.toml")).with_mesh(of_mesh.clone());
+        of_mesh.replace([("token".to_owned(), "of-the-mesh".to_owned().into())].into());
+        let value = || secrets.load().unwrap().value("a", &name("token")).unwrap().to_owned();
+        assert_eq!(value(), "of-the-mesh");
+        node_disk::durable_file::write_durably(secrets.path(), b"token = 'local'", 0o600).unwrap();
+        assert_eq!(value(), "local");
+        assert_eq!(secrets.mask().apply("of-the-mesh local".to_owned()), "*** ***");
+        assert!(!format!("{secrets:?}{}", serde_json::json!(secrets)).contains("of-the-mesh"));
     }
 }

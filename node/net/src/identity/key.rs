@@ -64,6 +64,15 @@ pub fn verify(public_key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> bo
         .is_ok_and(|key| key.verify_strict(message, &Signature::from_bytes(signature)).is_ok())
 }
 
+/// Encrypts a value for the owner of a public key, as a sealed box of libsodium.
+pub fn seal(public_key: &[u8; 32], value: &[u8]) -> Result<Vec<u8>, IdentityError> {
+    let crypto = |error: &dyn fmt::Display| IdentityError::Crypto { reason: error.to_string() };
+    sound(public_key)?;
+    let key = VerifyingKey::from_bytes(public_key).map_err(|error| crypto(&error))?;
+    let key = crypto_box::PublicKey::from_bytes(key.to_montgomery().to_bytes());
+    key.seal(&mut crypto_box::aead::OsRng, value).map_err(|error| crypto(&error))
+}
+
 /// An Ed25519 key pair. The private key is wiped from memory on drop, and never printed.
 #[derive(Clone)]
 pub struct PeerKey(SigningKey);
@@ -144,6 +153,12 @@ impl PeerKey {
     /// another one.
     pub fn sign(&self, message: &[u8]) -> [u8; 64] {
         self.0.sign(message).to_bytes()
+    }
+
+    /// Decrypts a result of [`seal`]. Returns `None` if it is damaged, or for another key.
+    pub fn unseal(&self, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        let key = crypto_box::SecretKey::from_bytes(self.0.to_scalar_bytes());
+        key.unseal(sealed).ok().map(Zeroizing::new)
     }
 
     /// Derives a secret of 32 bytes for the purpose that `label` names. It does not reveal the key.
@@ -234,5 +249,16 @@ mod tests {
         std::fs::write(&path, "garbage").unwrap();
         let error = PeerKey::load_or_create(&path).unwrap_err().to_string();
         assert!(error.contains("host.key"), "{error}");
+    }
+
+    #[test]
+    fn sealed_value_opens_only_with_its_key() {
+        let (key, other) = (PeerKey::generate(), PeerKey::generate());
+        let mut sealed = seal(&key.public_key(), b"hunter2").unwrap();
+        assert_eq!(key.unseal(&sealed).unwrap().as_slice(), b"hunter2");
+        assert!(other.unseal(&sealed).is_none());
+        sealed[40] ^= 1;
+        assert!(key.unseal(&sealed).is_none());
+        assert!(seal(&[0; 32], b"hunter2").is_err(), "everyone knows the secret of a weak key");
     }
 }

@@ -11,7 +11,7 @@ pub struct ApplyOptions {
     /// TOML files, or directories whose *.toml files are used.
     #[arg(required = true, value_name = "FILE|DIR")]
     pub files: Vec<PathBuf>,
-    /// Also remove all documents of the mesh that are not in these files.
+    /// Also remove all documents of the mesh that are not in these files, except for secrets.
     #[arg(long)]
     pub prune: bool,
     /// Start the changed checks and runbooks only on these hosts. To reach all hosts, apply the files
@@ -119,6 +119,8 @@ pub enum RunbookCommand {
 
 #[derive(Debug, Subcommand)]
 pub enum NotifierCommand {
+    /// Ask for what is missing, send a test message, and apply the notifier.
+    Add(AddNotifierOptions),
     /// Send a test message through a notifier from this host, and print the receiver's answer.
     Test {
         #[arg(value_parser = parse_name)]
@@ -181,4 +183,20 @@ pub struct MaintenanceOptions {
     pub reason: String,
     #[command(flatten)]
     pub key: KeyOption,
+}
+
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct AddNotifierOptions {
+    /// ntfy, telegram, discord, teams, matrix, pushover, gotify, slack, pagerduty, smtp or webhook.
+    pub kind: String,
+    /// Keys of the notifier, such as url=https://ntfy.sh/my-topic. Leave out tokens and passwords:
+    /// the command asks for them, and stores them as secrets.
+    #[arg(value_name = "KEY=VALUE")]
+    pub values: Vec<String>,
+    /// The name of the notifier. Default: its kind.
+    #[arg(long, value_parser = parse_name)]
+    pub name: Option<Name>,
+    #[command(flatten)]
+    pub change: ChangeOptions,
 }

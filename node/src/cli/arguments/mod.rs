@@ -8,13 +8,15 @@ mod incidents;
 mod integrations;
 mod operators;
 mod recovery;
+mod secrets;
 mod values;
 
 use crate::cli::arguments::common::KeyOption;
 pub use audit::{AuditCommand, AuditOptions};
 pub use documents::{
-    ApplyOptions, ChangeOptions, CheckCommand, DocumentCommand, MaintenanceCommand,
-    MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions, RunbookCommand,
+    AddNotifierOptions, ApplyOptions, ChangeOptions, CheckCommand, DocumentCommand,
+    MaintenanceCommand, MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions,
+    RunbookCommand,
 };
 pub use host::MigrateOptions;
 pub use host::{
@@ -31,6 +33,7 @@ pub use integrations::{
 };
 pub use operators::{NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions};
 pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
+pub use secrets::{SecretCommand, SetSecretOptions};
 
 use clap::{Parser, Subcommand};
 use node_setup::data_dir;
@@ -140,10 +143,15 @@ pub enum Command {
         #[command(subcommand)]
         command: RunbookCommand,
     },
-    /// Test notifiers.
+    /// Add and test notifiers.
     Notifier {
         #[command(subcommand)]
         command: NotifierCommand,
+    },
+    /// Store passwords and tokens, encrypted for the hosts that need them.
+    Secret {
+        #[command(subcommand)]
+        command: SecretCommand,
     },
     /// List, explain and close incidents.
     Incident {

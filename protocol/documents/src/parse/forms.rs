@@ -94,7 +94,7 @@ pub(super) const SECRET: Value = Value::Text(&SECRET_FORM);
 
 const SECRET_FORM: Form = Form::secret("the name of a secret", |text| {
     let is_name = text.strip_prefix("secret:").is_some_and(|name| Name::parse(name).is_ok());
-    let reason = "write \"secret:NAME\", and NAME = \"…\" in the secrets file of every voter";
+    let reason = "write \"secret:NAME\", and store the value with `hearten secret set NAME`";
     if is_name { Ok(()) } else { Err(reason.to_owned()) }
 });
 

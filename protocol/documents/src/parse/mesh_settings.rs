@@ -19,7 +19,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 const STORM_CALM: Duration = Duration::from_secs(300);
 const DAY: Duration = Duration::from_secs(86_400);
 
-pub(super) const KINDS: [(&str, DocumentKind); 10] = [
+pub(super) const KINDS: [(&str, DocumentKind); 11] = [
     ("check", DocumentKind::Check),
     ("runbook", DocumentKind::Runbook),
     ("ladder", DocumentKind::Ladder),
@@ -28,6 +28,7 @@ pub(super) const KINDS: [(&str, DocumentKind); 10] = [
     ("stream", DocumentKind::Stream),
     ("host", DocumentKind::Host),
     ("agentless", DocumentKind::AgentlessHost),
+    ("secret", DocumentKind::Secret),
     ("limits", DocumentKind::Limits),
     ("mesh", DocumentKind::Mesh),
 ];

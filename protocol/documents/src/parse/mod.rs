@@ -35,6 +35,7 @@ mod privileges;
 mod probe;
 mod reader;
 mod runbook;
+mod secret;
 mod selector;
 mod self_check;
 mod service_hours;
@@ -144,7 +145,7 @@ fn syntax(error: &toml::de::Error, text: &str, file: String, lines: &Lines) -> P
 }
 
 /// The tables that a file can contain.
-pub const TABLES: [&Table; 12] = [
+pub const TABLES: [&Table; 13] = [
     &check::CHECK,
     &runbook::RUNBOOK,
     &notifier::NOTIFIER,
@@ -155,6 +156,7 @@ pub const TABLES: [&Table; 12] = [
     &host::HOST,
     &agentless_host::AGENTLESS,
     &stream::STREAM,
+    &secret::SECRET,
     &mesh_settings::REMOVE,
     &test::TEST,
 ];
@@ -224,6 +226,7 @@ impl Walk<'_> {
                 "host" => host::host(reader).map(Document::Host),
                 "agentless" => agentless_host::agentless_host(reader).map(Document::AgentlessHost),
                 "stream" => stream::stream(reader).map(Document::Stream),
+                "secret" => secret::secret(reader).map(Document::Secret),
                 "remove" => mesh_settings::remove(reader).map(Document::Remove),
                 _ => {
                     self.tests.extend(test::test(reader, &self.file, self.lines));

@@ -2,21 +2,26 @@
 
 use super::{
     forms::{
-        CERTIFICATE, DOMAIN, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, URL_OR_SECRET,
+        CERTIFICATE, DOMAIN, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, TEXT,
+        URL_OR_SECRET,
     },
     notification_policy::{ESCALATE, QUIET, ROUTE, policy, routes},
     reader::Reader,
     smtp::mail,
+    step::headers,
 };
 use crate::{
     Channel, Notifier, Security, Template, Where,
+    notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
 };
-use protocol_types::id::Name;
 use std::time::Duration;
 
 /// The default service region of PagerDuty.
 const PAGERDUTY: &str = "https://events.pagerduty.com/v2/enqueue";
+
+const TELEGRAM: &str = "https://api.telegram.org";
+const PUSHOVER: &str = "https://api.pushover.net";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -27,13 +32,20 @@ enum Kind {
     Smtp,
     Command,
     Route,
+    Service(Service),
 }
 
-const KINDS: [(&str, Kind); 7] = [
+const KINDS: [(&str, Kind); 13] = [
     ("webhook", Kind::Webhook),
     ("slack", Kind::Slack),
     ("pagerduty", Kind::PagerDuty),
     ("ntfy", Kind::Ntfy),
+    ("telegram", Kind::Service(Service::Telegram)),
+    ("discord", Kind::Service(Service::Discord)),
+    ("teams", Kind::Service(Service::Teams)),
+    ("matrix", Kind::Service(Service::Matrix)),
+    ("pushover", Kind::Service(Service::Pushover)),
+    ("gotify", Kind::Service(Service::Gotify)),
     ("smtp", Kind::Smtp),
     ("command", Kind::Command),
     ("route", Kind::Route),
@@ -46,8 +58,13 @@ table! {
     name: NAME, required = true, example = "ops";
     /// The channel.
     kind: Value::Choice(&words(&KINDS)), required = true, example = "ntfy";
-    /// The address of the channel. For Slack, it can be the name of a secret.
-    url: URL_OR_SECRET, needs = "kind=webhook|slack|ntfy|pagerduty", example = "https://ntfy.sh/my-team";
+    /// The address of the channel, or the server of Matrix or Gotify. It can be the name of a secret, except for ntfy and PagerDuty.
+    url: URL_OR_SECRET, needs = "kind=webhook|slack|ntfy|pagerduty|telegram|discord|teams|matrix|pushover|gotify",
+        example = "https://ntfy.sh/my-team";
+    /// The method of a webhook.
+    method: Value::Choice(&["POST", "PUT", "PATCH", "GET"]), default = "POST", needs = "kind=webhook";
+    /// The headers of a webhook. `${secret:NAME}` is replaced by its value.
+    headers: Value::Map(&TEXT), needs = "kind=webhook", example = "{ authorization = \"Bearer ${secret:hook}\" }";
     /// The secret that signs the request of a webhook (HMAC with SHA-256 in `X-Hearten-Signature`).
     secret: SECRET, needs = "kind=webhook", example = "secret:hook";
     /// The body of a webhook, as JSON or a form. Default: an object with all details.
@@ -57,8 +74,14 @@ table! {
     /// The severity in PagerDuty. Default: the severity of the incident.
     severity: Value::Choice(&["critical", "error", "warning", "info"]), needs = "kind=pagerduty",
         example = "critical";
-    /// The token for a protected ntfy topic.
-    token: SECRET, needs = "kind=ntfy", example = "secret:ntfy";
+    /// The token of a protected ntfy topic, of a bot for Telegram or Matrix, or of an application for Pushover or Gotify.
+    token: SECRET, needs = "kind=ntfy|telegram|matrix|pushover|gotify", example = "secret:ntfy";
+    /// The ID of a chat in Telegram, or `@NAME` for a channel.
+    chat: SHORT_TEXT, needs = "kind=telegram", example = "-1001234567890";
+    /// The ID of a room in Matrix. The room must not be encrypted.
+    room: SHORT_TEXT, needs = "kind=matrix", example = "!abc:example.org";
+    /// The key of a user or a group in Pushover.
+    user_key: SECRET, needs = "kind=pushover", example = "secret:pushover-user";
     /// The priority in ntfy.
     priority: Value::Number { min: 1, max: 5 }, default = "4", needs = "kind=ntfy";
     /// The mail server.
@@ -105,10 +128,22 @@ table! {
 /// Keys that describe a channel, which a route has not.
 const NOT_FOR_ROUTES: [&str; 6] = ["title", "text", "repeat", "escalate", "quiet", "recovery"];
 
+const URL: (&str, &str) = ("url", "write url = \"https://…\"");
+const TOKEN: (&str, &str) = ("token", "write token = \"secret:NAME\"");
+
 pub(super) fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let kind = reader.choice("kind", &KINDS)?;
     let required: &[(&str, &str)] = match kind {
-        Kind::Webhook | Kind::Slack | Kind::Ntfy => &[("url", "write url = \"https://…\"")],
+        Kind::Service(Service::Discord | Service::Teams) => &[URL],
+        Kind::Service(Service::Telegram) => &[TOKEN, ("chat", "write chat = \"-1001234567890\"")],
+        Kind::Service(Service::Matrix) => {
+            &[URL, TOKEN, ("room", "write room = \"!abc:example.org\"")]
+        }
+        Kind::Service(Service::Pushover) => {
+            &[TOKEN, ("user_key", "write user_key = \"secret:NAME\"")]
+        }
+        Kind::Service(Service::Gotify) => &[URL, TOKEN],
+        Kind::Webhook | Kind::Slack | Kind::Ntfy => &[URL],
         Kind::PagerDuty => &[("routing_key", "write routing_key = \"secret:pagerduty\"")],
         Kind::Smtp => &[
             ("server", "write server = \"mail.example.com\""),
@@ -143,23 +178,29 @@ pub(super) fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
 }
 
 fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
-    let secret_url: Option<Name> = reader.secret("url");
-    if secret_url.is_some() && kind != Kind::Slack {
-        let message = "\"url\" can only be a secret with kind = \"slack\"";
-        reader.complain("url", message, None);
+    let secret_url = reader.secret("url").map(Where::Secret);
+    if secret_url.is_some() && matches!(kind, Kind::Ntfy | Kind::PagerDuty) {
+        let message = "\"url\" cannot be a secret with this kind";
+        reader.complain("url", message, Some("write the address, and keep the token secret"));
     }
-    let url = reader.string("url");
+    let (url, is_secret) = (reader.string("url"), secret_url.is_some());
+    let address = secret_url.or_else(|| url.clone().map(Where::At));
     Some(match kind {
+        Kind::Webhook if reader.has_newer(&["method", "headers"]) || is_secret => {
+            reader.note_newer_unless(!is_secret, "url");
+            Channel::Request(WebhookRequest {
+                url: address?,
+                method: reader.string("method")?,
+                headers: headers(reader),
+                secret: reader.secret("secret"),
+            })
+        }
         Kind::Webhook => match reader.secret("secret") {
             Some(secret) => Channel::SignedWebhook { url: url?, secret },
             None => Channel::Webhook { url: url? },
         },
-        Kind::Slack => Channel::Slack {
-            url: match secret_url {
-                Some(secret) => Where::Secret(secret),
-                None => Where::At(url?),
-            },
-        },
+        Kind::Slack => Channel::Slack { url: address? },
+        Kind::Service(service) => Channel::Service(service_channel(reader, service, address)?),
         Kind::PagerDuty => Channel::PagerDuty {
             url: url.unwrap_or_else(|| PAGERDUTY.to_owned()),
             routing_key: reader.secret("routing_key")?,
@@ -177,4 +218,24 @@ fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
         },
         Kind::Route => Channel::Route(routes(reader)),
     })
+}
+
+fn service_channel(
+    reader: &mut Reader<'_, '_>,
+    service: Service,
+    address: Option<Where>,
+) -> Option<ServiceChannel> {
+    reader.has_newer(&["kind"]);
+    let (usual, recipient) = match service {
+        Service::Telegram => (Some(TELEGRAM), reader.string("chat").map(Where::At)),
+        Service::Pushover => (Some(PUSHOVER), reader.secret("user_key").map(Where::Secret)),
+        Service::Matrix => (None, reader.string("room").map(Where::At)),
+        Service::Discord | Service::Teams | Service::Gotify => (None, None),
+    };
+    if reader.text("room").is_some_and(|room| !room.starts_with('!')) {
+        let hint = "the advanced settings of the room show its ID, such as \"!abc:example.org\"";
+        reader.complain("room", "\"room\" must be an ID, and not an alias", Some(hint));
+    }
+    let url = address.or_else(|| Some(Where::At(usual?.to_owned())))?;
+    Some(ServiceChannel { service, url, token: reader.secret("token"), recipient })
 }

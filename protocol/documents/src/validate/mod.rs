@@ -152,6 +152,7 @@ pub fn validate(
                 | Document::MeshWith(..)
                 | Document::Maintenance(_)
                 | Document::Stream(_)
+                | Document::Secret(_)
                 | Document::AgentlessHost(_) => {}
             }
         }

@@ -4,7 +4,7 @@ pub(crate) mod apply;
 
 use protocol_documents::{
     AgentlessHost, Bounds, Check, Document, Host, Ladder, Limits, Maintenance, MeshSettings,
-    Notifier, On, Runbook, Stream, bundle::SignedBundle, diff::Change,
+    Notifier, On, Runbook, Secret, Stream, bundle::SignedBundle, diff::Change,
     valid_documents::ValidDocuments,
 };
 use protocol_records::Trigger;
@@ -93,6 +93,7 @@ accessors! {
     Maintenance: maintenances;
     AgentlessHost: agentless_hosts;
     Host: hosts host;
+    Secret: secrets;
 }
 
 impl DocumentStore {

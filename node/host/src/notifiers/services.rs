@@ -1,0 +1,286 @@
+//! Services for chats and push messages. Each one is a row of data for the sender in `webhook`.
+//!
+//! The text of a notification can come from an alert or a log. So it must not become markup, and
+//! must not mention people.
+
+use super::{
+    slack::{without_markdown, without_mentions},
+    webhook::{Post, Request},
+};
+use crate::escaping::Escaping;
+use data_encoding::HEXLOWER;
+use protocol::{
+    agent::Notification,
+    document::{notifier::Service, template::MESH_ID},
+};
+use reqwest::Method;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use std::time::Duration;
+
+/// The values of a notifier, with the secrets filled in.
+pub(super) struct Account<'a> {
+    pub(super) url: &'a str,
+    pub(super) token: &'a str,
+    pub(super) recipient: &'a str,
+}
+
+struct Content<'a> {
+    account: &'a Account<'a>,
+    title: String,
+    text: String,
+    /// Whether someone has to act. The end of an incident wakes no one.
+    is_call: bool,
+}
+
+struct Api {
+    method: Method,
+    /// Follows the address. It can contain `{token}`, `{recipient}` and `{transaction}`.
+    path: &'static str,
+    query: &'static str,
+    /// The header with the token, and what its value begins with.
+    login: Option<(&'static str, &'static str)>,
+    /// In units of UTF-16. No service counts more characters than that.
+    text_max: usize,
+    /// Gets the text, and our own link in it.
+    escape: fn(&str, &str) -> String,
+    body: fn(&Content<'_>) -> Value,
+    permanent_errors: &'static [u16],
+    shortest_wait: Duration,
+}
+
+/// The limit of Pushover. The others have none, or a higher one.
+const TITLE_MAX: usize = 250;
+
+const USUAL: Api = Api {
+    method: Method::POST,
+    path: "",
+    query: "",
+    login: None,
+    text_max: 4_096,
+    escape: |text, _| text.to_owned(),
+    body: |_| Value::Null,
+    permanent_errors: &[400, 413],
+    shortest_wait: Duration::ZERO,
+};
+
+/// <https://core.telegram.org/bots/api#sendmessage>. Without `parse_mode`, there is no markup.
+const TELEGRAM: Api = Api {
+    path: "/bot{token}/sendMessage",
+    escape: |text, _| without_mentions(text),
+    body: |it| {
+        json!({
+            "chat_id": it.account.recipient,
+            "text": it.text,
+            "link_preview_options": { "is_disabled": true },
+            "disable_notification": !it.is_call,
+        })
+    },
+    ..USUAL
+};
+
+/// <https://discord.com/developers/docs/resources/webhook#execute-webhook>. Without `wait`, a message
+/// that is not saved causes no error. After a 404, a webhook must not be used again.
+const DISCORD: Api = Api {
+    query: "wait=true",
+    text_max: 2_000,
+    escape: |text, link| without_markdown(text, link).replace('<', "\\<").replace('>', "\\>"),
+    body: |it| {
+        const NO_PREVIEWS: u32 = 1 << 2;
+        const SILENT: u32 = 1 << 12;
+        let flags = if it.is_call { NO_PREVIEWS } else { NO_PREVIEWS | SILENT };
+        json!({ "content": it.text, "allowed_mentions": { "parse": [] }, "flags": flags })
+    },
+    permanent_errors: &[400, 404, 413],
+    ..USUAL
+};
+
+/// A workflow of Teams accepts adaptive cards of up to 28 KB. A `TextRun` has no Markdown.
+const TEAMS: Api = Api {
+    text_max: 4_000,
+    body: |it| {
+        let run = |text: &str, weight: &str| {
+            let inlines = [json!({ "type": "TextRun", "text": text, "weight": weight })];
+            json!({ "type": "RichTextBlock", "inlines": inlines })
+        };
+        let card = json!({
+            "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
+            "type": "AdaptiveCard",
+            "version": "1.2",
+            "body": [run(&it.title, "Bolder"), run(&it.text, "Default")],
+        });
+        let kind = "application/vnd.microsoft.card.adaptive";
+        json!({ "type": "message", "attachments": [{ "contentType": kind, "content": card }] })
+    },
+    ..USUAL
+};
+
+/// <https://spec.matrix.org/latest/client-server-api/#mroommessage>. The server ignores a repeated
+/// transaction. An event has at most 65,536 bytes, and empty `m.mentions` turn off `@room`.
+const MATRIX: Api = Api {
+    method: Method::PUT,
+    path: "/_matrix/client/v3/rooms/{recipient}/send/m.room.message/{transaction}",
+    login: Some(("authorization", "Bearer ")),
+    text_max: 10_000,
+    body: |it| {
+        let kind = if it.is_call { "m.text" } else { "m.notice" };
+        json!({ "msgtype": kind, "body": it.text, "m.mentions": {} })
+    },
+    ..USUAL
+};
+
+/// <https://pushover.net/api>. A refused request must not be repeated, and a failed one only after five
+/// seconds. 429 means that the messages of this month are used up.
+const PUSHOVER: Api = Api {
+    path: "/1/messages.json",
+    text_max: 1_024,
+    body: |it| {
+        json!({
+            "token": it.account.token,
+            "user": it.account.recipient,
+            "title": it.title,
+            "message": it.text,
+            "priority": if it.is_call { 1 } else { -1 },
+        })
+    },
+    permanent_errors: &[400, 401, 403, 404, 413, 429],
+    shortest_wait: Duration::from_secs(5),
+    ..USUAL
+};
+
+/// <https://gotify.net/docs/pushmsg>. Phones ring from priority 8, and are silent below 4.
+const GOTIFY: Api = Api {
+    path: "/message",
+    login: Some(("x-gotify-key", "")),
+    body: |it| {
+        json!({
+            "title": it.title,
+            "message": it.text,
+            "priority": if it.is_call { 8 } else { 3 },
+            "extras": { "client::display": { "contentType": "text/plain" } },
+        })
+    },
+    ..USUAL
+};
+
+pub(super) fn request(service: Service, account: &Account<'_>, message: &Notification) -> Request {
+    let api = match service {
+        Service::Telegram => TELEGRAM,
+        Service::Discord => DISCORD,
+        Service::Teams => TEAMS,
+        Service::Matrix => MATRIX,
+        Service::Pushover => PUSHOVER,
+        Service::Gotify => GOTIFY,
+    };
+    let link = message.facts.get("link").map_or("", String::as_str);
+    let content = Content {
+        account,
+        title: cut(&message.title, TITLE_MAX),
+        text: cut(&(api.escape)(&message.text, link), api.text_max),
+        is_call: message.news.is_call(),
+    };
+    let body = (api.body)(&content).to_string().into_bytes();
+    let mut post = Post::json(&url(&api, account, message), body);
+    post.permanent_errors = api.permanent_errors;
+    post.headers.extend(api.login.map(|(name, start)| (name, format!("{start}{}", account.token))));
+    Request { method: api.method, shortest_wait: api.shortest_wait, ..post.into() }
+}
+
+fn url(api: &Api, account: &Account<'_>, message: &Notification) -> String {
+    let Notification { incident, notice, notifier, peer, facts, .. } = message;
+    // Messages without an incident differ only in their number and host.
+    let mesh = facts.get(MESH_ID).map_or("", String::as_str);
+    let hash = Sha256::digest(format!("{mesh}/{incident}/{notice}/{notifier}/{peer}"));
+    let path = api
+        .path
+        .replace("{transaction}", &HEXLOWER.encode(&hash[..16]))
+        .replace("{recipient}", &Escaping::Percent.apply(account.recipient))
+        .replace("{token}", account.token);
+    let (base, own_query) = account.url.split_once('?').unwrap_or((account.url, ""));
+    let base = if path.is_empty() { base } else { base.trim_end_matches('/') };
+    let query: Vec<&str> = [own_query, api.query].into_iter().filter(|it| !it.is_empty()).collect();
+    format!("{base}{path}{}{}", if query.is_empty() { "" } else { "?" }, query.join("&"))
+}
+
+fn cut(text: &str, units_max: usize) -> String {
+    if text.encode_utf16().count() <= units_max {
+        return text.to_owned();
+    }
+    let mut units = 0;
+    let fits = |character: &char| {
+        units += character.len_utf16();
+        units < units_max
+    };
+    text.chars().take_while(fits).chain(['…']).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notifiers::test_message;
+    use protocol::types::id::Name;
+
+    const ACCOUNT: Account<'_> =
+        Account { url: "https://chat.example/", token: "1:t", recipient: "!r/1:example" };
+
+    fn sent(service: Service, text: &str) -> (Request, Value) {
+        let name = Name::parse("ops").unwrap();
+        let message = test_message(name.clone(), name, "web-1", 7);
+        let message = Notification { title: text.to_owned(), text: text.to_owned(), ..message };
+        let request = request(service, &ACCOUNT, &message);
+        let body = serde_json::from_slice(&request.post.body).unwrap();
+        (request, body)
+    }
+
+    #[test]
+    fn long_texts_stay_within_the_documented_limits() {
+        for text in ["😀", "*", "\u{1}", "@"].map(|one| one.repeat(70_000)) {
+            let units = |service, at: &str| {
+                sent(service, &text).1.pointer(at).unwrap().as_str().unwrap().encode_utf16().count()
+            };
+            assert!((4_095..=4_096).contains(&units(Service::Telegram, "/text")));
+            assert!((1_999..=2_000).contains(&units(Service::Discord, "/content")));
+            assert!((1_023..=1_024).contains(&units(Service::Pushover, "/message")));
+            assert!((249..=250).contains(&units(Service::Pushover, "/title")));
+            assert!(sent(Service::Teams, &text).0.post.body.len() < 28_000);
+            assert!(sent(Service::Matrix, &text).0.post.body.len() < 62_000);
+        }
+    }
+
+    #[test]
+    fn text_stays_text_and_mentions_no_one() {
+        let text = "> **a** [b](http://c) <@1> @everyone";
+        let discord = sent(Service::Discord, text).1;
+        assert_eq!(discord["content"], r"\> \*\*a\*\* \[b\](http://c) \<@1\> @everyone");
+        assert_eq!(discord["allowed_mentions"], json!({ "parse": [] }));
+        let telegram = sent(Service::Telegram, text).1;
+        assert!(!telegram["text"].as_str().unwrap().contains("@everyone"));
+        assert!(telegram.get("parse_mode").is_none());
+        let matrix = json!({ "msgtype": "m.text", "body": text, "m.mentions": {} });
+        assert_eq!(sent(Service::Matrix, text).1, matrix);
+        let run =
+            &sent(Service::Teams, text).1["attachments"][0]["content"]["body"][1]["inlines"][0];
+        assert_eq!((&run["type"], &run["text"]), (&json!("TextRun"), &json!(text)));
+    }
+
+    #[test]
+    fn each_service_gets_its_address_and_its_token() {
+        let url = |service| sent(service, "a").0.post.url;
+        assert_eq!(url(Service::Telegram), "https://chat.example/bot1:t/sendMessage");
+        assert_eq!(url(Service::Discord), "https://chat.example/?wait=true");
+        assert_eq!(url(Service::Teams), "https://chat.example/");
+        assert_eq!(url(Service::Pushover), "https://chat.example/1/messages.json");
+        assert_eq!(url(Service::Gotify), "https://chat.example/message");
+        assert_eq!(sent(Service::Gotify, "a").0.post.headers, [("x-gotify-key", "1:t".to_owned())]);
+        let (matrix, _) = sent(Service::Matrix, "a");
+        let start =
+            "https://chat.example/_matrix/client/v3/rooms/%21r%2F1%3Aexample/send/m.room.message/";
+        assert!(matrix.post.url.starts_with(start), "{}", matrix.post.url);
+        assert_eq!(matrix.post.headers, [("authorization", "Bearer 1:t".to_owned())]);
+        assert_eq!(
+            matrix.post.url,
+            sent(Service::Matrix, "b").0.post.url,
+            "a retry is the same transaction"
+        );
+    }
+}
