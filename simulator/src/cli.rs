@@ -386,7 +386,18 @@ fn replay(arguments: &ReplayArguments) -> u8 {
 
 /// Runs the tests of documents and returns the exit code.
 pub fn test_documents(arguments: &TestArguments) -> u8 {
-    let suite = match Suite::read(&arguments.paths) {
+    test_suite(Suite::read(&arguments.paths), arguments)
+}
+
+/// Like [`test_documents`], for documents in memory.
+pub fn test_sources(sources: Vec<protocol::document::bundle::Source>) -> u8 {
+    let arguments =
+        TestArguments { paths: Vec::new(), only: None, seed: 1, verbose: false, json: false };
+    test_suite(Suite::of(sources), &arguments)
+}
+
+fn test_suite(suite: Result<Suite, String>, arguments: &TestArguments) -> u8 {
+    let suite = match suite {
         Ok(suite) => suite,
         Err(message) => return wrong(&message),
     };

@@ -16,6 +16,7 @@ pub mod exit_code;
 mod failures;
 pub mod finding;
 pub mod forward_error;
+pub mod job_socket;
 pub mod peer_messages;
 pub mod queries;
 pub mod requests;

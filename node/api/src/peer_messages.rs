@@ -24,7 +24,7 @@ use protocol::{
     },
 };
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// One request on a `Forward` stream. Sent over the network: add new variants only at the end.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -83,6 +83,9 @@ pub enum PeerRequest {
     ReadIndex,
     /// Say which of these secrets the receiver lacks.
     MissingSecrets(Vec<Name>),
+    /// Say what the receiver runs, and which of these programs it has. With `tries`, also run the
+    /// checks of its own recipes once.
+    Inventory { programs: BTreeSet<String>, tries: bool },
 }
 
 /// The response to a [`PeerRequest`].
@@ -139,6 +142,7 @@ pub enum PeerResponse {
     /// Empty at the end of the file.
     BinaryPart(#[serde(with = "serde_bytes")] Vec<u8>),
     MissingSecrets(Vec<Name>),
+    Inventory(Box<node_recipes::HostReport>),
 }
 
 /// The epoch of a host, and how much data it has.

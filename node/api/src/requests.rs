@@ -23,7 +23,10 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// A question that an agent answers from its own knowledge, see [`crate::queries::answer`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,6 +157,8 @@ pub enum Request {
     Recover { trust: SignedTrust },
     /// Starts, changes or ends a pause of this host's repairs.
     PauseHost { pause: protocol::record::pause::Pause },
+    /// Asks all hosts what they run, and which of these programs they have.
+    Discover { programs: BTreeSet<String> },
     #[serde(untagged)]
     Query(Query),
 }
@@ -174,6 +179,7 @@ impl Request {
                 | Self::TestNotifier { .. }
                 | Self::Audit { .. }
                 | Self::VerifyAudit
+                | Self::Discover { .. }
                 | Self::RepairAudit
         );
         if let Self::Upgrade { request, .. } = self {

@@ -178,6 +178,7 @@ pub(super) async fn assemble(
         http_problem: Mutex::default(),
         problems,
         invitations: Default::default(),
+        discovery: Arc::default(),
         agent,
         journal: Arc::new(Mutex::new(journal)),
         net: net.clone(),

@@ -85,6 +85,7 @@ pub(crate) struct Daemon {
     pub(crate) http_problem: Mutex<Option<String>>,
     pub(crate) problems: crate::problem_board::Problems,
     pub(crate) invitations: crate::invitations::Invitations,
+    pub(crate) discovery: Arc<crate::discovery::State>,
     pub(crate) troubles: Arc<crate::kafka::problem::Troubles>,
     pub(super) unsaved: Arc<crate::unsaved_entries::Unsaved>,
     pub(crate) launch: Launch,

@@ -119,6 +119,9 @@ impl Service for Operators {
             Request::PauseJob { name, pauses } => pause(daemon, &name, pauses).await,
             Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
             Request::Streams => streams(daemon).await,
+            Request::Discover { programs } => {
+                Ok(views::envelope::list(daemon.discovery().ask_all(programs, true).await))
+            }
             Request::PauseHost { pause } => crate::local_pause::set(daemon, pause).await,
         }
     }

@@ -49,19 +49,10 @@ fn facts() -> BTreeMap<String, String> {
     if let Ok(boot_id) = std::fs::read_to_string("/proc/sys/kernel/random/boot_id") {
         facts.insert(BOOT_ID.to_owned(), boot_id.trim().to_owned());
     }
-    facts.extend(time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
+    facts.extend(node_host::system::time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
     // systemd sets this variable for its services. It restarts the agent after a failure.
     if std::env::var_os("INVOCATION_ID").is_some() {
         facts.insert(SERVICE_MANAGER.to_owned(), "systemd".to_owned());
     }
     facts
-}
-
-/// The name of the time zone that the C library uses, and so cron. `None` for UTC.
-fn time_zone() -> Option<String> {
-    let variable = std::env::var("TZ").ok().filter(|zone| !zone.ends_with("/etc/localtime"));
-    let link = || Some(std::fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned());
-    let zone = variable.or_else(link).or_else(|| std::fs::read_to_string("/etc/timezone").ok())?;
-    let name = zone.rsplit("zoneinfo/").next()?.trim().trim_start_matches(':');
-    Some(name.to_owned()).filter(|name| (1..=64).contains(&name.len()) && !name.ends_with("UTC"))
 }

@@ -6,6 +6,7 @@ use node_api::{
     Failure,
     forward_error::ForwardError,
     peer_messages::{PeerRequest, PeerResponse},
+    views::discovery::FoundService,
 };
 use node_http::backend::Backend;
 use protocol::{
@@ -82,6 +83,10 @@ impl Backend for Daemon {
         };
         commit::wait_applied(self, Some(Position { index, term: 0 })).await;
         Ok(())
+    }
+
+    async fn found_services(&self) -> Vec<FoundService> {
+        self.discovery().services().await
     }
 
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure> {

@@ -201,6 +201,7 @@ impl Running {
             control_service::listen(&daemon.data).context("opening the control socket")?;
         // Until the socket was open, commands could only save their pause.
         crate::local_pause::resume(daemon);
+        self.parts.spawn(crate::job_reports::serve(Arc::clone(daemon)));
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));
         if let Some(url) = node_http::web::traces::endpoint()? {
             self.parts.spawn(node_http::web::traces::export(

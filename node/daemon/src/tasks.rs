@@ -7,6 +7,7 @@ use crate::{
         removal::RemovalWatcher, voter_search::VoterSearch,
     },
     context::Daemon,
+    discovery::Discovery,
     event_loop::EventLoop,
     full_disk::DiskWatcher,
     host_facts::FactCollector,
@@ -219,6 +220,16 @@ impl Daemon {
             net: self.net.clone(),
             leaves: self.leaves.clone(),
         })
+    }
+
+    pub(crate) fn discovery(&self) -> Discovery {
+        Discovery {
+            agent: self.agent.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            tools: self.tools(),
+            state: self.discovery.clone(),
+        }
     }
 
     pub(crate) fn secret_survey(&self) -> SecretSurvey {

@@ -10,7 +10,7 @@
 //! - [`service_watch`]: notices at once when the service of a check ends.
 //! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
-//! - [`system`]: information about this host from `/proc` and systemd.
+//! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
 
 pub mod attempt_journal;
@@ -22,6 +22,7 @@ pub mod evidence;
 pub mod fence;
 pub mod http_client;
 pub mod http_request;
+pub mod inventory;
 pub mod notifiers;
 pub mod plugins;
 pub mod process;

@@ -1,7 +1,7 @@
 //! What the HTTP server needs from the running agent.
 
 use async_trait::async_trait;
-use node_api::{Failure, forward_error::ForwardError};
+use node_api::{Failure, forward_error::ForwardError, views::discovery::FoundService};
 use protocol::{
     agent::{Agent, RaftStatus},
     ledger::outcome::Outcome,
@@ -55,6 +55,9 @@ pub trait Backend: Send + Sync {
 
     /// Waits until this host has applied every acknowledged write.
     async fn catch_up(&self, within: Duration) -> Result<(), ForwardError>;
+
+    /// What `hearten discover` would find.
+    async fn found_services(&self) -> Vec<FoundService>;
 
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure>;
 }

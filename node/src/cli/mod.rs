@@ -18,6 +18,7 @@ mod audit;
 mod backup;
 mod browsers;
 mod checks;
+mod discover;
 mod doctor;
 mod documents;
 mod editor_schema;
@@ -25,7 +26,9 @@ mod evidence;
 mod failures;
 mod format;
 mod hosts;
+mod import;
 mod incidents;
+mod job_run;
 mod jobs;
 mod man_pages;
 mod manual;
@@ -39,6 +42,7 @@ mod operators;
 mod pause;
 mod prompt;
 mod proposal_text;
+mod recipes;
 mod recover;
 mod reference;
 mod review;
@@ -46,6 +50,7 @@ mod revisions;
 mod rollout;
 mod runbooks;
 mod secrets;
+mod service;
 mod session;
 mod setup;
 mod signing;
@@ -64,7 +69,7 @@ pub(crate) use format::table::wrapped;
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
-    StreamCommand, TokenCommand,
+    StreamCommand, TokenCommand, UpOptions,
 };
 use clap::Parser;
 use failures::failure;
@@ -103,6 +108,8 @@ pub fn main() -> ExitCode {
     let Cli { data_dir, log_format, command } = Cli::parse_from(line.arguments);
     let result = if matches!(command, Command::Run) {
         run_agent(&data_dir, log_format).map_err(failure).map(|()| 0)
+    } else if let Command::Up(options @ UpOptions { service: true, .. }) = command {
+        setup::up_as_service(&Session::new(data_dir), options).map(|()| 0)
     } else if let Command::Up(options) = command {
         let prepared = setup::up(&Session::new(data_dir.clone()), options);
         prepared.and_then(|()| run_agent(&data_dir, log_format).map_err(failure)).map(|()| 0)
@@ -167,6 +174,9 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             }
         },
         Command::Apply(options) => documents::apply(session, options)?,
+        Command::Discover(options) => discover::run(session, options)?,
+        Command::Recipe { command } => return recipes::run(command),
+        Command::Import { command } => return import::run(session, command),
         Command::Review(options) => review::review(session, options)?,
         Command::Document { command } => match command {
             DocumentCommand::List(shown) => documents::list(session, shown)?,
@@ -255,6 +265,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             }
             JobCommand::Pause { name } => jobs::pause(session, name, true)?,
             JobCommand::Resume { name } => jobs::pause(session, name, false)?,
+            JobCommand::Run { name, command } => return Ok(job_run::run(session, &name, &command)),
         },
         Command::Alert { command } => match command {
             AlertCommand::List(shown) => alerts::list(session, shown)?,

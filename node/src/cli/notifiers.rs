@@ -217,8 +217,7 @@ fn document(name: &Name, kind: &str, values: Values) -> Result<(String, Texts), 
 fn try_out(session: &Session, notifier: &Notifier, values: &Texts) -> Result<(), Failure> {
     let failed = |error: &dyn Display| Failure::new(Exit::Failed, error.to_string());
     let mesh: MeshView = session.ask_for(Query::Mesh)?;
-    let hosts: Vec<node_api::views::PeerRow> = session.rows(Query::Peers)?;
-    let host = hosts.iter().find(|host| host.id == mesh.host).map_or("", |host| &host.name);
+    let host = &session.own_name()?;
     let mesh_name = Name::parse(&mesh.mesh).map_err(usage)?;
     let message = notifiers::test_message(notifier.name.clone(), mesh_name, host, rand::random());
     let in_memory = MeshSecrets::default();

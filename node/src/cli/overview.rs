@@ -1,8 +1,9 @@
 //! `hearten` without a command: all commands on one screen, grouped by task.
 
-const TASKS: [(&str, &str); 11] = [
+const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
     ("Set up hosts", "up init token join run leave host agentless"),
+    ("Find services", "discover recipe import"),
     ("See the state", "status top doctor stats audit debug"),
     ("Write documents", "apply review document test simulate schema"),
     ("Watch services", "check job alert stream notifier"),
@@ -19,7 +20,7 @@ pub(super) fn text() -> String {
         |(task, commands): (&str, &str)| format!("  {task:<18}{}\n", commands.replace(' ', ", "));
     format!(
         "Hearten repairs your hosts while you sleep.\n\nUsage: hearten COMMAND\n\n{}\n\
-         Start with `hearten demo`, or with `hearten up` on your first host.\n\
+         Start with `hearten demo`, or with `hearten up --service` on your first host.\n\
          `hearten --help` describes all commands, and `hearten COMMAND --help` one.",
         TASKS.map(line).concat()
     )

@@ -11,7 +11,7 @@ use crate::cli::arguments::common::{KeyOption, Shown};
 use node_api::{
     Exit, Failure, Query, Request, client,
     views::{
-        MeshView,
+        MeshView, PeerRow,
         envelope::{Row, read, rows},
     },
 };
@@ -107,6 +107,13 @@ impl Session {
 
     pub(super) fn ask(&self, request: impl Into<Request>) -> Result<Value, Failure> {
         client::call(&self.data, &request.into())
+    }
+
+    /// The name of the agent's host.
+    pub(super) fn own_name(&self) -> Result<String, Failure> {
+        let own = self.ask_for::<MeshView>(Query::Mesh)?.host;
+        let host = self.rows::<PeerRow>(Query::Peers)?.into_iter().find(|host| host.id == own);
+        host.map(|host| host.name).ok_or_else(|| Failure::unavailable("this host is still joining"))
     }
 
     /// Sends a request to the agent and parses the answer.

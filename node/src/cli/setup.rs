@@ -2,7 +2,9 @@
 
 use super::{
     arguments::{HostArguments, InitOptions, JoinOptions, NewMesh, TokenArguments, UpOptions},
+    failures::failure,
     format, operator_commands, operator_keys,
+    service::Installation,
     session::Session,
 };
 use node_api::{Exit, Failure, Query, Request, views::StatusView};
@@ -17,7 +19,7 @@ use protocol::types::{id::Name, member::EPHEMERAL_LABEL, operators::Trust};
 use std::{
     io::{IsTerminal, Read},
     path::PathBuf,
-    time::Duration,
+    time::{Duration, Instant},
 };
 use zeroize::Zeroizing;
 
@@ -27,35 +29,69 @@ const TOKEN_BYTES_MAX: u64 = 8 << 10;
 /// How often a new mesh is asked whether it has a leader.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
+const LEADER_WITHIN: Duration = Duration::from_secs(120);
+
+const NEXT_STEPS: &str = "
+  hearten notifier add ntfy     # or telegram, slack, smtp, …
+  hearten discover --apply      # checks and repairs for your services
+";
+
 /// `hearten up`: prepares this host, unless it already belongs to a mesh. The caller then runs the agent.
 pub(super) fn up(session: &Session, options: UpOptions) -> Result<(), Failure> {
+    if let Some(founded) = prepare(session, options)? {
+        let session = session.clone();
+        // The token can only be created when the agent runs, which the caller does next.
+        std::thread::spawn(move || {
+            if let Err(failure) = invite(&session, &founded, "up") {
+                format::message(&format!("hearten: {failure}"));
+            }
+        });
+    }
+    Ok(())
+}
+
+/// `hearten up --service`
+pub(super) fn up_as_service(session: &Session, options: UpOptions) -> Result<(), Failure> {
+    let installation = Installation::prepare(session.data()).map_err(failure)?;
+    // A running agent has locked its directory.
+    let runs = session.ask(Query::Status).is_ok();
+    let founded = if runs { None } else { prepare(session, options)? };
+    installation.start().map_err(failure)?;
+    match founded {
+        Some(founded) => invite(session, &founded, "up --service"),
+        None => format::data(&format!(
+            "\nWhen all hosts have joined, run this where your operator key is:\n{NEXT_STEPS}"
+        )),
+    }
+}
+
+/// Joins a mesh, or creates one and returns it. Does nothing on a host that belongs to a mesh.
+fn prepare(session: &Session, options: UpOptions) -> Result<Option<Founded>, Failure> {
     // After an upgrade, only the new binary may be able to open the directory.
     let is_upgraded =
         node_daemon::upgrade::binaries::Binaries::of(session.data()).current().is_some();
     if is_upgraded || DataDir::create(session.data())?.is_a_peer() {
-        return Ok(());
+        return Ok(None);
     }
     if options.token.token.is_some() || options.token.token_file.is_some() {
         let member = admit(session, options.token, options.host)?;
         format::message(&format!("{} joined mesh \"{}\"", member.name, member.mesh));
-        return Ok(());
+        return Ok(None);
     }
     // The output of a service ends up in logs, which must not contain a recovery key.
     let recovery = std::io::stdout().is_terminal().then(RecoveryKey::generate);
-    let founded = found(session, options.mesh, options.host, recovery)?;
-    let session = session.clone();
-    // The token can only be created when the agent runs, which the caller does next.
-    std::thread::spawn(move || {
-        if let Err(failure) = invite(&session, &founded) {
-            format::message(&format!("hearten: {failure}"));
-        }
-    });
-    Ok(())
+    found(session, options.mesh, options.host, recovery).map(Some)
 }
 
 /// Waits until the new mesh has a leader, then prints how other hosts join it.
-fn invite(session: &Session, founded: &Founded) -> Result<(), Failure> {
+fn invite(session: &Session, founded: &Founded, command: &str) -> Result<(), Failure> {
+    let began = Instant::now();
     while !session.ask_for::<StatusView>(Query::Status).is_ok_and(|status| status.quorum) {
+        if began.elapsed() > LEADER_WITHIN {
+            return Err(Failure::unavailable(
+                "the new mesh has no leader yet: run `hearten doctor`, and then `hearten token create`",
+            ));
+        }
         std::thread::sleep(ASK_EVERY);
     }
     let mut options = operator_commands::NEXT_HOSTS;
@@ -63,7 +99,8 @@ fn invite(session: &Session, founded: &Founded) -> Result<(), Failure> {
     let token = operator_commands::new_token(session, options)?;
     format::data(&format!(
         "\nMesh {mesh} is running, and {name} is its first host.\n\n\
-         Run this on two more hosts within an hour:\n\n  hearten up {token}\n\n\
+         Run this on two more hosts within an hour:\n\n  hearten {command} {token}\n\n\
+         Then run this here:\n{NEXT_STEPS}\n\
          Your operator key is {key}. It can run commands on all hosts.\n",
         mesh = founded.mesh,
         name = founded.name,
@@ -153,7 +190,7 @@ fn host_options(host: HostArguments) -> Result<HostOptions, Failure> {
 }
 
 /// The first part of the host name.
-fn own_name() -> Result<Name, Failure> {
+pub(super) fn own_name() -> Result<Name, Failure> {
     let system = rustix::system::uname();
     let full = system.nodename().to_string_lossy();
     let short = full.split('.').next().unwrap_or_default();

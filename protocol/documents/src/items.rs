@@ -59,7 +59,7 @@ impl Items<'_> {
 }
 
 /// Only `*` is special, because names of units and paths can contain `?` and `[`.
-fn wildcard_fits(pattern: &str, text: &str) -> bool {
+pub fn wildcard_fits(pattern: &str, text: &str) -> bool {
     let parts: Vec<String> = pattern.split('*').map(glob::Pattern::escape).collect();
     let mut escaped = parts.join("*");
     while escaped.contains("**") {

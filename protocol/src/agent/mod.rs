@@ -30,6 +30,7 @@ pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
 mod input;
+mod job_reporters;
 mod known_leader;
 mod last_probe;
 pub mod leader;

@@ -79,6 +79,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
             let request = EvidenceRequest { mesh, incident: sample()?, reader: view.host, expires };
             Request::Evidence { request: request.sign(key), part: None }
         }
+        "Discover" => Request::Discover { programs: sample()? },
         "RunCheck" => Request::RunCheck { name: sample()? },
         "TestNotifier" => Request::TestNotifier { name: sample()? },
         "Invite" => Request::Invite { code: sample()? },

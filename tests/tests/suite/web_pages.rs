@@ -25,7 +25,7 @@ fn pages_are_accessible_and_follow_the_mesh() -> Result<()> {
         browser.sees(text)?;
         browser.inspect(name)
     };
-    visit("/", "Nothing is monitored yet", "first-steps")?;
+    visit("/", "the available memory", "first-steps")?;
     shop.open()?;
     browser.sees("3 of 3 hosts healthy")?;
     let repaired = shop.fail("web-1", "web", "Connection refused", "resolved")?;

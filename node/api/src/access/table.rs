@@ -54,7 +54,7 @@ calls! {
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
-                Diagnose,
+                Diagnose Discover,
             Owner => Leave RepairAudit Ledger RecoverySurvey Upgrade PauseHost,
             Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose,
@@ -74,7 +74,7 @@ calls! {
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
-                Upgrade BinaryPart MissingSecrets,
+                Upgrade BinaryPart MissingSecrets Inventory,
         }
     ]
     Http {

@@ -9,6 +9,7 @@ mod agentless_hosts;
 pub mod alerts;
 pub mod audit;
 pub mod checks;
+pub mod discovery;
 mod document_diff;
 mod document_warnings;
 pub mod documents;

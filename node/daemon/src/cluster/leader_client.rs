@@ -48,6 +48,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Upgrade(_)
         | PeerResponse::BinaryPart(_)
         | PeerResponse::MissingSecrets(_)
+        | PeerResponse::Inventory(_)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }

@@ -202,6 +202,9 @@ pub(crate) async fn answer_ask(
         PeerRequest::MissingSecrets(names) => {
             Ok(PeerResponse::MissingSecrets(crate::mesh_secrets::lacking(&daemon.secrets, names)))
         }
+        PeerRequest::Inventory { programs, tries } => {
+            Ok(PeerResponse::Inventory(Box::new(daemon.discovery().report(programs, tries).await?)))
+        }
         PeerRequest::Trust => Ok(voter_search::answer(&daemon.voter_search())),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)

@@ -18,3 +18,14 @@ pub mod files;
 pub mod launcher;
 mod secret_files;
 pub mod supervisor;
+
+/// The ID of an account, also of one in LDAP or another directory. A number stands for itself.
+pub async fn user_id(name: &str) -> Option<u32> {
+    if let Ok(id) = name.parse() {
+        return Some(id);
+    }
+    let user = Some(name.to_owned());
+    let privileges = protocol::document::privileges::Privileges { user, ..Default::default() };
+    let account = account::Account::of(&privileges).await;
+    Some(account.inspect_err(|error| tracing::warn!(error, "an account is unknown")).ok()??.uid)
+}

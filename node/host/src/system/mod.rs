@@ -182,6 +182,15 @@ impl Facts {
     }
 }
 
+/// The name of the time zone that the C library uses, and so cron. `None` for UTC.
+pub fn time_zone() -> Option<String> {
+    let variable = std::env::var("TZ").ok().filter(|zone| !zone.ends_with("/etc/localtime"));
+    let link = || Some(fs::read_link("/etc/localtime").ok()?.to_str()?.to_owned());
+    let zone = variable.or_else(link).or_else(|| fs::read_to_string("/etc/timezone").ok())?;
+    let name = zone.rsplit("zoneinfo/").next()?.trim().trim_start_matches(':');
+    Some(name.to_owned()).filter(|name| (1..=64).contains(&name.len()) && !name.ends_with("UTC"))
+}
+
 fn or_why<T>(found: Option<Found<T>>) -> Found<T> {
     found.unwrap_or_else(|| Arc::new(Err("the agent is stopping".to_owned())))
 }

@@ -97,14 +97,39 @@ pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
     String::from_utf8_lossy(&table).lines().filter_map(inode).collect()
 }
 
-/// Whether a process has one of these sockets open.
-pub(crate) fn is_held_by(proc: &Path, pid: i32, inodes: &[u64]) -> bool {
+/// The Unix sockets with a path that accept connections, by their inodes.
+pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
+    const ACCEPTS: &str = "00010000";
+    let table = fs::read(proc.join("net/unix")).unwrap_or_default();
+    let listening = |line: &str| {
+        let [_, _, _, ACCEPTS, _, _, inode, path] =
+            line.split_ascii_whitespace().collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        // HAProxy binds `NAME.PID.tmp`, and renames it.
+        let renamed = path.strip_suffix(".tmp").and_then(|path| Some(path.rsplit_once('.')?.0));
+        // `/var/run` is a link to `/run`.
+        let real =
+            fs::canonicalize(renamed.unwrap_or(path)).ok().filter(|_| path.starts_with('/'))?;
+        Some((inode.parse().ok()?, real.to_str()?.to_owned()))
+    };
+    String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
+}
+
+/// The inodes of the sockets that a process has open.
+pub(crate) fn held_by(proc: &Path, pid: i32) -> impl Iterator<Item = u64> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
     // A server opens the socket early, and may have many thousands of connections.
-    let mut targets = files.take(1_024).filter_map(|file| fs::read_link(file.path()).ok());
-    targets.any(|target| {
-        inodes.iter().any(|inode| target.as_os_str() == format!("socket:[{inode}]").as_str())
+    let targets = files.take(1_024).filter_map(|file| fs::read_link(file.path()).ok());
+    targets.filter_map(|target| {
+        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
     })
+}
+
+/// Whether a process has one of these sockets open.
+pub(crate) fn is_held_by(proc: &Path, pid: i32, inodes: &[u64]) -> bool {
+    held_by(proc, pid).any(|inode| inodes.contains(&inode))
 }
 
 fn socket(protocol: &'static str, line: &str) -> Option<Socket> {

@@ -14,6 +14,7 @@ use axum::{
     },
 };
 use futures::{StreamExt, stream};
+use node_api::views::discovery::FoundService;
 use protocol::{
     agent::Agent,
     types::time::{Now, parse_span},
@@ -40,7 +41,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
-pub(super) type Render = fn(&Agent, Now, &Uri) -> Result<Resource, ApiError>;
+/// Only the first page of an empty mesh gets the services.
+pub(super) type Render = fn(&Agent, Now, &Uri, &[FoundService]) -> Result<Resource, ApiError>;
 
 pub(super) struct Live {
     backend: Arc<dyn Backend>,
@@ -85,7 +87,10 @@ impl Live {
     }
 
     async fn render(&self, render: Render, uri: Uri) -> Result<Arc<Resource>, ApiError> {
-        self.read(move |agent, now| render(agent, now, &uri)).await?.map(Arc::new)
+        let is_first = uri.path() == "/"
+            && self.backend.agent().ledger().documents().checks().next().is_none();
+        let found = if is_first { self.backend.found_services().await } else { Vec::new() };
+        self.read(move |agent, now| render(agent, now, &uri, &found)).await?.map(Arc::new)
     }
 
     pub(super) async fn respond(

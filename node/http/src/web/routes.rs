@@ -73,7 +73,7 @@ async fn list(
     request: HeaderMap,
     uri: Uri,
 ) -> Result<Response, ApiError> {
-    live.respond(api::render, uri, &request).await
+    live.respond(|agent, now, uri, _| api::render(agent, now, uri), uri, &request).await
 }
 
 async fn page(live: Extension<Arc<Live>>, request: HeaderMap, uri: Uri) -> Response {

@@ -112,4 +112,11 @@ pub enum JobCommand {
     Pause { name: String },
     /// Expect a job again.
     Resume { name: String },
+    /// Run a command, and report its start, its exit code and its last output as a job.
+    Run {
+        name: String,
+        /// It also runs if the agent doesn't answer. Its exit code becomes that of `hearten`.
+        #[arg(last = true, required = true)]
+        command: Vec<std::ffi::OsString>,
+    },
 }

@@ -6,6 +6,7 @@ mod documents;
 mod host;
 mod incidents;
 mod integrations;
+mod onboarding;
 mod operators;
 mod recovery;
 mod secrets;
@@ -31,6 +32,7 @@ pub use integrations::{
     AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,
 };
+pub use onboarding::{DiscoverOptions, ImportCommand, ImportOptions, RecipeCommand, RecipeFolder};
 pub use operators::{NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions};
 pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
 pub use secrets::{SecretCommand, SetSecretOptions};
@@ -120,6 +122,18 @@ pub enum Command {
         #[command(subcommand)]
         command: HostCommand,
     },
+    /// Find the services of all hosts, and write checks and repairs for them.
+    Discover(DiscoverOptions),
+    /// List, show and test the recipes that `discover` uses.
+    Recipe {
+        #[command(subcommand)]
+        command: RecipeCommand,
+    },
+    /// Translate the configuration of Monit, cron or NRPE into documents.
+    Import {
+        #[command(subcommand)]
+        command: ImportCommand,
+    },
     /// Check documents, sign them, and make them the next revision.
     Apply(ApplyOptions),
     /// List, read, approve or reject changes that wait for more signatures.
@@ -197,7 +211,7 @@ pub enum Command {
         #[command(flatten)]
         key: KeyOption,
     },
-    /// List jobs that have to check in, and pause them.
+    /// Run, list and pause jobs that have to check in.
     Job {
         #[command(subcommand)]
         command: JobCommand,

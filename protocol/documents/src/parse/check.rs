@@ -184,6 +184,8 @@ table! {
     regular: Value::Boolean, default = "false", needs = "job";
     /// The host on which the job runs, and on which it is repaired.
     host: TEXT, needs = "job", example = "db-1";
+    /// The account on `host` that may report the job with `hearten job run`. Root always may.
+    user: SHORT_TEXT, needs = "job", example = "postgres";
     /// The text of the notification about the job.
     alert_text: TEXT, needs = "job", example = "The backup is missing.";
     /// The SHA-256 of a UUID that the job may use instead of its name, as at Healthchecks.io.

@@ -18,7 +18,7 @@ use protocol_types::{
 use std::time::Duration;
 
 /// Keys that only apply to a job that its check declares.
-pub(super) const OF_A_JOB: [&str; 9] = [
+pub(super) const OF_A_JOB: [&str; 10] = [
     "period",
     "cron",
     "on_calendar",
@@ -26,6 +26,7 @@ pub(super) const OF_A_JOB: [&str; 9] = [
     "time_zone",
     "grace",
     "host",
+    "user",
     "alert_text",
     "uuid_sha256",
 ];
@@ -93,6 +94,11 @@ fn registration(reader: &mut Reader<'_, '_>) -> Option<JobRegistration> {
     let mut job = JobRegistration::new(name, schedule(reader)?);
     job.labels.insert("job".to_owned(), name.to_owned());
     job.labels.extend(reader.string("host").map(|host| ("host".to_owned(), host)));
+    if reader.has_newer(&["user"]) && !reader.has("host") {
+        let hint = "each host has its own accounts, so write host = \"NAME\"";
+        reader.complain("user", "\"user\" needs \"host\"", Some(hint));
+    }
+    job.labels.extend(reader.string("user").map(|user| ("user".to_owned(), user)));
     job.text = reader.string("alert_text").unwrap_or_default();
     if let Err(error) = JobEvent::Reserve(job.clone()).check() {
         let key = match &error {

@@ -22,15 +22,25 @@ pub(super) use frame::error;
 use super::resource::{Resource, not_found};
 use crate::error::ApiError;
 use axum::http::Uri;
+use node_api::views::discovery::FoundService;
+use protocol::types::document_key::DocumentKind;
 use protocol::{agent::Agent, types::time::Now};
 use view::View;
 
-pub(super) fn render(agent: &Agent, now: Now, uri: &Uri) -> Result<Resource, ApiError> {
+pub(super) fn render(
+    agent: &Agent,
+    now: Now,
+    uri: &Uri,
+    found: &[FoundService],
+) -> Result<Resource, ApiError> {
     let view = View::new(agent, now, uri);
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
-    let is_new = view.status.revision == 0 && view.status.incidents.open == 0;
+    // A notifier is one of the first steps.
+    let mut kinds = agent.ledger().documents().documents().keys().map(|key| key.kind);
+    let is_empty = kinds.all(|kind| matches!(kind, DocumentKind::Notifier | DocumentKind::Secret));
+    let is_new = is_empty && view.status.incidents.open == 0;
     let (title, main) = match path[..] {
-        [""] if is_new => ("First steps", start::first_steps(&view)),
+        [""] if is_new => ("First steps", start::first_steps(&view, found)),
         [""] => ("Overview", overview::page(&view)),
         ["hosts"] => ("Hosts", hosts::list(&view)),
         ["hosts", name] => (name, hosts::page(&view, name)?),
@@ -47,5 +57,5 @@ pub(super) fn render(agent: &Agent, now: Now, uri: &Uri) -> Result<Resource, Api
 
 /// The HTML of the page at this path, for benchmarks.
 pub fn html(agent: &Agent, now: Now, path: &str) -> Option<Vec<u8>> {
-    render(agent, now, &path.parse().ok()?).ok().map(|page| page.body.into())
+    render(agent, now, &path.parse().ok()?, &[]).ok().map(|page| page.body.into())
 }

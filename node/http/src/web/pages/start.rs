@@ -2,56 +2,60 @@
 
 use super::{forms::form, view::View, widgets::counted};
 use maud::{Markup, html};
+use node_api::views::discovery::FoundService;
+use protocol::types::id::Name;
 
-const REPAIR: &str = r#"[[check]]
-name  = "web"
-http  = "http://127.0.0.1/health"
-where = { role = "web" }
-
-[[runbook]]
-name = "restart-web"
-on   = { check = "web" }
-
-[[runbook.step]]
-name = "restart"
-run  = "systemctl restart nginx""#;
-
-const NOTIFIER: &str = r#"[[notifier]]
-name = "on-call"
-kind = "ntfy"
-url  = "https://ntfy.example.com/on-call""#;
+/// How many hosts a row names.
+const HOSTS_NAMED_MAX: usize = 6;
 
 /// The title of each step, its explanation, and the texts to copy.
 const STEPS: [(&str, &str, &[&str]); 4] = [
     (
         "Add hosts",
         "Three hosts survive the loss of one. Create a token here, and use it on each new host.",
-        &["hearten token create --uses 2", "hearten up TOKEN --label role=web"],
+        &["hearten token create --uses 2", "hearten up --service TOKEN"],
     ),
-    ("Write a check and a repair", "Save this as web.toml.", &[REPAIR]),
     (
         "Choose who is notified if a repair does not help",
-        "Add this to web.toml. Slack, PagerDuty, email and webhooks also work.",
-        &[NOTIFIER],
+        "Telegram, Slack, PagerDuty, email and other kinds work too.",
+        &["hearten notifier add ntfy"],
     ),
     (
-        "Apply it, and try it",
-        "Run the first command here, and the second on a web server. Then watch this page.",
-        &["hearten apply web.toml", "systemctl stop nginx"],
+        "Protect these services",
+        "Without --apply, the command only prints the checks and the repairs.",
+        &["hearten discover --apply"],
     ),
+    ("Try it", "Run this on a web server, and watch this page.", &["systemctl kill -s KILL nginx"]),
 ];
 
-pub(super) fn first_steps(view: &View<'_>) -> Markup {
+pub(super) fn first_steps(view: &View<'_>, found: &[FoundService]) -> Markup {
     let hosts = counted(view.status.hosts.len(), "host");
     html! {
         h1 { "Nothing is monitored yet" }
-        (view.live(html! { p.lead id="size" { "This mesh has " (hosts) ". Set up the first repair." } }))
+        (view.live(html! { div id="found" {
+            p.lead { "This mesh has " (hosts) ". Hearten has recipes for what it has found there:" }
+            table {
+                thead { tr { th { "Service" } th { "Hosts" } th { "Recipe" } } }
+                tbody { @for service in found { tr {
+                    td { (service.name) }
+                    td { (named(&service.hosts)) }
+                    td.soft { (service.summary) }
+                } } }
+            }
+        } }))
         ol.start { @for (title, explanation, texts) in STEPS { li {
             h2 { (title) }
             p.soft { (explanation) }
             @for text in texts { pre.copy { (text) } }
         } } }
     }
+}
+
+fn named(hosts: &[Name]) -> String {
+    if hosts.len() > HOSTS_NAMED_MAX {
+        return counted(hosts.len(), "host");
+    }
+    hosts.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }
 
 pub(super) fn sign_in() -> Markup {
@@ -63,20 +67,5 @@ pub(super) fn sign_in() -> Markup {
             code { "hearten operator invite NAME" } "."
         }
         (form("sign-in", &[], &html! {}, "Sign in with this browser"))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use protocol::document::{
-        bundle::{Bundle, Source},
-        validate::read_bundle,
-    };
-
-    #[test]
-    fn documents_of_the_first_steps_are_valid() {
-        let source = Source { file: "web.toml".to_owned(), text: format!("{REPAIR}\n{NOTIFIER}") };
-        read_bundle(&Bundle::new([0; 32], 1, vec![source]), &Default::default()).unwrap();
     }
 }

@@ -1,0 +1,183 @@
+//! Crontabs: each job becomes a check that expects it. Cron still runs the job, with a wrapper.
+
+use crate::{
+    files::File,
+    output::{Import, Keys, NoteKind, Output, Place},
+};
+use std::{io, path::Path};
+
+/// What a crontab doesn't say itself.
+#[derive(Debug, Clone)]
+pub struct CronOptions {
+    pub host: String,
+    /// The owner of a user's crontab. Without it, the lines may name their users.
+    pub user: Option<String>,
+    /// The accounts of this host.
+    pub known_users: Vec<String>,
+    pub time_zone: Option<String>,
+    /// How a shell calls `hearten`.
+    pub program: String,
+}
+
+struct Job<'a> {
+    schedule: String,
+    /// The user and the command, or only the command.
+    rest: &'a str,
+}
+
+pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
+    let (file, mut out) = (File::read(path)?, Output::default());
+    let names_users = options.user.is_none() && is_of_the_system(&file, options);
+    let owner = options.user.clone().or_else(|| {
+        let name = path.file_name().filter(|_| path.starts_with("/var/spool/cron"))?;
+        Some(name.to_string_lossy().into_owned())
+    });
+    let (mut shell, mut zone) = ("/bin/sh", options.time_zone.as_deref());
+    for (at, line) in file.lines() {
+        match variable(line) {
+            Some(("SHELL", value)) => shell = value,
+            Some(("CRON_TZ", value)) => {
+                zone = Some(value);
+                let text = "CRON_TZ became time_zone, which is wrong for Debian's cron: it ignores this line";
+                out.note(&at, NoteKind::Approximated, text);
+            }
+            Some((name, _)) => {
+                out.note(&at, NoteKind::Skipped, format!("{name} stays in the crontab"))
+            }
+            None => {
+                out.import.found += 1;
+                let job =
+                    Line { at: &at, options, owner: owner.as_deref(), names_users, shell, zone };
+                match job.translate(line, &mut out) {
+                    Ok(()) => out.import.translated += 1,
+                    Err((kind, why)) => out.note(&at, kind, why),
+                }
+            }
+        }
+    }
+    Ok(out.finish())
+}
+
+fn variable(line: &str) -> Option<(&str, &str)> {
+    let (name, value) = line.split_once('=')?;
+    let name = name.trim().trim_matches(['"', '\'']);
+    (!name.is_empty() && !name.contains(char::is_whitespace))
+        .then(|| (name, value.trim().trim_matches(['"', '\''])))
+}
+
+fn first_word(text: &str) -> (&str, &str) {
+    let (word, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
+    (word, rest.trim_start())
+}
+
+fn job(line: &str) -> Job<'_> {
+    let (mut fields, mut rest) = (Vec::new(), line);
+    for _ in 0..if line.starts_with('@') { 1 } else { 5 } {
+        let (field, after) = first_word(rest);
+        fields.push(field);
+        rest = after;
+    }
+    Job { schedule: fields.join(" "), rest }
+}
+
+/// Whether the lines name their users, as in `/etc/crontab`. A copy is recognized by such a line.
+fn is_of_the_system(file: &File, options: &CronOptions) -> bool {
+    let folder = file.path.parent().and_then(Path::file_name).unwrap_or_default();
+    let names_user = |line: &str| {
+        let (user, command) = first_word(job(line).rest);
+        // Some accounts are named like programs.
+        let is_program = ["sync", "mail", "man", "lp", "mysql", "backup"].contains(&user);
+        !command.is_empty()
+            && (user == "root"
+                || (!is_program && options.known_users.iter().any(|known| known == user)))
+    };
+    let mut jobs = file.lines().filter(|(_, line)| variable(line).is_none());
+    !file.path.starts_with("/var/spool/cron")
+        && (folder == "cron.d"
+            || file.path.ends_with("etc/crontab")
+            || jobs.any(|(_, line)| names_user(line)))
+}
+
+/// What applies to a line.
+struct Line<'a> {
+    at: &'a Place,
+    options: &'a CronOptions,
+    owner: Option<&'a str>,
+    names_users: bool,
+    shell: &'a str,
+    zone: Option<&'a str>,
+}
+
+impl Line<'_> {
+    fn translate(&self, line: &str, out: &mut Output) -> Result<(), (NoteKind, String)> {
+        let Job { schedule, rest } = job(line);
+        let (column, command) = if self.names_users { first_word(rest) } else { ("", rest) };
+        if command.is_empty() {
+            let form = if self.names_users { "a user and a command" } else { "a command" };
+            return Err((
+                NoteKind::Mistake,
+                format!("a job needs five fields for the time, and then {form}"),
+            ));
+        }
+        if schedule == "@reboot" {
+            return Err((
+                NoteKind::Skipped,
+                "@reboot has no time at which the job can be expected".to_owned(),
+            ));
+        }
+        let host = &self.options.host;
+        let wrapped_name =
+            command.split_once("hearten job run ").map(|(_, rest)| first_word(rest).0);
+        let name = out.name(
+            &wrapped_name.map_or_else(|| format!("{host}-{}", subject(command)), str::to_owned),
+        );
+        let user = Some(column).filter(|_| self.names_users).or(self.owner);
+        let mut keys: Keys =
+            vec![("job", name.as_str().into()), ("cron", schedule.as_str().into())];
+        keys.extend(self.zone.map(|zone| ("time_zone", zone.into())));
+        keys.push(("host", host.into()));
+        keys.extend(user.filter(|user| *user != "root").map(|user| ("user", user.into())));
+        let wrapped =
+            if wrapped_name.is_some() { command.to_owned() } else { self.wrap(&name, command) };
+        let new_line =
+            [schedule.as_str(), column, &wrapped].into_iter().filter(|part| !part.is_empty());
+        let new_line = format!("  {}", new_line.collect::<Vec<_>>().join(" "));
+        let check = out.check(&name, keys);
+        out.add(self.at, &["Replace that line with:", &new_line], check)
+            .map_err(|why| (NoteKind::Mistake, why))?;
+        if user.is_none() {
+            let text = "only root can report this job: name the owner of the crontab with --user";
+            out.note(self.at, NoteKind::Approximated, text);
+        }
+        Ok(())
+    }
+
+    /// Cron sends everything after a `%` to standard input, even within quotation marks.
+    fn wrap(&self, name: &str, command: &str) -> String {
+        let input = command.match_indices('%').find(|(at, _)| !command[..*at].ends_with('\\'));
+        let (script, input) = command.split_at(input.map_or(command.len(), |(at, _)| at));
+        let quoted = script.replace('\'', r#"'"'"'"#);
+        format!("{} job run {name} -- {} -c '{quoted}'{input}", self.options.program, self.shell)
+    }
+}
+
+/// A name for a job: the script that its last command runs.
+fn subject(command: &str) -> &str {
+    let command = command.split(" #").next().unwrap_or(command);
+    let is_word = |word: &&str| {
+        word.contains(char::is_alphabetic)
+            && !word.starts_with('-')
+            && !word.contains('=')
+            && !["sudo", "nice", "then", "fi", "done", "true"].contains(word)
+    };
+    let named = |command: &'_ str| command.split_whitespace().filter(is_word).count() > 0;
+    let commands =
+        command.split("||").flat_map(|part| part.split("&&")).flat_map(|part| part.split(';'));
+    let last = commands
+        .filter_map(|one| one.split(['>', '|', '%']).next())
+        .filter(|one| named(one))
+        .last();
+    let words: Vec<&str> = last.unwrap_or("job").split_whitespace().filter(is_word).collect();
+    let word = words.iter().take(2).rfind(|word| word.contains('/')).or(words.first());
+    word.and_then(|word| word.trim_end_matches('/').rsplit('/').next()).unwrap_or("job")
+}

@@ -1,0 +1,17 @@
+//! Translates the configuration of other programs into documents.
+//!
+//! Nothing is dropped silently: each line is translated exactly, or has a [`Note`]. All documents
+//! that come out are valid, because `output` reads each one as the mesh would.
+
+mod cron;
+mod files;
+mod monit;
+mod nrpe;
+mod output;
+#[cfg(test)]
+mod tests;
+
+pub use cron::{CronOptions, cron};
+pub use monit::monit;
+pub use nrpe::nrpe;
+pub use output::{Import, Note, NoteKind};

@@ -1,0 +1,150 @@
+//! Collects the documents and the notes of an import.
+
+use protocol::{
+    document::{bundle::Source, parse::parse},
+    types::id::Labels,
+};
+use serde::Serialize;
+use std::{collections::BTreeSet, fmt, rc::Rc};
+use toml_edit::{InlineTable, Value};
+
+/// Leaves room for a number within the 63 bytes of a name.
+const NAME_BYTES_MAX: usize = 56;
+
+#[derive(Debug, Clone, Default, Serialize)]
+#[non_exhaustive]
+pub struct Import {
+    /// TOML.
+    pub documents: String,
+    pub notes: Vec<Note>,
+    /// The number of tests, jobs or commands in the files.
+    pub found: usize,
+    /// Those that have a check now, also an approximate one.
+    pub translated: usize,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Note {
+    pub file: String,
+    pub line: usize,
+    pub kind: NoteKind,
+    pub text: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum NoteKind {
+    Approximated,
+    Skipped,
+    /// The other program would refuse it, too.
+    Mistake,
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = match self.kind {
+            NoteKind::Approximated => "approximated",
+            NoteKind::Skipped => "skipped",
+            NoteKind::Mistake => "mistake",
+        };
+        write!(f, "{}:{}: {kind}: {}", self.file, self.line, self.text)
+    }
+}
+
+/// A line of a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Place {
+    pub(crate) file: Rc<str>,
+    pub(crate) line: usize,
+}
+
+pub(crate) type Keys = Vec<(&'static str, Value)>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Output {
+    pub(crate) import: Import,
+    /// The hosts of all checks that run on a host.
+    labels: Labels,
+    names: BTreeSet<String>,
+}
+
+impl Output {
+    pub(crate) fn for_hosts(labels: &Labels) -> Self {
+        Self { labels: labels.clone(), ..Self::default() }
+    }
+
+    pub(crate) fn note(&mut self, at: &Place, kind: NoteKind, text: impl Into<String>) {
+        let note = Note { file: at.file.to_string(), line: at.line, kind, text: text.into() };
+        // A template is included many times.
+        if !self.import.notes.contains(&note) {
+            self.import.notes.push(note);
+        }
+    }
+
+    /// A valid name that no other check has.
+    pub(crate) fn name(&mut self, wanted: &str) -> String {
+        let words = wanted.split(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c));
+        let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+        base.truncate(NAME_BYTES_MAX);
+        let base = Some(base.trim_start_matches(['.', '_', '-'])).filter(|base| !base.is_empty());
+        let base = base.unwrap_or("check");
+        let (mut name, mut number) = (base.to_owned(), 1);
+        while !self.names.insert(name.clone()) {
+            number += 1;
+            name = format!("{base}-{number}");
+        }
+        name
+    }
+
+    pub(crate) fn check(&self, name: &str, mut keys: Keys) -> String {
+        keys.insert(0, ("name", name.into()));
+        if !self.labels.is_empty() {
+            keys.push(("where", InlineTable::from_iter(&self.labels).into()));
+        }
+        table("[[check]]", &keys)
+    }
+
+    /// Adds documents with a comment that says where they come from.
+    ///
+    /// # Errors
+    /// Why the mesh would refuse them.
+    pub(crate) fn add(
+        &mut self,
+        at: &Place,
+        comments: &[&str],
+        text: String,
+    ) -> Result<(), String> {
+        let source = Source { file: String::new(), text };
+        if let Err(problems) = parse(&source) {
+            let first = problems.list().first().map_or("", |problem| &problem.message);
+            return Err(first.to_owned());
+        }
+        let origin = format!("From {}:{}", at.file, at.line);
+        for comment in [origin.as_str()].iter().chain(comments) {
+            let comment = comment.replace(|c: char| c.is_control() && c != '\t', " ");
+            self.import.documents.push_str(&format!("# {comment}\n"));
+        }
+        self.import.documents.push_str(&source.text);
+        Ok(())
+    }
+
+    pub(crate) fn finish(mut self) -> Import {
+        self.import
+            .notes
+            .sort_by(|one, other| (&one.file, one.line).cmp(&(&other.file, other.line)));
+        self.import
+    }
+}
+
+/// A table with aligned values, and an empty line after it.
+pub(crate) fn table(header: &str, keys: &Keys) -> String {
+    let width = keys.iter().map(|(key, _)| key.len()).max().unwrap_or(0);
+    let lines: String =
+        keys.iter().map(|(key, value)| format!("{key:width$} = {value}\n")).collect();
+    format!("{header}\n{lines}\n")
+}
+
+pub(crate) fn inline(keys: Keys) -> Value {
+    InlineTable::from_iter(keys).into()
+}

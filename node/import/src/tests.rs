@@ -1,0 +1,249 @@
+use crate::{CronOptions, Import, NoteKind, cron, monit, nrpe};
+use protocol::document::{
+    bundle::{Bundle, Source},
+    validate::read_bundle,
+};
+use std::{fs, path::Path};
+
+/// Imports the first of the files, and checks that the mesh would accept the result.
+fn import(files: &[(&str, &str)], read: impl Fn(&Path) -> Import) -> Import {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let mut import = read(&folder.path().join(files[0].0));
+    let sources = vec![Source { file: "imported".to_owned(), text: import.documents.clone() }];
+    if let Err(problems) = read_bundle(&Bundle::new([0; 32], 1, sources), &Default::default()) {
+        panic!("{problems}\n{}", import.documents);
+    }
+    let words: Vec<&str> = import.documents.split(' ').filter(|word| !word.is_empty()).collect();
+    import.documents = words.join(" ");
+    import
+}
+
+fn of_monit(text: &str) -> Import {
+    import(&[("monitrc", text)], |path| monit(path, &Default::default()).unwrap())
+}
+
+fn of_cron(text: &str, user: Option<&str>) -> Import {
+    let options = CronOptions {
+        host: "db-1".to_owned(),
+        user: user.map(str::to_owned),
+        known_users: vec!["postgres".to_owned()],
+        time_zone: Some("Europe/Paris".to_owned()),
+        program: "hearten".to_owned(),
+    };
+    import(&[("jobs", text)], |path| cron(path, &options).unwrap())
+}
+
+#[track_caller]
+fn has(import: &Import, texts: &[&str]) {
+    for text in texts {
+        assert!(
+            import.documents.contains(text),
+            "{text}?\n{}{:#?}",
+            import.documents,
+            import.notes
+        );
+    }
+}
+
+fn notes(import: &Import) -> Vec<(usize, NoteKind)> {
+    import.notes.iter().map(|note| (note.line, note.kind)).collect()
+}
+
+#[test]
+fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
+    let import = of_monit(
+        "set daemon 60\n\
+         CHECK PROCESS shop WITH PIDFILE '/run/shop.pid' # the shop\n\
+         start program = \"/bin/shop start 'a b'\" as uid shop with timeout 90 seconds\n\
+         stop program \"/bin/shop stop\"\n\
+         if failed port 8080\n protocol http request \"/up\" for 3 cycles\n then restart\n\
+         if totalmem > 1.5 GB then alert\n\
+         if 4 restarts within 10 cycles then timeout\n",
+    );
+    has(
+        &import,
+        &[
+            "name = \"shop\"\nprocess = { pidfile = \"/run/shop.pid\" }\nevery = \"60s\"",
+            "run = \"/bin/shop stop; /bin/shop start 'a b'\"\nuser = \"shop\"\ntimeout = \"90s\"",
+            "http = \"http://localhost:8080/up\"\nstatus = \"100-399\"\nfail_after = 3",
+            "children = true, memory_fail = \"1536MiB\"",
+            "repeat = { times = 4, within = \"600s\" }",
+            "depends_on = [\"shop\"]",
+        ],
+    );
+    assert_eq!(import.documents.matches("[[runbook]]").count(), 2, "an alert restarts nothing");
+    assert_eq!(
+        (import.found, import.translated, notes(&import)),
+        (3, 3, vec![(9, NoteKind::Approximated)])
+    );
+}
+
+#[test]
+fn monit_conditions_become_the_keys_of_checks() {
+    for (service, condition, keys) in [
+        (
+            "system $HOST",
+            "loadavg (5min) > 2.5",
+            "load = { fail = 2.5, minutes = 5, per_cpu = false }",
+        ),
+        ("system a", "cpu usage (wait) > 20%", "cpu = { fail = 20, of = \"iowait\""),
+        ("system a", "memory usage is greater than 75 %", "memory = { fail = 75 }"),
+        ("filesystem a path /srv", "space free < 10%", "disk = { path = \"/srv\", fail = 90 }"),
+        ("file a path /a", "timestamp is older than 2 hours", "max_age = \"2h\""),
+        ("file a path /a", "size > 100MB", "max_size = \"100MiB\""),
+        ("file a path /a", "failed permission 640", "mode = \"0640\""),
+        ("file a path /a", "content = \"OOM\"", "log = { path = \"/a\", matches = \"OOM\" }"),
+        (
+            "process a matching 'a.*b'",
+            "children > 9",
+            "pattern = \"a.*b\", children = true, max = 10",
+        ),
+        ("process a pidfile /a", "does not exist for 5 cycles", "fail_after = 5"),
+        ("host a address ::1", "failed port 6379 protocol redis", "tcp = \"[::1]:6379\"\nsend ="),
+        ("host a address a", "failed ping count 5", "icmp = { host = \"a\", count = 5 }"),
+        ("host a address a", "failed port 443 protocol https status = 401", "status = 401"),
+        (
+            "host a address a",
+            "failed port 443 protocol https and certificate valid > 30 days",
+            "{ fail = \"30d\" }",
+        ),
+        (
+            "program a path \"/bin/a -x\"",
+            "status != 0",
+            "command = [\"/bin/a\", \"-x\"]\nexit_codes = \"plain\"",
+        ),
+        ("program a path /bin/a", "status = 2", "/bin/a; test $? -ne 2"),
+        ("network a interface eth0", "failed link", "link = \"eth0\""),
+    ] {
+        let import = of_monit(&format!("check {service}\nif {condition} then alert"));
+        has(&import, &[keys]);
+        assert!(
+            import.notes.iter().all(|note| !note.text.starts_with("ignored")),
+            "{:?}",
+            import.notes
+        );
+    }
+}
+
+#[test]
+fn monit_line_that_is_not_translated_exactly_has_a_note() {
+    use NoteKind::{Approximated, Mistake, Skipped};
+    let import = of_monit(
+        "set mailserver a\n username b password hunter2\n\
+         check process a with pidfile /a\n\
+         group www\n\
+         if uptime > 3 days then restart\n\
+         if failed port 1 for 2 times within 3 cycles then alert\n\
+         if failed port 2 retry 4 then alert\n\
+         if failed port 99999 then alert\n\
+         if cpu > 5%\n\
+         depends on a\n\
+         check process b\n\
+         if cpu > 5% then alert\n\
+         check process c with pidfile /c\n\
+         depends on c\n\
+         start program = \"/bin/c\n",
+    );
+    let expected = [
+        (1, Skipped),
+        (4, Skipped),
+        (5, Skipped),
+        (6, Approximated),
+        (7, Approximated),
+        (8, Skipped),
+        (9, Mistake),
+        (11, Mistake),
+        (12, Skipped),
+        (14, Mistake),
+        (15, Mistake),
+        (15, Mistake),
+    ];
+    assert_eq!(notes(&import), expected, "{:#?}", import.notes);
+    assert_eq!((import.found, import.translated), (6, 2));
+    assert!(!format!("{import:?}").contains("hunter2"));
+}
+
+#[test]
+fn includes_are_followed_in_a_copy_of_a_folder_but_not_in_a_circle() {
+    let files = [
+        ("monitrc", "include /etc/not-installed/conf.d/*\ninclude /no/such/file"),
+        ("conf.d/a", "check file a with path /a\r\ninclude ../monitrc\r\n"),
+    ];
+    let import =
+        import(&files, |path| monit(path, &[("role".into(), "db".into())].into()).unwrap());
+    has(&import, &["file = \"/a\"\nwhere = { role = \"db\" }"]);
+    let kinds = [(2, NoteKind::Mistake), (1, NoteKind::Approximated), (2, NoteKind::Skipped)];
+    assert_eq!(notes(&import), kinds, "{:#?}", import.notes);
+}
+
+#[test]
+fn no_part_of_a_monit_file_causes_a_panic_or_invalid_documents() {
+    let text = "set daemon 9 check process é with pidfile \"/a\" start program = \"/b 'c'\" depends on d \
+        if failed host é port 80 protocol http with http headers [A: b] for 2 times within 3 cycles then restart \
+        else if succeeded then exec \"/e\" check file d path /d if size > 1 kb then stop if 1 restart within 2 cycles then timeout";
+    for (at, _) in text.char_indices() {
+        of_monit(&text[..at]);
+        of_monit(&text[at..]);
+    }
+}
+
+#[test]
+fn cron_job_gets_a_check_and_a_line_with_the_wrapper() {
+    let import = of_cron(
+        "MAILTO=a\nSHELL = /bin/bash\n30 2 * * * postgres cd / && /opt/dump.sh 'a' $(date +\\%F) >/dev/null%input\n\
+         @reboot root /a\n61 * * * * root /a\n@daily root /opt/dump.sh\n* * *\n",
+        None,
+    );
+    has(
+        &import,
+        &[
+            r#"30 2 * * * postgres hearten job run db-1-dump.sh -- /bin/bash -c 'cd / && /opt/dump.sh '"'"'a'"'"' $(date +\%F) >/dev/null'%input"#,
+            "cron = \"30 2 * * *\"\ntime_zone = \"Europe/Paris\"\nhost = \"db-1\"\nuser = \"postgres\"",
+            "job = \"db-1-dump.sh-2\"\ncron = \"@daily\"",
+        ],
+    );
+    let kinds = [
+        (1, NoteKind::Skipped),
+        (4, NoteKind::Skipped),
+        (5, NoteKind::Mistake),
+        (7, NoteKind::Mistake),
+    ];
+    assert_eq!((import.found, import.translated, notes(&import)), (5, 2, kinds.into()));
+}
+
+#[test]
+fn crontab_of_a_user_has_no_column_for_the_user_and_is_not_wrapped_twice() {
+    let import =
+        of_cron("0 * * * * backup now\n1 * * * * hearten job run old -- /a\n", Some("anna"));
+    has(
+        &import,
+        &[
+            "-c 'backup now'",
+            "user = \"anna\"",
+            "# 1 * * * * hearten job run old -- /a\n",
+            "job = \"old\"",
+        ],
+    );
+    assert_eq!(notes(&of_cron("0 * * * * backup now\n", None)), [(1, NoteKind::Approximated)]);
+}
+
+#[test]
+fn nrpe_commands_keep_their_user_and_the_last_definition_wins() {
+    let files = [
+        (
+            "nrpe.cfg",
+            "nrpe_user=mon\nserver_port=1\ncommand[check_a]=/old\ncommand[b]=/b $ARG1$\ncommand[c]=/c -p<secret>\noops\ninclude_dir=nrpe.d/",
+        ),
+        ("nrpe.d/deep/a.cfg", "command[check_a]=/new -w 'a<b>'"),
+    ];
+    let import = import(&files, |path| nrpe(path, &Default::default()).unwrap());
+    has(&import, &[r#"command = ["runuser", "-u", "mon", "--", "sh", "-c", "/new -w 'a<b>'"]"#]);
+    let skipped = [2, 3, 4, 5].map(|line| (line, NoteKind::Skipped));
+    assert_eq!(notes(&import), [&skipped[..], &[(6, NoteKind::Mistake)]].concat());
+    assert_eq!((import.found, import.translated), (4, 1));
+}

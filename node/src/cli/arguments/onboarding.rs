@@ -1,0 +1,88 @@
+//! Arguments of the commands that write the first documents: `discover`, `recipe` and `import`.
+
+use super::{
+    common::Shown,
+    documents::ChangeOptions,
+    values::{parse_name, parse_one_label},
+};
+use clap::{Args, Subcommand};
+use protocol::types::id::Name;
+use std::path::PathBuf;
+
+#[derive(Debug, Clone, Args)]
+#[non_exhaustive]
+pub struct RecipeFolder {
+    /// A folder with your own recipes. Default: /etc/hearten/recipes.
+    #[arg(long, value_name = "DIR", env = "HEARTEN_RECIPES")]
+    pub recipes: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct DiscoverOptions {
+    /// Show the changes and sign them, instead of printing the documents.
+    #[arg(long)]
+    pub apply: bool,
+    /// The runbooks only record what they would do.
+    #[arg(long)]
+    pub shadow: bool,
+    #[command(flatten)]
+    pub folder: RecipeFolder,
+    #[command(flatten)]
+    pub change: ChangeOptions,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum RecipeCommand {
+    /// List the recipes.
+    List {
+        #[command(flatten)]
+        folder: RecipeFolder,
+        #[command(flatten)]
+        shown: Shown,
+    },
+    /// Print a recipe.
+    Show {
+        name: String,
+        #[command(flatten)]
+        folder: RecipeFolder,
+    },
+    /// Run the tests of recipes in virtual time. Nothing is executed.
+    Test {
+        /// Default: all recipes.
+        names: Vec<String>,
+        #[command(flatten)]
+        folder: RecipeFolder,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ImportCommand {
+    /// Translate a control file of Monit, with its includes.
+    Monit(ImportOptions),
+    /// Write a check for each job of a crontab, and the lines that report the jobs.
+    Cron {
+        file: PathBuf,
+        /// The host of the crontab. Default: this one.
+        #[arg(long, value_parser = parse_name)]
+        host: Option<Name>,
+        /// The owner of a user's crontab, whose lines have no column for the user.
+        #[arg(long)]
+        user: Option<String>,
+        #[command(flatten)]
+        shown: Shown,
+    },
+    /// Translate the commands in a configuration of NRPE, with its includes.
+    Nrpe(ImportOptions),
+}
+
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct ImportOptions {
+    pub file: PathBuf,
+    /// The checks are for the hosts with this label. Can be repeated. Default: all hosts.
+    #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
+    pub labels: Vec<(String, String)>,
+    #[command(flatten)]
+    pub shown: Shown,
+}

@@ -1,0 +1,139 @@
+//! `hearten discover`. The documents go to standard output, and the summary to standard error.
+
+use super::{
+    arguments::DiscoverOptions,
+    documents,
+    format::{
+        self,
+        table::{self, cells},
+    },
+    recipes,
+    session::Session,
+};
+use node_api::{
+    Exit, Failure, Query, Request,
+    views::{
+        DocumentRow, MeshView, SCHEMA,
+        discovery::DiscoveryRow,
+        documents::{DocumentView, RevisionRow},
+        envelope::rows,
+    },
+};
+use node_recipes::{Existing, Host, Plan, Proposal, Recipe};
+use protocol::{
+    document::{bundle::Source, source_text::written},
+    text::counted,
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        id::Name,
+    },
+};
+
+const HOSTS_NAMED_MAX: usize = 3;
+
+pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Failure> {
+    let DiscoverOptions { apply, shadow, folder, change } = options;
+    let recipes = recipes::load(&folder)?;
+    let applies = apply || change.propose || change.dry_run;
+    // A missing key should not show only after the wait.
+    let operator = if applies { documents::author(session, &change)? } else { None };
+    let revision = session.ask_for::<MeshView>(Query::Mesh)?.revision;
+    format::message("asking all hosts what they run, and trying the checks …");
+    let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
+    let (mut hosts, mut silent) = (Vec::new(), Vec::new());
+    for DiscoveryRow { name, labels, report } in
+        rows(&session.ask(Request::Discover { programs })?)?
+    {
+        match report {
+            Ok(report) => hosts.push(Host { name, labels, report }),
+            Err(why) => silent.push(format!("{name} has not answered: {why}")),
+        }
+    }
+    if hosts.is_empty() {
+        return Err(Failure::unavailable(silent.join("\n")));
+    }
+    let mut plan = node_recipes::plan(&recipes, &hosts, &existing(session)?, shadow);
+    plan.skipped.extend(silent);
+    if !applies || plan.sources.is_empty() {
+        let mut answer = serde_json::json!(plan);
+        answer["schema"] = SCHEMA.into();
+        let texts: Vec<&str> = plan.sources.iter().map(|source| source.text.as_str()).collect();
+        format::show(change.shown, &answer, || texts.join("\n"))?;
+    }
+    format::message(&summary(&plan, hosts.len()));
+    if plan.sources.is_empty() {
+        return Ok(());
+    }
+    if !applies {
+        format::message("Nothing was changed. To sign these documents, add --apply.");
+        return Ok(());
+    }
+    // The [[host]] documents contain what was read above, so they would undo a later change.
+    let current = session.ask_for::<MeshView>(Query::Mesh)?.revision;
+    if current != revision {
+        return Err(documents::overtaken(session, revision, current));
+    }
+    documents::apply_sources(session, operator, plan.sources, Vec::new(), change)
+}
+
+fn existing(session: &Session) -> Result<Existing, Failure> {
+    let mut existing = Existing::default();
+    let rows = session.rows::<DocumentRow>(Query::Documents)?.into_iter();
+    let keys =
+        rows.filter_map(|row| DocumentKey::from_text(&format!("{}/{}", row.kind, row.name)).ok());
+    for key in keys.filter(|key| {
+        matches!(key.kind, DocumentKind::Check | DocumentKind::Runbook | DocumentKind::Host)
+    }) {
+        let view: DocumentView = session.ask_for(Query::Document { key: key.clone() })?;
+        // Only this one document is taken from the text.
+        let own = view
+            .text
+            .and_then(|text| written(&Source { file: key.to_string(), text }).remove(&key));
+        let unreadable = || {
+            Failure::new(Exit::Failed, format!("the text of {key} can't be read: apply it again"))
+        };
+        existing.documents.insert(key.clone(), own.ok_or_else(unreadable)?);
+    }
+    let changes = session
+        .rows::<RevisionRow>(Query::History)?
+        .into_iter()
+        .flat_map(|revision| revision.changes);
+    let removed = changes.filter(|one| one.change == "removed");
+    existing.removed.extend(removed.filter_map(|one| DocumentKey::from_text(&one.document).ok()));
+    Ok(existing)
+}
+
+fn named(hosts: &[Name]) -> String {
+    let names: Vec<&str> = hosts.iter().take(HOSTS_NAMED_MAX).map(Name::as_str).collect();
+    match hosts.len() - names.len() {
+        0 => names.join(","),
+        more => format!("{} +{more}", names.join(",")),
+    }
+}
+
+fn summary(plan: &Plan, hosts: usize) -> String {
+    let row = |one: &Proposal| {
+        let now = match (one.problems.is_empty(), one.untried.is_empty()) {
+            (false, _) => "PROBLEM",
+            (true, false) => "not tried",
+            (true, true) => "passes",
+        };
+        cells!(service = one.name, now = now, hosts = named(&one.hosts), found = one.subject)
+    };
+    let nothing = format!("Nothing new was found on {}.\n", counted(hosts, "host"));
+    let mut text = format!("\n{}", table::of(plan.services.iter().map(row), &nothing));
+    let mut add = |line: String| text.push_str(&table::wrapped(&table::one_line(&line), "", "  "));
+    for Proposal { name, problems, untried, asks_first, .. } in &plan.services {
+        problems.iter().for_each(|problem| add(format!("problem: {name} on {problem}")));
+        if *asks_first {
+            add(format!(
+                "{name} fails on all its hosts, so its check may be wrong. Its runbooks ask before they act."
+            ));
+        }
+        if !untried.is_empty() {
+            add(format!("{name} was not tried on {}: see `hearten help recipes`", named(untried)));
+        }
+    }
+    plan.skipped.iter().for_each(|why| add(format!("left out: {why}")));
+    text
+}

@@ -1,0 +1,100 @@
+//! `hearten import`. The documents go to standard output, and the report to standard error.
+
+use super::{
+    arguments::{ImportCommand, ImportOptions, common::Shown},
+    format,
+    session::Session,
+    setup,
+};
+use node_api::{Exit, Failure, views::SCHEMA};
+use node_import::{CronOptions, Import, NoteKind};
+use protocol::{
+    text::counted,
+    types::id::{Labels, Name},
+};
+use std::{io, path::Path};
+
+const CHANGE_THE_CRONTAB: &str =
+    "Replace each line of the crontab as its comment shows. Otherwise, its job counts as missed.";
+const FOR_ALL_HOSTS: &str = "The checks are for all hosts. To choose some, add --where KEY=VALUE.";
+
+pub(super) fn run(session: &Session, command: ImportCommand) -> Result<u8, Failure> {
+    let for_hosts =
+        |options: ImportOptions, noun, read: fn(&Path, &Labels) -> io::Result<Import>| {
+            let advice = options.labels.is_empty().then_some(FOR_ALL_HOSTS);
+            let import = read(&options.file, &options.labels.into_iter().collect());
+            report(&options.file, import, noun, advice, options.shown)
+        };
+    match command {
+        ImportCommand::Monit(options) => for_hosts(options, "test", node_import::monit),
+        ImportCommand::Nrpe(options) => for_hosts(options, "command", node_import::nrpe),
+        ImportCommand::Cron { file, host, user, shown } => {
+            let import = node_import::cron(&file, &cron_options(session, host, user)?);
+            report(&file, import, "job", Some(CHANGE_THE_CRONTAB), shown)
+        }
+    }
+}
+
+fn cron_options(
+    session: &Session,
+    host: Option<Name>,
+    user: Option<String>,
+) -> Result<CronOptions, Failure> {
+    let host = match host {
+        Some(host) => host.to_string(),
+        None => session
+            .own_name()
+            .or_else(|_no_agent| setup::own_name().map(|name| name.to_string()))?,
+    };
+    // Cron's own path lacks /usr/local/bin.
+    let own =
+        std::env::current_exe().map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
+    let mut words = vec![own.to_string_lossy()];
+    let data = std::path::absolute(session.data()).unwrap_or_else(|_| session.data().to_owned());
+    if data != Path::new(node_setup::data_dir::DEFAULT) {
+        words.extend(["--data-dir".into(), data.to_string_lossy()]);
+    }
+    let program = shlex::try_join(words.iter().map(AsRef::as_ref));
+    let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    Ok(CronOptions {
+        host,
+        user,
+        known_users: accounts
+            .lines()
+            .filter_map(|line| Some(line.split_once(':')?.0.to_owned()))
+            .collect(),
+        time_zone: node_host::system::time_zone(),
+        program: program.map_err(|error| Failure::new(Exit::Failed, error.to_string()))?,
+    })
+}
+
+/// The exit code is 1 if the files have a mistake.
+fn report(
+    file: &Path,
+    import: io::Result<Import>,
+    noun: &str,
+    advice: Option<&str>,
+    shown: Shown,
+) -> Result<u8, Failure> {
+    let import = import.map_err(|error| {
+        let exit =
+            if error.kind() == io::ErrorKind::NotFound { Exit::NotFound } else { Exit::Failed };
+        Failure::new(exit, format!("{}: {error}", file.display()))
+    })?;
+    let mut answer = serde_json::json!(import);
+    answer["schema"] = SCHEMA.into();
+    format::show(shown, &answer, || import.documents.clone())?;
+    for note in &import.notes {
+        format::message(&note.to_string());
+    }
+    format::message(&format!(
+        "translated {} of {}",
+        import.translated,
+        counted(import.found, noun)
+    ));
+    if let Some(advice) = advice.filter(|_| !import.documents.is_empty()) {
+        format::message(advice);
+    }
+    let has_mistakes = import.notes.iter().any(|note| note.kind == NoteKind::Mistake);
+    Ok(if has_mistakes { Exit::Failed } else { Exit::Done }.code())
+}

@@ -1,0 +1,132 @@
+//! `hearten recipe`, `discover`, `import` and `job run`, with real agents. The fleet has the real services.
+
+use anyhow::{Context, Result, ensure};
+use node::control::Exit;
+use std::{fs, net::TcpListener, os::unix::process::CommandExt};
+use tests::{Host, Mesh, hearten, local_user::can_switch, parts::isolated};
+
+#[test]
+fn tests_of_all_recipes_pass() -> Result<()> {
+    let mesh = Mesh::empty()?;
+    let (host, empty) = (Host::new(&mesh.folder(), "h1")?, mesh.folder().display().to_string());
+    let recipes = host.json(&["recipe", "list", "--recipes", &empty])?;
+    ensure!(recipes["recipes"].as_array().context("a list")?.len() >= 20, "{recipes:#}");
+    host.ok(&["recipe", "test", "--recipes", &empty])?;
+    host.refused(&["recipe", "show", "ngnix"], Exit::NotFound.code().into(), &["nginx"])?;
+    Ok(())
+}
+
+#[test]
+fn discovery_tries_its_checks_prints_valid_documents_and_finds_them_only_once() -> Result<()> {
+    let mut mesh = Mesh::of(&["", ""])?;
+    let found = mesh[0].json(&["discover"])?;
+    let services = found["services"].as_array().context("services")?;
+    let memory = services.iter().find(|one| one["name"] == "memory").context("memory")?;
+    ensure!(
+        memory["hosts"] == serde_json::json!(["h1", "h2"])
+            && memory["untried"] == serde_json::json!([]),
+        "{memory:#}"
+    );
+    let file = mesh.folder().join("found.toml");
+    fs::write(&file, mesh[0].ok(&["discover"])?)?;
+    mesh[0].ok(&["test", &file.to_string_lossy()])?;
+    ensure!(mesh[0].revision()? == 0);
+
+    // The hosts are this machine, so nothing may really run.
+    mesh[0].ok(&["discover", "--apply", "--shadow", "--key", &mesh.key()])?;
+    ensure!(mesh[0].json(&["runbook", "show", "memory"])?["document"]["mode"] == "shadow");
+    mesh.apply("[[check]]\nname = 'memory'\nmemory = { fail = 100 }")?;
+    mesh.hosts[1].stop()?;
+    let again = mesh[0].json(&["discover", "--apply", "--shadow", "--key", &mesh.key()])?;
+    ensure!(again["sources"] == serde_json::json!([]) && mesh[0].revision()? == 2, "{again:#}");
+    ensure!(again["skipped"].to_string().contains("h2 has not answered"), "{again:#}");
+    Ok(())
+}
+
+#[test]
+fn imported_monit_file_is_applied_and_its_check_sees_the_service() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    let (file, server) = (mesh.folder().join("monitrc"), TcpListener::bind("127.0.0.1:0")?);
+    let port = server.local_addr()?.port();
+    fs::write(
+        &file,
+        format!("check host shop with address 127.0.0.1\n  if failed port {port} then alert\n"),
+    )?;
+    mesh.apply(&mesh[0].ok(&["import", "monit", &file.to_string_lossy()])?)?;
+    let run = ["check", "run", &format!("shop-port-{port}")];
+    mesh[0].ok(&run)?;
+    drop(server);
+    ensure!(mesh[0].fails(&run)?.0 == 7);
+    fs::write(&file, "\ncheck host shop\n")?;
+    mesh[0].refused(&["import", "monit", &file.to_string_lossy()], 1, &["monitrc:2: mistake"])?;
+    Ok(())
+}
+
+#[test]
+fn wrapped_line_of_a_crontab_reports_its_exit_code_and_output_and_runs_without_an_agent()
+-> Result<()> {
+    let mut mesh = Mesh::of(&[""])?;
+    let file = mesh.folder().join("crontab");
+    fs::write(&file, "30 2 * * * root echo \"it's\" 'full' >&2; echo done; exit 3\n")?;
+    let documents = mesh[0].ok(&["import", "cron", &file.to_string_lossy()])?;
+    mesh.apply(&documents)?;
+    let (_, line) = documents.split_once("* * * root ").context("a line")?;
+    let run = || isolated("sh").args(["-c", line.lines().next().unwrap_or_default()]).output();
+    let output = run()?;
+    ensure!(
+        output.status.code() == Some(3)
+            && output.stdout == b"done\n"
+            && output.stderr == b"it's full\n",
+        "{output:?}"
+    );
+    let name = mesh[0].json(&["job", "list"])?["jobs"][0]["name"].clone();
+    let job = mesh[0].ok(&["job", "show", name.as_str().context("a name")?])?;
+    ensure!(["start", "it's full", "fail"].iter().all(|word| job.contains(word)), "{job}");
+    mesh.incident(0, "the job has failed", |one| one["trigger"]["kind"] == "job")?;
+
+    mesh.hosts[0].stop()?;
+    let output = run()?;
+    let warns = String::from_utf8_lossy(&output.stderr).contains("was not reported");
+    ensure!(output.status.code() == Some(3) && output.stdout == b"done\n" && warns, "{output:?}");
+    ensure!(mesh[0].fails(&["job", "run", "a", "--", "/no/such/program"])?.0 == 127);
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs root"]
+fn user_can_report_only_the_jobs_that_name_it_and_its_host() -> Result<()> {
+    const NOBODY: u32 = 65_534;
+    if !can_switch() {
+        return Ok(());
+    }
+    let mesh = Mesh::of(&["", ""])?;
+    let jobs = [
+        ("own", "host = 'h1'\nuser = 'nobody'"),
+        ("of-root", "host = 'h1'"),
+        ("of-daemon", "host = 'h1'\nuser = 'daemon'"),
+        ("elsewhere", "host = 'h2'\nuser = 'nobody'"),
+    ];
+    mesh.apply(
+        &jobs
+            .map(|(name, keys)| format!("[[check]]\nname = '{name}'\njob = '{name}'\n{keys}\n"))
+            .concat(),
+    )?;
+    // The user must reach the program and the data directory, but can't enter the latter.
+    fs::set_permissions(mesh.folder(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
+    let program = fs::File::open(hearten())?;
+    for (name, _) in jobs {
+        let mut command =
+            isolated(&format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&program)));
+        command.arg("--data-dir").arg(&mesh[0].data).args(["job", "run", name, "--", "true"]);
+        let output = command.uid(NOBODY).gid(NOBODY).current_dir("/").output()?;
+        let is_refused = String::from_utf8_lossy(&output.stderr).contains("may not report it");
+        let has_reported = mesh[0].ok(&["job", "show", name])?.contains("success");
+        ensure!(
+            output.status.success()
+                && is_refused != has_reported
+                && has_reported == (name == "own"),
+            "{name}: {output:?}"
+        );
+    }
+    Ok(())
+}
