@@ -161,7 +161,7 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
 /// For the status, the secrets that hosts lack now. For a preview, those that they would lack.
 async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
     let survey = daemon.secret_survey();
-    let is_up = |peer| peer == daemon.me || daemon.agent().view().is_alive(peer) == Some(true);
+    let is_up = |peer| peer == daemon.me || daemon.agent().view().is_alive(peer) != Some(false);
     let ledger = || Arc::clone(daemon.agent().context().shared_ledger());
     if *query == Query::Status {
         let ledger = ledger();

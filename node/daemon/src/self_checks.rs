@@ -96,7 +96,11 @@ async fn clock(daemon: &Daemon) -> Measured {
             Some((millis(theirs.millis()).saturating_sub(millis(ours.millis())), took))
         });
     }
-    let samples: Vec<(i64, Duration)> = tasks.join_all().await.into_iter().flatten().collect();
+    let mut samples: Vec<(i64, Duration)> = tasks.join_all().await.into_iter().flatten().collect();
+    // The only host has the time of the mesh.
+    if daemon.agent().ledger().roster().members().count() == 1 {
+        samples.push((0, Duration::ZERO));
+    }
     clock_off(&samples)
         .unwrap_or_else(|| Measured::Nothing("no other host reported its time".to_owned()))
 }

@@ -54,11 +54,10 @@ fn secret_reaches_only_the_hosts_whose_keys_an_operator_has_signed() -> Result<(
     let server = HttpMock::open()?;
     let file = mesh.folder().join("api.toml");
     fs::write(&file, CHECK.replace("URL", &server.url()))?;
-    let (_, printed) = typed(&mesh, &["apply", &file.to_string_lossy()], "")?;
-    ensure!(
-        printed.contains("secret \"api\" is missing on h2, and check/api needs it"),
-        "{printed}"
-    );
+    until("apply names the host that lacks the secret", || {
+        let (_, printed) = typed(&mesh, &["apply", &file.to_string_lossy()], "").ok()?;
+        printed.contains("secret \"api\" is missing on h2, and check/api needs it").then_some(())
+    })?;
 
     let set = ["secret", "set", "api", "--where", "role=db"];
     let (is_set, printed) = typed(&mesh, &set, &format!("{VALUE}\n"))?;

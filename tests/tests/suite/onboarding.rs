@@ -44,6 +44,16 @@ fn discovery_tries_its_checks_prints_valid_documents_and_finds_them_only_once() 
 }
 
 #[test]
+fn recipe_of_the_agent_passes_on_a_single_host() -> Result<()> {
+    let found = Mesh::of(&[""])?[0].json(&["discover"])?;
+    let agent = &found["services"][0];
+    let is_clear =
+        agent["problems"] == serde_json::json!([]) && agent["untried"] == agent["problems"];
+    ensure!(agent["name"] == "agent" && is_clear, "{agent:#}");
+    Ok(())
+}
+
+#[test]
 fn imported_monit_file_is_applied_and_its_check_sees_the_service() -> Result<()> {
     let mesh = Mesh::of(&[""])?;
     let (file, server) = (mesh.folder().join("monitrc"), TcpListener::bind("127.0.0.1:0")?);

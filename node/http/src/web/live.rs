@@ -87,8 +87,7 @@ impl Live {
     }
 
     async fn render(&self, render: Render, uri: Uri) -> Result<Arc<Resource>, ApiError> {
-        let is_first = uri.path() == "/"
-            && self.backend.agent().ledger().documents().checks().next().is_none();
+        let is_first = uri.path() == "/" && super::pages::is_empty(&self.backend.agent());
         let found = if is_first { self.backend.found_services().await } else { Vec::new() };
         self.read(move |agent, now| render(agent, now, &uri, &found)).await?.map(Arc::new)
     }

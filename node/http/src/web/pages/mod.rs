@@ -27,6 +27,12 @@ use protocol::types::document_key::DocumentKind;
 use protocol::{agent::Agent, types::time::Now};
 use view::View;
 
+/// Whether the mesh has no documents, except for the notifier that is one of the first steps.
+pub(super) fn is_empty(agent: &Agent) -> bool {
+    let mut kinds = agent.ledger().documents().documents().keys().map(|key| key.kind);
+    kinds.all(|kind| matches!(kind, DocumentKind::Notifier | DocumentKind::Secret))
+}
+
 pub(super) fn render(
     agent: &Agent,
     now: Now,
@@ -35,10 +41,7 @@ pub(super) fn render(
 ) -> Result<Resource, ApiError> {
     let view = View::new(agent, now, uri);
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
-    // A notifier is one of the first steps.
-    let mut kinds = agent.ledger().documents().documents().keys().map(|key| key.kind);
-    let is_empty = kinds.all(|kind| matches!(kind, DocumentKind::Notifier | DocumentKind::Secret));
-    let is_new = is_empty && view.status.incidents.open == 0;
+    let is_new = is_empty(agent) && view.status.incidents.open == 0;
     let (title, main) = match path[..] {
         [""] if is_new => ("First steps", start::first_steps(&view, found)),
         [""] => ("Overview", overview::page(&view)),
