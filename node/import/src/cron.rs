@@ -12,6 +12,8 @@ pub struct CronOptions {
     pub host: String,
     /// The owner of a user's crontab. Without it, the lines may name their users.
     pub user: Option<String>,
+    /// The lines certainly name their users.
+    pub is_of_the_system: bool,
     /// The accounts of this host.
     pub known_users: Vec<String>,
     pub time_zone: Option<String>,
@@ -27,7 +29,8 @@ struct Job<'a> {
 
 pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
     let (file, mut out) = (File::read(path)?, Output::default());
-    let names_users = options.user.is_none() && is_of_the_system(&file, options);
+    let names_users =
+        options.is_of_the_system || (options.user.is_none() && is_of_the_system(&file, options));
     let owner = options.user.clone().or_else(|| {
         let name = path.file_name().filter(|_| path.starts_with("/var/spool/cron"))?;
         Some(name.to_string_lossy().into_owned())
@@ -146,7 +149,7 @@ impl Line<'_> {
         out.add(self.at, &["Replace that line with:", &new_line], check)
             .map_err(|why| (NoteKind::Mistake, why))?;
         if user.is_none() {
-            let text = "only root can report this job: name the owner of the crontab with --user";
+            let text = "it was read as a job of root: name the owner with --user, or add --system if the line names a user";
             out.note(self.at, NoteKind::Approximated, text);
         }
         Ok(())
@@ -166,9 +169,9 @@ fn subject(command: &str) -> &str {
     let command = command.split(" #").next().unwrap_or(command);
     let is_word = |word: &&str| {
         word.contains(char::is_alphabetic)
-            && !word.starts_with('-')
+            && !word.starts_with(['-', '$'])
             && !word.contains('=')
-            && !["sudo", "nice", "then", "fi", "done", "true"].contains(word)
+            && !["sudo", "env", "nice", "then", "fi", "done", "true"].contains(word)
     };
     let named = |command: &'_ str| command.split_whitespace().filter(is_word).count() > 0;
     let commands =

@@ -31,6 +31,7 @@ fn of_cron(text: &str, user: Option<&str>) -> Import {
     let options = CronOptions {
         host: "db-1".to_owned(),
         user: user.map(str::to_owned),
+        is_of_the_system: false,
         known_users: vec!["postgres".to_owned()],
         time_zone: Some("Europe/Paris".to_owned()),
         program: "hearten".to_owned(),
@@ -118,6 +119,35 @@ fn monit_conditions_become_the_keys_of_checks() {
             "command = [\"/bin/a\", \"-x\"]\nexit_codes = \"plain\"",
         ),
         ("program a path /bin/a", "status = 2", "/bin/a; test $? -ne 2"),
+        (
+            "program a path \"/bin/a b\\.c #d\" as uid e",
+            "status >= 1",
+            r##"["runuser", "-u", "e", "--", "/bin/a", 'b\.c', "#d"]"##,
+        ),
+        ("file a path /a", "timestamp > 1 month", "max_age = \"31d\""),
+        (
+            "file a path /a\nignore content = 'b'",
+            "content = 'a'",
+            "matches = \"a\", ignore = \"b\"",
+        ),
+        ("filesystem a path /mnt", "does not exist", "mounted = true"),
+        ("host a address a", "failed port 80 protocol http status >= 200", "status = \"200-599\""),
+        (
+            "host a address a",
+            "failed port 80 protocol http status 401 responsetime < 500 milliseconds",
+            "status = 401\nresponse_time = { fail = \"500ms\" }",
+        ),
+        ("host a address a", "failed port 587 protocol smtp using tls", "tcp = \"a:587\"\nexpect"),
+        (
+            "host a address a",
+            "failed port 443 protocol https with ssl options {verify: enable}",
+            "status = \"100-399\"\n\n",
+        ),
+        (
+            "host a address a",
+            "failed url https://a/ certificate valid 9 days",
+            "insecure = true\ntls_expires_within = { fail = \"9d\" }",
+        ),
         ("network a interface eth0", "failed link", "link = \"eth0\""),
     ] {
         let import = of_monit(&format!("check {service}\nif {condition} then alert"));
@@ -166,6 +196,27 @@ fn monit_line_that_is_not_translated_exactly_has_a_note() {
     assert_eq!(notes(&import), expected, "{:#?}", import.notes);
     assert_eq!((import.found, import.translated), (6, 2));
     assert!(!format!("{import:?}").contains("hunter2"));
+}
+
+#[test]
+fn monit_service_that_must_not_exist_or_has_a_schedule_is_never_started() {
+    let import = of_monit(
+        "check process a matching a\nstart program '/a'\nif exist then alert\n\
+         check file b path /b\nif exist then alert\n\
+         check program c path /c\nevery '0 3 * * *'\nif status != 0 then alert",
+    );
+    has(&import, &["min = 0, max = 0"]);
+    assert_eq!(import.documents.matches("[[").count(), 1, "{}", import.documents);
+}
+
+#[test]
+fn monit_limit_for_restarts_comes_only_from_a_rule_that_ends_them() {
+    let import = of_monit(
+        "check process a matching a\nstart program '/a'\nif 3 restarts within 4 cycles then unmonitor\n\
+         if 1 restart within 1 cycle then alert\nif 2 restarts within 2 cycles then exec '/b'",
+    );
+    has(&import, &["times = 3"]);
+    assert_eq!((import.translated, notes(&import).pop()), (2, Some((5, NoteKind::Skipped))));
 }
 
 #[test]

@@ -28,8 +28,8 @@ pub(super) fn run(session: &Session, command: ImportCommand) -> Result<u8, Failu
     match command {
         ImportCommand::Monit(options) => for_hosts(options, "test", node_import::monit),
         ImportCommand::Nrpe(options) => for_hosts(options, "command", node_import::nrpe),
-        ImportCommand::Cron { file, host, user, shown } => {
-            let import = node_import::cron(&file, &cron_options(session, host, user)?);
+        ImportCommand::Cron { file, host, user, system, shown } => {
+            let import = node_import::cron(&file, &cron_options(session, host, user, system)?);
             report(&file, import, "job", Some(CHANGE_THE_CRONTAB), shown)
         }
     }
@@ -39,6 +39,7 @@ fn cron_options(
     session: &Session,
     host: Option<Name>,
     user: Option<String>,
+    is_of_the_system: bool,
 ) -> Result<CronOptions, Failure> {
     let host = match host {
         Some(host) => host.to_string(),
@@ -59,6 +60,7 @@ fn cron_options(
     Ok(CronOptions {
         host,
         user,
+        is_of_the_system,
         known_users: accounts
             .lines()
             .filter_map(|line| Some(line.split_once(':')?.0.to_owned()))

@@ -64,7 +64,17 @@ impl Subject {
             "filesystem" | "device" => Self::Filesystem(value("path")?),
             "host" => Self::Host(value("address")?),
             "system" => Self::System,
-            "program" => Self::Program(arguments(&value("path")?)?, words.timeout()),
+            "program" => {
+                let mut command = arguments(&value("path")?)?;
+                if let Some(user) = words.value("uid") {
+                    let group = words.value("gid").map(|group| ["-g".to_owned(), group]);
+                    let start = ["runuser".to_owned(), "-u".to_owned(), user]
+                        .into_iter()
+                        .chain(group.into_iter().flatten());
+                    command.splice(..0, start.chain(["--".to_owned()]));
+                }
+                Self::Program(command, words.timeout())
+            }
             "network" => Self::Network(value("interface")?),
             _ => return Err(format!("\"{kind}\" is no type of service")),
         })
@@ -75,9 +85,10 @@ impl Subject {
         Some(vec![match self {
             Self::Process(key, value) => ("process", inline(vec![(key, value.into())])),
             Self::File(path) => ("file", path.into()),
-            Self::Filesystem(path) => {
-                ("disk", inline(vec![("path", path.into()), ("fail", 100.into())]))
-            }
+            Self::Filesystem(path) => (
+                "disk",
+                inline(vec![("path", path.into()), ("mounted", true.into()), ("fail", 100.into())]),
+            ),
             Self::Host(_) | Self::System | Self::Program(..) | Self::Network(_) => return None,
         }])
     }
@@ -87,13 +98,21 @@ impl Subject {
         if words.has("exist exists") {
             let is_missing = words.flag("not") && self.existence().is_some();
             words.flag("does exist exists");
-            let why = "Hearten can't test that something does not exist";
-            return if is_missing {
-                Ok(Condition::new("", Vec::new()))
-            } else {
-                Err(why.to_owned())
+            return match self {
+                _ if is_missing => Ok(Condition::new("", Vec::new())),
+                Self::Process(key, value) => {
+                    let keys = vec![(*key, value.into()), ("min", 0.into()), ("max", 0.into())];
+                    Ok(Condition::of("runs", "process", keys))
+                }
+                Self::File(_)
+                | Self::Filesystem(_)
+                | Self::Host(_)
+                | Self::System
+                | Self::Program(..)
+                | Self::Network(_) => Err("Hearten can't test that this does not exist".to_owned()),
             };
         }
+        let written = words.rest().unwrap_or_default();
         if is_failed && words.has("host port unixsocket url icmp ping ping4 ping6") {
             let host = if let Self::Host(host) = self { host } else { "localhost" };
             let (topic, keys, difference) = network::translate(host, words)?;
@@ -103,6 +122,7 @@ impl Subject {
             return Err("Hearten doesn't compare a value with an earlier one".to_owned());
         }
         let found = match self {
+            Self::Process(..) if words.has("loadavg") => system(words),
             Self::Process(key, value) => process((key, value.into()), words),
             Self::File(path) => file(path, words),
             Self::Filesystem(path) => filesystem(path, words),
@@ -120,18 +140,26 @@ impl Subject {
             }
             Self::Network(_) | Self::Host(_) => None,
         };
-        found.unwrap_or_else(|| {
-            Err(format!("Hearten has no test for \"{}\"", words.rest().unwrap_or_default()))
-        })
+        found.unwrap_or_else(|| Err(format!("Hearten has no test for \"{written}\"")))
     }
 }
 
-/// Monit splits a command into words, and starts no shell.
+/// Monit splits a command into words, and starts no shell. Only quotation marks are special.
 pub(super) fn arguments(command: &str) -> Result<Vec<String>, String> {
-    let words = shlex::split(&command.replace("\\\"", "\"")).filter(|words| !words.is_empty());
-    words.ok_or_else(|| {
-        "the command is empty, or has a quotation mark that is not closed".to_owned()
-    })
+    let command = command.replace("\\\"", "\"");
+    let (mut words, mut rest) = (Vec::new(), command.trim());
+    while let Some(first) = rest.chars().next() {
+        let (word, after) = if "\"'".contains(first) {
+            rest[1..]
+                .split_once(first)
+                .ok_or("the command has a quotation mark that is not closed")?
+        } else {
+            rest.split_once(char::is_whitespace).unwrap_or((rest, ""))
+        };
+        words.push(word.to_owned());
+        rest = after.trim_start();
+    }
+    if words.is_empty() { Err("the command is empty".to_owned()) } else { Ok(words) }
 }
 
 fn percent(limit: Limit) -> Result<Value, String> {
@@ -151,7 +179,7 @@ fn process(which: (&'static str, Value), words: &mut Words) -> Option<Translated
     }
     Some(words.limit()?.above().and_then(|limit| {
         if topic == "children" {
-            keys.push(("max", limit.times(1.0).saturating_add(1).into()));
+            keys.push(("max", limit.exclusive().saturating_add(1).into()));
             Ok(Condition::of("children", "process", keys))
         } else if topic.ends_with("cpu") {
             keys.push(("cpu_fail", limit.times(1.0).into()));
@@ -192,6 +220,11 @@ fn file(path: &str, words: &mut Words) -> Option<Translated> {
         if words.has("not") {
             return Some(Err("Hearten can't test for lines that don't match".to_owned()));
         }
+        if pattern.starts_with('/') {
+            return Some(Err(format!(
+                "{pattern} is a file with patterns: write them into a log check"
+            )));
+        }
         // Monit reads such a file from its beginning in each cycle.
         return Some(Ok(if path.starts_with("/proc/") {
             with("content", "not_contains", inline(vec![("matches", pattern.into())]))
@@ -211,6 +244,10 @@ fn file(path: &str, words: &mut Words) -> Option<Translated> {
     }
     let limit = words.limit_of("size")?;
     Some(Ok(match limit.order? {
+        Ordering::Greater if limit.bytes()? == 0 => return None,
+        Ordering::Greater if limit.bytes()? % 1_024 != 0 => {
+            with("size", "max_size", limit.size()?.into()).but("the size is rounded up to KiB")
+        }
         Ordering::Greater => with("size", "max_size", limit.size()?.into()),
         Ordering::Less => with("size", "min_bytes", limit.bytes()?.into()),
         Ordering::Equal if limit.bytes()? == 0 => with("size", "min_bytes", 1.into()),
@@ -240,8 +277,9 @@ fn filesystem(path: &str, words: &mut Words) -> Option<Translated> {
 fn system(words: &mut Words) -> Option<Translated> {
     let topic = words.keyword("loadavg memory mem swap cpu")?;
     if topic == "loadavg" {
-        let minutes: i64 =
-            words.keyword("1min 5min 15min")?.trim_end_matches("min").parse().ok()?;
+        let minutes: i64 = words
+            .keyword("1min 5min 15min")
+            .map_or(Some(1), |period| period.trim_end_matches("min").parse().ok())?;
         let per_cpu = words.flag("per core");
         return Some(words.limit()?.above().map(|limit| {
             let fail = (limit.number * 100.0).round() / 100.0;
@@ -273,7 +311,7 @@ fn system(words: &mut Words) -> Option<Translated> {
 
 fn program(command: &[String], timeout: Option<&str>, words: &mut Words) -> Option<Translated> {
     let limit = words.limit_of("status")?;
-    let code = limit.times(1.0);
+    let code = limit.exclusive();
     let passes_if = match limit.order {
         None => "-eq",
         Some(Ordering::Equal) => "-ne",

@@ -31,14 +31,19 @@ pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
             Ok(subject) => {
                 let is_this_host = matches!(subject, Subject::System);
                 let name = out.name(if is_this_host { "system" } else { &service.name });
-                checks.extend(subject.existence().map(|_| (service.name.clone(), name.clone())));
+                checks.extend(
+                    subject
+                        .existence()
+                        .filter(|_| service.must_exist())
+                        .map(|_| (service.name.clone(), name.clone())),
+                );
                 services.push((service, subject, name));
             }
-            Err(why) => {
-                out.note(&service.at, NoteKind::Mistake, why);
+            Err((kind, why)) => {
+                out.note(&service.at, kind, why);
                 let programs = service.programs.iter().map(|(_, at, _)| at);
                 for at in service.tests.iter().map(|test| &test.at).chain(programs) {
-                    out.note(at, NoteKind::Skipped, "its service has a mistake");
+                    out.note(at, NoteKind::Skipped, "its service is not translated");
                 }
             }
         }
@@ -54,6 +59,7 @@ pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
             depends_on,
             restart: None,
             repeat: None,
+            ignored: String::new(),
             written: Vec::new(),
         };
         writer.service(service, &mut out);
@@ -61,16 +67,21 @@ pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
     Ok(out.finish())
 }
 
-fn subject(service: &mut Service, out: &mut Output) -> Result<Subject, String> {
-    let subject = Subject::read(&service.kind, &mut service.subject)?;
+fn subject(service: &mut Service, out: &mut Output) -> Result<Subject, (NoteKind, String)> {
+    let (mistake, skipped) =
+        (|why| (NoteKind::Mistake, why), |why: &str| (NoteKind::Skipped, why.to_owned()));
+    if service.kind == "network" && service.subject.has("address") {
+        return Err(skipped("Hearten needs the name of the interface"));
+    }
+    if service.kind == "program" && service.has_schedule {
+        return Err(skipped(
+            "a check would run this program all the time: start it from cron, with `hearten job run`",
+        ));
+    }
+    let subject = Subject::read(&service.kind, &mut service.subject).map_err(mistake)?;
     if let Some(keys) = subject.existence() {
         // Other checks depend on this one, so it must not be refused later.
-        Output::default().add(&service.at, &[], out.check("trial", keys))?;
-    }
-    if service.subject.has("uid gid") {
-        return Err(
-            "a check can't run as another user: put `runuser` before the program".to_owned()
-        );
+        Output::default().add(&service.at, &[], out.check("trial", keys)).map_err(mistake)?;
     }
     ignore_rest(&service.subject, &service.at, out);
     Ok(subject)
@@ -128,6 +139,8 @@ struct Writer {
     /// The step that restarts the service.
     restart: Option<Keys>,
     repeat: Option<Value>,
+    /// A pattern for the lines of its log that don't count.
+    ignored: String,
     /// The texts of the checks so far, without their names.
     written: Vec<String>,
 }
@@ -135,22 +148,13 @@ struct Writer {
 impl Writer {
     fn service(&mut self, mut service: Service, out: &mut Output) {
         self.restart = restart_step(&mut service, out);
-        service.tests.retain_mut(|test| {
-            let Some((times, cycles)) = restart_limit(test) else { return true };
-            let within = format!("{}s", cycles.saturating_mul(self.every).clamp(1, 86_400));
-            self.repeat = Some(inline(vec![
-                ("times", times.clamp(1, 1_000).into()),
-                ("within", within.into()),
-            ]));
-            out.import.translated += 1;
-            let text = "after so many restarts, Hearten notifies you, and keeps checking";
-            out.note(&test.at, NoteKind::Approximated, text);
-            false
-        });
+        self.ignored = service.ignored.join("|");
+        service.tests.retain(|test| !self.limit_restarts(test, out));
+        let existence = self.subject.existence().filter(|_| service.must_exist());
         let (own, others): (Vec<Test>, Vec<Test>) = service.tests.into_iter().partition(|test| {
             self.subject.translate(&mut test.condition.clone()).is_ok_and(|it| it.topic.is_empty())
         });
-        if let Some(keys) = self.subject.existence() {
+        if let Some(keys) = existence {
             let added = own
                 .into_iter()
                 .map(|test| self.test(test, service.is_passive, out))
@@ -168,6 +172,10 @@ impl Writer {
                 }
             }
             self.depends_on = vec![self.name.clone()];
+        } else if !own.is_empty() {
+            own.iter().for_each(|test| {
+                out.note(&test.at, NoteKind::Skipped, "it contradicts `if exist`")
+            });
         } else if others.is_empty() {
             out.note(&service.at, NoteKind::Skipped, "the service has no test");
         }
@@ -176,11 +184,45 @@ impl Writer {
         }
     }
 
+    /// Returns whether the test is about the number of restarts.
+    fn limit_restarts(&mut self, test: &Test, out: &mut Output) -> bool {
+        let Some((times, cycles)) = restart_limit(test) else { return false };
+        let difference =
+            match test.action.clone().next().unwrap_or_default().to_lowercase().as_str() {
+                "alert" => "Hearten notifies you of the third repair in a row",
+                "timeout" | "unmonitor" | "stop" if self.repeat.is_none() => {
+                    let within = format!("{}s", cycles.saturating_mul(self.every).clamp(1, 86_400));
+                    self.repeat = Some(inline(vec![
+                        ("times", times.clamp(1, 1_000).into()),
+                        ("within", within.into()),
+                    ]));
+                    "after so many restarts, Hearten notifies you, and keeps checking"
+                }
+                _ => {
+                    out.note(
+                        &test.at,
+                        NoteKind::Skipped,
+                        "a runbook has one limit for restarts, and only notifies after it",
+                    );
+                    return true;
+                }
+            };
+        out.import.translated += 1;
+        out.note(&test.at, NoteKind::Approximated, difference);
+        true
+    }
+
     /// Returns whether the test has a check now.
     fn test(&mut self, mut test: Test, is_passive: bool, out: &mut Output) -> bool {
         let added = self.subject.translate(&mut test.condition).and_then(|mut condition| {
             if condition.topic.is_empty() {
                 condition.keys = self.subject.existence().unwrap_or_default();
+            }
+            if let [("log", Value::InlineTable(log))] = condition.keys.as_mut_slice()
+                && !self.ignored.is_empty()
+            {
+                log.insert("ignore", self.ignored.as_str().into());
+                log.fmt();
             }
             if let Some(cycles) = test.cycles {
                 condition.keys.push(("fail_after", cycles.times.clamp(1, 100).into()));

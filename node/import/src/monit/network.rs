@@ -24,18 +24,26 @@ pub(super) type Connection = (String, Keys, Option<String>);
 pub(super) fn translate(usual_host: &str, words: &mut Words) -> Result<Connection, String> {
     let host = words.value("host").unwrap_or_else(|| usual_host.to_owned());
     let timeout = words.timeout().map(|timeout| ("timeout", timeout.into()));
+    let slow = words
+        .limit_of("responsetime")
+        .map(|limit| ("response_time", inline(vec![("fail", limit.span().into())])));
+    let version = words
+        .has("ping4 ping6")
+        .then(|| "it pings the first address of the name, in any version of IP".to_owned());
     let (topic, mut keys, difference) = if words.flag("icmp ping ping4 ping6") {
         words.flag("type echo");
         let count = words.value("count").and_then(|count| count.parse::<i64>().ok());
         let keys =
             [("host", host.into())].into_iter().chain(count.map(|count| ("count", count.into())));
-        ("ping".to_owned(), vec![("icmp", inline(keys.collect()))], None)
+        ("ping".to_owned(), vec![("icmp", inline(keys.collect()))], version)
     } else if let Some(url) = words.value("url") {
-        ("http".to_owned(), http(url, words)?, None)
+        let certificates =
+            if url.starts_with("https:") { certificates(words) } else { Keys::new() };
+        ("http".to_owned(), [http(url, words)?, certificates].concat(), None)
     } else {
         socket(&host, words)?
     };
-    keys.extend(timeout);
+    keys.extend(timeout.into_iter().chain(slow));
     Ok((topic, keys, difference))
 }
 
@@ -47,13 +55,17 @@ fn socket(host: &str, words: &mut Words) -> Result<Connection, String> {
         (None, Some(port)) => format!("{host}:{port}"),
         (None, None) => return Err("it names no port".to_owned()),
     };
-    let topic = port.map_or_else(|| "socket".to_owned(), |port| format!("port-{port}"));
+    let topic = port.as_ref().map_or_else(|| "socket".to_owned(), |port| format!("port-{port}"));
     let transport = words.value("type").unwrap_or_default().to_lowercase();
     let written = words.value("protocol proto").unwrap_or_default().to_lowercase();
     let plain =
         written.strip_suffix('s').filter(|name| ["http", "smtp", "imap", "pop"].contains(name));
     let has_tls = words.flag("ssl tls") || transport == "tcpssl" || plain.is_some();
     let protocol = plain.unwrap_or(&written);
+    let port = port.as_deref().unwrap_or_default();
+    let is_starttls =
+        has_tls && matches!((protocol, port), ("smtp", "25" | "587") | ("imap", "143"));
+    let has_tls = has_tls && !is_starttls;
     if protocol == "dns" {
         let keys = vec![
             ("name", "localhost".into()),
@@ -66,7 +78,8 @@ fn socket(host: &str, words: &mut Words) -> Result<Connection, String> {
     if transport == "udp" {
         return Err("DNS is the only protocol that Hearten tests over UDP".to_owned());
     }
-    let (mut keys, difference) = if protocol == "http" {
+    let certificates = if has_tls { certificates(words) } else { Keys::new() };
+    let (keys, difference) = if protocol == "http" {
         let request = words.value("request").unwrap_or_else(|| "/".to_owned());
         let scheme = if has_tls { "https" } else { "http" };
         let url = if path.is_some() {
@@ -80,17 +93,29 @@ fn socket(host: &str, words: &mut Words) -> Result<Connection, String> {
         let tls = has_tls.then(|| ("tls", true.into()));
         ([("tcp", address.into())].into_iter().chain(tls).chain(dialog).collect(), difference)
     };
-    if has_tls {
-        // Monit verifies no certificate by default.
-        keys.push(("insecure", true.into()));
-        if let Some(days) = words.limit_of("valid").filter(|_| words.flag("certificate")) {
-            keys.push((
-                "tls_expires_within",
-                inline(vec![("fail", format!("{}d", days.times(1.0)).into())]),
-            ));
-        }
+    let starttls =
+        is_starttls.then(|| "it only reads the greeting, and doesn't speak STARTTLS".to_owned());
+    Ok((topic, [keys, certificates].concat(), starttls.or(difference)))
+}
+
+fn certificates(words: &mut Words) -> Keys {
+    words.flag("ssl tls");
+    let options = words.clone().value("options").unwrap_or_default().to_lowercase();
+    let options = options.replace(|c: char| c.is_whitespace() || c == ':', "");
+    if options == "verifyenable" {
+        words.value("options");
     }
-    Ok((topic, keys, difference))
+    // Monit verifies no certificate by default.
+    let insecure = (!options.contains("verifyenable")).then(|| ("insecure", true.into()));
+    let days = words
+        .limit_of("valid")
+        .map(|limit| limit.times(1.0).to_string())
+        .or_else(|| words.value("valid"));
+    let expiry = days.map(|days| {
+        words.flag("certificate day days");
+        ("tls_expires_within", inline(vec![("fail", format!("{days}d").into())]))
+    });
+    insecure.into_iter().chain(expiry).collect()
 }
 
 fn dialog(protocol: &str, words: &mut Words) -> Result<(Keys, Option<String>), String> {
@@ -139,7 +164,7 @@ fn http(url: String, words: &mut Words) -> Result<Keys, String> {
         return Err("Hearten can't test that an answer lacks a text".to_owned());
     }
     keys.extend(body.map(|pattern| ("body", inline(vec![("matches", pattern.into())]))));
-    let limit = words.limit_of("status").map(|limit| (limit.order, limit.times(1.0)));
+    let limit = words.limit_of("status").map(|limit| (limit.order, limit.exclusive()));
     let limit =
         limit.or_else(|| Some((Some(Ordering::Equal), words.value("status")?.parse().ok()?)));
     let (below, above) =

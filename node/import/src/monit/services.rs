@@ -7,7 +7,7 @@ use super::{
 use crate::output::{NoteKind, Output, Place};
 
 /// The words with which the statements of a service begin.
-const STARTS: &str = "check set if start stop restart group depend depends dependson every mode onreboot alert noalert";
+const STARTS: &str = "check set if start stop restart group depend depends dependson every mode onreboot alert noalert ignore";
 
 /// Monit's own default for `set daemon`.
 const CYCLE_SECONDS: i64 = 30;
@@ -30,6 +30,10 @@ pub(super) struct Service {
     pub(super) every_cycles: i64,
     /// Monit then only sends alerts.
     pub(super) is_passive: bool,
+    /// Monit only checks it at certain times.
+    pub(super) has_schedule: bool,
+    /// Patterns for the lines of a log that don't count.
+    pub(super) ignored: Vec<String>,
     pub(super) tests: Vec<Test>,
 }
 
@@ -103,6 +107,8 @@ fn service(statement: &[Token], out: &mut Output) -> Option<Service> {
         depends_on: Vec::new(),
         every_cycles: 1,
         is_passive: false,
+        has_schedule: false,
+        ignored: Vec::new(),
         tests: Vec::new(),
     })
 }
@@ -123,10 +129,10 @@ impl Configuration {
             return;
         }
         let is_mail = words.has("alert mailserver mail-format");
-        let why = if is_mail {
-            "use `hearten notifier add smtp`"
-        } else {
-            "it is a setting of Monit itself"
+        let why = match (is_mail, words.has("ssl tls")) {
+            (true, _) => "use `hearten notifier add smtp`",
+            (false, true) => "to verify certificates, remove `insecure` from the checks",
+            (false, false) => "it is a setting of Monit itself",
         };
         let name = statement.get(1).map_or("", |name| &name.text);
         let last = statement.last().map_or(at.line, |last| last.at.line);
@@ -136,6 +142,13 @@ impl Configuration {
 }
 
 impl Service {
+    /// With `if exist`, Monit expects the opposite.
+    pub(super) fn must_exist(&self) -> bool {
+        !self
+            .tests
+            .iter()
+            .any(|test| test.condition.has("exist exists") && !test.condition.has("not"))
+    }
     fn add(&mut self, statement: &[Token], out: &mut Output) {
         let (first, rest) = (&statement[0], &statement[1..]);
         let (at, keyword, mut words) =
@@ -173,11 +186,13 @@ impl Service {
             "every" if words.flag("cycle cycles") => {
                 self.every_cycles = words.next().and_then(|count| count.parse().ok()).unwrap_or(1);
             }
+            "ignore" => self.ignored.extend(words.value("content match")),
             "every" => {
+                self.has_schedule = true;
                 return out.note(
                     &at,
                     NoteKind::Skipped,
-                    "the check runs all the time: add service_hours to it",
+                    "checks have no schedule, but can have service_hours",
                 );
             }
             "group" => {
@@ -206,10 +221,10 @@ impl Service {
 }
 
 /// Reads `if 5 restarts within 20 cycles`.
-pub(super) fn restart_limit(test: &mut Test) -> Option<(i64, i64)> {
+pub(super) fn restart_limit(test: &Test) -> Option<(i64, i64)> {
     let mut condition = test.condition.clone();
     condition.keyword("restart restarts")?;
     let times = condition.next()?.parse().ok()?;
-    test.condition = condition;
+
     Some((times, test.cycles?.within))
 }

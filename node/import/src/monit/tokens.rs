@@ -88,9 +88,7 @@ fn closing(text: &str, opening: char) -> Option<usize> {
         if character == end && !is_escaped {
             return Some(at);
         }
-        if character == '\n' && end == opening && !is_escaped {
-            return None;
-        }
+
         is_escaped = character == '\\' && !is_escaped;
     }
     None

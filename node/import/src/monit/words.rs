@@ -20,6 +20,8 @@ pub(super) struct Cycles {
 #[derive(Debug, Clone)]
 pub(super) struct Limit {
     pub(super) order: Option<Ordering>,
+    /// `>=` or `<=`
+    pub(super) is_inclusive: bool,
     pub(super) number: f64,
     /// In lower case.
     pub(super) unit: String,
@@ -99,31 +101,26 @@ impl Words {
     /// Removes a keyword, and the comparison that follows it.
     pub(super) fn limit_of(&mut self, keywords: &str) -> Option<Limit> {
         let at = self.find(keywords)?;
+        self.0.get(at + 1).and_then(order_of)?;
         let limit = self.limit_from(at)?;
         self.0.remove(at);
         Some(limit)
     }
 
     fn limit_from(&mut self, start: usize) -> Option<Limit> {
-        const ORDERS: [(&str, Option<Ordering>); 4] = [
-            ("> >= gt ge greater more older", Some(Ordering::Greater)),
-            ("< <= lt le less newer", Some(Ordering::Less)),
-            ("= == eq equal equals", Some(Ordering::Equal)),
-            ("!= ne notequal", None),
-        ];
         const UNITS: &str = "% percent b byte bytes kb kilobyte kilobytes mb megabyte megabytes gb gigabyte gigabytes \
-            second seconds minute minutes hour hours day days";
-        let order_of = |token: &Token| ORDERS.into_iter().find(|(words, _)| token.is(words));
+            second seconds minute minutes hour hours day days month months millisecond milliseconds";
         let mut after = self.0.iter().enumerate().skip(start);
-        let (at, (_, order)) = after.find_map(|(at, token)| Some((at, order_of(token)?)))?;
+        let (at, order) = after.find_map(|(at, token)| Some((at, order_of(token)?)))?;
         let text = &self.0.get(at + 1)?.text;
         let (number, attached) =
             text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
         let apart = self.0.get(at + 2).filter(|unit| attached.is_empty() && unit.is(UNITS));
         let unit = apart.map_or(attached, |unit| &unit.text).to_lowercase();
         let (number, length) = (number.parse().ok()?, 2 + usize::from(apart.is_some()));
+        let is_inclusive = self.0[at].is(">= <= ge le");
         self.0.drain(at..at + length);
-        Some(Limit { order, number, unit })
+        Some(Limit { order, is_inclusive, number, unit })
     }
 
     /// `timeout 15 seconds`, as a duration of Hearten.
@@ -145,7 +142,22 @@ impl Words {
     }
 }
 
+fn order_of(token: &Token) -> Option<Option<Ordering>> {
+    const ORDERS: [(&str, Option<Ordering>); 4] = [
+        ("> >= gt ge greater more older", Some(Ordering::Greater)),
+        ("< <= lt le less newer", Some(Ordering::Less)),
+        ("= == eq equal equals", Some(Ordering::Equal)),
+        ("!= ne notequal", None),
+    ];
+    ORDERS.into_iter().find(|(words, _)| token.is(words)).map(|(_, order)| order)
+}
+
 impl Limit {
+    /// For whole numbers: the limit that has the same effect with `>` or `<`.
+    pub(super) fn exclusive(&self) -> i64 {
+        let step = if self.order == Some(Ordering::Less) { 1 } else { -1 };
+        self.times(1.0).saturating_add(if self.is_inclusive { step } else { 0 })
+    }
     pub(super) fn above(self) -> Result<Self, String> {
         let why = "Hearten can only test for an upper limit here";
         if self.order == Some(Ordering::Greater) { Ok(self) } else { Err(why.to_owned()) }
@@ -178,6 +190,11 @@ impl Limit {
 
     /// As a duration of Hearten.
     pub(super) fn span(&self) -> String {
-        format!("{}{}", self.times(1.0), self.unit.chars().next().unwrap_or('s'))
+        match self.unit.trim_end_matches('s') {
+            "month" => format!("{}d", self.times(31.0)),
+            "millisecond" => format!("{}ms", self.times(1.0)),
+            _ if self.unit == "ms" => format!("{}ms", self.times(1.0)),
+            unit => format!("{}{}", self.times(1.0), unit.chars().next().unwrap_or('s')),
+        }
     }
 }
