@@ -5,6 +5,7 @@
 
 use crate::{Exit, Failure};
 use protocol::types::job::Signal;
+use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
@@ -50,21 +51,29 @@ pub struct JobReport {
 }
 
 /// The name follows from the directory itself, so all paths to it lead to the same agent.
-fn address(data: &Path) -> io::Result<(SocketAddr, u32)> {
+fn name_and_owner(data: &Path) -> io::Result<(String, u32)> {
     let folder = std::fs::metadata(data)?;
-    let name = format!("hearten/jobs/{}/{}", folder.dev(), folder.ino());
-    Ok((SocketAddr::from_abstract_name(name)?, folder.uid()))
+    Ok((format!("hearten/jobs/{}/{}", folder.dev(), folder.ino()), folder.uid()))
+}
+
+/// Without a time limit, a listener that accepts nothing would keep the job from starting.
+fn connect(name: &str) -> io::Result<UnixStream> {
+    let socket =
+        net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    let stream = UnixStream::from(socket);
+    stream.set_write_timeout(Some(TRANSFER_WITHIN))?;
+    net::connect(&stream, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)?;
+    Ok(stream)
 }
 
 pub fn send(data: &Path, report: &JobReport) -> Result<(), Failure> {
     let exchange = || -> io::Result<Result<(), Failure>> {
-        let (address, owner) = address(data)?;
-        let mut stream = UnixStream::connect_addr(&address)?;
-        let listener = rustix::net::sockopt::socket_peercred(&stream)?.uid.as_raw();
+        let (name, owner) = name_and_owner(data)?;
+        let mut stream = connect(&name)?;
+        let listener = net::sockopt::socket_peercred(&stream)?.uid.as_raw();
         if listener != 0 && listener != owner {
             return Err(io::Error::other(format!("user {listener} has taken its socket")));
         }
-        stream.set_write_timeout(Some(TRANSFER_WITHIN))?;
         stream.set_read_timeout(Some(ANSWER_WITHIN))?;
         stream.write_all(&serde_json::to_vec(report)?)?;
         stream.shutdown(Shutdown::Write)?;
@@ -79,7 +88,8 @@ pub fn send(data: &Path, report: &JobReport) -> Result<(), Failure> {
 }
 
 pub fn listen(data: &Path) -> io::Result<tokio::net::UnixListener> {
-    let listener = UnixListener::bind_addr(&address(data)?.0)?;
+    let listener =
+        UnixListener::bind_addr(&SocketAddr::from_abstract_name(name_and_owner(data)?.0)?)?;
     listener.set_nonblocking(true)?;
     tokio::net::UnixListener::from_std(listener)
 }
@@ -129,4 +139,22 @@ async fn attend<F: Future<Output = Result<(), Failure>>>(
         }
     };
     timeout(TRANSFER_WITHIN, stream.write_all(&serde_json::to_vec(&answer)?)).await?
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn listener_that_accepts_nothing_cannot_block_a_job() {
+        let folder = tempfile::tempdir().unwrap();
+        let (name, _) = name_and_owner(folder.path()).unwrap();
+        let listener =
+            UnixListener::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+        net::listen(&listener, 0).unwrap();
+        let _fills_the_queue = connect(&name).unwrap();
+        let report =
+            JobReport { job: "a".to_owned(), signal: Signal::Start, run: 1, output: String::new() };
+        assert_eq!(send(folder.path(), &report).unwrap_err().exit_code, Exit::Unavailable);
+    }
 }

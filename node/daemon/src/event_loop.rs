@@ -78,6 +78,7 @@ pub(super) async fn drive(
             let step_observer = task.test_hooks.step_observer().as_ref();
             let seen = step_observer.map(|step_observer| (step_observer, input.clone()));
             let is_restored = matches!(input, Input::Restored(_));
+            let is_tick = matches!(input, Input::Tick);
             let committed = if let Input::Committed { position, entry } = &input {
                 Some((*position, entry.clone()))
             } else {
@@ -90,6 +91,9 @@ pub(super) async fn drive(
             let position = agent.ledger().position();
             if position != before || is_restored {
                 task.unsaved.note(committed.filter(|(applied, _)| *applied == position));
+            }
+            // A new trust document changes what is signed, and arrives without an entry.
+            if position != before || is_restored || is_tick {
                 unsealer.update(agent.context().sealed_secrets());
             }
             if position != before {

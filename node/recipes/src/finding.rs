@@ -143,7 +143,7 @@ fn hash(text: &str) -> String {
 }
 
 /// Whether a value is one word for TOML and for a shell, and neither an option nor a way out of a folder.
-fn is_plain(name: &str, value: &str) -> bool {
+pub(crate) fn is_plain(name: &str, value: &str) -> bool {
     let signs = match name {
         "path" => "/._@+-",
         "address" if value.starts_with("unix://") => "/._@+-:",

@@ -4,11 +4,11 @@
 //! further host only needs that label, and an existing check or runbook is never written again.
 
 use crate::{
-    finding::{Finding, HostReport, Trial, findings},
+    finding::{Finding, HostReport, Trial, findings, is_plain},
     recipe::Recipe,
 };
 use protocol::{
-    document::{Document, Runbook, bundle::Source, parse::parse, source_text::Written},
+    document::{Document, Mode, Runbook, bundle::Source, parse::parse, source_text::Written},
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::{LABELS_MAX, Labels, Name},
@@ -41,6 +41,8 @@ pub struct Plan {
     pub services: Vec<Proposal>,
     /// What was found and left out, and why.
     pub skipped: Vec<String>,
+    /// Edits that an operator should make.
+    pub advice: Vec<String>,
     pub sources: Vec<Source>,
 }
 
@@ -69,9 +71,19 @@ pub fn plan(recipes: &[Recipe], hosts: &[Host], existing: &Existing, is_shadow: 
     let (mut own_units, mut labels) = (BTreeSet::new(), BTreeMap::<&Name, Labels>::new());
     for host in hosts {
         let (found, mut skipped) = findings(recipes, &host.report.inventory);
+        let units = host
+            .report
+            .inventory
+            .services
+            .iter()
+            .flat_map(BTreeMap::keys)
+            .filter(|unit| is_plain("unit", unit));
+        own_units.extend(
+            units.filter(|unit| existing.runbook_for(unit, &host.labels).is_some()).cloned(),
+        );
         let mut room = LABELS_MAX.saturating_sub(host.labels.len());
         for finding in found {
-            own_units.extend(&finding.recipe.rule.unit);
+            own_units.extend(finding.recipe.rule.unit.iter().cloned());
             if host.labels.contains_key(&finding.label_key())
                 || existing.has_for_all_hosts(&finding)
             {
@@ -99,7 +111,14 @@ pub fn plan(recipes: &[Recipe], hosts: &[Host], existing: &Existing, is_shadow: 
     let mut taken: BTreeSet<DocumentKey> = existing.documents.keys().cloned().collect();
     for (finding, hosts) in &groups {
         let mut proposal = proposal(finding, hosts);
-        if let Some(check) = existing.check_for(finding) {
+        let check = existing.check_for(finding);
+        if let Some(why) = existing.conflict(finding, check, is_shadow, proposal.asks_first) {
+            plan.skipped
+                .extend(hosts.iter().map(|host| format!("{}: {}: {why}", host.name, finding.name)));
+            continue;
+        }
+        plan.advice.extend(existing.overlap(finding));
+        if let Some(check) = check {
             (proposal.name, proposal.asks_first) = (check.to_string(), false);
         } else {
             let mode =
@@ -176,7 +195,7 @@ fn proposal(finding: &Finding<'_>, hosts: &[&Host]) -> Proposal {
 fn documents(
     finding: &Finding<'_>,
     mode: Option<&str>,
-    own_units: &BTreeSet<&String>,
+    own_units: &BTreeSet<String>,
     taken: &mut BTreeSet<DocumentKey>,
 ) -> Result<(String, Source), String> {
     for number in 1..=taken.len() + 1 {
@@ -205,7 +224,7 @@ fn adapt(
     tables: &mut DocumentMut,
     label: Option<(String, String)>,
     mode: Option<&str>,
-    own_units: &BTreeSet<&String>,
+    own_units: &BTreeSet<String>,
 ) {
     if mode.is_some() {
         // They expect repairs.
@@ -226,7 +245,7 @@ fn adapt(
             if table.get("unit").and_then(Item::as_str) == Some("*") {
                 let mut except =
                     table.get("except").and_then(Item::as_array).cloned().unwrap_or_default();
-                except.extend(own_units.iter().copied());
+                except.extend(own_units);
                 set(table, "except", except.into());
             }
         }
@@ -268,6 +287,47 @@ impl Existing {
             let Document::Check(check) = document else { return None };
             let condition = check.selector.0.get(&key)?;
             (condition.fits(Some(&value)) && !condition.fits(None)).then_some(&check.name)
+        })
+    }
+
+    /// Why the label of a finding would start repairs that the operator doesn't expect.
+    fn conflict(
+        &self,
+        finding: &Finding<'_>,
+        check: Option<&Name>,
+        is_shadow: bool,
+        fails: bool,
+    ) -> Option<String> {
+        let (key, value) = finding.label()?;
+        let Some(check) = check else {
+            let has_label = |one: &Document| matches!(one, Document::Host(host) if host.labels.get(&key) == Some(&value));
+            return self.all().any(has_label).then(|| {
+                format!(
+                    "its check was removed or changed, and other hosts still have its label {key}"
+                )
+            });
+        };
+        let repairs = |one: &Document| matches!(one, Document::Runbook(runbook) if runbook.mode == Mode::Auto && runbook.on.check() == Some(check));
+        let why = if is_shadow {
+            "is not in shadow mode"
+        } else {
+            "would act at once, because the check fails"
+        };
+        ((is_shadow || fails) && self.all().any(repairs))
+            .then(|| format!("the runbook for check/{check} {why}"))
+    }
+
+    fn overlap(&self, finding: &Finding<'_>) -> Option<String> {
+        let unit = finding.values.get("unit").filter(|_| !finding.recipe.rule.unit.is_empty())?;
+        self.all().find_map(|document| {
+            let Document::Check(check) = document else { return None };
+            let covers = check.probe.kind() == "unit" && check.probe.items()?.covers(unit);
+            covers.then(|| {
+                format!(
+                    "check/{} covers {unit} too: add it to `except`, so that only one runbook acts",
+                    check.name
+                )
+            })
         })
     }
 

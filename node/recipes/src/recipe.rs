@@ -166,7 +166,7 @@ impl Recipe {
             let line = protocol::text::line_at(header, error.span().map_or(0, |span| span.start));
             let why = format!(
                 "{}; a recipe begins with [recipe], see `hearten help recipes`",
-                error.message().trim_end()
+                protocol::text::explained(error.message().trim_end(), header, line)
             );
             RecipeError::Invalid { file: format!("{}:{line}", recipe.origin()), why }
         })?;

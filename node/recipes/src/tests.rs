@@ -149,14 +149,33 @@ fn second_run_adds_only_what_is_new_and_keeps_edits() {
 fn removed_check_and_service_with_its_own_runbook_are_left_alone() {
     let mut mesh = existing(
         "[[check]]\nname = 'web'\ntcp = 'a:1'\n[[runbook]]\nname = 'own'\non = { check = 'web' }\n\
-         step = [{ name = 'a', run = 'systemctl restart nginx' }]",
+         step = [{ name = 'a', run = 'systemctl restart nginx shop' }]",
     );
     mesh.removed
         .insert(protocol::types::document_key::DocumentKey::from_text("check/memory").unwrap());
-    let plan = planned(&[host("a", &[NGINX])], &mesh, false);
+    let plan = planned(&[host("a", &[NGINX, ("shop.service", "")])], &mesh, false);
     assert_eq!(plan.skipped, ["a: nginx: runbook/own repairs it already"]);
+    assert!(text(&plan).contains("\"nginx.service\", \"shop.service\"]"), "{}", text(&plan));
     let names: Vec<&str> = plan.services.iter().map(|one| one.name.as_str()).collect();
     assert_eq!(names, ["agent", "disks", "failed-units"]);
+}
+
+#[test]
+fn further_host_starts_no_repair_that_the_operator_does_not_expect() {
+    let mut mesh = existing(&text(&planned(&[host("a", &[NGINX])], &Existing::default(), false)));
+    let left_out = |mesh: &Existing, is_shadow| {
+        let plan = planned(&[host("b", &[NGINX])], mesh, is_shadow);
+        assert!(!text(&plan).contains("runs_nginx"), "{}", text(&plan));
+        plan.skipped.concat()
+    };
+    assert!(left_out(&mesh, true).contains("check/nginx is not in shadow mode"));
+    let later = planned(&[host("b", &[("cron.service", "")])], &mesh, false);
+    assert!(
+        later.advice.concat().contains("check/failed-units covers cron.service too"),
+        "{later:?}"
+    );
+    mesh.documents.retain(|key, _| key.name.as_str() != "nginx");
+    assert!(left_out(&mesh, false).contains("its check was removed"));
 }
 
 #[test]

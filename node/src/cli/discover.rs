@@ -134,6 +134,7 @@ fn summary(plan: &Plan, hosts: usize) -> String {
             add(format!("{name} was not tried on {}: see `hearten help recipes`", named(untried)));
         }
     }
+    plan.advice.iter().for_each(|advice| add(advice.clone()));
     plan.skipped.iter().for_each(|why| add(format!("left out: {why}")));
     text
 }

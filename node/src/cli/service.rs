@@ -40,10 +40,10 @@ impl Installation {
         );
         let has_unit =
             systemctl(&["show", "--value", "--property=LoadState"])?.trim() != "not-found";
-        if has_unit && data != Path::new(data_dir::DEFAULT) {
+        if has_unit {
             ensure!(
-                systemctl(&["cat"])?.contains(&*data.to_string_lossy()),
-                "hearten.service exists, and has another data directory: leave out --data-dir, or run `systemctl edit hearten`"
+                uses_directory(&systemctl(&["cat"])?, &data),
+                "hearten.service exists, and has another data directory: see `systemctl cat hearten`, and name that one with --data-dir"
             );
         }
         Ok(Self { data, has_unit })
@@ -67,6 +67,17 @@ impl Installation {
         format::message("the service \"hearten\" runs, and starts at boot");
         Ok(())
     }
+}
+
+fn uses_directory(unit: &str, data: &Path) -> bool {
+    let lines = unit.lines().filter(|line| !line.starts_with(['#', ';']));
+    let words: Vec<&str> = lines
+        .flat_map(|line| line.split([' ', '=', '"']))
+        .filter(|word| !word.is_empty())
+        .collect();
+    let named =
+        words.windows(2).rfind(|pair| ["--data-dir", "HEARTEN_DATA_DIR"].contains(&pair[0]));
+    Path::new(named.map_or(data_dir::DEFAULT, |pair| pair[1])) == data
 }
 
 fn install_program() -> Result<PathBuf> {
@@ -127,5 +138,13 @@ mod tests {
         );
         assert!(own.contains("ConditionPathExists=/srv/mesh/hearten.toml\n"), "{own}");
         assert!(!own.contains("/var/lib") && !own.contains("StateDirectory"), "{own}");
+    }
+
+    #[test]
+    fn existing_unit_counts_only_for_its_own_data_directory() {
+        let (usual, other) = (Path::new(data_dir::DEFAULT), Path::new("/srv/mesh"));
+        let own = unit(Path::new(OWN_PROGRAM), other);
+        assert!(uses_directory(UNIT, usual) && !uses_directory(UNIT, other));
+        assert!(uses_directory(&own, other) && !uses_directory(&own, usual));
     }
 }

@@ -27,7 +27,7 @@ class Service:
     configuration: str = ""
     wrong_line: str = f"{MISTAKE} 1 2;"
     prepare: str = ""
-    is_database: bool = False
+    asks_first: bool = False
 
 
 def talks(port, question, answer):
@@ -46,15 +46,15 @@ SERVICES = {
                        """echo '<?php echo 6 * 7;' >/srv/a.php
                        echo "server { listen 81; location / { include fastcgi_params; fastcgi_param SCRIPT_FILENAME /srv/a.php;
                            fastcgi_pass unix:/run/php/php-fpm.sock; } }" >/etc/nginx/conf.d/php.conf
-                       systemctl reload nginx"""),
+                       systemctl reload nginx""", asks_first=True),
     "postgresql": Service("postgresql", "pg_createcluster", "postgresql@*-main", "runuser -u postgres -- psql -c 'select 1'",
-                          "/etc/postgresql/*/main/postgresql.conf", f"{MISTAKE} = 1", is_database=True),
+                          "/etc/postgresql/*/main/postgresql.conf", f"{MISTAKE} = 1", asks_first=True),
     "mariadb": Service("mariadb-server", "mariadbd", "mariadb", "mariadb -e 'select 1'", "/etc/mysql/mariadb.cnf",
-                       f"[mysqld]\n{MISTAKE} = 1", is_database=True),
-    "redis": Service("redis-server", "redis-server", "redis-server", "redis-cli set a 1", "/etc/redis/redis.conf", is_database=True),
+                       f"[mysqld]\n{MISTAKE} = 1", asks_first=True),
+    "redis": Service("redis-server", "redis-server", "redis-server", "redis-cli set a 1", "/etc/redis/redis.conf", asks_first=True),
     "memcached": Service("memcached", "memcached", "memcached", talks(11211, r"get a\r\n", "END"), "/etc/memcached.conf", f"--{MISTAKE}"),
     "rabbitmq": Service("rabbitmq-server", "rabbitmqctl", "rabbitmq-server", "rabbitmqctl list_queues",
-                        prepare="echo 127.0.1.1 db-1 >>/etc/hosts", is_database=True),
+                        prepare="echo 127.0.1.1 db-1 >>/etc/hosts", asks_first=True),
     "postfix": Service("postfix", "postfix", "postfix@-", talks(25, "", "220"), "/etc/postfix/main.cf", MISTAKE),
     "sshd": Service("openssh-server", "sshd", "ssh", "ssh 127.0.0.1 true", "/etc/ssh/sshd_config"),
     "cron": Service("cron", "cron", "cron", "find /tmp/cron-has-run -newer /run/fault | grep -q .",
@@ -100,7 +100,7 @@ def fault(fleet, host, service, what):
         if not re.search(rf"{MISTAKE}|main.cf, line", message):
             raise Wrong(f"the message doesn't quote the mistake: {message}")
         return f"the message quotes the mistake {took}"
-    if what == "frozen" and service.is_database:
+    if what == "frozen" and service.asks_first:
         if steps or not (asked := re.search(r"`(hearten approve \S+)`", message)):
             raise Wrong(f"it did not ask first: {steps} {message}")
         fleet.admin.run(asked[1])

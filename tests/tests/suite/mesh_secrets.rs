@@ -166,11 +166,14 @@ fn webhook_has_a_method_headers_and_a_secret_address() -> Result<()> {
         "method=PUT",
         "headers={ Idempotency-Key = 'a ${secret:key}' }",
     ];
-    let (is_added, printed) = typed(&mesh, &add, &format!("{}/private", server.url()))?;
+    let (is_added, printed) = typed(&mesh, &add, &format!("{}/private-path", server.url()))?;
     let sent = server.asked();
     ensure!(is_added && sent.len() == 1, "{printed}");
-    ensure!(sent[0].what == "PUT /private" && sent[0].key == format!("a {VALUE}"), "{sent:?}");
+    ensure!(sent[0].what == "PUT /private-path" && sent[0].key == format!("a {VALUE}"), "{sent:?}");
     ensure!(!contains(&mesh.folder(), "/private"), "a file has the address");
+    server.answer("PUT /private-path is done");
+    let answer = mesh[0].ok(&["notifier", "test", "webhook"])?;
+    ensure!(answer.contains("PUT /*** is done"), "{answer}");
 
     ensure!(typed(&mesh, &["notifier", "add", "webhook", &hook.url(), "--name", "plain"], "")?.0);
     ensure!(

@@ -18,7 +18,7 @@ use crate::{
     escaping::Escaping,
     http_client::HttpClient,
     process::{self, ExitReason, RunOptions, bounded_output::beginning},
-    secrets::Secrets,
+    secrets::{Mask, Secrets},
 };
 use data_encoding::HEXLOWER;
 use hmac::{Hmac, Mac};
@@ -27,6 +27,7 @@ use protocol::{
     document::{
         Channel, Mail, Notifier, Where,
         command::Command,
+        notifier::{ServiceChannel, WebhookRequest},
         template::{MESH_ID, PROBLEM},
     },
     types::id::Name,
@@ -58,7 +59,11 @@ pub async fn send(
 ) -> Result<String, DeliveryError> {
     match way(notifier, message, |name| read_secret(secrets, message, name))? {
         Way::Post(request) => {
-            let answer = webhook::send_request(http, request, webhook::TIMEOUT).await?;
+            let mask = mask_for(&notifier.channel, &request.post.url);
+            let sent = webhook::send_request(http, request, webhook::TIMEOUT).await;
+            let answer = mask.apply(
+                sent.map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })?,
+            );
             // Only a webhook of the operator's own may answer with a page.
             let is_own = notifier.channel.kind() == "webhook";
             let body = answer.split_once(": ").map(|(_, body)| body.to_ascii_lowercase());
@@ -77,6 +82,20 @@ pub async fn send(
         Way::Mail(mail, password) => smtp::send(mail, password, message).await,
         Way::Run(command, timeout) => run(command, timeout, message, cancel).await,
     }
+}
+
+/// Servers repeat the path of a request, but the mask of the secrets only knows a whole address.
+fn mask_for(channel: &Channel, url: &str) -> Mask {
+    /// Shorter parts are words such as `services`.
+    const TOKEN_BYTES_MIN: usize = 9;
+    let is_secret = matches!(
+        channel,
+        Channel::Slack { url: Where::Secret(_) }
+            | Channel::Request(WebhookRequest { url: Where::Secret(_), .. })
+            | Channel::Service(ServiceChannel { url: Where::Secret(_), .. })
+    );
+    let parts = url.split(['/', '?', '&', '=']).skip(3);
+    Mask::of(parts.filter(|part| is_secret && part.len() >= TOKEN_BYTES_MIN))
 }
 
 /// The message with which a notifier is tried before the mesh has it. `number` makes it unique.

@@ -69,6 +69,9 @@ pub enum ImportCommand {
         /// The owner of a user's crontab, whose lines have no column for the user.
         #[arg(long)]
         user: Option<String>,
+        /// The lines name their users, as in /etc/crontab. This is usually recognized.
+        #[arg(long, conflicts_with = "user")]
+        system: bool,
         #[command(flatten)]
         shown: Shown,
     },
