@@ -126,7 +126,7 @@ fn user_can_report_only_the_jobs_that_name_it_and_its_host() -> Result<()> {
     let program = fs::File::open(hearten())?;
     for (name, _) in jobs {
         let mut command =
-            isolated(&format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&program)));
+            isolated(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&program)));
         command.arg("--data-dir").arg(&mesh[0].data).args(["job", "run", name, "--", "true"]);
         let output = command.uid(NOBODY).gid(NOBODY).current_dir("/").output()?;
         let is_refused = String::from_utf8_lossy(&output.stderr).contains("may not report it");
