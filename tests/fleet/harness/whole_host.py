@@ -20,7 +20,7 @@ PREPARE = r"""cd /etc/systemd/system
 PROBLEMS = {
     "certificate expires": ("true", r"shop.pem expires .*CN ?= ?shop", "true"),
     "daemon killed": ("systemctl kill --signal KILL worker", "", "systemctl is-active worker"),
-    "job fails": ("! systemctl start backup", r"backup.service.* no tape", 'test "$(cat /run/backups)" = once'),
+    "job fails": ("! systemctl start backup", r"backup.service.*no tape", 'test "$(cat /run/backups)" = once'),
     "timer stopped": ("systemctl stop backup.timer", r"timer-backup.* waits for approval", "! systemctl is-active backup.timer"),
     "disk full": ("fallocate -l $(($(df --output=avail -k / | tail -n 1) - 12000))K /srv/data", r"disks:/.* clear the cache of apt",
                   "test -s /srv/data"),

@@ -192,6 +192,7 @@ pub struct AddNotifierOptions {
     pub kind: String,
     /// Keys of the notifier, such as url=https://ntfy.sh/my-topic. Leave out tokens and passwords:
     /// the command asks for them, and stores them as secrets.
+    #[allow(rustdoc::bare_urls, reason = "this is the text of --help")]
     #[arg(value_name = "KEY=VALUE")]
     pub values: Vec<String>,
     /// The name of the notifier. Default: its kind.
