@@ -32,10 +32,16 @@ impl Escaping {
         match self {
             Self::None => value.to_owned(),
             Self::Percent => value.bytes().map(percent_encoded).collect(),
-            Self::Json => crate::notifiers::within_json(value),
+            Self::Json => within_json(value),
             Self::Xml => maud::html! { (value) }.into_string().replace('\'', "&#39;"),
         }
     }
+}
+
+fn within_json(value: &str) -> String {
+    let quoted = serde_json::Value::from(value).to_string();
+    let inside = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+    inside.unwrap_or_default().to_owned()
 }
 
 fn percent_encoded(byte: u8) -> String {

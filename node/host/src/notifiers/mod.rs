@@ -256,13 +256,6 @@ fn with_secrets(words: &str, secrets: &BTreeMap<&str, String>) -> String {
     })
 }
 
-/// Escapes a value for use inside a JSON string.
-pub(super) fn within_json(value: &str) -> String {
-    let quoted = Value::from(value).to_string();
-    let inside = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
-    inside.unwrap_or_default().to_owned()
-}
-
 fn way<'a>(
     notifier: &'a Notifier,
     message: &Notification,

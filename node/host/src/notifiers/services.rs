@@ -103,14 +103,14 @@ const TEAMS: Api = Api {
             let inlines = [json!({ "type": "TextRun", "text": text, "weight": weight })];
             json!({ "type": "RichTextBlock", "inlines": inlines })
         };
-        let card = json!({
+        let content = json!({
             "$schema": "http://adaptivecards.io/schemas/adaptive-card.json",
             "type": "AdaptiveCard",
             "version": "1.2",
             "body": [run(&it.title, "Bolder"), run(&it.text, "Default")],
         });
         let kind = "application/vnd.microsoft.card.adaptive";
-        json!({ "type": "message", "attachments": [{ "contentType": kind, "content": card }] })
+        json!({ "type": "message", "attachments": [{ "contentType": kind, "content": content }] })
     },
     ..USUAL
 };
