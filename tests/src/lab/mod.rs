@@ -159,15 +159,23 @@ impl Lab {
 
     /// Waits until host `looker` sees all hosts as up and no incident is open.
     pub fn calm(&self, looker: usize) -> Result<()> {
+        self.calm_except(looker, &[])
+    }
+
+    /// Like [`Self::calm`], but the hosts with these names may be in any state.
+    pub fn calm_except(&self, looker: usize, names: &[&str]) -> Result<()> {
         let count = self.mesh.hosts.len();
+        let is_excepted = |name: &serde_json::Value| names.iter().any(|it| name == it);
         until("everybody is alive and every incident over", || {
             let status = self.mesh[looker].status()?;
             let peers = status["hosts"].as_array()?;
-            let alive = peers.iter().filter(|peer| peer["state"] == "up").count();
+            let alive =
+                peers.iter().filter(|it| it["state"] == "up" || is_excepted(&it["name"])).count();
             let calm = status["quorum"] == true && alive == count;
             let incidents = self.mesh.incidents(looker).ok()?;
             let over = |state: &serde_json::Value| state == "resolved" || state == "closed";
-            (calm && incidents.iter().all(|incident| over(&incident["state"]))).then_some(())
+            (calm && incidents.iter().all(|it| over(&it["state"]) || is_excepted(&it["host"])))
+                .then_some(())
         })
         .with_context(|| format!("{:#?}", self.mesh.incidents(looker)))
     }

@@ -145,7 +145,8 @@ fn live_agent_behind_a_rejecting_firewall_is_not_a_crash() -> Result<()> {
         // A new firewall looks like a crash until the agent behind it sends its next ping. Agents of
         // a service manager are spared by `restart_grace`; those of this test have none.
         control(&mut lab, 3)?;
-        lab.calm(0)?;
+        // A host that receives nothing becomes suspect, and stays so.
+        lab.calm_except(0, &["h2"])?;
         let before = crashes(&lab)?;
         control(&mut lab, 4)?;
         lab.unwall(1)?;
