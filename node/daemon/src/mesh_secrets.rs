@@ -53,7 +53,7 @@ impl Unsealer {
     }
 }
 
-/// Those of the names that this host can't use.
+/// Returns the names of the secrets that this host lacks.
 pub(crate) fn lacking(secrets: &Secrets, mut names: Vec<Name>) -> Vec<Name> {
     if let Ok(opened) = secrets.load() {
         names.retain(|name| !opened.has(name));

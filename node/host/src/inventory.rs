@@ -1,4 +1,4 @@
-//! What this host runs, for `hearten discover`. Taking the inventory changes nothing.
+//! Lists this host's services, for `hearten discover`. Taking the inventory changes nothing.
 
 use crate::{
     containers,
@@ -42,9 +42,9 @@ pub struct Inventory {
     pub containers: BTreeSet<String>,
     pub certificates: BTreeSet<String>,
     pub drives: BTreeSet<String>,
-    /// Those of the requested programs that are installed.
+    /// The requested programs that are installed.
     pub programs: BTreeSet<String>,
-    /// What could not be looked at.
+    /// The errors that left the inventory incomplete.
     pub problems: Vec<String>,
 }
 

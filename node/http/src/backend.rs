@@ -56,7 +56,7 @@ pub trait Backend: Send + Sync {
     /// Waits until this host has applied every acknowledged write.
     async fn catch_up(&self, within: Duration) -> Result<(), ForwardError>;
 
-    /// What `hearten discover` would find.
+    /// The services that `hearten discover` would find.
     async fn found_services(&self) -> Vec<FoundService>;
 
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure>;

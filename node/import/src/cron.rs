@@ -6,7 +6,7 @@ use crate::{
 };
 use std::{io, path::Path};
 
-/// What a crontab doesn't say itself.
+/// The facts that a crontab doesn't contain.
 #[derive(Debug, Clone)]
 pub struct CronOptions {
     pub host: String,
@@ -101,7 +101,7 @@ fn is_of_the_system(file: &File, options: &CronOptions) -> bool {
             || jobs.any(|(_, line)| names_user(line)))
 }
 
-/// What applies to a line.
+/// The settings that apply to a line.
 struct Line<'a> {
     at: &'a Place,
     options: &'a CronOptions,

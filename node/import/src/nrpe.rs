@@ -11,7 +11,7 @@ use toml_edit::Value;
 #[derive(Default)]
 struct Configuration {
     commands: Vec<(Place, String, String)>,
-    /// Those that change how commands run.
+    /// The settings that change how commands run.
     settings: BTreeMap<String, String>,
 }
 

@@ -19,7 +19,7 @@ pub struct Import {
     pub notes: Vec<Note>,
     /// The number of tests, jobs or commands in the files.
     pub found: usize,
-    /// Those that have a check now, also an approximate one.
+    /// The number of translated tests, including approximations.
     pub translated: usize,
 }
 

@@ -26,7 +26,7 @@ pub struct Host {
     pub report: HostReport,
 }
 
-/// What the mesh has.
+/// The current state of the mesh.
 #[derive(Debug, Clone, Default)]
 pub struct Existing {
     /// Its checks, runbooks and `[[host]]` documents.
@@ -39,7 +39,7 @@ pub struct Existing {
 #[non_exhaustive]
 pub struct Plan {
     pub services: Vec<Proposal>,
-    /// What was found and left out, and why.
+    /// The findings that get no documents, each with its reason.
     pub skipped: Vec<String>,
     /// Edits that an operator should make.
     pub advice: Vec<String>,

@@ -8,7 +8,7 @@ use crate::output::{Keys, inline};
 use std::cmp::Ordering;
 use toml_edit::Value;
 
-/// What a service watches.
+/// The target that a service watches.
 #[derive(Debug, Clone)]
 pub(super) enum Subject {
     /// `pidfile` or `pattern`, and its value.
@@ -22,7 +22,7 @@ pub(super) enum Subject {
     Network(String),
 }
 
-/// The translation of a condition. An error says why there is none.
+/// The translation of a condition, or the reason why it can't be translated.
 pub(super) type Translated = Result<Condition, String>;
 
 #[derive(Debug, Clone)]
