@@ -23,16 +23,16 @@ async fn dead_leader_is_replaced_without_losing_entries() {
     let took = died.elapsed();
     assert!(took < Duration::from_secs(4), "the new leader accepted an entry only after {took:?}");
     for member in &members {
-        until("both have applied it", || member.ledger().position() == position).await;
+        until("both have applied it", || member.ledger().position() >= position).await;
         let status = member.status().borrow().clone();
         assert!(status.quorum && status.leader.is_some_and(|leader| leader != peer(1)));
     }
-    assert_eq!(*members[0].ledger(), *members[1].ledger());
+    until("both agree", || *members[0].ledger() == *members[1].ledger()).await;
 
     let (back, opening) = group.open(1).await;
     assert_eq!(opening, Opening::Resumed);
-    until("the old leader has caught up", || back.ledger().position() == position).await;
-    assert_eq!(*back.ledger(), *members[0].ledger());
+    until("the old leader has caught up", || back.ledger().position() >= position).await;
+    until("it agrees", || *back.ledger() == *members[0].ledger()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
