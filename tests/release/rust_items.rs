@@ -21,6 +21,13 @@ macro_rules! fields {
     };
 }
 
+/// A struct that programs can build field by field. It must get no other field.
+macro_rules! all_fields {
+    ($($type:ident)::+: $($name:ident)+) => {
+        const _: fn(&$($type)::+) = |value| { let $($type)::+ { $($name: _),+ } = value; };
+    };
+}
+
 macro_rules! variants {
     ($($type:ident)::+: $($name:ident)+) => {
         const _: () = {
@@ -62,7 +69,7 @@ items!(protocol::agent::failure_detector::witnesses: SERVICE_MANAGER);
 items!(protocol::agent::leader: Count Leader MISSED_AFTER TestMessageError);
 items!(protocol::agent::leader::notification_groups: LONGEST_PAUSE);
 members!(protocol::agent::leader::Count: summary verdict);
-fields!(protocol::agent::leader::Count: affected failing needed passing size unknown);
+all_fields!(protocol::agent::leader::Count: affected failing needed passing size unknown);
 variants!(protocol::agent::leader::TestMessageError: NotAllowed Route Unknown);
 members!(protocol::agent::leader::Leader: is_in_minority is_suspected reach);
 items!(protocol::agent::log_clock: LogClock);
@@ -79,24 +86,24 @@ members!(protocol::agent::shared_replica::Verified: new report);
 items!(protocol::agent::simulation: Applied);
 members!(protocol::agent::simulation::Applied: after before new position);
 items!(protocol::agent::surgeon_script: Operation);
-fields!(protocol::agent::surgeon_script::Operation: attempt incident script);
+all_fields!(protocol::agent::surgeon_script::Operation: attempt incident script);
 items!(protocol::agent::voters: Candidate MemberChange Plan Voters is_complete plan);
 variants!(protocol::agent::voters::MemberChange: AddLearner RemoveLearner SetVoters);
-fields!(protocol::agent::voters::Candidate: gone healthy peer raft_id steady zone);
-fields!(protocol::agent::voters::Plan: change irreplaceable);
-fields!(protocol::agent::DeliveryError: again perhaps why);
+all_fields!(protocol::agent::voters::Candidate: gone healthy peer raft_id steady zone);
+all_fields!(protocol::agent::voters::Plan: change irreplaceable);
+all_fields!(protocol::agent::DeliveryError: again perhaps why);
 variants!(protocol::agent::RetryAfter: After Later Never);
-fields!(protocol::agent::AgentConfig: card ledger policy started trust);
+all_fields!(protocol::agent::AgentConfig: card ledger policy started trust);
 variants!(protocol::agent::Input: CheckRan CheckedIn Committed Configured Confirmed EvidenceTaken
     Facts Finished Forwarded Liveness MembersChanged NoticeSent PeerWatchChanged Probed Proposed
     ReportReceived Restored Standing StartRecorded Stopping Suspected TaskDelayed Tick
     WitnessAnswered);
-fields!(protocol::agent::LocalPolicy: denied_runbooks observe_only);
-fields!(protocol::agent::RaftStatus: leader leads learners term voters);
-fields!(protocol::agent::Assignment: attempt content incident index);
-fields!(protocol::agent::Notification: facts incident job_addresses mesh news notice notifier others
-    peer runbook text title);
-fields!(protocol::agent::OtherNotice: incident notice peer);
+all_fields!(protocol::agent::LocalPolicy: denied_runbooks observe_only);
+all_fields!(protocol::agent::RaftStatus: leader leads learners term voters);
+all_fields!(protocol::agent::Assignment: attempt content incident index);
+all_fields!(protocol::agent::Notification: facts incident job_addresses mesh news notice notifier
+    others peer runbook text title);
+all_fields!(protocol::agent::OtherNotice: incident notice peer);
 variants!(protocol::agent::Output: ChangeMembers CheckIn Confirm Execute Forward Notify Outdated
     Probe Propose Publish RecordStart RequestWitnessProbe RunCheck StepDown Suspect TakeEvidence
     Watch);
@@ -106,7 +113,7 @@ variants!(protocol::agent::Proposal: CallAgain CorrectClock ExpireBudget Forgott
     Notice Open OpenAgentlessHost OpenJob OpenLadder OpenSilence OpenStorm OpenUnhandled OpenVoter
     Step);
 variants!(protocol::agent::Work: Command Fence Heal Http Ssh Wake);
-fields!(protocol::agent::WorkOrder: attempt incident privileges secrets timeout variables work);
+all_fields!(protocol::agent::WorkOrder: attempt incident privileges secrets timeout variables work);
 members!(protocol::agent::Agent: adopt begin_at card confirm_clock context detach_attempt
     hand_over_alarm handle has_logged_pauses has_reported hear_verified is_start_in_ledger
     is_suspected ledger log_now new operation_for owes_report pause pauses_of pin_trust
@@ -117,17 +124,17 @@ items!(protocol::anomaly::check_models: CheckModels METRICS_MAX short);
 items!(protocol::anomaly::fixed_point_log: HALF_AS_MUCH OCTAVE exp2 log2);
 items!(protocol::anomaly::forecast: Forecast KEPT_MAX Trend);
 members!(protocol::anomaly::forecast::Trend: heads_for note);
-fields!(protocol::anomaly::forecast::Forecast: after limit);
+all_fields!(protocol::anomaly::forecast::Forecast: after limit);
 items!(protocol::anomaly::interarrival: Arrivals BYTES_MAX Taken);
 variants!(protocol::anomaly::interarrival::Taken: First Ignored InTime Late);
 items!(protocol::anomaly::metric_model: BELIEVED_AFTER BELIEVED_RUNS Expected KEPT_MAX Metric
     Question SEEN_MIN Seen Side);
 members!(protocol::anomaly::metric_model::Side: WORDS as_str);
 variants!(protocol::anomaly::metric_model::Side: Above Below Both);
-fields!(protocol::anomaly::metric_model::Question: by_percent learn one_in side);
+all_fields!(protocol::anomaly::metric_model::Question: by_percent learn one_in side);
 members!(protocol::anomaly::metric_model::Expected: is_broken_by);
-fields!(protocol::anomaly::metric_model::Expected: high low ready value);
-fields!(protocol::anomaly::metric_model::Seen: at expected unusual value);
+all_fields!(protocol::anomaly::metric_model::Expected: high low ready value);
+all_fields!(protocol::anomaly::metric_model::Seen: at expected unusual value);
 items!(protocol::anomaly::pacehb_ttl: PaceHb SPAN_SECONDS);
 items!(protocol::anomaly::quantile_sketch: FalseAlarmRate POINTS_MAX QuantileSketch);
 items!(protocol::anomaly::rhythm: Rhythm);
@@ -139,7 +146,7 @@ members!(protocol::anomaly::Arrivals: begin_again deadline deadline_after is_rea
     pace patience seen);
 members!(protocol::anomaly::Metric: expect kept observe seen);
 members!(protocol::anomaly::PaceHb: after after_silence is_late span);
-fields!(protocol::anomaly::PaceHb: expires last_seen);
+all_fields!(protocol::anomaly::PaceHb: expires last_seen);
 members!(protocol::anomaly::FalseAlarmRate: many new);
 members!(protocol::anomaly::QuantileSketch: above add halve halve_above halve_below percentile
     seen);
@@ -152,9 +159,9 @@ variants!(protocol::audit::chain_check::Problem: Added Changed Forged Gap Missin
 members!(protocol::audit::chain_check::ChainCheck: compare_with finish new push_unreadable report);
 items!(protocol::audit::checkpoint: Checkpoint);
 members!(protocol::audit::checkpoint::Checkpoint: is_signed_by signed_bytes);
-fields!(protocol::audit::checkpoint::Checkpoint: head signature);
+all_fields!(protocol::audit::checkpoint::Checkpoint: head signature);
 items!(protocol::audit::rejections: Rejection Rejections TEXT_BYTES_MAX);
-fields!(protocol::audit::rejections::Rejection: at caller count kind reason);
+all_fields!(protocol::audit::rejections::Rejection: at caller count kind reason);
 members!(protocol::audit::rejections::Rejections: add oldest_first);
 items!(protocol::audit::signature_check: SignatureCheck);
 members!(protocol::audit::signature_check::SignatureCheck: new push);
@@ -174,19 +181,19 @@ items!(protocol::document::agentless_host: AgentlessHost CLAIM_WITHIN hash_of);
 items!(protocol::document::anomaly: Ahead Unusual);
 items!(protocol::document::bundle: BUNDLE_BYTES_MAX Bundle Canary MESSAGE_BYTES_MAX SignedBundle
     Source);
-fields!(protocol::document::bundle::Source: file text);
+all_fields!(protocol::document::bundle::Source: file text);
 members!(protocol::document::bundle::Bundle: files_hash new sign signed_bytes);
-fields!(protocol::document::bundle::Bundle: canary mesh message revision sources terms valid);
-fields!(protocol::document::bundle::Canary: hosts stable);
+all_fields!(protocol::document::bundle::Bundle: canary mesh message revision sources terms valid);
+all_fields!(protocol::document::bundle::Canary: hosts stable);
 members!(protocol::document::bundle::SignedBundle: is_authorised valid_signatures without_texts);
-fields!(protocol::document::bundle::SignedBundle: bundle signatures);
+all_fields!(protocol::document::bundle::SignedBundle: bundle signatures);
 items!(protocol::document::check: Check Override);
-fields!(protocol::document::check::Override: check selector);
+all_fields!(protocol::document::check::Override: check selector);
 items!(protocol::document::command: Command quoted);
 members!(protocol::document::command::Command: texts);
 variants!(protocol::document::command::Command: Argv Script);
 items!(protocol::document::diff: Change ChangeKind difference);
-fields!(protocol::document::diff::Change: key kind);
+all_fields!(protocol::document::diff::Change: key kind);
 members!(protocol::document::diff::ChangeKind: WORDS as_str);
 variants!(protocol::document::diff::ChangeKind: Added Changed Removed);
 items!(protocol::document::evidence: Collect EvidenceItem SNAPSHOT_WITHIN);
@@ -207,200 +214,200 @@ members!(protocol::document::parse::part::Parsed: has_time_zone);
 fields!(protocol::document::parse::part::Parsed: column document file line);
 items!(protocol::document::privileges: Privileges Resources StepSecrets);
 members!(protocol::document::privileges::Privileges: is_restricted);
-fields!(protocol::document::privileges::Privileges: group no_new_privs resources user);
-fields!(protocol::document::privileges::Resources: cpu_time file_size_bytes memory_bytes open_files
-    processes);
+all_fields!(protocol::document::privileges::Privileges: group no_new_privs resources user);
+all_fields!(protocol::document::privileges::Resources: cpu_time file_size_bytes memory_bytes
+    open_files processes);
 items!(protocol::document::probe: AggregateProbe AlertProbe DiskProbe Expiry FactKind FileProbe
     HostLabel HttpProbe IcmpProbe JobProbe Jobs LoadProbe PluginProbe Probe ProcessProbe Quorum
     RunTime SETTINGS_DEPTH_MAX Setting SmartProbe TextMatch Thresholds TlsOptions);
 variants!(protocol::document::probe::RunTime: AtMost Learned);
 items!(protocol::document::problem: PROBLEMS_KEPT Problem Problems did_you_mean nearest);
-fields!(protocol::document::problem::Problem: column file hint key line message);
+all_fields!(protocol::document::problem::Problem: column file hint key line message);
 members!(protocol::document::problem::Problems: list more);
 items!(protocol::document::regex: PATTERN_BYTES_MAX Pattern);
 items!(protocol::document::runbook: Action Approve BACKOFF_MAX Breaker By Effect HttpCall
     LOCAL_STEPS_MAX Level Mode On OnUnknown Param ParamKind ParamSource Repeat Retry Rollout Runbook
     SignalField Step StepOptions);
-fields!(protocol::document::runbook::Level: name number runbook target);
+all_fields!(protocol::document::runbook::Level: name number runbook target);
 items!(protocol::document::schema: DURATION DURATION_MAX DURATION_OR_ZERO Form Key Table Value);
 members!(protocol::document::schema::Table: key);
-fields!(protocol::document::schema::Table: doc header keys one_of);
+all_fields!(protocol::document::schema::Table: doc header keys one_of);
 members!(protocol::document::schema::Key: EMPTY example_toml);
-fields!(protocol::document::schema::Key: default doc example name needs required value);
+all_fields!(protocol::document::schema::Key: default doc example name needs required value);
 members!(protocol::document::schema::Value: bounds description table to_toml);
 variants!(protocol::document::schema::Value: Any Boolean Choice Command Decimal Duration Either List
     Map Number OneOrMore Selector Table Tables Text True);
 members!(protocol::document::schema::Form: new secret);
-fields!(protocol::document::schema::Form: check is_secret what);
+all_fields!(protocol::document::schema::Form: check is_secret what);
 items!(protocol::document::selector: Condition Selector);
 items!(protocol::document::self_check: Measured MeshProbe Spans clock_off);
 members!(protocol::document::self_check::Spans: judge);
-fields!(protocol::document::self_check::Spans: fail warn);
+all_fields!(protocol::document::self_check::Spans: fail warn);
 items!(protocol::document::service_hours: ServiceHours);
 items!(protocol::document::signatures: Endorsed OperatorSignature SignedRevision Terms sign_bytes);
-fields!(protocol::document::signatures::OperatorSignature: key signature);
+all_fields!(protocol::document::signatures::OperatorSignature: key signature);
 members!(protocol::document::signatures::Terms: signatures_needed);
-fields!(protocol::document::signatures::Terms: needs_review scope);
+all_fields!(protocol::document::signatures::Terms: needs_review scope);
 members!(protocol::document::signatures::SignedRevision: is_authorised valid_signatures);
-fields!(protocol::document::signatures::SignedRevision: files number signatures terms valid);
+all_fields!(protocol::document::signatures::SignedRevision: files number signatures terms valid);
 members!(protocol::document::signatures::Endorsed: hash of);
 items!(protocol::document::smtp: JobRecipients Login Mail Security);
-fields!(protocol::document::smtp::JobRecipients: allowed refused);
+all_fields!(protocol::document::smtp::JobRecipients: allowed refused);
 items!(protocol::document::source_text: Written removal written);
-fields!(protocol::document::source_text::Written: document file text);
+all_fields!(protocol::document::source_text::Written: document file text);
 items!(protocol::document::stream: Begin Case Mapping Mechanism Stream Tls);
 items!(protocol::document::template: ALERT Facts JOB LABEL MESH_ID PLACES PROBLEM TEMPLATE_BYTES_MAX
     Template TemplateError USUAL_TEXT USUAL_TITLE);
 items!(protocol::document::test: About Ending Expected Fate Given Happens JobCall OperatorAction
     Place Played Stands Test Turn What Worker);
 items!(protocol::document::test::reference: read_tests);
-fields!(protocol::document::test::Test: expect expect_no file finally given lasts name peers place
-    steps);
-fields!(protocol::document::test::Place: column line);
-fields!(protocol::document::test::Given: at peers place what);
+all_fields!(protocol::document::test::Test: expect expect_no file finally given lasts name peers
+    place steps);
+all_fields!(protocol::document::test::Place: column line);
+all_fields!(protocol::document::test::Given: at peers place what);
 variants!(protocol::document::test::Happens: Check Deed Fate Job Maintenance);
 variants!(protocol::document::test::JobCall: Metric Signal);
 members!(protocol::document::test::Fate: WORDS as_str);
 variants!(protocol::document::test::Fate: AgentDown Back Stopped Unreachable);
 members!(protocol::document::test::OperatorAction: WORDS as_str is_about_peers);
 variants!(protocol::document::test::OperatorAction: Approve Close Deny Freeze Unfreeze);
-fields!(protocol::document::test::Played: attempt ends helps peer place runbook step takes);
-fields!(protocol::document::test::Expected: after peer place what within);
+all_fields!(protocol::document::test::Played: attempt ends helps peer place runbook step takes);
+all_fields!(protocol::document::test::Expected: after peer place what within);
 variants!(protocol::document::test::What: Held Incident Notice Step);
 variants!(protocol::document::test::Worker: Any Peer);
 variants!(protocol::document::test::About: Check Ladder Notifier Runbook Silence Storm Unhandled
     Vote);
 members!(protocol::document::test::Turn: WORDS as_str);
 variants!(protocol::document::test::Turn: Closed HandedOver Opened Resolved);
-fields!(protocol::document::test::Ending: about attempts count held incident peer place);
+all_fields!(protocol::document::test::Ending: about attempts count held incident peer place);
 variants!(protocol::document::test::Stands: In Nowhere);
 items!(protocol::document::valid_documents: SignedList ValidDocuments);
 members!(protocol::document::valid_documents::ValidDocuments: by_revision change hash names);
 members!(protocol::document::valid_documents::SignedList: is_authorised);
-fields!(protocol::document::valid_documents::SignedList: revision valid);
+all_fields!(protocol::document::valid_documents::SignedList: revision valid);
 items!(protocol::document::validate: DOCUMENTS_MAX parse_bundle read_bundle validate);
 members!(protocol::document::AgentlessHost: is_served_by);
-fields!(protocol::document::AgentlessHost: address claim_within labels name surgeon);
+all_fields!(protocol::document::AgentlessHost: address claim_within labels name surgeon);
 members!(protocol::document::Ahead: is_about);
-fields!(protocol::document::Ahead: metric verdict within);
+all_fields!(protocol::document::Ahead: metric verdict within);
 members!(protocol::document::Unusual: is_about new question);
-fields!(protocol::document::Unusual: by_percent learn metric one_in side verdict);
+all_fields!(protocol::document::Unusual: by_percent learn metric one_in side verdict);
 members!(protocol::document::Check: ALERT_EVERY EVERY for_host new override_for stale_after
     variants);
-fields!(protocol::document::Check: ahead depends_on every fail_after flapping jitter name overrides
-    owner pass_after probe selector service_hours severity stale_after timeout unusual);
+all_fields!(protocol::document::Check: ahead depends_on every fail_after flapping jitter name
+    overrides owner pass_after probe selector service_hours severity stale_after timeout unusual);
 members!(protocol::document::Collect: as_str);
 variants!(protocol::document::Collect: Files Filesystems Journal Processes Run Snapshot Sockets);
-fields!(protocol::document::EvidenceItem: collect redact timeout);
-fields!(protocol::document::Host: address description labels name);
+all_fields!(protocol::document::EvidenceItem: collect redact timeout);
+all_fields!(protocol::document::Host: address description labels name);
 members!(protocol::document::HostFacts: check_address check_text label reported signed);
 fields!(protocol::document::HostFacts: address document labels name);
 variants!(protocol::document::Argument: Secret Text);
 members!(protocol::document::Fence: resolve);
-fields!(protocol::document::Fence: agent params power);
+all_fields!(protocol::document::Fence: agent params power);
 members!(protocol::document::Given: resolve);
 variants!(protocol::document::Given: Label Literal Secret);
 members!(protocol::document::Power: WORDS as_str);
 variants!(protocol::document::Power: Off On Reboot);
-fields!(protocol::document::Ssh: command key port user);
+all_fields!(protocol::document::Ssh: command key port user);
 members!(protocol::document::Wake: resolve);
-fields!(protocol::document::Wake: broadcast mac);
+all_fields!(protocol::document::Wake: broadcast mac);
 members!(protocol::document::Ladder: level level_of level_of_silence);
-fields!(protocol::document::Ladder: levels name quiesce selector tries);
-fields!(protocol::document::LadderLevel: checks host name runbook scope);
+all_fields!(protocol::document::Ladder: levels name quiesce selector tries);
+all_fields!(protocol::document::LadderLevel: checks host name runbook scope);
 members!(protocol::document::Scope: text);
 variants!(protocol::document::Scope: Group Mesh Peer);
-fields!(protocol::document::Maintenance: name reason schedule selector);
+all_fields!(protocol::document::Maintenance: name reason schedule selector);
 members!(protocol::document::Schedule: covers);
 variants!(protocol::document::Schedule: Once Recurring);
-fields!(protocol::document::SilencePolicy: longest selector via);
-fields!(protocol::document::Escalate: after to);
+all_fields!(protocol::document::SilencePolicy: longest selector via);
+all_fields!(protocol::document::Escalate: after to);
 members!(protocol::document::Policy: quiet_until);
-fields!(protocol::document::Policy: escalate quiet recovery repairs repeat);
-fields!(protocol::document::Quiet: except when);
+all_fields!(protocol::document::Policy: escalate quiet recovery repairs repeat);
+all_fields!(protocol::document::Quiet: except when);
 members!(protocol::document::Route: fits is_for_all);
-fields!(protocol::document::Route: notify runbooks selector severities);
+all_fields!(protocol::document::Route: notify runbooks selector severities);
 members!(protocol::document::Severity: WORDS as_str told);
 variants!(protocol::document::Severity: Critical Info Warning);
 members!(protocol::document::Bounds: DEFAULT NONE);
-fields!(protocol::document::Bounds: at_once at_once_per_zone min_healthy_percent per_hour
+all_fields!(protocol::document::Bounds: at_once at_once_per_zone min_healthy_percent per_hour
     share_percent);
 members!(protocol::document::Channel: kind routes);
 variants!(protocol::document::Channel: Command Mail Ntfy PagerDuty Route SignedWebhook Slack
     Webhook);
-fields!(protocol::document::CheckIn: every method url);
+all_fields!(protocol::document::CheckIn: every method url);
 members!(protocol::document::CheckInMethod: WORDS as_str);
 variants!(protocol::document::CheckInMethod: Get Post);
 fields!(protocol::document::LaterSettings: alerts_expire_after);
-fields!(protocol::document::Limits: mesh per_label);
-fields!(protocol::document::MeshSettings: budget_lifetime check_in keep_incidents notify_on_hold
+all_fields!(protocol::document::Limits: mesh per_label);
+all_fields!(protocol::document::MeshSettings: budget_lifetime check_in keep_incidents notify_on_hold
     restart_grace signed_labels silences storm_at_least storm_calm storm_share_percent storm_window
     voter_gone_after voters_max web_url witnesses);
 members!(protocol::document::Notifier: is_a_way);
-fields!(protocol::document::Notifier: body channel name policy text title);
+all_fields!(protocol::document::Notifier: body channel name policy text title);
 variants!(protocol::document::Where: At Secret);
-fields!(protocol::document::AggregateProbe: check quorum);
+all_fields!(protocol::document::AggregateProbe: check quorum);
 members!(protocol::document::AlertProbe: fits host_texts);
-fields!(protocol::document::AlertProbe: host labels);
-fields!(protocol::document::DiskProbe: inodes path used);
+all_fields!(protocol::document::AlertProbe: host labels);
+all_fields!(protocol::document::DiskProbe: inodes path used);
 members!(protocol::document::Expiry: judge);
-fields!(protocol::document::Expiry: fail warn);
+all_fields!(protocol::document::Expiry: fail warn);
 members!(protocol::document::FactKind: WORDS as_str);
 variants!(protocol::document::FactKind: Filesystems Processes Sockets Units);
-fields!(protocol::document::FileProbe: max_age min_bytes path);
+all_fields!(protocol::document::FileProbe: max_age min_bytes path);
 variants!(protocol::document::HostLabel: Any Named Part Usual);
-fields!(protocol::document::HttpProbe: body status tls_expires_within url);
-fields!(protocol::document::IcmpProbe: count host loss_percent rtt_millis);
-fields!(protocol::document::JobProbe: failing_for forget_after jobs regular run_time uuid);
+all_fields!(protocol::document::HttpProbe: body status tls_expires_within url);
+all_fields!(protocol::document::IcmpProbe: count host loss_percent rtt_millis);
+all_fields!(protocol::document::JobProbe: failing_for forget_after jobs regular run_time uuid);
 variants!(protocol::document::Jobs: Job Those);
-fields!(protocol::document::LoadProbe: minutes per_cpu_hundredths);
-fields!(protocol::document::PluginProbe: argv facts settings);
+all_fields!(protocol::document::LoadProbe: minutes per_cpu_hundredths);
+all_fields!(protocol::document::PluginProbe: argv facts settings);
 members!(protocol::document::Probe: has_metrics kind);
 variants!(protocol::document::Probe: Aggregate Alert Command Disk File Http HttpWith Icmp Job Load
     Memory Mesh Mount Plugin Process Smart Tcp Unit);
 members!(protocol::document::ProcessProbe: judge);
-fields!(protocol::document::ProcessProbe: max min name pattern user);
+all_fields!(protocol::document::ProcessProbe: max min name pattern user);
 members!(protocol::document::Quorum: of);
 variants!(protocol::document::Quorum: AtLeast AtLeastPercent);
 variants!(protocol::document::Setting: Integer List Number Table Text Truth);
-fields!(protocol::document::SmartProbe: defects device device_type temperature_celsius
+all_fields!(protocol::document::SmartProbe: defects device device_type temperature_celsius
     wear_percent);
 members!(protocol::document::TextMatch: fits);
 variants!(protocol::document::TextMatch: Contains Matches);
 members!(protocol::document::Thresholds: judge);
-fields!(protocol::document::Thresholds: fail warn);
+all_fields!(protocol::document::Thresholds: fail warn);
 fields!(protocol::document::TlsOptions: ca insecure server_name);
 members!(protocol::document::Pattern: as_str fits parse part);
 members!(protocol::document::Action: command);
 variants!(protocol::document::Action: Fence Heal Http Notify Run RunWith Ssh Wake);
-fields!(protocol::document::Approve: by command_line within);
-fields!(protocol::document::Breaker: failures within);
+all_fields!(protocol::document::Approve: by command_line within);
+all_fields!(protocol::document::Breaker: failures within);
 members!(protocol::document::By: WORDS as_str);
 variants!(protocol::document::By: Affected Leader Neighbor);
 variants!(protocol::document::Effect: Idempotent Once Unsaid);
 members!(protocol::document::HttpCall: texts);
-fields!(protocol::document::HttpCall: answer_contains body headers method status url);
+all_fields!(protocol::document::HttpCall: answer_contains body headers method status url);
 members!(protocol::document::Mode: WORDS as_str);
 variants!(protocol::document::Mode: Ask Auto Shadow);
 members!(protocol::document::On: check is_like);
 variants!(protocol::document::On: Check Ladder Operator Peer StartedCheck);
 members!(protocol::document::OnUnknown: WORDS as_str);
 variants!(protocol::document::OnUnknown: Ask Retry);
-fields!(protocol::document::Param: default from kind name pattern);
+all_fields!(protocol::document::Param: default from kind name pattern);
 variants!(protocol::document::ParamKind: Boolean Number OneOf Text);
 variants!(protocol::document::ParamSource: Alert Document Job Label Signal);
-fields!(protocol::document::Repeat: times within);
+all_fields!(protocol::document::Repeat: times within);
 members!(protocol::document::Retry: NONE wait);
 variants!(protocol::document::Retry: Times Until);
 members!(protocol::document::Rollout: WORDS as_str);
 variants!(protocol::document::Rollout: Canary Parallel);
 members!(protocol::document::Runbook: answers limits_helpful_steps local_steps);
-fields!(protocol::document::Runbook: bounds breaker cooldown evidence lock mildest mode name on
+all_fields!(protocol::document::Runbook: bounds breaker cooldown evidence lock mildest mode name on
     on_unknown owner params priority repeat rollout selector sequence severity steps);
 variants!(protocol::document::SignalField: Check Summary Verdict);
 members!(protocol::document::Step: is_for_some_neighbors leaves_it_off needs_agent on_unknown
     options tells time_to_recover);
-fields!(protocol::document::Step: action approve by count effect level name needs on_unknown
+all_fields!(protocol::document::Step: action approve by count effect level name needs on_unknown
     privileges reboot retry secrets selector settle timeout undo verify without_quorum);
 fields!(protocol::document::StepOptions: replaces_host umask);
 members!(protocol::document::Condition: fits is);
@@ -410,20 +417,20 @@ variants!(protocol::document::Measured: Clock Disk Follower Leader NotMine Nothi
 members!(protocol::document::MeshProbe: as_str judge);
 variants!(protocol::document::MeshProbe: Clock Disk Follower Leader Voters);
 members!(protocol::document::ServiceHours: closed_until cover);
-fields!(protocol::document::ServiceHours: except time_zone times);
-fields!(protocol::document::Login: password user);
+all_fields!(protocol::document::ServiceHours: except time_zone times);
+all_fields!(protocol::document::Login: password user);
 members!(protocol::document::Mail: job_recipients);
-fields!(protocol::document::Mail: ca from host login notify_domains port security to);
+all_fields!(protocol::document::Mail: ca from host login notify_domains port security to);
 members!(protocol::document::Security: WORDS as_str port);
 variants!(protocol::document::Security: Open StartTls Tls);
 members!(protocol::document::Begin: WORDS as_str);
 variants!(protocol::document::Begin: Earliest Latest);
-fields!(protocol::document::Case: at is);
-fields!(protocol::document::Mapping: fires labels list over set summary time);
+all_fields!(protocol::document::Case: at is);
+all_fields!(protocol::document::Mapping: fires labels list over set summary time);
 members!(protocol::document::Mechanism: WORDS as_str);
 variants!(protocol::document::Mechanism: Plain ScramSha256 ScramSha512);
-fields!(protocol::document::Stream: begin brokers login mapping name tls topic);
-fields!(protocol::document::Tls: ca);
+all_fields!(protocol::document::Stream: begin brokers login mapping name tls topic);
+all_fields!(protocol::document::Tls: ca);
 members!(protocol::document::Template: as_str parse);
 variants!(protocol::document::TemplateError: Empty TooLong Unknown);
 members!(protocol::document::Document: check_scope key);
@@ -431,18 +438,18 @@ variants!(protocol::document::Document: AgentlessHost Check Host Ladder Limits M
     MeshWith Notifier Remove Runbook Stream);
 items!(protocol::explain: Sentence Waiting fact_name line signal still_in_effect story waiting);
 items!(protocol::explain::dry_run: Answer Plan PlannedStep plan planned);
-fields!(protocol::explain::dry_run::PlannedStep: by does notes step);
-fields!(protocol::explain::dry_run::Answer: refusal rule);
-fields!(protocol::explain::dry_run::Plan: answers steps);
+all_fields!(protocol::explain::dry_run::PlannedStep: by does notes step);
+all_fields!(protocol::explain::dry_run::Answer: refusal rule);
+all_fields!(protocol::explain::dry_run::Plan: answers steps);
 items!(protocol::explain::why_not: Reason WhyNot);
 members!(protocol::explain::why_not::Reason: WORDS as_str);
 variants!(protocol::explain::why_not::Reason: AboutToBegin ClosedIncident CoolDown Flapping Frozen
     Limit Maintenance Milder Muted NoLeader NoRunbook NotForThisPeer NotHeard NotOftenEnough
     NotRunning OpenIncident Passing ProbeBroken Quiescing SelectorDoesNotFit ServiceHours StormBrake
     UnknownCheck);
-fields!(protocol::explain::why_not::WhyNot: incident reason text until);
-fields!(protocol::explain::Waiting: code rule text until);
-fields!(protocol::explain::Sentence: at text);
+all_fields!(protocol::explain::why_not::WhyNot: incident reason text until);
+all_fields!(protocol::explain::Waiting: code rule text until);
+all_fields!(protocol::explain::Sentence: at text);
 items!(protocol::fault_injection: InjectedBug is_active);
 members!(protocol::fault_injection::InjectedBug: WORDS as_str);
 variants!(protocol::fault_injection::InjectedBug: BrakeForgotten BudgetsNotCounted
@@ -454,7 +461,7 @@ items!(protocol::ledger: Freeze Ledger MaintenanceWindow Mesh Token may_forward)
 items!(protocol::ledger::agentless_hosts: AgentlessHosts HANDING_OVER hash_of);
 members!(protocol::ledger::agentless_hosts::AgentlessHosts: has is_claimed_by knows waits);
 items!(protocol::ledger::alert_silences: StoredSilence);
-fields!(protocol::ledger::alert_silences::StoredSilence: silence updated_at via);
+all_fields!(protocol::ledger::alert_silences::StoredSilence: silence updated_at via);
 items!(protocol::ledger::alerts: ALERTS_MAX Alerts Firing WORDS_MAX);
 members!(protocol::ledger::alerts::Firing: fires_at until);
 fields!(protocol::ledger::alerts::Firing: alert since);
@@ -466,26 +473,27 @@ items!(protocol::ledger::apply::notification_routing: CALLS_MAX);
 items!(protocol::ledger::apply::operator_commands: REASON_BYTES_MAX);
 items!(protocol::ledger::apply::reboots: BOOT_ID_BYTES_MAX);
 items!(protocol::ledger::apply::recovery: Recovery);
-fields!(protocol::ledger::apply::recovery::Recovery: at endorsed host reached reason trust);
+all_fields!(protocol::ledger::apply::recovery::Recovery: at endorsed host reached reason trust);
 items!(protocol::ledger::apply::silent_peers: WITNESSES_MIN);
 items!(protocol::ledger::budgets: Budget);
 members!(protocol::ledger::budgets::Budget: ids reserved_for until);
-fields!(protocol::ledger::budgets::Budget: expired_at incident lifetime request);
+all_fields!(protocol::ledger::budgets::Budget: expired_at incident lifetime request);
 items!(protocol::ledger::change_impact: ChangeImpact touched);
-fields!(protocol::ledger::change_impact::ChangeImpact: incidents peers);
+all_fields!(protocol::ledger::change_impact::ChangeImpact: incidents peers);
 items!(protocol::ledger::changes: Change ChangeKind Changes NamedSignature Signer);
-fields!(protocol::ledger::changes::Signer: is_browser key name);
+all_fields!(protocol::ledger::changes::Signer: is_browser key name);
 members!(protocol::ledger::changes::ChangeKind: WORDS as_str is_unsigned);
 variants!(protocol::ledger::changes::ChangeKind: Acknowledge Apply Approve ChangeOperators
     ChangeTrust Close CorrectClock CreateSilence CreateToken Deny EndAlert EndMaintenance
     ExpireSilence Found Freeze Pause Propose Recover Reject RemoveHost ReplaceHost RunRunbook
     StartMaintenance Unfreeze Unpause Upgrade);
-fields!(protocol::ledger::changes::NamedSignature: key name signature);
+all_fields!(protocol::ledger::changes::NamedSignature: key name signature);
 members!(protocol::ledger::changes::Change: operators size_bytes);
-fields!(protocol::ledger::changes::Change: at detail host kind reason signatures signed subject);
+all_fields!(protocol::ledger::changes::Change: at detail host kind reason signatures signed
+    subject);
 members!(protocol::ledger::changes::Changes: after contradicts head head_at newest_first);
 items!(protocol::ledger::documents: DocumentStore Revision);
-fields!(protocol::ledger::documents::Revision: at bundle by changes files number);
+all_fields!(protocol::ledger::documents::Revision: at bundle by changes files number);
 members!(protocol::ledger::documents::DocumentStore: agentless_host_of agentless_hosts
     alert_lifetime canary check checks closed_until documents forgets_after forgets_soonest
     has_limits has_notifiers host hosts labels_of ladder ladder_for ladders limits maintenances
@@ -499,27 +507,27 @@ items!(protocol::ledger::incident: ANALYSIS_MAX ATTEMPTS_PER_STEP_MAX ApprovalRe
 members!(protocol::ledger::incident::Subject: name of);
 variants!(protocol::ledger::incident::Subject: Check Job Ladder Notifier Operator Silence Storm
     Unhandled Vote);
-fields!(protocol::ledger::incident::ApprovalRequest: step until);
+all_fields!(protocol::ledger::incident::ApprovalRequest: step until);
 members!(protocol::ledger::incident::Attempt: outcome);
-fields!(protocol::ledger::incident::Attempt: assigned_at boot_id ended_at number part reboot report
-    start_by step term until worker);
+all_fields!(protocol::ledger::incident::Attempt: assigned_at boot_id ended_at number part reboot
+    report start_by step term until worker);
 variants!(protocol::ledger::incident::Fact: Acknowledged AlertEnded Approved ApprovedInBrowser
     Assigned Called Claimed Closed Denied EvidenceTaken HandedOver Held Lost Merged NotRebooted
     Notified Opened Rebooted Replaced Reported Resolved Restarted Skipped StartedLocally Withdrawn);
 members!(protocol::ledger::incident::Notice: severity);
-fields!(protocol::ledger::incident::Notice: done due_at news notifier number);
+all_fields!(protocol::ledger::incident::Notice: done due_at news notifier number);
 members!(protocol::ledger::incident::NotificationKind: WORDS as_str is_bad_news is_call is_end);
 variants!(protocol::ledger::incident::NotificationKind: Asked Called Closed Recurring Repaired
     Resolved);
 variants!(protocol::ledger::incident::Reboot: Awaited Missed NotMeant Seen);
-fields!(protocol::ledger::incident::TimelineEntry: at by fact);
+all_fields!(protocol::ledger::incident::TimelineEntry: at by fact);
 members!(protocol::ledger::incident::Incident: awaits_reboot calls_by_itself cooldown_key
     ended_half_way evidence_taker handed_over_at has_notified in_flight is_acknowledged is_on_hold
     is_uncovered is_under_repair job_addresses ladder last_attempt latest_target local_steps
     may_clear needs_approval needs_the_host_back next_step next_target notices_due place_after
     reboot_due repaired_by settles_until step steps_in_effect stuck succeeded target_of
     time_to_recover tried_by wants_evidence was_helped_by was_repaired was_started worker_of);
-fields!(protocol::ledger::incident::Incident: all_steps_done approved asked attempts closed_at
+all_fields!(protocol::ledger::incident::Incident: all_steps_done approved asked attempts closed_at
     evidence evidence_until has_analysis held id next_part next_step_index not_before notices
     opened_at opened_by owner peer plan restarts revision severity source_labels state timeline
     trigger);
@@ -529,8 +537,8 @@ members!(protocol::ledger::incident_store::IncidentStore: can_open is_silent lat
 items!(protocol::ledger::jobs: Deadline FAILURE_DAYS Failures Feed Forgotten HISTORY_MAX JOBS_MAX
     Job JobProblem JobRules JobStore Learned Point Quiet RETRIES_WITHIN Run Told TroubleKind
     WORDS_MAX);
-fields!(protocol::ledger::jobs::Deadline: at of_run);
-fields!(protocol::ledger::jobs::Forgotten: at silent);
+all_fields!(protocol::ledger::jobs::Deadline: at of_run);
+all_fields!(protocol::ledger::jobs::Forgotten: at silent);
 members!(protocol::ledger::jobs::Failures: lately);
 members!(protocol::ledger::jobs::Job: closed_until deadline facts has_time health is_quiet
     is_subject_of is_waited_for metric_values namespace run_limit silent_since told_as
@@ -539,18 +547,18 @@ fields!(protocol::ledger::jobs::Job: body checkins declared failed_with failures
     labels last lately learned made_at misses name pace paused quiet ran_for recent rhythm rules run
     snoozed_until text trouble uuid version waits_from);
 fields!(protocol::ledger::jobs::Run: began id);
-fields!(protocol::ledger::jobs::Told: at signal);
+all_fields!(protocol::ledger::jobs::Told: at signal);
 members!(protocol::ledger::jobs::Learned: arrivals pace);
 variants!(protocol::ledger::jobs::Learned: Arrivals PaceHb);
 members!(protocol::ledger::jobs::Feed: verdict_on);
-fields!(protocol::ledger::jobs::Feed: at elapsed health history then ttl value);
-fields!(protocol::ledger::jobs::Point: at health predicted value);
-fields!(protocol::ledger::jobs::Quiet: lasts until);
+all_fields!(protocol::ledger::jobs::Feed: at elapsed health history then ttl value);
+all_fields!(protocol::ledger::jobs::Point: at health predicted value);
+all_fields!(protocol::ledger::jobs::Quiet: lasts until);
 members!(protocol::ledger::jobs::JobProblem: lasts_since);
 fields!(protocol::ledger::jobs::JobProblem: began kind since told unbroken_since);
 members!(protocol::ledger::jobs::TroubleKind: is_failure);
 variants!(protocol::ledger::jobs::TroubleKind: Failed Irregular Missed Overran);
-fields!(protocol::ledger::jobs::JobRules: regular run_time service_hours);
+all_fields!(protocol::ledger::jobs::JobRules: regular run_time service_hours);
 members!(protocol::ledger::jobs::JobStore: deadline find forgotten has_room is_empty job jobs lacks
     len listens_every named not_before troubled with_uuid);
 items!(protocol::ledger::members: Roster);
@@ -560,10 +568,10 @@ members!(protocol::ledger::members::Roster: agentless_hosts by_name current_or_f
 items!(protocol::ledger::outcome: Effect Outcome);
 variants!(protocol::ledger::outcome::Effect: Done Opened PassedOver Revision);
 items!(protocol::ledger::proposals: OpenProposal PROPOSALS_MAX PROPOSAL_LIFETIME);
-fields!(protocol::ledger::proposals::OpenProposal: at by proposal rejected);
+all_fields!(protocol::ledger::proposals::OpenProposal: at by proposal rejected);
 items!(protocol::ledger::recent_repairs: Begun HOUR Memory Tried);
-fields!(protocol::ledger::recent_repairs::Begun: at peer runbook);
-fields!(protocol::ledger::recent_repairs::Tried: at helped incident);
+all_fields!(protocol::ledger::recent_repairs::Begun: at peer runbook);
+all_fields!(protocol::ledger::recent_repairs::Tried: at helped incident);
 members!(protocol::ledger::recent_repairs::Memory: begun failures on_peer);
 items!(protocol::ledger::record_limits: ORDER_BYTES_MAX SIGNATURES_MAX TRUST_BYTES_MAX
     VERSION_BYTES_MAX check_size);
@@ -584,18 +592,18 @@ members!(protocol::ledger::statistics::Tally: mean);
 fields!(protocol::ledger::statistics::Tally: count helped last notified);
 items!(protocol::ledger::step_facts: check_step);
 items!(protocol::ledger::storm_brake: Brake Extent UNHEARD_MIN ZONE_PEERS_MIN);
-fields!(protocol::ledger::storm_brake::Brake: incident latest since);
+all_fields!(protocol::ledger::storm_brake::Brake: incident latest since);
 variants!(protocol::ledger::storm_brake::Extent: Share Zone);
 items!(protocol::ledger::stream_offsets: PARTITIONS_MAX Place Streams);
-fields!(protocol::ledger::stream_offsets::Place: lost next read_at reason skipped taken);
+all_fields!(protocol::ledger::stream_offsets::Place: lost next read_at reason skipped taken);
 members!(protocol::ledger::stream_offsets::Streams: of place);
 members!(protocol::ledger::Mesh: check_proposers check_role check_signatures knows name operator
     operators signer);
-fields!(protocol::ledger::Mesh: endorsed id trust);
-fields!(protocol::ledger::Token: grant order used);
-fields!(protocol::ledger::Freeze: reason since);
+all_fields!(protocol::ledger::Mesh: endorsed id trust);
+all_fields!(protocol::ledger::Token: grant order used);
+all_fields!(protocol::ledger::Freeze: reason since);
 members!(protocol::ledger::MaintenanceWindow: is_for);
-fields!(protocol::ledger::MaintenanceWindow: peers reason selector since until);
+all_fields!(protocol::ledger::MaintenanceWindow: peers reason selector since until);
 members!(protocol::ledger::Ledger: admissible agentless_hosts alert_fits alerts apply
     approved_upgrade as_if_ordered assignable attested brake braking budget budget_for budgets
     budgets_of calls_to_come calm_at changes check_feature check_for check_open check_readable
@@ -611,25 +619,25 @@ items!(protocol::record: AttemptReport Author DeliveryStatus Entry EvidenceSumma
     WitnessReport);
 items!(protocol::record::alert_silence: AlertSilence Matcher);
 members!(protocol::record::alert_silence::AlertSilence: conditions is_active reason validate);
-fields!(protocol::record::alert_silence::AlertSilence: comment created_by ends_at id matchers
+all_fields!(protocol::record::alert_silence::AlertSilence: comment created_by ends_at id matchers
     starts_at);
 members!(protocol::record::alert_silence::Matcher: is_regex matches new value);
 fields!(protocol::record::alert_silence::Matcher: is_equal name);
 items!(protocol::record::budget: BudgetRequest JOURNAL_OUTPUT_BYTES_MAX Journal);
-fields!(protocol::record::budget::BudgetRequest: agent asked_at check renews);
-fields!(protocol::record::budget::Journal: evidence is_solved reports since summary verdict);
+all_fields!(protocol::record::budget::BudgetRequest: agent asked_at check renews);
+all_fields!(protocol::record::budget::Journal: evidence is_solved reports since summary verdict);
 items!(protocol::record::epoch: Epoch EpochActivity EpochEnd EpochId Meeting);
 members!(protocol::record::epoch::EpochId: FIRST);
 members!(protocol::record::epoch::Epoch: follows meet);
-fields!(protocol::record::epoch::Epoch: id replaces revision started_by);
+all_fields!(protocol::record::epoch::Epoch: id replaces revision started_by);
 variants!(protocol::record::epoch::EpochEnd: Discarded Lost);
-fields!(protocol::record::epoch::EpochActivity: has_quorum last_at);
+all_fields!(protocol::record::epoch::EpochActivity: has_quorum last_at);
 variants!(protocol::record::epoch::Meeting: Conflict Join Stay);
 items!(protocol::record::evidence_request: AccessDenied EvidenceRequest SignedEvidenceRequest);
 members!(protocol::record::evidence_request::EvidenceRequest: sign signed_bytes);
-fields!(protocol::record::evidence_request::EvidenceRequest: expires incident mesh reader);
+all_fields!(protocol::record::evidence_request::EvidenceRequest: expires incident mesh reader);
 members!(protocol::record::evidence_request::SignedEvidenceRequest: verify);
-fields!(protocol::record::evidence_request::SignedEvidenceRequest: request signature);
+all_fields!(protocol::record::evidence_request::SignedEvidenceRequest: request signature);
 variants!(protocol::record::evidence_request::AccessDenied: Expired NoOperator OtherReader
     OutOfScope);
 items!(protocol::record::operator_command: Action Binary Order SignedOrder);
@@ -637,12 +645,12 @@ members!(protocol::record::operator_command::Action: is_for_browsers risk);
 variants!(protocol::record::operator_command::Action: Acknowledge Approve ApproveRequest Close
     CreateToken Deny EndAlert EndMaintenance Freeze RejectProposal RemovePeer RunRunbook
     StartMaintenance Unfreeze Upgrade);
-fields!(protocol::record::operator_command::Binary: bytes sha256 version);
+all_fields!(protocol::record::operator_command::Binary: bytes sha256 version);
 members!(protocol::record::operator_command::Order: sign signed_bytes);
-fields!(protocol::record::operator_command::Order: action expires mesh nonce);
+all_fields!(protocol::record::operator_command::Order: action expires mesh nonce);
 members!(protocol::record::operator_command::SignedOrder: approved_binary is_authorised is_intact
     signatures valid_signatures);
-fields!(protocol::record::operator_command::SignedOrder: order reviews signature);
+all_fields!(protocol::record::operator_command::SignedOrder: order reviews signature);
 items!(protocol::record::pause: PAUSE_MAX Pause PauseSource);
 members!(protocol::record::pause::PauseSource: WORDS as_str);
 variants!(protocol::record::pause::PauseSource: Apt Manual);
@@ -656,26 +664,26 @@ items!(protocol::record::trust_document: SignedTrust TokenVote TrustChain TrustD
     VOTERS_BY_TOKEN);
 members!(protocol::record::trust_document::TrustDocument: first mesh_id new sign signed_bytes
     validate);
-fields!(protocol::record::trust_document::TrustDocument: browsers continues epoch mesh nonce trust
-    voters);
-fields!(protocol::record::trust_document::SignedTrust: document signatures);
+all_fields!(protocol::record::trust_document::TrustDocument: browsers continues epoch mesh nonce
+    trust voters);
+all_fields!(protocol::record::trust_document::SignedTrust: document signatures);
 members!(protocol::record::trust_document::TokenVote: signed_bytes);
-fields!(protocol::record::trust_document::TokenVote: order peer public_key signature);
+all_fields!(protocol::record::trust_document::TokenVote: order peer public_key signature);
 variants!(protocol::record::trust_document::TrustError: Invalid NoVoters NotSigned Old OtherEpoch
     OtherHistory OtherMesh UnprovenVote);
 members!(protocol::record::trust_document::TrustChain: accept admit believes found learn may_vote
     mesh_id newest next owner verify voters);
 items!(protocol::record::upgrade: APPROVAL_HOLDS Instruction InstructionError SignedInstruction
     TrialLimits UpgradeStep);
-fields!(protocol::record::upgrade::TrialLimits: undecided_for unhealthy_for);
+all_fields!(protocol::record::upgrade::TrialLimits: undecided_for unhealthy_for);
 variants!(protocol::record::upgrade::UpgradeStep: Fetch Keep RollBack Try);
 members!(protocol::record::upgrade::Instruction: signed_bytes);
-fields!(protocol::record::upgrade::Instruction: approval host run step);
+all_fields!(protocol::record::upgrade::Instruction: approval host run step);
 members!(protocol::record::upgrade::SignedInstruction: verify);
-fields!(protocol::record::upgrade::SignedInstruction: instruction signature);
+all_fields!(protocol::record::upgrade::SignedInstruction: instruction signature);
 variants!(protocol::record::upgrade::InstructionError: NotApproved NotSigned OtherStart);
 variants!(protocol::record::Author: Anyone Founder Leader Operators Peer);
-fields!(protocol::record::Failing: check peer since);
+all_fields!(protocol::record::Failing: check peer since);
 members!(protocol::record::ProbeResult: is_life is_silence);
 variants!(protocol::record::ProbeResult: Heard NoAnswer Reached Refused SelfDegraded Unreachable);
 members!(protocol::record::StormCause: WORDS as_str);
@@ -687,9 +695,9 @@ variants!(protocol::record::Trigger: Check Job Ladder NotifierFailed Operator Si
 members!(protocol::record::Unhandled: as_str has_no_host);
 variants!(protocol::record::Unhandled: Alert Job Silence Vote);
 members!(protocol::record::WitnessReport: text);
-fields!(protocol::record::WitnessReport: at seen witness);
-fields!(protocol::record::Position: index term);
-fields!(protocol::record::Entry: at by record term);
+all_fields!(protocol::record::WitnessReport: at seen witness);
+all_fields!(protocol::record::Position: index term);
+all_fields!(protocol::record::Entry: at by record term);
 members!(protocol::record::Record: author incident signatures);
 variants!(protocol::record::Record: AlertEventsReceived Assigned BudgetExpired BudgetRequested
     BudgetReturned Called CalledAgain Claimed ClockCorrected DocumentsApplied EvidenceTaken
@@ -697,27 +705,27 @@ variants!(protocol::record::Record: AlertEventsReceived Assigned BudgetExpired B
     Missed NotRebooted Notified Opened Operated OperatorsChanged Ordered PeerJoined PeerLeft
     PeerReplaced PeerStarted PeerStopped Proposed ReplacementOffered Reported Resolved Restarted
     SilenceCreated SilenceExpired Skipped Streamed TrustChanged Withdrawn);
-fields!(protocol::record::Missing: deadline job of_run version);
-fields!(protocol::record::Silence: job since);
+all_fields!(protocol::record::Missing: deadline job of_run version);
+all_fields!(protocol::record::Silence: job since);
 members!(protocol::record::DeliveryStatus: WORDS as_str may_be);
 variants!(protocol::record::DeliveryStatus: No Unknown Yes);
-fields!(protocol::record::TokenGrant: expires id name uses verifying_key votes_under);
-fields!(protocol::record::Founding: peer trust);
-fields!(protocol::record::AttemptReport: exit_code finished_at outcome output started_at);
-fields!(protocol::record::EvidenceSummary: bytes hash items_failed keepers taken_by);
+all_fields!(protocol::record::TokenGrant: expires id name uses verifying_key votes_under);
+all_fields!(protocol::record::Founding: peer trust);
+all_fields!(protocol::record::AttemptReport: exit_code finished_at outcome output started_at);
+all_fields!(protocol::record::EvidenceSummary: bytes hash items_failed keepers taken_by);
 items!(protocol::text: NotText decode decode_lossy decode_output explained has_utf16_mark line_at
     lookalike printable);
 fields!(protocol::text::NotText: line);
 items!(protocol::trigger: Problem Properties Subject Wording);
 items!(protocol::trigger::parameters: resolve);
-fields!(protocol::trigger::Properties: evidence_on_host needs_runbook severity verdict);
-fields!(protocol::trigger::Wording: resolved_when unsolved);
-fields!(protocol::trigger::Problem: details what who);
+all_fields!(protocol::trigger::Properties: evidence_on_host needs_runbook severity verdict);
+all_fields!(protocol::trigger::Wording: resolved_when unsolved);
+all_fields!(protocol::trigger::Problem: details what who);
 items!(protocol::types::alert: Alert AlertError AlertEvent AlertId AlertIdError EXPIRED FIRES_FOR
     HOST_LABELS LABELS_BYTES_MAX LABELS_MAX SUMMARY_BYTES_MAX names without_port);
 members!(protocol::types::alert::AlertId: parse);
 members!(protocol::types::alert::Alert: host id in_words new);
-fields!(protocol::types::alert::Alert: ends_at labels starts_at summary);
+all_fields!(protocol::types::alert::Alert: ends_at labels starts_at summary);
 members!(protocol::types::alert::AlertEvent: alert);
 variants!(protocol::types::alert::AlertEvent: Ended Fires);
 variants!(protocol::types::alert::AlertError: NoLabels TooLarge);
@@ -726,25 +734,25 @@ members!(protocol::types::document_key::DocumentKind: ALL WORDS as_str is_single
 variants!(protocol::types::document_key::DocumentKind: AgentlessHost Check Host Ladder Limits
     Maintenance Mesh Notifier Runbook Stream);
 members!(protocol::types::document_key::DocumentKey: parse);
-fields!(protocol::types::document_key::DocumentKey: kind name);
+all_fields!(protocol::types::document_key::DocumentKey: kind name);
 items!(protocol::types::format: Feature Format);
 members!(protocol::types::format::Format: NEWEST OLDEST has);
 variants!(protocol::types::format::Feature: BoundedHistory CertainSilence ClockCorrection
     HistoryBytes JobRules LaterState LocalPause MoreForms NoHiddenFailure OneAtATime StepOptions
     TimeToStart);
 items!(protocol::types::hash_chain: Head Hex Link);
-fields!(protocol::types::hash_chain::Head: hash index number);
+all_fields!(protocol::types::hash_chain::Head: hash index number);
 items!(protocol::types::health_report: CHECKS_OMITTED CLOCK_PROBLEM CLONE_PROBLEM CheckState
     DISK_PROBLEM LEDGER_PROBLEM REPORT_BYTES_MAX RESOURCE_PROBLEM Report STARTING STREAM_PROBLEM
     SUMMARY_BYTES_MAX SignedReport TIME_ZONE Verification);
 members!(protocol::types::health_report::CheckState: is_left_alone is_starting);
-fields!(protocol::types::health_report::CheckState: flapping muted_by since summary unstable_since
-    verdict verified);
-fields!(protocol::types::health_report::Verification: attempt incident settled);
+all_fields!(protocol::types::health_report::CheckState: flapping muted_by since summary
+    unstable_since verdict verified);
+all_fields!(protocol::types::health_report::Verification: attempt incident settled);
 members!(protocol::types::health_report::Report: is_newer_than problems signed_bytes worst);
-fields!(protocol::types::health_report::Report: checks facts generation peer sequence);
+all_fields!(protocol::types::health_report::Report: checks facts generation peer sequence);
 members!(protocol::types::health_report::SignedReport: decode encode is_by);
-fields!(protocol::types::health_report::SignedReport: report signature);
+all_fields!(protocol::types::health_report::SignedReport: report signature);
 items!(protocol::types::id: IncidentId LABELS_MAX LABEL_BYTES_MAX Labels Name NameError PeerId
     RaftId parse_label);
 variants!(protocol::types::id::NameError: IncidentId Label Name PeerId);
@@ -767,37 +775,38 @@ members!(protocol::types::job::Schedule: check);
 variants!(protocol::types::job::Schedule: Calendar Cron Every Learned);
 variants!(protocol::types::job::ScheduleError: AtMost Calendar Cron Expression OneIn TooLong
     TooShort);
-fields!(protocol::types::job::Beat: at elapsed health job summary then ttl value);
+all_fields!(protocol::types::job::Beat: at elapsed health job summary then ttl value);
 members!(protocol::types::job::Health: WORDS as_str parse signal);
 variants!(protocol::types::job::Health: Critical Ok Unknown);
 members!(protocol::types::job::JobSchedule: USUAL check runs_for);
-fields!(protocol::types::job::JobSchedule: grace schedule);
+all_fields!(protocol::types::job::JobSchedule: grace schedule);
 members!(protocol::types::job::JobRegistration: new);
-fields!(protocol::types::job::JobRegistration: bakes_for labels name only_new pace text uuid);
+all_fields!(protocol::types::job::JobRegistration: bakes_for labels name only_new pace text uuid);
 variants!(protocol::types::job::JobRef: Id Name);
 members!(protocol::types::job::Signal: as_str);
 variants!(protocol::types::job::Signal: Fail Log Start Success);
-fields!(protocol::types::job::Ping: at body job run signal);
+all_fields!(protocol::types::job::Ping: at body job run signal);
 members!(protocol::types::job::JobEvent: check job);
 variants!(protocol::types::job::JobEvent: Beat Checkout Pause Ping Reserve Snooze Vote);
 variants!(protocol::types::job::WordError: Body Labels Name Schedule Span Text);
 items!(protocol::types::member: EPHEMERAL_LABEL Member MemberStatus RETURNS_WITHIN ZONE_LABEL);
 variants!(protocol::types::member::MemberStatus: AgentlessHost Left Running Stopped);
 members!(protocol::types::member::Member: has_not_started is_overdue zone);
-fields!(protocol::types::member::Member: boot_id card joined_at labels since standing stores_lost);
+all_fields!(protocol::types::member::Member: boot_id card joined_at labels since standing
+    stores_lost);
 items!(protocol::types::operators: Operator Risk Role Scope Thresholds Trust);
 members!(protocol::types::operators::Role: WORDS as_str);
 variants!(protocol::types::operators::Role: Admin Approver Author Viewer);
 members!(protocol::types::operators::Risk: role);
 variants!(protocol::types::operators::Risk: Action Documents Stop Trust);
 members!(protocol::types::operators::Thresholds: of);
-fields!(protocol::types::operators::Thresholds: actions documents trust);
+all_fields!(protocol::types::operators::Thresholds: actions documents trust);
 members!(protocol::types::operators::Scope: MESH contains union);
 members!(protocol::types::operators::Operator: may);
-fields!(protocol::types::operators::Operator: key role scope);
+all_fields!(protocol::types::operators::Operator: key role scope);
 members!(protocol::types::operators::Trust: founded_by has_same_operators of_admin operator
     permits);
-fields!(protocol::types::operators::Trust: endorsed operators recovery_key thresholds version);
+all_fields!(protocol::types::operators::Trust: endorsed operators recovery_key thresholds version);
 items!(protocol::types::outcome: Outcome Part);
 members!(protocol::types::outcome::Part: WORDS as_str);
 variants!(protocol::types::outcome::Part: Act Undo Verify);
@@ -805,16 +814,16 @@ members!(protocol::types::outcome::Outcome: WORDS as_str);
 variants!(protocol::types::outcome::Outcome: Failed Refused Succeeded TimedOut Unknown);
 items!(protocol::types::peer_info: PeerInfo Run);
 members!(protocol::types::peer_info::PeerInfo: has_signed is_outdated_by signed_start);
-fields!(protocol::types::peer_info::PeerInfo: address cell generation id labels name public_key
+all_fields!(protocol::types::peer_info::PeerInfo: address cell generation id labels name public_key
     raft_id run version);
-fields!(protocol::types::peer_info::Run: format id is_restored signature);
+all_fields!(protocol::types::peer_info::Run: format id is_restored signature);
 items!(protocol::types::perfdata: DATA_MAX Datum PluginOutput Range);
 members!(protocol::types::perfdata::PluginOutput: parse);
-fields!(protocol::types::perfdata::PluginOutput: data long summary);
+all_fields!(protocol::types::perfdata::PluginOutput: data long summary);
 members!(protocol::types::perfdata::Datum: parse);
-fields!(protocol::types::perfdata::Datum: crit label max min unit value warn);
+all_fields!(protocol::types::perfdata::Datum: crit label max min unit value warn);
 members!(protocol::types::perfdata::Range: alerts parse);
-fields!(protocol::types::perfdata::Range: from inside to);
+all_fields!(protocol::types::perfdata::Range: from inside to);
 items!(protocol::types::refusal: Refusal of_namespace);
 members!(protocol::types::refusal::Refusal: WORDS too_large word);
 variants!(protocol::types::refusal::Refusal: AlreadyFounded AlreadyOpen AttemptOutOfOrder
@@ -836,12 +845,12 @@ members!(protocol::types::silence::Silence: WORDS as_str);
 variants!(protocol::types::silence::Silence: AgentDown Silent Unreachable);
 items!(protocol::types::stream_batch: Batch);
 members!(protocol::types::stream_batch::Batch: place skip);
-fields!(protocol::types::stream_batch::Batch: from next out_of_range partition reason skipped stream
-    timed topic words);
+all_fields!(protocol::types::stream_batch::Batch: from next out_of_range partition reason skipped
+    stream timed topic words);
 items!(protocol::types::time: Now SpanError Timestamp format_span parse_span);
 members!(protocol::types::time::Timestamp: from_millis millis parse plus since);
-fields!(protocol::types::time::Now: mono wall);
-fields!(protocol::types::time::SpanError: text);
+all_fields!(protocol::types::time::Now: mono wall);
+all_fields!(protocol::types::time::SpanError: text);
 items!(protocol::types::verdict: Verdict);
 members!(protocol::types::verdict::Verdict: WORDS as_str from_exit_code worse);
 variants!(protocol::types::verdict::Verdict: Fail Pass Unknown Warn);
@@ -859,28 +868,28 @@ variants!(consensus::ChangeError: Fatal InProgress Lagging NoVoters NotLeader No
     TimedOut Voter);
 variants!(consensus::MemberChange: AddLearner RemoveLearner SetVoters);
 members!(consensus::Options: silence_max);
-fields!(consensus::Options: disk election_max election_min heartbeat keep keeps_damaged_store
+all_fields!(consensus::Options: disk election_max election_min heartbeat keep keeps_damaged_store
     lag_max propose_timeout snapshot_chunk_bytes snapshot_every snapshot_timeout);
 variants!(consensus::ServeError: Fatal ImpossibleTerm Impostor NotMe Unreadable);
-fields!(consensus::GroupStatus: applied changing fatal is_leader lags last_log leader learners
+all_fields!(consensus::GroupStatus: applied changing fatal is_leader lags last_log leader learners
     quorum term voters);
-fields!(consensus::Lag: answered entries);
+all_fields!(consensus::Lag: answered entries);
 variants!(consensus::OpenError: Busy Damaged NewerFormat Options OtherPeer Raft Refused);
 variants!(consensus::Opening: Fresh Quarantined Resumed);
-fields!(consensus::Salvaged: is_complete ledger);
+all_fields!(consensus::Salvaged: is_complete ledger);
 variants!(consensus::WireError: Refused TimedOut Unreachable);
 items!(simulator::cli: Arguments RunArguments TestArguments execute run_scenarios test_documents);
 items!(simulator::committed_log: Committed play);
-fields!(simulator::committed_log::Committed: entry position);
+all_fields!(simulator::committed_log::Committed: entry position);
 items!(simulator::invariants: AgentStep AttemptKey Broken CallingJob Flow Invariant Logged MESSAGE
     Observed Operation able_to_attest all fingerprint);
-fields!(simulator::invariants::CallingJob: began ended every);
+all_fields!(simulator::invariants::CallingJob: began ended every);
 members!(simulator::invariants::Flow: new);
-fields!(simulator::invariants::Flow: begins end partition stream taken);
-fields!(simulator::invariants::Logged: entry ledger position);
-fields!(simulator::invariants::Operation: began by committed hash key was_over);
+all_fields!(simulator::invariants::Flow: begins end partition stream taken);
+all_fields!(simulator::invariants::Logged: entry ledger position);
+all_fields!(simulator::invariants::Operation: began by committed hash key was_over);
 fields!(simulator::invariants::AgentStep: applied outputs peer);
-fields!(simulator::invariants::Broken: invariant what);
+all_fields!(simulator::invariants::Broken: invariant what);
 items!(simulator::user_files: DocumentFiles Unreadable read_text read_text_from);
 fields!(simulator::user_files::Unreadable: is_missing path why);
 members!(simulator::user_files::DocumentFiles: note read);
@@ -888,13 +897,13 @@ fields!(simulator::user_files::DocumentFiles: sources);
 items!(node::access: Call Interface Listed Who);
 items!(node::access::rule: Call Interface Listed Who);
 items!(node::access::table: CALLS of);
-fields!(node::access::Call: interface name who);
+all_fields!(node::access::Call: interface name who);
 variants!(node::access::Interface: Control Http Order Peer Stream);
 members!(node::access::Who: description);
 variants!(node::access::Who: Anyone Applicant Group Member Operator Owner Reader ScriptReader
     SecretHolder Sender SenderWithKey Silencer Voter);
 items!(node::audit::listing: Filter LIMIT_MAX);
-fields!(node::audit::listing::Filter: host incident limit operator since until);
+all_fields!(node::audit::listing::Filter: host incident limit operator since until);
 items!(node::cli: main);
 items!(node::cli::arguments: AgentlessCommand AlertArguments AlertCommand ApplyOptions AuditCommand
     AuditOptions BackupOptions ChangeOptions CheckCommand ClearOptions Cli Command DebugCommand
@@ -906,57 +915,58 @@ items!(node::cli::arguments: AgentlessCommand AlertArguments AlertCommand ApplyO
     StatusOptions StreamCommand ThresholdOptions TokenArguments TokenCommand TokenOptions UpOptions
     UpgradeOptions);
 variants!(node::cli::arguments::AuditCommand: Repair Verify);
-fields!(node::cli::arguments::AuditOptions: command host incident limit operator shown since until);
-fields!(node::cli::arguments::ApplyOptions: canary change files prune);
-fields!(node::cli::arguments::ChangeOptions: dry_run key message propose shown);
+all_fields!(node::cli::arguments::AuditOptions: command host incident limit operator shown since
+    until);
+all_fields!(node::cli::arguments::ApplyOptions: canary change files prune);
+all_fields!(node::cli::arguments::ChangeOptions: dry_run key message propose shown);
 variants!(node::cli::arguments::CheckCommand: List Run);
 variants!(node::cli::arguments::DocumentCommand: Diff History List Rollback Show Validate);
 variants!(node::cli::arguments::MaintenanceCommand: End List Start);
-fields!(node::cli::arguments::MaintenanceOptions: hosts key labels lasts name reason);
+all_fields!(node::cli::arguments::MaintenanceOptions: hosts key labels lasts name reason);
 variants!(node::cli::arguments::NotifierCommand: Test);
-fields!(node::cli::arguments::RollbackOptions: change revision);
-fields!(node::cli::arguments::RunOptions: dry_run host key name reason shown);
+all_fields!(node::cli::arguments::RollbackOptions: change revision);
+all_fields!(node::cli::arguments::RunOptions: dry_run host key name reason shown);
 variants!(node::cli::arguments::RunbookCommand: List Run Show);
 variants!(node::cli::arguments::DebugCommand: Network Raft Release);
-fields!(node::cli::arguments::DemoOptions: hosts keep);
-fields!(node::cli::arguments::DemoServiceOptions: listen pid_file);
-fields!(node::cli::arguments::GuardOptions: leftovers_end millis run);
-fields!(node::cli::arguments::HostArguments: advertise ephemeral http labels listen name);
+all_fields!(node::cli::arguments::DemoOptions: hosts keep);
+all_fields!(node::cli::arguments::DemoServiceOptions: listen pid_file);
+all_fields!(node::cli::arguments::GuardOptions: leftovers_end millis run);
+all_fields!(node::cli::arguments::HostArguments: advertise ephemeral http labels listen name);
 variants!(node::cli::arguments::HostCommand: Demote List Promote Remove Show);
-fields!(node::cli::arguments::InitOptions: host mesh);
-fields!(node::cli::arguments::JoinOptions: host token);
-fields!(node::cli::arguments::NewMesh: key mesh operator);
+all_fields!(node::cli::arguments::InitOptions: host mesh);
+all_fields!(node::cli::arguments::JoinOptions: host token);
+all_fields!(node::cli::arguments::NewMesh: key mesh operator);
 fields!(node::cli::arguments::PauseOptions: apt lasts reason);
-fields!(node::cli::arguments::StatusOptions: check shown);
-fields!(node::cli::arguments::TokenArguments: token token_file via);
+all_fields!(node::cli::arguments::StatusOptions: check shown);
+all_fields!(node::cli::arguments::TokenArguments: token token_file via);
 variants!(node::cli::arguments::TokenCommand: Create);
-fields!(node::cli::arguments::TokenOptions: key member name ttl uses);
-fields!(node::cli::arguments::UpOptions: host mesh token);
-fields!(node::cli::arguments::UpgradeOptions: binary key timeout watch);
-fields!(node::cli::arguments::EvidenceOptions: file id json key output);
-fields!(node::cli::arguments::ExplainOptions: check host shown);
+all_fields!(node::cli::arguments::TokenOptions: key member name ttl uses);
+all_fields!(node::cli::arguments::UpOptions: host mesh token);
+all_fields!(node::cli::arguments::UpgradeOptions: binary key timeout watch);
+all_fields!(node::cli::arguments::EvidenceOptions: file id json key output);
+all_fields!(node::cli::arguments::ExplainOptions: check host shown);
 variants!(node::cli::arguments::IncidentCommand: Ack Close Evidence Explain List Open Search Show);
-fields!(node::cli::arguments::IncidentListOptions: host open shown since);
-fields!(node::cli::arguments::SearchOptions: files host key limit pattern shown since);
+all_fields!(node::cli::arguments::IncidentListOptions: host open shown since);
+all_fields!(node::cli::arguments::SearchOptions: files host key limit pattern shown since);
 members!(node::cli::arguments::Since: at);
 variants!(node::cli::arguments::Since: Ago Moment);
 variants!(node::cli::arguments::AgentlessCommand: List New);
-fields!(node::cli::arguments::AlertArguments: host labels name severity shown);
+all_fields!(node::cli::arguments::AlertArguments: host labels name severity shown);
 variants!(node::cli::arguments::AlertCommand: Clear End List Raise);
-fields!(node::cli::arguments::ClearOptions: alert);
-fields!(node::cli::arguments::EndAlertOptions: id key reason shown);
+all_fields!(node::cli::arguments::ClearOptions: alert);
+all_fields!(node::cli::arguments::EndAlertOptions: id key reason shown);
 variants!(node::cli::arguments::JobCommand: List Pause Resume Show);
-fields!(node::cli::arguments::NewAgentlessHostOptions: address label name shown);
-fields!(node::cli::arguments::RaiseOptions: alert lasts summary);
+all_fields!(node::cli::arguments::NewAgentlessHostOptions: address label name shown);
+all_fields!(node::cli::arguments::RaiseOptions: alert lasts summary);
 variants!(node::cli::arguments::StreamCommand: List);
-fields!(node::cli::arguments::NewOperator: key name public_key replace role scope);
+all_fields!(node::cli::arguments::NewOperator: key name public_key replace role scope);
 variants!(node::cli::arguments::OperatorCommand: Add Invite Key List Recover Remove Require Rotate);
-fields!(node::cli::arguments::ReviewOptions: approve id key reject shown);
-fields!(node::cli::arguments::ThresholdOptions: actions documents key trust);
-fields!(node::cli::arguments::BackupOptions: file passphrase_file);
-fields!(node::cli::arguments::RecoverOptions: cosign force ignore key recovery_key shown yes);
-fields!(node::cli::arguments::RestoreOptions: backup dry_run);
-fields!(node::cli::arguments::Cli: command data_dir log_format);
+all_fields!(node::cli::arguments::ReviewOptions: approve id key reject shown);
+all_fields!(node::cli::arguments::ThresholdOptions: actions documents key trust);
+all_fields!(node::cli::arguments::BackupOptions: file passphrase_file);
+all_fields!(node::cli::arguments::RecoverOptions: cosign force ignore key recovery_key shown yes);
+all_fields!(node::cli::arguments::RestoreOptions: backup dry_run);
+all_fields!(node::cli::arguments::Cli: command data_dir log_format);
 variants!(node::cli::arguments::Command: Agentless Alert Apply Approve Audit Backup Certificate
     Check Completions Debug Demo DemoService Deny Doctor Document Explain Freeze Guard Help Host
     Incident Init Job Join Launch Leave Maintenance Man Notifier Operator Pause Recover Restore
@@ -964,7 +974,7 @@ variants!(node::cli::arguments::Command: Agentless Alert Apply Approve Audit Bac
     Up Upgrade);
 items!(node::control: Answer Exit Failure Query Request Service call);
 items!(node::control::api: Answer Failure LocalAlert Query Request);
-fields!(node::control::api::LocalAlert: host is_over labels lasts name summary);
+all_fields!(node::control::api::LocalAlert: host is_over labels lasts name summary);
 items!(node::control::client: call);
 items!(node::control::exit_code: Exit);
 items!(node::control::queries: answer);
@@ -973,28 +983,29 @@ members!(node::control::server::Listener: bind serve);
 items!(node::control::views: AppliedView EvidenceTextView FrozenView Health MaintenanceRow MeshView
     PeerRow PeerState PreviewView Role RollbackView SCHEMA StatusView TouchView);
 members!(node::control::views::RollbackView: of);
-fields!(node::control::views::RollbackView: documents proof revision schema sources to);
+all_fields!(node::control::views::RollbackView: documents proof revision schema sources to);
 members!(node::control::views::PreviewView: of);
-fields!(node::control::views::PreviewView: changes more_problems problems revision schema
+all_fields!(node::control::views::PreviewView: changes more_problems problems revision schema
     signed_list warnings);
-fields!(node::control::views::TouchView: change document hosts incidents);
-fields!(node::control::views::EvidenceTextView: bytes files hash id keepers read_from schema
+all_fields!(node::control::views::TouchView: change document hosts incidents);
+all_fields!(node::control::views::EvidenceTextView: bytes files hash id keepers read_from schema
     taken_by text);
-fields!(node::control::views::AppliedView: changed revision schema);
+all_fields!(node::control::views::AppliedView: changed revision schema);
 members!(node::control::views::MeshView: of);
-fields!(node::control::views::MeshView: canary chain departed endorsed host id mesh now revision
+all_fields!(node::control::views::MeshView: canary chain departed endorsed host id mesh now revision
     schema web_url);
 variants!(node::control::views::Health: Failing Passing Unknown Warning);
-fields!(node::control::views::PeerRow: address health id labels name role since state version zone);
+all_fields!(node::control::views::PeerRow: address health id labels name role since state version
+    zone);
 variants!(node::control::views::PeerState: AgentDown Invited Stopped Suspect Unreachable Up);
 variants!(node::control::views::Role: Leader Learner Member Spare Voter);
-fields!(node::control::views::MaintenanceRow: covers from hosts name reason until when);
-fields!(node::control::views::FrozenView: reason since);
+all_fields!(node::control::views::MaintenanceRow: covers from hosts name reason until when);
+all_fields!(node::control::views::FrozenView: reason since);
 members!(node::control::views::StatusView: headline of plugin_code);
-fields!(node::control::views::StatusView: alarms audit_problem brake canary check_in_problem epoch
-    failed_notifications format frozen host_problems hosts http_problem incidents leader limits
-    maintenances mesh notifier_problem own proposals quorum revision schema term);
-fields!(node::control::Failure: exit_code message);
+all_fields!(node::control::views::StatusView: alarms audit_problem brake canary check_in_problem
+    epoch failed_notifications format frozen host_problems hosts http_problem incidents leader
+    limits maintenances mesh notifier_problem own proposals quorum revision schema term);
+all_fields!(node::control::Failure: exit_code message);
 variants!(node::control::Query: AgentlessHosts Alerts Checks Counters Difference Document Documents
     Explain History Incident Incidents Job Jobs Maintenances Mesh Peer Peers Plan Preview Proposals
     RaftMembers RevisionsInUse Rollback Runbooks Stats Status WhyNot);
@@ -1016,7 +1027,7 @@ variants!(node::daemon::PeerResponse: AuditActions AuditCheckpoint AuditRejectio
     Confirmed Epoch Evidence Heard Joined Kept Later NotLeader Proposed Refused Saw Started Time
     Troubles Trust Upgrade);
 members!(node::daemon::Running: begin ended propose stop);
-fields!(node::daemon::TestHooks: disk hands onlooker socket);
+all_fields!(node::daemon::TestHooks: disk hands onlooker socket);
 items!(node::demo: run);
 items!(node::demo::service: serve);
 items!(node::durable_file: PRIVATE advice create_private_dir fill_reserve is_full
@@ -1027,7 +1038,7 @@ variants!(node::exec::attempt_journal::JournalError: Damaged Io);
 variants!(node::exec::attempt_journal::Recorded: Already Started Superseded);
 members!(node::exec::attempt_journal::Journal: create entries record);
 items!(node::exec::check: CheckRun run_check);
-fields!(node::exec::check::CheckRun: command data end errors findings long output summary took
+all_fields!(node::exec::check::CheckRun: command data end errors findings long output summary took
     verdict);
 items!(node::exec::environment: Environment);
 members!(node::exec::environment::Environment: expand get names variables);
@@ -1036,20 +1047,20 @@ items!(node::exec::evidence::archive: Archive BundleKind);
 variants!(node::exec::evidence::archive::BundleKind: FilePart Text);
 members!(node::exec::evidence::archive::Archive: add budget_bytes new read);
 items!(node::exec::evidence::attachment: Attachment PART_BYTES);
-fields!(node::exec::evidence::attachment::Attachment: bytes parts path redacted);
+all_fields!(node::exec::evidence::attachment::Attachment: bytes parts path redacted);
 items!(node::exec::evidence::store: BUNDLE_MAX_BYTES Bundle Retention TEXT_MAX_BYTES prune read
     remove store);
 members!(node::exec::evidence::store::Bundle: attachments claimed text unpack);
-fields!(node::exec::evidence::store::Bundle: bytes hash);
-fields!(node::exec::evidence::store::Retention: age bytes spared);
+all_fields!(node::exec::evidence::store::Bundle: bytes hash);
+all_fields!(node::exec::evidence::store::Retention: age bytes spared);
 variants!(node::exec::evidence::EvidenceError: Changed Compression DiskAlmostFull InvalidFileList Io
     OverBudget Stopped TooLarge);
-fields!(node::exec::evidence::Private: paths secrets);
-fields!(node::exec::evidence::Taking: at budget_bytes incident private taken_by);
-fields!(node::exec::evidence::Taken: bundle items_failed parts);
+all_fields!(node::exec::evidence::Private: paths secrets);
+all_fields!(node::exec::evidence::Taking: at budget_bytes incident private taken_by);
+all_fields!(node::exec::evidence::Taken: bundle items_failed parts);
 items!(node::exec::fence: FOLDERS FenceOrder Fenced fence find);
-fields!(node::exec::fence::FenceOrder: agent params power timeout);
-fields!(node::exec::fence::Fenced: exit_code outcome output);
+all_fields!(node::exec::fence::FenceOrder: agent params power timeout);
+all_fields!(node::exec::fence::Fenced: exit_code outcome output);
 items!(node::exec::http_client: HttpClient HttpError);
 variants!(node::exec::http_client::HttpError: Client Tls);
 members!(node::exec::http_client::HttpClient: new trusting);
@@ -1058,27 +1069,27 @@ items!(node::exec::notify: send);
 items!(node::exec::notify::smtp: send);
 items!(node::exec::notify::webhook: Post TIMEOUT call send);
 members!(node::exec::notify::webhook::Post: json new);
-fields!(node::exec::notify::webhook::Post: body headers media_type permanent_errors url);
+all_fields!(node::exec::notify::webhook::Post: body headers media_type permanent_errors url);
 items!(node::exec::plugin: Answer Evidence PhaseRun run_phase);
 items!(node::exec::plugin::output: Answer Evidence Finding Severity);
-fields!(node::exec::plugin::output::Finding: details severity text);
+all_fields!(node::exec::plugin::output::Finding: details severity text);
 variants!(node::exec::plugin::output::Severity: Fail Warn);
 items!(node::exec::plugin::phase_results: Plugins);
 members!(node::exec::plugin::phase_results::Plugins: answer);
 members!(node::exec::plugin::Answer: parse summary verdict);
-fields!(node::exec::plugin::Answer: actions evidence findings lines wants_heal);
-fields!(node::exec::plugin::Evidence: name text);
-fields!(node::exec::plugin::PhaseRun: answer end errors leftovers output survivors took);
+all_fields!(node::exec::plugin::Answer: actions evidence findings lines wants_heal);
+all_fields!(node::exec::plugin::Evidence: name text);
+all_fields!(node::exec::plugin::PhaseRun: answer end errors leftovers output survivors took);
 items!(node::exec::process: CommandResult ExitReason RunOptions run);
 items!(node::exec::process::watchdog: Guarded WatchdogConfig enable guard since_boot);
-fields!(node::exec::process::watchdog::WatchdogConfig: leftovers_end run within);
+all_fields!(node::exec::process::watchdog::WatchdogConfig: leftovers_end run within);
 variants!(node::exec::process::watchdog::Guarded: Dismissed Ended LeftAlone);
-fields!(node::exec::process::CommandResult: end errors flooded leftovers output pid started
+all_fields!(node::exec::process::CommandResult: end errors flooded leftovers output pid started
     survivors took);
 members!(node::exec::process::ExitReason: is_success);
 variants!(node::exec::process::ExitReason: Cancelled Exited NotStarted Signalled TimedOut);
 members!(node::exec::process::RunOptions: longest new);
-fields!(node::exec::process::RunOptions: apart floods_end grace guarded input kill_leftovers
+all_fields!(node::exec::process::RunOptions: apart floods_end grace guarded input kill_leftovers
     launcher output_max_bytes run timeout);
 items!(node::exec::secrets: Mask Opened Secrets);
 members!(node::exec::secrets::Mask: apply overwrite);
@@ -1092,26 +1103,26 @@ members!(node::exec::step::files::AttemptFiles: is_locked list new remove report
 fields!(node::exec::step::files::AttemptFiles: attempt incident);
 items!(node::exec::step::launcher: launch);
 items!(node::exec::step::supervisor: StepOrder supervise);
-fields!(node::exec::step::supervisor::StepOrder: command files input masked privileges secrets
+all_fields!(node::exec::step::supervisor::StepOrder: command files input masked privileges secrets
     secrets_file started_at started_since_boot timeout variables);
 items!(node::exec::wake_on_lan: wake);
 items!(node::host: FRESH Facts FileFacts Found Places);
 items!(node::host::filesystems: Filesystem Space);
-fields!(node::host::filesystems::Filesystem: device kind mount read_only space);
-fields!(node::host::filesystems::Space: available_bytes inodes inodes_percent inodes_used used_bytes
-    used_percent);
+all_fields!(node::host::filesystems::Filesystem: device kind mount read_only space);
+all_fields!(node::host::filesystems::Space: available_bytes inodes inodes_percent inodes_used
+    used_bytes used_percent);
 items!(node::host::processes: Process);
 members!(node::host::processes::Process: is_called is_dead);
-fields!(node::host::processes::Process: command cpu_seconds name parent pid rss_bytes
+all_fields!(node::host::processes::Process: command cpu_seconds name parent pid rss_bytes
     started_after_seconds state threads uid user);
 items!(node::host::sockets: Socket);
-fields!(node::host::sockets::Socket: inode local protocol remote state uid);
+all_fields!(node::host::sockets::Socket: inode local protocol remote state uid);
 items!(node::host::systemd_units: Unit one);
-fields!(node::host::systemd_units::Unit: active load name sub);
-fields!(node::host::Places: proc systemctl systemd);
+all_fields!(node::host::systemd_units::Unit: active load name sub);
+all_fields!(node::host::Places: proc systemctl systemd);
 members!(node::host::Facts: as_json collections file filesystems forget of places processes sockets
     space units);
-fields!(node::host::FileFacts: bytes written);
+all_fields!(node::host::FileFacts: bytes written);
 items!(node::identity: IdentityError PeerKey Token TokenError peer_id verify);
 items!(node::identity::key: PeerKey peer_id public_key_from_spki sound spki verify);
 items!(node::identity::recovery_key: RecoveryKey);
@@ -1127,26 +1138,26 @@ variants!(node::identity::IdentityError: Crypto Damaged File PublicKey);
 items!(node::integrations: ParseError ParsedEvents);
 items!(node::integrations::alertmanager: api webhook);
 items!(node::integrations::gotel::format: Told check_in check_out form name reservation snooze);
-fields!(node::integrations::gotel::format::Told: app component word);
+all_fields!(node::integrations::gotel::format::Told: app component word);
 items!(node::integrations::healthchecks::format: Call Whose call new_uuid uuid uuid_text);
 variants!(node::integrations::healthchecks::format::Whose: Slug Uuid);
-fields!(node::integrations::healthchecks::format::Call: create run signal whose);
+all_fields!(node::integrations::healthchecks::format::Call: create run signal whose);
 items!(node::integrations::hospital::alert_format: Kapacitor Read Reception read);
-fields!(node::integrations::hospital::alert_format::Reception: was words);
+all_fields!(node::integrations::hospital::alert_format::Reception: was words);
 variants!(node::integrations::hospital::alert_format::Read: Kapacitor Webhook);
 items!(node::integrations::hospital::report_format: asking report without_middle);
 items!(node::integrations::json_mapping: Mapping);
 members!(node::integrations::json_mapping::Mapping: check words);
-fields!(node::integrations::json_mapping::Mapping: fires labels list name over run set summary
+all_fields!(node::integrations::json_mapping::Mapping: fires labels list name over run set summary
     time);
 items!(node::integrations::nagios_passive: results);
 items!(node::integrations::pacehb::format: Asked Heartbeat asked heartbeat history key listed vote);
 members!(node::integrations::pacehb::format::Heartbeat: within words);
 fields!(node::integrations::pacehb::format::Heartbeat: metric name state);
 members!(node::integrations::pacehb::format::Asked: is_for);
-fields!(node::integrations::pacehb::format::Asked: check jobs key kind);
+all_fields!(node::integrations::pacehb::format::Asked: check jobs key kind);
 members!(node::integrations::ParsedEvents: is_empty len);
-fields!(node::integrations::ParsedEvents: refused undated words);
+all_fields!(node::integrations::ParsedEvents: refused undated words);
 items!(node::net: Book Contact Contacts FrameSink FrameSource Handler JoinBinding JoinError Net
     NetConfig NetError Probed StreamKind ask);
 items!(node::net::address_book: Book Contact Contacts);
@@ -1160,17 +1171,17 @@ variants!(node::net::peer_monitor::Told: Late Ward);
 items!(node::net::probe: Probed);
 items!(node::net::stream_kind: StreamKind);
 members!(node::net::Book: address contact contains entries new set);
-fields!(node::net::Contact: address public_key);
+all_fields!(node::net::Contact: address public_key);
 members!(node::net::Net: close counters epoch follow in_epoch local_addr probe request send start
     start_on watch);
-fields!(node::net::NetConfig: book handler key listen mesh);
+all_fields!(node::net::NetConfig: book handler key listen mesh);
 members!(node::net::NetError: says_not_in_roster);
 variants!(node::net::NetError: Closed Failed Listen Lost NoAnswer Refused Removed Tls TooLarge
     Unknown Unreachable);
 members!(node::net::FrameSink: closed send);
 members!(node::net::FrameSource: next peer);
 members!(node::net::JoinBinding: bytes);
-fields!(node::net::JoinBinding: exporter public_key);
+all_fields!(node::net::JoinBinding: exporter public_key);
 variants!(node::net::JoinError: AnotherMesh NoAddress Nobody);
 variants!(node::net::Probed: Heard NoAnswer Reached Refused);
 members!(node::net::StreamKind: ALL answer_max byte from_byte is_one_way request_max);
@@ -1178,11 +1189,11 @@ variants!(node::net::StreamKind: Follow Forward Gossip Join Probe Raft);
 items!(node::setup: SetupError);
 items!(node::setup::address: advertise bound resolve);
 items!(node::setup::backup_schedule: BackupSchedule Interval);
-fields!(node::setup::backup_schedule::BackupSchedule: directory every keep passphrase_file);
+all_fields!(node::setup::backup_schedule::BackupSchedule: directory every keep passphrase_file);
 items!(node::setup::config: Config HTTP_PORT Http LISTEN PORT);
 variants!(node::setup::config::Http: At Off);
 members!(node::setup::config::Config: load parse policy private_paths render secrets_path store);
-fields!(node::setup::config::Config: advertise backup denied_runbooks evidence_budget_mib http
+all_fields!(node::setup::config::Config: advertise backup denied_runbooks evidence_budget_mib http
     http_certificate http_key http_requests_per_second http_users intake intake_tokens labels listen
     name observe_only secrets);
 items!(node::setup::data_dir: DEFAULT DataDir config_path control_path founding_path host_key_path
@@ -1192,13 +1203,13 @@ items!(node::setup::departure_marker: DepartureMarker is_none);
 members!(node::setup::departure_marker::DepartureMarker: keep of);
 variants!(node::setup::departure_marker::DepartureMarker: Copied Left Removed);
 items!(node::setup::init: Founded HostOptions founded init init_by waiting_founding);
-fields!(node::setup::init::HostOptions: advertise http labels listen name);
-fields!(node::setup::init::Founded: advertise mesh name operator_key peer);
+all_fields!(node::setup::init::HostOptions: advertise http labels listen name);
+all_fields!(node::setup::init::Founded: advertise mesh name operator_key peer);
 items!(node::setup::join: Member join);
-fields!(node::setup::join::Member: advertise mesh name peer peers);
+all_fields!(node::setup::join::Member: advertise mesh name peer peers);
 items!(node::setup::join_messages: JoinAnswer JoinRequest sign);
 members!(node::setup::join_messages::JoinRequest: decode encode verify);
-fields!(node::setup::join_messages::JoinRequest: card signature token vote);
+all_fields!(node::setup::join_messages::JoinRequest: card signature token vote);
 members!(node::setup::join_messages::JoinAnswer: accept decode encode read replace);
 variants!(node::setup::join_messages::JoinAnswer: Accepted Refused Replaced Unavailable);
 items!(node::setup::known_hosts: store);
@@ -1209,12 +1220,17 @@ items!(node::setup::peer_info: VERSION card first_card);
 items!(node::setup::pinned_trust: load store);
 items!(node::setup::release: Release);
 members!(node::setup::release::Release: own supports);
-fields!(node::setup::release::Release: newest_format oldest_format version);
+all_fields!(node::setup::release::Release: newest_format oldest_format version);
 variants!(node::setup::SetupError: AlreadyAPeer BadAddress Config Damaged File Gone Identity InUse
     KeyUnusable NoAddress NoOperatorKey NotAKey NotAPeer OtherFormat Refused Unanswered
     Unavailable);
 items!(node::upgrade::messages: UpgradeRequest UpgradeState);
 variants!(node::upgrade::messages::UpgradeRequest: State Step);
-fields!(node::upgrade::messages::UpgradeState: approval binary failed_trial failing_checks is_busy
-    is_on_trial passing_checks problem run);
+all_fields!(node::upgrade::messages::UpgradeState: approval binary failed_trial failing_checks
+    is_busy is_on_trial passing_checks problem run);
 items!(node::web::pages: html);
+
+// The length of an array is part of its type.
+const _: [protocol::types::document_key::DocumentKind; 10] =
+    protocol::types::document_key::DocumentKind::ALL;
+const _: [&protocol::document::schema::Table; 12] = protocol::document::parse::TABLES;

@@ -2,13 +2,13 @@
 
 use super::reference::word_of;
 use protocol::document::{
-    parse::TABLES,
+    parse::ALL_TABLES,
     schema::{Key, Table, Value},
 };
 use serde_json::{Map, Value as Json, json};
 
 pub(super) fn schema() -> Json {
-    let kinds = TABLES.into_iter().map(|table| {
+    let kinds = ALL_TABLES.iter().copied().map(|table| {
         let schema = of_table(table);
         let is_list = table.header.starts_with("[[");
         let schema = if is_list { json!({ "type": "array", "items": schema }) } else { schema };

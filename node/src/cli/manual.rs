@@ -2,7 +2,7 @@
 
 use super::{format, reference};
 use node_api::{Exit, Failure};
-use protocol::document::{parse::TABLES, problem::did_you_mean};
+use protocol::document::{parse::ALL_TABLES, problem::did_you_mean};
 use std::sync::LazyLock;
 
 /// A page: the path below `node/book`, and its Markdown.
@@ -92,10 +92,16 @@ pub(super) fn help(topic: Option<&str>) -> Result<(), Failure> {
     if let Some(page) = PAGES.iter().find(|page| page.topic() == wanted) {
         return format::page(&for_terminal(page.text));
     }
-    if let Some(table) = TABLES.into_iter().find(|table| reference::word_of(table) == wanted) {
+    if let Some(table) =
+        ALL_TABLES.iter().copied().find(|table| reference::word_of(table) == wanted)
+    {
         return format::page(&reference::document(table));
     }
-    let topics = PAGES.iter().skip(1).map(Page::topic).chain(TABLES.map(reference::word_of));
+    let topics = PAGES
+        .iter()
+        .skip(1)
+        .map(Page::topic)
+        .chain(ALL_TABLES.iter().copied().map(reference::word_of));
     let near = did_you_mean(wanted, topics);
     let hint = near.unwrap_or_else(|| "`hearten help` lists all topics".to_owned());
     Err(Failure::new(Exit::NotFound, format!("there is no topic \"{topic}\"; {hint}")))

@@ -69,9 +69,10 @@ pub(crate) use format::table::wrapped;
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
-    StreamCommand, TokenCommand, UpOptions,
+    StreamCommand, TokenCommand,
+    later::{Later, LaterUpOptions},
 };
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use failures::failure;
 use format::table::cells;
 use node_api::{
@@ -105,12 +106,16 @@ pub fn main() -> ExitCode {
         format::use_old_answers(line.command);
     }
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let Cli { data_dir, log_format, command } = Cli::parse_from(line.arguments);
+    let matches = Cli::command().get_matches_from(line.arguments);
+    let Cli { data_dir, log_format, command } =
+        Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let later = Later::of(&matches);
     let result = if matches!(command, Command::Run) {
         run_agent(&data_dir, log_format).map_err(failure).map(|()| 0)
-    } else if let Command::Up(options @ UpOptions { service: true, .. }) = command {
-        setup::up_as_service(&Session::new(data_dir), options).map(|()| 0)
     } else if let Command::Up(options) = command {
+        if later.options::<LaterUpOptions>().service {
+            return exit_code(setup::up_as_service(&Session::new(data_dir), options).map(|()| 0));
+        }
         let prepared = setup::up(&Session::new(data_dir.clone()), options);
         prepared.and_then(|()| run_agent(&data_dir, log_format).map_err(failure)).map(|()| 0)
     } else if let Command::Demo(options) = command {

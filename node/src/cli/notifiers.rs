@@ -20,7 +20,7 @@ use protocol::{
     document::{
         Document, Notifier, Selector,
         bundle::Source,
-        parse::{TABLES, parse},
+        parse::{ALL_TABLES, parse},
         problem::did_you_mean,
         schema::{Key, Value},
     },
@@ -134,7 +134,7 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
 }
 
 fn key(name: &str) -> Result<&'static Key, Failure> {
-    let tables = TABLES.into_iter().filter(|table| table.header == "[[notifier]]");
+    let tables = ALL_TABLES.iter().copied().filter(|table| table.header == "[[notifier]]");
     let keys =
         tables.flat_map(|table| table.keys).filter(|key| !["name", "kind"].contains(&key.name));
     keys.clone().find(|key| key.name == name).ok_or_else(|| {

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
     use crate::cli::arguments::Cli;
     use clap::{Command, CommandFactory};
-    use protocol::document::parse::TABLES;
+    use protocol::document::parse::ALL_TABLES;
 
     const DOCUMENTS: &str = "# Documents\n\nEvery key of every kind of document. This page is generated.\n\
         `hearten help check` shows one kind, and `hearten schema` prints a JSON Schema for your editor.\n\n\
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn the_generated_pages_are_up_to_date() {
-        let documents: String = TABLES.map(document).concat();
+        let documents: String = ALL_TABLES.iter().copied().map(document).collect();
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/book/reference");
         for (file, text) in [
             ("documents.md", format!("{DOCUMENTS}{documents}")),

@@ -10,7 +10,7 @@ use std::fmt;
 pub enum DocumentKeyError {
     #[error("{0}")]
     Name(String),
-    #[error("write KIND/NAME, with a KIND of {}", DocumentKind::ALL.map(DocumentKind::as_str).join(", "))]
+    #[error("write KIND/NAME, with a KIND of {}", DocumentKind::LISTED.iter().map(|kind| kind.as_str()).collect::<Vec<_>>().join(", "))]
     Kind,
 }
 
@@ -33,7 +33,7 @@ word_enum! {
 
 impl DocumentKind {
     /// All kinds, in the order of listings.
-    pub const ALL: [Self; 11] = [
+    pub const LISTED: &[Self] = &[
         Self::Check,
         Self::Runbook,
         Self::Ladder,
@@ -43,6 +43,21 @@ impl DocumentKind {
         Self::Host,
         Self::AgentlessHost,
         Self::Secret,
+        Self::Limits,
+        Self::Mesh,
+    ];
+
+    /// The kinds of release 0.1.0.
+    #[deprecated = "use `LISTED`, which also has later kinds"]
+    pub const ALL: [Self; 10] = [
+        Self::Check,
+        Self::Runbook,
+        Self::Ladder,
+        Self::Notifier,
+        Self::Maintenance,
+        Self::Stream,
+        Self::Host,
+        Self::AgentlessHost,
         Self::Limits,
         Self::Mesh,
     ];
@@ -69,7 +84,7 @@ impl DocumentKey {
     /// What to write instead.
     pub fn from_text(text: &str) -> Result<Self, DocumentKeyError> {
         let (kind, name) = text.split_once('/').unwrap_or((text, text));
-        let kind = DocumentKind::ALL.into_iter().find(|known| known.as_str() == kind);
+        let kind = DocumentKind::LISTED.iter().copied().find(|known| known.as_str() == kind);
         let name = Name::parse(name).map_err(|error| DocumentKeyError::Name(error.to_string()))?;
         match kind.filter(|kind| kind.is_single() || text.contains('/')) {
             Some(kind) => Ok(Self { kind, name }),

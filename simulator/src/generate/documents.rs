@@ -8,7 +8,7 @@ use protocol::{
     document::{
         Document,
         bundle::{Bundle, Source},
-        parse::TABLES,
+        parse::ALL_TABLES,
         schema::{Key, Table, Value},
         validate::read_bundle,
     },
@@ -47,7 +47,8 @@ pub(super) fn draw(random: &mut Random) -> Drawn {
     let density = 5 + random.below(30);
     let mut writer = Writer { random, names, density, lines: Vec::new(), for_ladder: Vec::new() };
     for (kind, ..) in KINDS {
-        let table = TABLES.into_iter().find(|table| table.header.trim_matches(['[', ']']) == kind);
+        let table =
+            ALL_TABLES.iter().copied().find(|table| table.header.trim_matches(['[', ']']) == kind);
         let Some(table) = table else { unreachable!("there is no table {kind}") };
         let names = writer.names[kind].clone();
         names.iter().for_each(|name| writer.table(table, name, writer.density));

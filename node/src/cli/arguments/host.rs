@@ -81,9 +81,6 @@ pub struct JoinOptions {
 
 #[derive(Debug, Clone, Args)]
 pub struct UpOptions {
-    /// Install the agent as a service of systemd, start it, and return.
-    #[arg(long)]
-    pub service: bool,
     #[command(flatten)]
     pub token: TokenArguments,
     #[command(flatten)]

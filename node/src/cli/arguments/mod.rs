@@ -6,6 +6,7 @@ mod documents;
 mod host;
 mod incidents;
 mod integrations;
+pub(crate) mod later;
 mod onboarding;
 mod operators;
 mod recovery;
@@ -81,6 +82,7 @@ pub enum Command {
     /// Run a small mesh on this machine, break things, and show how it heals.
     Demo(DemoOptions),
     /// Start a new mesh, or join one with a token, and run the agent.
+    #[command(args = later::declared::<later::LaterUpOptions>())]
     Up(UpOptions),
     /// Start a new mesh on this host, without running the agent.
     Init(InitOptions),

@@ -145,7 +145,7 @@ fn syntax(error: &toml::de::Error, text: &str, file: String, lines: &Lines) -> P
 }
 
 /// The tables that a file can contain.
-pub const TABLES: [&Table; 13] = [
+pub const ALL_TABLES: &[&Table] = &[
     &check::CHECK,
     &runbook::RUNBOOK,
     &notifier::NOTIFIER,
@@ -157,6 +157,23 @@ pub const TABLES: [&Table; 13] = [
     &agentless_host::AGENTLESS,
     &stream::STREAM,
     &secret::SECRET,
+    &mesh_settings::REMOVE,
+    &test::TEST,
+];
+
+/// The tables of release 0.1.0.
+#[deprecated = "use `ALL_TABLES`, which also has later tables"]
+pub const TABLES: [&Table; 12] = [
+    &check::CHECK,
+    &runbook::RUNBOOK,
+    &notifier::NOTIFIER,
+    &limits::LIMITS,
+    &mesh_settings::MESH,
+    &ladder::LADDER,
+    &maintenance::MAINTENANCE,
+    &host::HOST,
+    &agentless_host::AGENTLESS,
+    &stream::STREAM,
     &mesh_settings::REMOVE,
     &test::TEST,
 ];
@@ -246,7 +263,7 @@ fn word_of(schema: &Table) -> &'static str {
 }
 
 fn schema_of(word: &str) -> Option<&'static Table> {
-    TABLES.into_iter().find(|schema| word_of(schema) == word)
+    ALL_TABLES.iter().copied().find(|schema| word_of(schema) == word)
 }
 
 /// The message for a key of the top level that is no kind of document.
@@ -265,8 +282,9 @@ fn unknown(word: &str, value: &DeValue<'_>) -> (String, String) {
         let message = format!("key {} does not belong to a document", quoted(word));
         return (message, "write it below a header such as [[check]]".to_owned());
     }
-    let headers = TABLES.map(|schema| schema.header).join(", ");
-    let hint =
-        did_you_mean(word, TABLES.map(word_of)).unwrap_or_else(|| format!("known are {headers}"));
+    let headers =
+        ALL_TABLES.iter().copied().map(|schema| schema.header).collect::<Vec<_>>().join(", ");
+    let hint = did_you_mean(word, ALL_TABLES.iter().copied().map(word_of))
+        .unwrap_or_else(|| format!("known are {headers}"));
     (format!("unknown kind of document {}", quoted(word)), hint)
 }
