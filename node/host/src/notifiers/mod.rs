@@ -311,7 +311,8 @@ fn way<'a>(
             }
         }
         Channel::Ntfy { url, token, priority } => {
-            let text = shortened(&message.text, NTFY_TEXT_BYTES_MAX);
+            let link = message.facts.get("link").map_or("", String::as_str);
+            let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
             let mut post = Post::new(url, "text/plain; charset=utf-8", text.into_bytes());
             let over = !message.news.is_call();
             let tag = match (over, message.news.is_bad_news()) {

@@ -52,6 +52,15 @@ struct Api {
 /// The limit of Pushover. The others have none, or a higher one.
 const TITLE_MAX: usize = 250;
 
+const CLIENT_ERRORS: [u16; 100] = {
+    let (mut codes, mut at) = ([400; 100], 1);
+    while at < codes.len() {
+        codes[at] = codes[at - 1] + 1;
+        at += 1;
+    }
+    codes
+};
+
 const USUAL: Api = Api {
     method: Method::POST,
     path: "",
@@ -95,9 +104,10 @@ const DISCORD: Api = Api {
     ..USUAL
 };
 
-/// A workflow of Teams accepts adaptive cards of up to 28 KB. A `TextRun` has no Markdown.
+/// A workflow of Teams accepts adaptive cards of up to 28 KB. It counts more than we send. A `TextRun` has
+/// no Markdown.
 const TEAMS: Api = Api {
-    text_max: 4_000,
+    text_max: 3_000,
     body: |it| {
         let run = |text: &str, weight: &str| {
             let inlines = [json!({ "type": "TextRun", "text": text, "weight": weight })];
@@ -143,12 +153,12 @@ const PUSHOVER: Api = Api {
             "priority": if it.is_call { 1 } else { -1 },
         })
     },
-    permanent_errors: &[400, 401, 403, 404, 413, 429],
+    permanent_errors: &CLIENT_ERRORS,
     shortest_wait: Duration::from_secs(5),
     ..USUAL
 };
 
-/// <https://gotify.net/docs/pushmsg>. Phones ring from priority 8, and are silent below 4.
+/// <https://gotify.net/docs/pushmsg>. Phones make a sound from priority 4, and vibrate from 8.
 const GOTIFY: Api = Api {
     path: "/message",
     login: Some(("x-gotify-key", "")),
@@ -176,7 +186,7 @@ pub(super) fn request(service: Service, account: &Account<'_>, message: &Notific
     let content = Content {
         account,
         title: cut(&message.title, TITLE_MAX),
-        text: cut(&(api.escape)(&message.text, link), api.text_max),
+        text: keeping_link(&(api.escape)(&message.text, link), link, api.text_max, cut),
         is_call: message.news.is_call(),
     };
     let body = (api.body)(&content).to_string().into_bytes();
@@ -200,6 +210,22 @@ fn url(api: &Api, account: &Account<'_>, message: &Notification) -> String {
     let base = if path.is_empty() { base } else { base.trim_end_matches('/') };
     let query: Vec<&str> = [own_query, api.query].into_iter().filter(|it| !it.is_empty()).collect();
     format!("{base}{path}{}{}", if query.is_empty() { "" } else { "?" }, query.join("&"))
+}
+
+/// Shortens a text with `cut`, but keeps a link at its end.
+pub(super) fn keeping_link(
+    text: &str,
+    link: &str,
+    max: usize,
+    cut: fn(&str, usize) -> String,
+) -> String {
+    match text.strip_suffix(link).and_then(|text| text.strip_suffix(' ')) {
+        // No service counts more units than a text has bytes.
+        Some(before) if !link.is_empty() && link.len() < max / 2 => {
+            format!("{} {link}", cut(before, max - link.len() - 1))
+        }
+        Some(_) | None => cut(text, max),
+    }
 }
 
 fn cut(text: &str, units_max: usize) -> String {
@@ -242,7 +268,7 @@ mod tests {
             assert!((1_999..=2_000).contains(&units(Service::Discord, "/content")));
             assert!((1_023..=1_024).contains(&units(Service::Pushover, "/message")));
             assert!((249..=250).contains(&units(Service::Pushover, "/title")));
-            assert!(sent(Service::Teams, &text).0.post.body.len() < 28_000);
+            assert!(sent(Service::Teams, &text).0.post.body.len() < 22_000);
             assert!(sent(Service::Matrix, &text).0.post.body.len() < 62_000);
         }
     }
@@ -282,5 +308,18 @@ mod tests {
             sent(Service::Matrix, "b").0.post.url,
             "a retry is the same transaction"
         );
+    }
+
+    #[test]
+    fn long_text_keeps_its_link() {
+        let (name, link) = (Name::parse("ops").unwrap(), "https://web-1/incidents/INC-1");
+        let mut message = test_message(name.clone(), name, "web-1", 7);
+        message.text = format!("{} {link}", "a".repeat(2_000));
+        message.facts.insert("link".to_owned(), link.to_owned());
+        let post = request(Service::Pushover, &ACCOUNT, &message).post;
+        let body: Value = serde_json::from_slice(&post.body).unwrap();
+        let text = body["message"].as_str().unwrap();
+        assert!(text.ends_with(&format!("a… {link}")) && text.chars().count() == 1_024, "{text}");
+        assert!([400, 422, 499].iter().all(|code| post.permanent_errors.contains(code)));
     }
 }

@@ -89,7 +89,11 @@ pub(super) async fn send_request(
         request = request.body(post.body);
     }
     exchange(request, post.permanent_errors, timeout).await.map_err(|error| {
-        let is_early = error.again == RetryAfter::Later && !shortest_wait.is_zero();
+        let is_early = match error.again {
+            RetryAfter::Later => !shortest_wait.is_zero(),
+            RetryAfter::After(wait) => wait < shortest_wait,
+            RetryAfter::Never => false,
+        };
         if is_early {
             DeliveryError { again: RetryAfter::After(shortest_wait), ..error }
         } else {
@@ -156,7 +160,10 @@ async fn exchange(
 
 /// The status of an error that Microsoft Teams or Slack's Web API reports in a successful answer.
 fn hidden_error(answer: &str) -> Option<u16> {
-    if let Some((_, rest)) = answer.split_once("Microsoft Teams endpoint returned HTTP error ") {
+    // Teams answers with text. Other services repeat our message in JSON, and it can quote this error.
+    if !answer.starts_with('{')
+        && let Some((_, rest)) = answer.split_once("Microsoft Teams endpoint returned HTTP error ")
+    {
         return rest.get(..3)?.parse().ok();
     }
     // The answer may be cut, and Slack begins with this key.
@@ -271,5 +278,15 @@ mod tests {
         ] {
             assert_eq!(wait_in_body(answer), millis.map(Duration::from_millis), "{answer}");
         }
+    }
+
+    #[test]
+    fn echo_of_a_message_that_quotes_an_error_of_teams_is_no_failure() {
+        let error = "Microsoft Teams endpoint returned HTTP error 429 with ContextId 1";
+        assert_eq!(
+            hidden_error(&format!("Webhook message delivery failed with error: {error}")),
+            Some(429)
+        );
+        assert_eq!(hidden_error(&json!({ "id": "1", "content": error }).to_string()), None);
     }
 }
