@@ -28,6 +28,7 @@ class Service:
     wrong_line: str = f"{MISTAKE} 1 2;"
     prepare: str = ""
     asks_first: bool = False
+    is_downloaded: bool = False
 
 
 def talks(port, question, answer):
@@ -64,6 +65,14 @@ SERVICES = {
                       prepare=r"""echo DAEMON_OPTS=-x >/etc/default/chrony
                       mkdir /etc/systemd/system/chrony.service.d
                       printf '[Unit]\nConditionCapability=\n' >/etc/systemd/system/chrony.service.d/container.conf"""),
+    # Its package conflicts with chrony, so each run downloads it. The host may not set the clock.
+    "timesyncd": Service("systemd-timesyncd", "dbus-daemon", "systemd-timesyncd", "timedatectl show-timesync", is_downloaded=True,
+                         prepare=r"""systemctl unmask systemd-timesyncd
+                         systemd-sysusers
+                         mkdir /etc/systemd/system/systemd-timesyncd.service.d
+                         printf '[Unit]\nConditionCapability=\nConditionVirtualization=\n[Service]\nAmbientCapabilities=\n' \
+                             >/etc/systemd/system/systemd-timesyncd.service.d/container.conf
+                         systemctl reload-or-restart dbus"""),
 }
 
 
@@ -121,6 +130,8 @@ def main(fleet_of, order, ready):
         if not shutil.which(service.program):
             raise Wrong(f"install the Debian package {service.package} first")
         fleet.boot()
+        if service.is_downloaded:
+            host.run(f"dpkg-deb --fsys-tarfile {order['packages']}/{service.package}_*.deb | tar -x --keep-directory-symlink -C /")
         host.run(f"{service.prepare}\nsystemctl daemon-reload")
         host.run(f"systemctl restart {unit_of(host, service)}")
         host.run(f"hearten up --service; hearten notifier add ntfy http://{GATEWAY}/ops")
