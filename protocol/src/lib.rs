@@ -19,11 +19,13 @@
 //! - [`audit`]: proves that the history of signed actions is complete and unchanged.
 //! - [`agent`]: the decisions of one host.
 //! - [`explain`]: why something was done, or was not.
+//! - [`history`]: the verdicts and metrics of a check over 30 days.
 
 pub mod agent;
 pub mod anomaly;
 pub mod audit;
 pub mod explain;
+pub mod history;
 
 pub use protocol_documents as document;
 pub use protocol_ledger as ledger;

@@ -25,9 +25,26 @@ pub enum Exit {
     Degraded,
     /// 8: proposed, but not done until more operators sign.
     Pending,
+    /// 9: the documents of the mesh differ from the files.
+    Drift,
 }
 
 impl Exit {
+    pub const LISTED: &[Self] = &[
+        Self::Done,
+        Self::Failed,
+        Self::Usage,
+        Self::NotFound,
+        Self::NotAllowed,
+        Self::Conflict,
+        Self::Unavailable,
+        Self::Degraded,
+        Self::Pending,
+        Self::Drift,
+    ];
+
+    /// The codes of release 0.1.0.
+    #[deprecated = "use `LISTED`, which also has later codes"]
     pub const ALL: [Self; 9] = [
         Self::Done,
         Self::Failed,
@@ -51,6 +68,7 @@ impl Exit {
             Self::Unavailable => 6,
             Self::Degraded => 7,
             Self::Pending => 8,
+            Self::Drift => 9,
         }
     }
 }
@@ -64,7 +82,7 @@ impl From<Exit> for u8 {
 impl From<u8> for Exit {
     fn from(code: u8) -> Self {
         // An unknown code from a newer agent still means a failure.
-        Self::ALL.into_iter().find(|exit| exit.code() == code).unwrap_or(Self::Failed)
+        Self::LISTED.iter().copied().find(|exit| exit.code() == code).unwrap_or(Self::Failed)
     }
 }
 
@@ -183,9 +201,9 @@ mod tests {
 
     #[test]
     fn exit_codes_keep_their_numbers() {
-        let codes: Vec<u8> = Exit::ALL.into_iter().map(Exit::code).collect();
-        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
-        for exit in Exit::ALL {
+        let codes: Vec<u8> = Exit::LISTED.iter().copied().map(Exit::code).collect();
+        assert_eq!(codes, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+        for &exit in Exit::LISTED {
             assert_eq!(Exit::from(exit.code()), exit);
         }
         assert_eq!(Exit::from(200), Exit::Failed);

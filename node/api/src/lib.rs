@@ -6,7 +6,7 @@
 //! - [`views`]: the ledger and the hosts as JSON.
 //! - [`queries`]: answers requests that only read.
 //! - [`server`]: the agent's side of the socket.
-//! - [`client`]: the command's side.
+//! - [`client`]: the command's side. [`remote`] does the same on a machine outside the mesh.
 //! - [`exit_code`]: the exit codes of commands.
 
 pub mod access;
@@ -19,6 +19,7 @@ pub mod forward_error;
 pub mod job_socket;
 pub mod peer_messages;
 pub mod queries;
+pub mod remote;
 pub mod requests;
 pub mod server;
 pub mod stream_problem;

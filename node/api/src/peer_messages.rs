@@ -1,6 +1,7 @@
 //! The requests that agents send each other, and the responses.
 
 use crate::{
+    requests::{Acceptance, Failure},
     stream_problem::StreamProblem,
     upgrade::{UpgradeRequest, UpgradeState},
 };
@@ -10,10 +11,12 @@ use protocol::{
     agent::Assignment,
     audit::{checkpoint::Checkpoint, rejections::Rejection},
     document::signatures::Endorsed,
+    history::{Excerpt, Period},
     ledger::{changes::Change, outcome::Outcome},
     record::{
-        Entry, Position, ProbeResult, epoch::EpochActivity,
-        evidence_request::SignedEvidenceRequest, trust_document::TrustChain,
+        Entry, Position, ProbeResult, check_request::SignedCheckRequest, epoch::EpochActivity,
+        evidence_request::SignedEvidenceRequest, operator_command::SignedOrder,
+        trust_document::TrustChain,
     },
     types::{
         hash_chain::Link,
@@ -86,6 +89,18 @@ pub enum PeerRequest {
     /// Say what the receiver runs, and which of these programs it has. With `tries`, also run the
     /// checks of its own recipes once.
     Inventory { programs: BTreeSet<String>, tries: bool },
+    /// Run a check once for an operator.
+    RunCheck(SignedCheckRequest),
+    /// Send what this attempt has printed so far.
+    StepOutput { incident: IncidentId, attempt: u32 },
+    /// Send the history of a check and its items. Without a check, send that of all, each with its first metric.
+    History { check: Option<Name>, period: Period },
+    /// Send the lines of the journal that explain this incident of the receiver.
+    Cause(IncidentId),
+    /// Like `Evidence`, for a browser.
+    OrderedEvidence { hash: [u8; 32], order: SignedOrder },
+    /// Pass a browser's answer to the command that has created this invitation.
+    Invitation { code: String, acceptance: Acceptance },
 }
 
 /// The response to a [`PeerRequest`].
@@ -143,6 +158,13 @@ pub enum PeerResponse {
     BinaryPart(#[serde(with = "serde_bytes")] Vec<u8>),
     MissingSecrets(Vec<Name>),
     Inventory(Box<node_recipes::HostReport>),
+    /// An answer for a command, as JSON.
+    CheckRan(Result<String, Failure>),
+    /// Output, or lines of the journal. It can be empty.
+    Text(String),
+    History(Vec<Excerpt>),
+    /// Whether the invitation was open.
+    Invited(bool),
 }
 
 /// The epoch of a host, and how much data it has.

@@ -6,7 +6,7 @@
 use crate::{
     exit_code::Exit,
     requests::{Answer, Failure, Query},
-    views::{self, MeshView, PreviewView, RollbackView, envelope::SCHEMA, find_peer},
+    views::{self, FullMeshView, PreviewView, RollbackView, envelope::SCHEMA, find_peer},
 };
 use protocol::{
     agent::Agent,
@@ -20,6 +20,9 @@ use protocol::{
 };
 use serde::Serialize;
 use std::collections::BTreeMap;
+
+/// People copy this address, so it is short. A connected machine learns more hosts.
+const VOTERS_NAMED: usize = 5;
 
 pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: &Query) -> Answer {
     let (ledger, at) = (agent.ledger(), agent.log_now(now));
@@ -65,7 +68,10 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::Document { key } => views::document(agent, key)
             .ok_or_else(|| Refusal::UnknownDocument { key: key.clone() })?,
         Query::History => views::history(agent),
-        Query::Mesh => json(&MeshView::of(agent, now).ok_or(Refusal::NotFounded)?)?,
+        Query::Mesh => json(&FullMeshView::of(agent, now).ok_or(Refusal::NotFounded)?)?,
+        Query::MeshAddress => {
+            json(&views::mesh_address(agent, VOTERS_NAMED).ok_or(Refusal::NotFounded)?)?
+        }
         Query::RevisionsInUse => json(&ledger.revisions_in_use())?,
         Query::Proposals => {
             let with_state =

@@ -9,14 +9,15 @@ use protocol::{
         bundle::{SignedBundle, Source},
         signatures::Endorsed,
     },
+    history::Period,
     ledger::statistics::Grouping,
     record::{
-        evidence_request::SignedEvidenceRequest, operator_command::SignedOrder, proposal::Proposal,
-        trust_document::SignedTrust,
+        check_request::SignedCheckRequest, evidence_request::SignedEvidenceRequest,
+        operator_command::SignedOrder, proposal::Proposal, trust_document::SignedTrust,
     },
     types::{
         document_key::DocumentKey,
-        id::{IncidentId, Name, PeerId},
+        id::{IncidentId, Labels, Name, PeerId},
         refusal::Refusal,
         time::Timestamp,
     },
@@ -107,6 +108,8 @@ pub enum Query {
     Secrets,
     /// The hosts with their public keys.
     Recipients,
+    /// What `hearten connect` needs.
+    MeshAddress,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,6 +162,14 @@ pub enum Request {
     PauseHost { pause: protocol::record::pause::Pause },
     /// Asks all hosts what they run, and which of these programs they have.
     Discover { programs: BTreeSet<String> },
+    /// Runs a check once on any host.
+    RunCheckOn { request: SignedCheckRequest },
+    /// What the running step of an incident has printed so far.
+    StepOutput { incident: IncidentId },
+    /// Asks the hosts of a check for its history: one host, or all with these labels.
+    CheckHistory { name: Name, period: Period, host: Option<String>, labels: Labels },
+    /// Like `Invite`. Also returns the code with which the browser goes on to the next address.
+    InviteEverywhere { code: String },
     #[serde(untagged)]
     Query(Query),
 }
@@ -176,6 +187,7 @@ impl Request {
         let is_slow = matches!(
             self,
             Self::RunCheck { .. }
+                | Self::RunCheckOn { .. }
                 | Self::TestNotifier { .. }
                 | Self::Audit { .. }
                 | Self::VerifyAudit
@@ -229,6 +241,14 @@ impl From<Refusal> for Failure {
 }
 
 pub type Answer = Result<Value, Failure>;
+
+/// A browser's answer to an invitation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acceptance {
+    pub key: [u8; 32],
+    /// It also wants to sign in at another address, with this code.
+    pub next_code: Option<String>,
+}
 
 /// An alert that a program on this host raises or clears.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use protocol::{
     types::{id::Name, time::Timestamp},
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -50,6 +50,16 @@ impl SharedModels {
         // Each value is added in one step, so the models are intact even if another thread
         // panicked.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The ranges that are usual now, for the metrics whose models have learned enough.
+    pub(super) fn usual(&self, check: &Check, at: Timestamp) -> BTreeMap<String, (f64, f64)> {
+        let models = self.lock();
+        let ready = models
+            .expected(check, at)
+            .into_iter()
+            .filter_map(|(label, (_, now))| Some((label, now.filter(|now| now.ready)?)));
+        ready.map(|(label, now)| (label.to_owned(), (now.low, now.high))).collect()
     }
 
     /// Adjusts the result of a check run according to the usual values, and learns from it.

@@ -163,6 +163,11 @@ pub(super) async fn assemble(
         service_watch,
         plugins: node_host::plugins::phase_results::Plugins::default(),
         check_models: anomaly_store::load(data),
+        this: daemon.clone(),
+        history: crate::history::Recorder::new(data),
+        history_pages: Default::default(),
+        history_reads: tokio::sync::Mutex::default(),
+        shown_evidence: Mutex::default(),
         secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
             .with_mesh(mesh_secrets.clone()),
         mesh_secrets,

@@ -40,7 +40,12 @@ pub(crate) async fn run_scheduled(
     let (mut run, observation) =
         daemon.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     daemon.service_watch.watch(&check, run.verdict);
+    let usual = daemon.check_models.usual(&check, daemon.now().wall);
     daemon.check_models.judge(&check, &mut run, daemon.now().wall);
+    // The run that lists the items of a check says nothing about their health.
+    if check.probe.items().is_none() {
+        daemon.history.record(&check, &run, &usual, daemon.log_now());
+    }
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
     }

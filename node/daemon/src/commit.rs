@@ -1,7 +1,12 @@
 //! Commits the records of commands, and waits until this host has applied them.
 
 use crate::{cluster::leader_client, context::Daemon, shared_agent::SharedAgent};
-use node_api::{Failure, forward_error::COMMAND_WITHIN, views::effect};
+use node_api::{
+    Failure,
+    forward_error::{COMMAND_WITHIN, ForwardError},
+    peer_messages::{PeerRequest, PeerResponse},
+    views::effect,
+};
 use protocol::{
     ledger::outcome::Effect,
     record::{Entry, Position, Record, operator_command::SignedOrder},
@@ -34,6 +39,16 @@ pub(crate) async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Va
         Err(Refusal::OrderSpent) if !is_repeated => effect(&Ok(Effect::Done)),
         outcome => effect(&outcome),
     }
+}
+
+/// Waits until this host has applied every acknowledged write.
+pub(crate) async fn catch_up(daemon: &Daemon, within: Duration) -> Result<(), ForwardError> {
+    let answer = leader_client::ask_leader(daemon, &PeerRequest::ReadIndex, within).await?;
+    let PeerResponse::Time(_, index) = answer else {
+        return Err(ForwardError::Failed("it sent an unexpected answer".to_owned()));
+    };
+    wait_applied(daemon, Some(Position { index, term: 0 })).await;
+    Ok(())
 }
 
 /// Waits until this host has applied a committed entry, so that the next query shows its effect.

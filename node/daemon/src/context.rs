@@ -33,6 +33,7 @@ use tokio::sync::watch as watch_channel;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub(crate) struct Daemon {
+    pub(crate) this: std::sync::Weak<Self>,
     pub(crate) data: PathBuf,
     pub(crate) me: PeerId,
     pub(crate) key: PeerKey,
@@ -49,6 +50,12 @@ pub(crate) struct Daemon {
     pub(crate) service_watch: node_host::service_watch::ServiceWatch,
     pub(crate) plugins: Plugins,
     pub(crate) check_models: crate::anomaly_store::SharedModels,
+    pub(crate) history: Arc<crate::history::Recorder>,
+    pub(crate) history_pages: crate::history::queries::PageCache,
+    /// One request reads the history at a time, so that other hosts can't use up the threads.
+    pub(crate) history_reads: tokio::sync::Mutex<()>,
+    /// The nonces and the ends of the orders for which this host has shown evidence.
+    pub(crate) shown_evidence: Mutex<BTreeMap<u64, Timestamp>>,
     /// The secrets that documents refer to as `secret:NAME`.
     pub(crate) secrets: Secrets,
     /// The part of `secrets` that comes from the mesh.

@@ -8,7 +8,7 @@ use crate::{
     cluster::{evidence_reading, leader_client, removal, voter_search},
     commit::{SEEN_WITHIN, commit, give_order, wait_applied},
     context::Daemon,
-    effects, local_alerts,
+    effects, local_alerts, manual_checks,
     recovery::new_epoch,
 };
 use async_trait::async_trait;
@@ -22,10 +22,10 @@ use node_api::{
         time_zones::TimeZones,
     },
 };
-use node_host::{checks::CheckRun, environment::Environment};
+
 use node_setup::data_dir;
 use protocol::{
-    agent::{Input, checks::manual_run::ManualRunError, leader::TestMessageError},
+    agent::{Input, leader::TestMessageError},
     document::bundle::{Bundle, SignedBundle},
     ledger::outcome::Effect,
     record::{Record, trust_document::SignedTrust},
@@ -69,60 +69,73 @@ impl Service for Operators {
     }
 
     async fn call(&self, request: Request) -> Result<Value, Failure> {
-        let daemon = &self.0;
-        match request {
-            Request::Query(query) => answer(daemon, query).await,
-            Request::Apply { bundle } => apply(daemon, bundle).await,
-            Request::Order { order } => give_order(daemon, order).await,
-            Request::ChangeTrust { trust } => {
-                change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
-            }
-            Request::ChangeOperators { trust, endorsed } => {
-                change_trust(daemon, trust.clone(), Record::OperatorsChanged { trust, endorsed })
-                    .await
-            }
-            Request::Propose { proposal } => {
-                let (position, outcome) = commit(daemon, Record::Proposed { proposal }).await?;
-                wait_applied(daemon, position).await;
-                effect(&outcome)
-            }
-            Request::Invite { code } => {
-                Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
-            }
-            Request::Audit { filter } => audit::listing::list(&daemon.audit_log(), filter).await,
-            Request::Diagnose => queries::json(&crate::diagnosis::diagnose(daemon).await),
-            Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
-            Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
-            Request::Ledger => {
-                let ledger = protocol::codec::encode(daemon.agent().ledger());
-                Ok(json!(data_encoding::BASE64.encode(&ledger)))
-            }
-            Request::RecoverySurvey => {
-                queries::json(&new_epoch::survey(&daemon.epoch_watcher()).await?.0)
-            }
-            Request::Recover { trust } => {
-                new_epoch::start(&daemon.epoch_watcher(), trust).await?;
-                effect(&Ok(Effect::Done))
-            }
-            Request::Upgrade { host, request } => {
-                queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
-            }
-            Request::Leave => leave(daemon).await,
-            Request::Evidence { request, part: Some(hash) } => {
-                Ok(evidence_reading::read_part(daemon, &request, hash).await?.into())
-            }
-            Request::Evidence { request, part: None } => {
-                queries::json(&evidence_reading::read(daemon, &request).await?)
-            }
-            Request::RunCheck { name } => try_check(daemon, &name).await,
-            Request::TestNotifier { name } => test_notifier(daemon, &name).await,
-            Request::PauseJob { name, pauses } => pause(daemon, &name, pauses).await,
-            Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
-            Request::Streams => streams(daemon).await,
-            Request::Discover { programs } => {
-                Ok(views::envelope::list(daemon.discovery().ask_all(programs, true).await))
-            }
-            Request::PauseHost { pause } => crate::local_pause::set(daemon, pause).await,
+        carry_out(&self.0, request).await
+    }
+}
+
+/// The caller has checked who may make this request.
+pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<Value, Failure> {
+    match request {
+        Request::Query(query) => answer(daemon, query).await,
+        Request::Apply { bundle } => apply(daemon, bundle).await,
+        Request::Order { order } => give_order(daemon, order).await,
+        Request::ChangeTrust { trust } => {
+            change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
+        }
+        Request::ChangeOperators { trust, endorsed } => {
+            change_trust(daemon, trust.clone(), Record::OperatorsChanged { trust, endorsed }).await
+        }
+        Request::Propose { proposal } => {
+            let (position, outcome) = commit(daemon, Record::Proposed { proposal }).await?;
+            wait_applied(daemon, position).await;
+            effect(&outcome)
+        }
+        Request::Invite { code } => {
+            Ok(json!(daemon.invitations.renew(&code, daemon.now().mono).map(|it| it.key)))
+        }
+        Request::Audit { filter } => audit::listing::list(&daemon.audit_log(), filter).await,
+        Request::Diagnose => queries::json(&crate::diagnosis::diagnose(daemon).await),
+        Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
+        Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
+        Request::Ledger => {
+            let ledger = protocol::codec::encode(daemon.agent().ledger());
+            Ok(json!(data_encoding::BASE64.encode(&ledger)))
+        }
+        Request::RecoverySurvey => {
+            queries::json(&new_epoch::survey(&daemon.epoch_watcher()).await?.0)
+        }
+        Request::Recover { trust } => {
+            new_epoch::start(&daemon.epoch_watcher(), trust).await?;
+            effect(&Ok(Effect::Done))
+        }
+        Request::Upgrade { host, request } => {
+            queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
+        }
+        Request::Leave => leave(daemon).await,
+        Request::Evidence { request, part: Some(hash) } => {
+            Ok(evidence_reading::read_part(daemon, &request, hash).await?.into())
+        }
+        Request::Evidence { request, part: None } => {
+            queries::json(&evidence_reading::read(daemon, &request).await?)
+        }
+        Request::RunCheck { name } => manual_checks::run_here(daemon, &name).await,
+        Request::TestNotifier { name } => test_notifier(daemon, &name).await,
+        Request::PauseJob { name, pauses } => pause(daemon, &name, pauses).await,
+        Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
+        Request::Streams => streams(daemon).await,
+        Request::Discover { programs } => {
+            Ok(views::envelope::list(daemon.discovery().ask_all(programs, true).await))
+        }
+        Request::PauseHost { pause } => crate::local_pause::set(daemon, pause).await,
+        Request::RunCheckOn { request } => manual_checks::run_anywhere(daemon, request).await,
+        Request::StepOutput { incident } => {
+            queries::json(&crate::step_output::of_incident(daemon, incident).await?)
+        }
+        Request::CheckHistory { name, period, host, labels } => {
+            crate::history::queries::of_check(daemon, name, period, host, labels).await
+        }
+        Request::InviteEverywhere { code } => {
+            Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
         }
     }
 }
@@ -203,46 +216,6 @@ async fn streams(daemon: &Daemon) -> Result<Value, Failure> {
     let agent = daemon.agent();
     let reader = leader.map(|leader| agent.ledger().roster().name(leader));
     Ok(views::streams(&agent, reader, troubles.as_deref()))
-}
-
-/// Runs a check once for an operator. The result is shown, but has no other effect.
-async fn try_check(daemon: &Daemon, name: &Name) -> Result<Value, Failure> {
-    let (tried, count, peer) = {
-        let agent = daemon.agent();
-        let tried = agent.trial(name);
-        let count = tried.as_ref().ok().and_then(|(check, _)| agent.context().count(check));
-        (tried, count, agent.info().name.to_string())
-    };
-    let (check, variables) = tried.map_err(|why| {
-        let exit = match &why {
-            ManualRunError::Unknown { .. } => Exit::NotFound,
-            ManualRunError::NotMeant { .. } | ManualRunError::NotAuthorised { .. } => {
-                Exit::NotAllowed
-            }
-        };
-        Failure::new(exit, why.to_string())
-    })?;
-    let (environment, tools) = (Environment::from(variables.clone()), daemon.tools());
-    let (at, check_models) = (daemon.now().wall, daemon.check_models.lock().clone());
-    let run = match count {
-        // The result of an aggregate check, from this host's knowledge of the group.
-        Some(count) => CheckRun::new(count.verdict(), count.summary()),
-        None => {
-            // Cached facts could hide what the author of the check has just changed.
-            tools.facts.forget();
-            let mut run = tokio::select! {
-                (run, _) = crate::check_runner::run(daemon, &check, variables) => run,
-                () = daemon.cancel_commands.cancelled() => {
-                    return Err(Failure::unavailable("the agent is stopping"));
-                }
-            };
-            // Judges the result as in a regular run, but learns nothing from it.
-            let text = (run.verdict, run.summary.as_str());
-            (run.verdict, run.summary) = check_models.clone().judge(&check, text, &run.data, at);
-            run
-        }
-    };
-    Ok(views::trial(&check, &peer, &environment, &run, &check_models.expected(&check, at)))
 }
 
 /// Sends a test message through one notifier, with the secrets of this host.

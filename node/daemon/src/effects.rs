@@ -113,7 +113,16 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
                 () = daemon.cancel_commands.cancelled() => None,
             }
         }
-        Output::Notify { notifier, message } => {
+        Output::Notify { notifier, mut message } => {
+            let urls = daemon.agent().ledger().documents().web_urls();
+            let choosing = async {
+                if urls.len() > 1 { crate::web_addresses::first_up(urls).await } else { None }
+            };
+            let (url, ()) = tokio::join!(
+                choosing,
+                crate::causes::add_to_message(daemon, &notifier, &mut message)
+            );
+            url.iter().for_each(|url| message.link_to(url));
             let (incident, notice) = (message.incident, message.notice);
             let result = notify(daemon, &notifier, &message).await;
             if let Err(error) = &result {

@@ -1,24 +1,38 @@
 //! Connects the HTTP server with the agent.
 
-use crate::{cluster::leader_client, commit, context::Daemon};
+use crate::{
+    cluster::{evidence_reading, leader_client, peer_client},
+    commit,
+    context::Daemon,
+    history::queries,
+};
 use async_trait::async_trait;
 use node_api::{
     Failure,
     forward_error::ForwardError,
     peer_messages::{PeerRequest, PeerResponse},
-    views::discovery::FoundService,
+    requests::Acceptance,
+    views::{EvidenceTextView, StepOutputView, discovery::FoundService},
 };
-use node_http::backend::Backend;
+use node_http::backend::{Backend, Fetched};
 use protocol::{
     agent::{Agent, RaftStatus},
+    history::{Excerpt, Period},
     ledger::outcome::Outcome,
-    record::{Entry, Position, Record, operator_command::SignedOrder},
-    types::time::{Now, Timestamp},
+    record::{
+        Entry, Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder,
+    },
+    types::{
+        id::{IncidentId, Name, PeerId},
+        time::{Now, Timestamp},
+    },
 };
 use serde_json::Value;
 use std::{collections::BTreeMap, sync::MutexGuard, time::Duration};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 #[async_trait]
 impl Backend for Daemon {
@@ -58,8 +72,47 @@ impl Backend for Daemon {
         *self.http_problem() = problem;
     }
 
-    fn accept_invitation(&self, code: &str, key: [u8; 32]) -> bool {
-        self.invitations.accept(code, key, self.now().mono)
+    async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool {
+        // The code ends with the host on which the command waits.
+        let host = code.rsplit_once('-').and_then(|(_, host)| PeerId::parse(host).ok());
+        let Some(host) = host.filter(|host| *host != self.me) else {
+            return self.invitations.accept(code, &acceptance, self.now().mono);
+        };
+        let request = PeerRequest::Invitation { code: code.to_owned(), acceptance };
+        matches!(
+            peer_client::ask(self, host, &request, ANSWER_WITHIN).await,
+            Ok(PeerResponse::Invited(true))
+        )
+    }
+
+    async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String> {
+        crate::web_addresses::first_up(urls).await
+    }
+
+    async fn history(
+        &self,
+        host: PeerId,
+        check: Option<Name>,
+        period: Period,
+        within: Duration,
+    ) -> Option<Fetched> {
+        queries::for_page(self.this.upgrade()?, (host, check, period), within).await
+    }
+
+    async fn own_checks(&self) -> Result<Vec<Excerpt>, Failure> {
+        queries::summaries(self).await
+    }
+
+    async fn step_output(&self, incident: IncidentId) -> Result<StepOutputView, Failure> {
+        crate::step_output::of_incident(self, incident).await
+    }
+
+    async fn run_check(&self, request: SignedCheckRequest) -> Result<Value, Failure> {
+        crate::manual_checks::run_anywhere(self, request).await
+    }
+
+    async fn read_evidence(&self, order: SignedOrder) -> Result<EvidenceTextView, Failure> {
+        evidence_reading::read_as_ordered(self, order).await
     }
 
     async fn commit(
@@ -77,12 +130,7 @@ impl Backend for Daemon {
     }
 
     async fn catch_up(&self, within: Duration) -> Result<(), ForwardError> {
-        let answer = leader_client::ask_leader(self, &PeerRequest::ReadIndex, within).await?;
-        let PeerResponse::Time(_, index) = answer else {
-            return Err(ForwardError::Failed("it sent an unexpected answer".to_owned()));
-        };
-        commit::wait_applied(self, Some(Position { index, term: 0 })).await;
-        Ok(())
+        commit::catch_up(self, within).await
     }
 
     async fn found_services(&self) -> Vec<FoundService> {

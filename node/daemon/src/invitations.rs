@@ -3,6 +3,7 @@
 //! An invitation grants nothing by itself, because the command has to sign the key. It is only kept in
 //! memory, and ends with the command.
 
+use node_api::requests::Acceptance;
 use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
@@ -16,7 +17,7 @@ const LASTS: Duration = Duration::from_secs(3);
 #[derive(Debug, Default)]
 struct Invitation {
     until: Duration,
-    key: Option<[u8; 32]>,
+    acceptance: Option<Acceptance>,
 }
 
 /// By the hash of their code, so that the duration of a lookup reveals nothing.
@@ -24,21 +25,23 @@ struct Invitation {
 pub(crate) struct Invitations(Mutex<BTreeMap<[u8; 32], Invitation>>);
 
 impl Invitations {
-    /// Opens an invitation, or keeps it open. Returns the key that a browser has sent.
-    pub(crate) fn renew(&self, code: &str, now: Duration) -> Option<[u8; 32]> {
+    /// Opens an invitation, or keeps it open. Returns the answer of a browser.
+    pub(crate) fn renew(&self, code: &str, now: Duration) -> Option<Acceptance> {
         let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let invitation = open.entry(Sha256::digest(code).into()).or_default();
         invitation.until = now + LASTS;
-        let key = invitation.key;
+        let acceptance = invitation.acceptance.clone();
         open.retain(|_, other| other.until > now);
-        key
+        acceptance
     }
 
     /// Whether the invitation is open, and no other browser has used it.
-    pub(super) fn accept(&self, code: &str, key: [u8; 32], now: Duration) -> bool {
+    pub(super) fn accept(&self, code: &str, acceptance: &Acceptance, now: Duration) -> bool {
         let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let invitation = open.get_mut(&<[u8; 32]>::from(Sha256::digest(code)));
-        invitation.is_some_and(|it| it.until > now && *it.key.get_or_insert(key) == key)
+        invitation.is_some_and(|it| {
+            it.until > now && it.acceptance.get_or_insert_with(|| acceptance.clone()) == acceptance
+        })
     }
 }
 
@@ -50,8 +53,9 @@ mod tests {
     fn invitation_is_for_one_browser_and_ends_with_its_command() {
         let (all, now) = (Invitations::default(), Duration::ZERO);
         assert_eq!(all.renew("code", now), None);
-        assert!(!all.accept("guess", [1; 32], now) && !all.accept("code", [1; 32], LASTS));
-        assert!(all.accept("code", [1; 32], now) && !all.accept("code", [2; 32], now));
-        assert_eq!(all.renew("code", now), Some([1; 32]));
+        let [first, second] = [1, 2].map(|key| Acceptance { key: [key; 32], next_code: None });
+        assert!(!all.accept("guess", &first, now) && !all.accept("code", &first, LASTS));
+        assert!(all.accept("code", &first, now) && !all.accept("code", &second, now));
+        assert_eq!(all.renew("code", now), Some(first));
     }
 }

@@ -13,6 +13,9 @@
 //! - `self_checks` measures the agent itself: clock, disk, elections. `own_problems` reports
 //!   exhausted resources and clones.
 //! - `control_service` answers the commands of operators, and `local_alerts` those of programs.
+//! - `remote_access` answers operators outside the mesh. `manual_checks`, `step_output` and `renaming`
+//!   serve single commands, and `history` keeps the results of checks.
+//! - `causes` and `web_addresses` complete a notification.
 //! - `local_pause` keeps the pauses of this host, and `replacement_token` lets a new machine join.
 //! - `service_manager` reports to systemd.
 //! - `cluster` talks to other agents, `http_backend` serves the HTTP server, and `kafka` reads topics.
@@ -22,6 +25,7 @@
 pub(crate) mod anomaly_store;
 mod assembly;
 pub mod audit;
+mod causes;
 mod check_runner;
 pub mod clock;
 pub(crate) mod cluster;
@@ -34,6 +38,7 @@ pub(crate) mod effects;
 pub(crate) mod event_loop;
 pub(crate) mod event_programs;
 pub(crate) mod full_disk;
+mod history;
 pub(crate) mod host_facts;
 mod http_backend;
 pub(crate) mod invitations;
@@ -42,6 +47,7 @@ pub(crate) mod kafka;
 pub(crate) mod local_alerts;
 pub mod local_pause;
 pub mod logging;
+mod manual_checks;
 pub(crate) mod mesh_memory;
 pub(crate) mod mesh_secrets;
 pub(crate) mod old_copy;
@@ -50,6 +56,8 @@ pub(crate) mod own_problems;
 mod problem_board;
 pub(crate) mod recent_elections;
 pub mod recovery;
+mod remote_access;
+mod renaming;
 mod replacement_token;
 pub(crate) mod replica_cache;
 pub(crate) mod run_plugin;
@@ -62,12 +70,14 @@ mod shared_agent;
 pub(crate) mod start_counter;
 pub(crate) mod startup;
 mod state_saver;
+mod step_output;
 pub(crate) mod store_upkeep;
 pub(crate) mod supervised_steps;
 mod tasks;
 pub(crate) mod test_hooks;
 pub(crate) mod unsaved_entries;
 pub mod upgrade;
+pub mod web_addresses;
 
 #[doc(hidden)]
 pub use crate::cluster::fuzz_targets::{MESSAGES, filter_gossip};

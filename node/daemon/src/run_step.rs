@@ -54,7 +54,11 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
                 *token = crate::replacement_token::create(daemon, order).await?;
                 step.masked.push(token.clone());
             }
-            return Ok(supervised_steps::run(daemon, step).await);
+            let Some(mut report) = supervised_steps::run(daemon, step).await else {
+                return Ok(None);
+            };
+            crate::causes::add_to_report(daemon, order, command, &mut report).await;
+            return Ok(Some(report));
         }
         Work::Ssh(ssh) => {
             let address = environment.get("HEARTEN_HOST_ADDRESS").unwrap_or_default();

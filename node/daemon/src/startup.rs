@@ -89,6 +89,7 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
         _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
         () = async { while hangup.recv().await.is_some() { reload(&daemon).await; } } => {}
         () = full_disk::watch(daemon.disk_watcher()) => next = Next::Restart,
+        () = crate::renaming::await_order(&daemon) => next = Next::Restart,
         launch = upgrade::service::stops(&daemon) => next = launch.map_or(Next::Exit, Next::Supervise),
         by_itself = running.ended() => ended = by_itself,
     }
@@ -116,6 +117,7 @@ pub struct Running {
     replica: JoinHandle<()>,
     memory: JoinHandle<()>,
     check_models: JoinHandle<()>,
+    history: JoinHandle<()>,
     _lock: DataDir,
 }
 
@@ -166,8 +168,13 @@ impl Running {
             daemon.agent.clone(),
             daemon.check_models.clone(),
         ));
+        let history = tokio::spawn(crate::history::keep(
+            daemon.state_saver(),
+            daemon.agent.clone(),
+            Arc::clone(&daemon.history),
+        ));
         bootstrap(&daemon).await?;
-        Ok(Self { daemon, config, parts, replica, memory, check_models, _lock: lock })
+        Ok(Self { daemon, config, parts, replica, memory, check_models, history, _lock: lock })
     }
 
     /// Opens the control socket and the HTTP address, and starts to read events from streams and
@@ -268,6 +275,9 @@ impl Running {
         }
         if self.check_models.await.is_err() {
             tracing::warn!("could not save the anomaly detection models while stopping");
+        }
+        if self.history.await.is_err() {
+            tracing::warn!("could not save the history of the checks while stopping");
         }
         self.parts.shutdown().await;
     }

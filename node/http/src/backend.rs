@@ -1,17 +1,33 @@
 //! What the HTTP server needs from the running agent.
 
 use async_trait::async_trait;
-use node_api::{Failure, forward_error::ForwardError, views::discovery::FoundService};
+use node_api::{
+    Failure,
+    forward_error::ForwardError,
+    requests::Acceptance,
+    views::{EvidenceTextView, StepOutputView, discovery::FoundService},
+};
 use protocol::{
     agent::{Agent, RaftStatus},
+    history::{Excerpt, Period},
     ledger::outcome::Outcome,
-    record::{Position, Record, operator_command::SignedOrder},
-    types::time::{Now, Timestamp},
+    record::{Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder},
+    types::{
+        id::{IncidentId, Name, PeerId},
+        time::{Now, Timestamp},
+    },
 };
 use serde_json::Value;
-use std::{collections::BTreeMap, sync::MutexGuard, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, MutexGuard},
+    time::Duration,
+};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+
+/// What a host has answered about its history.
+pub type Fetched = Arc<Result<Vec<Excerpt>, Failure>>;
 
 #[async_trait]
 pub trait Backend: Send + Sync {
@@ -40,8 +56,29 @@ pub trait Backend: Send + Sync {
     /// Reports why the address cannot be opened, or that it is open.
     fn set_problem(&self, problem: Option<String>);
 
-    /// Answers an invitation with the key of a browser. Returns whether the invitation was open.
-    fn accept_invitation(&self, code: &str, key: [u8; 32]) -> bool;
+    /// Answers an invitation of any host. Returns whether it was open.
+    async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool;
+
+    async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String>;
+
+    /// The history of one check or all checks on a host. `None` if its answer takes longer.
+    async fn history(
+        &self,
+        host: PeerId,
+        check: Option<Name>,
+        period: Period,
+        within: Duration,
+    ) -> Option<Fetched>;
+
+    /// The availability and the latest values of this host's checks.
+    async fn own_checks(&self) -> Result<Vec<Excerpt>, Failure>;
+
+    async fn step_output(&self, incident: IncidentId) -> Result<StepOutputView, Failure>;
+
+    async fn run_check(&self, request: SignedCheckRequest) -> Result<Value, Failure>;
+
+    /// Commits the order, and then reads the evidence that it names.
+    async fn read_evidence(&self, order: SignedOrder) -> Result<EvidenceTextView, Failure>;
 
     /// Appends a record to the log. It has no position if the leader refused it before that.
     async fn commit(

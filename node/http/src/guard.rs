@@ -73,7 +73,13 @@ fn authorize(shared: &Shared, name: &str, caller: &Caller) -> Result<(), ApiErro
             authenticator.open_to_reader(caller).and(authenticator.may_see_scripts(caller))
         }
         Some(
-            Who::Owner | Who::Group | Who::Operator(_) | Who::Applicant | Who::Member | Who::Voter,
+            Who::Owner
+            | Who::Group
+            | Who::Operator(_)
+            | Who::Applicant
+            | Who::Member
+            | Who::Voter
+            | Who::NoOne,
         )
         | None => {
             let why =

@@ -9,7 +9,7 @@ use crate::{
     connection_pool::{PooledConnection, Purpose},
     error::Close,
     identity::peer_id,
-    join_server,
+    join_server, remote_server,
     shared::Shared,
     stream_server, tls,
     transport_config::HANDSHAKE_TIME,
@@ -102,6 +102,9 @@ async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemapho
         Some(Caller::Applicant(public_key)) => {
             join_server::serve(&shared, connection, public_key).await;
         }
+        Some(Caller::Operator(public_key)) => {
+            remote_server::serve(shared, connection, public_key).await
+        }
         None => {}
     }
 }
@@ -111,15 +114,20 @@ async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemapho
 enum Caller {
     Member(PeerId, Purpose),
     Applicant([u8; 32]),
+    /// Its key only belongs to this connection.
+    Operator([u8; 32]),
 }
 
 /// Identifies a caller, or closes its connection.
 fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
-    // The handshake has verified this key, and accepts only the three protocols.
+    // The handshake has verified this key, and accepts only our protocols.
     let public_key = tls::public_key(connection)?;
     let protocol = tls::protocol(connection);
     if protocol.starts_with(tls::JOIN) {
         return Some(Caller::Applicant(public_key));
+    }
+    if protocol.starts_with(tls::REMOTE) {
+        return Some(Caller::Operator(public_key));
     }
     let (peer, remote) = (peer_id(&public_key), connection.remote_address());
     if peer == shared.own {

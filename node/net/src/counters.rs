@@ -93,6 +93,7 @@ counters! {
     oversized_frame: "Frames larger than their kind allows.",
     own_name: "Callers with the same identity as this host, for example clones.",
     probe_unanswered: "Probes that were not answered because the agent cannot do its work.",
+    remote_refused: "Callers from outside the mesh that did not prove to be an operator with remote access.",
     retry_demanded: "Callers that had to prove their address first.",
     slow_stream: "Streams whose message did not arrive in time.",
     too_many_connections: "Connections closed because one host had too many.",

@@ -115,6 +115,7 @@ impl Net {
             identity,
             handshakes: Arc::new(Semaphore::new(authorization::HANDSHAKES_MAX)),
             joins: Arc::new(Semaphore::new(crate::join_server::JOINS_MAX)),
+            operators: Semaphore::new(crate::remote_server::OPERATORS_MAX),
             knocks,
             stop: CancellationToken::new(),
         });

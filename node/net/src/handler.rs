@@ -26,6 +26,11 @@ impl JoinBinding {
         Self { exporter, public_key }
     }
 
+    /// The bytes with which an operator signs this connection.
+    pub fn signed_by_operator(&self) -> Vec<u8> {
+        [b"hearten remote 1\n".as_slice(), &self.bytes()].concat()
+    }
+
     pub fn bytes(&self) -> [u8; 64] {
         let mut bytes = [0; 64];
         bytes[..32].copy_from_slice(&self.exporter);
@@ -55,6 +60,17 @@ pub trait Handler: Send + Sync + 'static {
     /// Answers an applicant. It has proved only that it has the private key of
     /// `binding.public_key`.
     async fn join(&self, request: Vec<u8>, binding: JoinBinding, remote: SocketAddr) -> Vec<u8>;
+
+    /// Decides about a caller from outside the mesh, who has proved to own this key. Returns the first answer, or why it
+    /// is refused.
+    async fn admit_operator(&self, _key: [u8; 32]) -> Result<Vec<u8>, String> {
+        Err("this host accepts no commands from outside the mesh".to_owned())
+    }
+
+    /// Answers one request of an admitted caller, who may have lost its rights since.
+    async fn answer_operator(&self, _key: [u8; 32], _request: Vec<u8>) -> Result<Vec<u8>, String> {
+        Err("this host accepts no commands from outside the mesh".to_owned())
+    }
 
     /// Whether to answer a probe. `false` if the agent knows that it cannot do its work.
     fn probe_answer(&self, from: PeerId) -> bool;

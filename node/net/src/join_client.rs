@@ -33,7 +33,7 @@ const ANSWER_TIME: Duration = Duration::from_secs(30);
 const CLOSE_TIME: Duration = Duration::from_millis(500);
 
 /// The TLS alert `no_application_protocol` (RFC 7301): the other side belongs to another mesh.
-const OTHER_PROTOCOL: u8 = 120;
+pub(crate) const OTHER_PROTOCOL: u8 = 120;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {

@@ -8,6 +8,7 @@
 //! | `hearten/1` | members: their keys are in the address book | any stream but `Join` |
 //! | `hearten-probe/1` | members; a separate connection that tests whether connecting works | `Probe` |
 //! | `hearten-join/1` | an applicant with any key | one `Join` |
+//! | `hearten-remote/1` | an operator outside the mesh, who first signs the connection | commands |
 //!
 //! **Invariant:** nothing from a connection reaches the agent before `authorization` admitted the
 //! caller, and a host that leaves the [`Book`] loses its connections at once (`tests::membership`).
@@ -18,6 +19,7 @@
 //! - [`handler`]: what the agent implements to receive requests.
 //! - [`probe`], [`peer_monitor`]: whether a host is alive, once or continuously.
 //! - [`join_client`], `join_server`: joining a mesh.
+//! - [`remote_client`], `remote_server`: commands from a machine outside the mesh.
 
 pub mod address_book;
 pub mod echo;
@@ -30,6 +32,7 @@ pub mod identity;
 pub mod join_client;
 pub mod peer_monitor;
 pub mod probe;
+pub mod remote_client;
 pub(crate) mod shared;
 pub mod stream_kind;
 
@@ -42,6 +45,7 @@ mod icmp_probe;
 mod join_server;
 mod kernel_probe;
 mod ping_stats;
+mod remote_server;
 mod runtime;
 mod stateless_reset;
 mod stream_server;

@@ -36,6 +36,7 @@ pub(crate) struct Shared {
     pub(crate) identity: tls::TlsIdentity,
     pub(crate) handshakes: Arc<Semaphore>,
     pub(crate) joins: Arc<Semaphore>,
+    pub(crate) operators: Semaphore,
     /// Whether ICMP probes can be sent. A simulated network has no kernels that answer them.
     pub(crate) knocks: bool,
     pub(crate) stop: CancellationToken,

@@ -37,6 +37,7 @@ use std::sync::Arc;
 pub(crate) const MEMBER: &[u8] = b"hearten/1 ";
 pub(crate) const PROBE: &[u8] = b"hearten-probe/1 ";
 pub(crate) const JOIN: &[u8] = b"hearten-join/1 ";
+pub(crate) const REMOTE: &[u8] = b"hearten-remote/1 ";
 
 /// The server name that TLS requires. It has no meaning.
 pub(crate) const SERVER_NAME: &str = "host.hearten.internal";
@@ -68,7 +69,7 @@ impl TlsIdentity {
             .map_err(failed)?
             .with_client_cert_verifier(Arc::new(any_key))
             .with_cert_resolver(Arc::new(own));
-        tls.alpn_protocols = [MEMBER, PROBE, JOIN].map(|name| self.protocol(name)).to_vec();
+        tls.alpn_protocols = [MEMBER, PROBE, JOIN, REMOTE].map(|name| self.protocol(name)).to_vec();
         tls.send_tls13_tickets = 0;
         tls.max_early_data_size = 0;
         let tls = QuicServerConfig::try_from(tls).map_err(failed)?;

@@ -50,3 +50,13 @@ pub(crate) fn transport() -> Arc<TransportConfig> {
     transport.max_idle_timeout(idle_timeout.ok());
     Arc::new(transport)
 }
+
+/// For a command from outside the mesh, which has to notice soon that its host is gone.
+pub(crate) fn of_operator() -> Arc<TransportConfig> {
+    let mut transport = TransportConfig::default();
+    transport
+        .keep_alive_interval(Some(Duration::from_secs(1)))
+        .max_idle_timeout(Some(VarInt::from_u32(6_000).into()))
+        .initial_rtt(Duration::from_millis(100));
+    Arc::new(transport)
+}

@@ -76,7 +76,7 @@ fn recognize(rule: &Rule, inventory: &Inventory) -> Vec<Result<Values, String>> 
         rule.program.as_ref().is_some_and(|program| !inventory.programs.contains(program))
             || (rule.containers && inventory.containers.is_empty())
             || (rule.systemd && inventory.services.is_none());
-    if is_missing {
+    if is_missing || rule.on_request {
         return Vec::new();
     }
     let mut found = Vec::new();

@@ -28,7 +28,7 @@ macro_rules! shipped {
 pub(crate) const SHIPPED: &[(&str, &str)] = shipped![
     "agent" "apache" "caddy" "certificate" "chrony" "containers" "cron" "disks" "drive" "failed-units"
     "haproxy" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "rabbitmq" "redis"
-    "sshd" "timer" "timesyncd"
+    "rolling" "sshd" "timer" "timesyncd"
 ];
 
 /// Leaves room for an instance within the names of documents and labels.
@@ -81,6 +81,9 @@ pub(crate) struct Rule {
     #[serde(default)]
     pub(crate) ports: Vec<u16>,
     pub(crate) program: Option<String>,
+    /// Only `hearten discover --with` uses it.
+    #[serde(default)]
+    pub(crate) on_request: bool,
 }
 
 fn one_or_more<'de, D: Deserializer<'de>>(value: D) -> Result<Vec<String>, D::Error> {
@@ -180,6 +183,11 @@ impl Recipe {
     /// The program that a host needs for this recipe.
     pub fn program(&self) -> Option<&str> {
         self.rule.program.as_deref()
+    }
+
+    /// Makes a recipe usable that is only used on request.
+    pub const fn request(&mut self) {
+        self.rule.on_request = false;
     }
 
     /// Identifies its text.

@@ -16,6 +16,7 @@
 pub mod address;
 pub mod backup_schedule;
 pub mod config;
+pub mod connection;
 pub mod data_dir;
 pub mod departure_marker;
 pub mod init;
@@ -26,6 +27,7 @@ pub mod operator_key;
 pub mod peer_info;
 pub mod pinned_trust;
 pub mod release;
+pub mod renaming;
 
 mod spare_copy;
 

@@ -47,6 +47,9 @@ fn report(
     message: [&str; 2],
 ) -> Result<(), Failure> {
     let AlertArguments { name, host, severity, labels, shown } = alert;
+    if host.is_none() && session.is_remote() {
+        return Err(super::session::needs_host());
+    }
     let mut labels: BTreeMap<String, String> = labels.into_iter().collect();
     labels.extend(severity.map(|severity| ("severity".to_owned(), severity)));
     let is_over = active.is_none();

@@ -2,7 +2,7 @@
 
 use super::{arguments::common::KeyOption, format, session::Session};
 use data_encoding::HEXLOWER;
-use node_api::{Exit, Failure, Request};
+use node_api::{Exit, Failure, Query, Request, requests::Acceptance, views::FullMeshView};
 use node_disk::durable_file::{PRIVATE, write_durably};
 use node_setup::config::{Config, Http};
 use protocol::types::{id::Name, time::format_span};
@@ -12,6 +12,8 @@ use std::time::{Duration, Instant};
 
 /// How often the agent is asked whether a browser has used the link.
 const ASK_EVERY: Duration = Duration::from_millis(200);
+
+const KEYS_MAX: usize = 8;
 
 fn failed(error: impl ToString) -> Failure {
     Failure::new(Exit::Failed, error.to_string())
@@ -30,10 +32,17 @@ pub(super) fn invite(
             format!("{name} is an operator: give the browser its own name, such as {name}-phone");
         return Err(Failure::new(Exit::Conflict, message));
     }
-    let url = url.or(admin.mesh.web_url).map_or_else(|| own_url(session), Ok)?;
-    let code = HEXLOWER.encode(&rand::random::<[u8; 16]>());
-    let ask = || session.ask_for::<Option<[u8; 32]>>(Request::Invite { code: code.clone() });
-    ask()?;
+    let addresses = session.ask_for::<FullMeshView>(Query::Mesh)?.web_urls;
+    let url = url
+        .or_else(|| first_up(&addresses))
+        .or(admin.mesh.web_url.clone())
+        .map_or_else(|| own_url(session), Ok)?;
+    // Any host can pass the answer of the browser on to the one in the code.
+    let mut code = format!("{:032x}-{}", rand::random::<u128>(), admin.mesh.host);
+    let ask = |code: &str| {
+        session.ask_for::<Option<Acceptance>>(Request::InviteEverywhere { code: code.to_owned() })
+    };
+    ask(&code)?;
     let link = format!("{}/sign-in#{code}", url.trim_end_matches('/'));
     let picture = QrCode::new(&link).map_err(failed)?;
     // Most terminals have a dark background.
@@ -42,33 +51,86 @@ pub(super) fn invite(
     );
     format::data(&link)?;
     format::message(&format!(
-        "the link must lead to this host; if the browser asks for a password, use a `read` token\nwaiting up to {} for {name} to open it; Ctrl-C cancels it",
+        "if the browser asks for a password, use a `read` token\nwaiting up to {} for {name} to open it; Ctrl-C cancels it",
         format_span(ttl)
     ));
-    let began = Instant::now();
+    let (began, mut keys) = (Instant::now(), 0);
     while began.elapsed() < ttl {
-        if let Some(browser) = ask()? {
-            // The trust document may have changed while this command waited.
-            let operator = session.operator(key)?;
-            let mut next = operator.next_trust()?;
-            if next.trust.operator(&browser).is_some()
-                || next.browsers.values().any(|known| *known == browser)
-            {
-                return Err(failed("the browser sent the key of someone else: nothing was signed"));
-            }
-            next.browsers.insert(name.clone(), browser);
-            session.change_trust(&operator, next)?;
+        let Some(Acceptance { key: browser, next_code }) = ask(&code)? else {
+            std::thread::sleep(ASK_EVERY);
+            continue;
+        };
+        keys += 1;
+        // The link can lead to an address that is not in the list.
+        let next_code = next_code.filter(|_| keys <= addresses.len() && keys < KEYS_MAX);
+        // The browser goes on as soon as its key is signed.
+        next_code.as_deref().map(ask).transpose()?;
+        sign(session, key.clone(), name, keys, browser)?;
+        let Some(next_code) = next_code else {
+            let places = if keys > 1 { format!(" at {keys} addresses") } else { String::new() };
             format::message(&format!(
-                "{name} can take actions now; `hearten operator remove {name}` ends this"
+                "{name} can take actions now{places}; `hearten operator remove {name}` ends this"
             ));
             return Ok(());
-        }
-        std::thread::sleep(ASK_EVERY);
+        };
+        format::message(&format!("{name} has signed in, and goes on to the next address"));
+        code = next_code;
     }
-    Err(failed("the link has expired, and nothing was changed: run this command again"))
+    Err(failed(if keys == 0 {
+        "the link has expired, and nothing was changed: run this command again".to_owned()
+    } else {
+        format!(
+            "{name} can take actions at {keys} of the addresses, but has not reached the next: run this command again"
+        )
+    }))
+}
+
+/// A browser has one key for each address. The first one replaces all earlier keys with this name.
+fn sign(
+    session: &Session,
+    key: KeyOption,
+    name: &Name,
+    number: usize,
+    browser: [u8; 32],
+) -> Result<(), Failure> {
+    // The trust document may have changed while this command waited.
+    let operator = session.operator(key)?;
+    let mut next = operator.next_trust()?;
+    if next.trust.operator(&browser).is_some()
+        || next.browsers.values().any(|known| *known == browser)
+    {
+        return Err(failed("the browser sent the key of someone else: nothing was signed"));
+    }
+    if number == 1 {
+        next.browsers
+            .retain(|known, _| operator.verified.first_browser_of(known.as_str()) != Some(name));
+    }
+    let own = if number == 1 {
+        name.clone()
+    } else {
+        Name::parse(&format!("{name}.{number}")).map_err(failed)?
+    };
+    next.browsers.insert(own, browser);
+    session.change_trust(&operator, next)
+}
+
+/// `None` if there is no choice.
+fn first_up(addresses: &[String]) -> Option<String> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .ok()
+        .filter(|_| addresses.len() > 1)?;
+    runtime.block_on(node_daemon::web_addresses::first_up(addresses.to_vec()))
 }
 
 fn own_url(session: &Session) -> Result<String, Failure> {
+    if session.is_remote() {
+        return Err(Failure::new(
+            Exit::Usage,
+            "the mesh has no `web_url`: name the address of its web interface with --url",
+        ));
+    }
     let config = Config::load(session.data())?;
     let Http::At(mut address) = config.http else {
         return Err(failed("this host has no web interface: set `http` in hearten.toml"));

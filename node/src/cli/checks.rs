@@ -1,18 +1,37 @@
-//! `hearten check`: lists the checks, and runs one on this host.
+//! `hearten check`: lists the checks, and runs one on this host or on others.
 
 use super::{
+    arguments::later::{LaterCheckOptions, ManyHosts, OtherHost},
     format::{
         self, Color,
         table::{self, cells},
     },
-    session::Session,
+    host_choice::{self, scope_of},
+    session::{Operator, Session, needs_host},
+    signing::ORDER_HOLDS,
 };
 use crate::cli::arguments::common::Shown;
 use node_api::{
     Exit, Failure, Query, Request,
-    views::checks::{CheckRow, ExpectedView, TrialView},
+    views::{
+        PeerRow, SCHEMA,
+        checks::{CheckRow, ExpectedView, TrialView},
+    },
 };
-use protocol::{anomaly::check_models::short, types::id::Name};
+use protocol::{
+    anomaly::check_models::short,
+    document::Document,
+    record::check_request::{CheckRequest, SignedCheckRequest},
+    text::counted,
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        id::{Name, PeerId},
+        operators::Role,
+    },
+};
+use serde_json::json;
+
+const HOSTS_AT_ONCE: usize = 32;
 
 pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
     session.list(Query::Checks, shown, "no checks", |check: &CheckRow| cells!(check: name, kind, every, where = check.selector, here, overridden_for, owner, revision))
@@ -20,8 +39,85 @@ pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
 
 /// Returns exit code 7 if the check doesn't pass.
 pub(super) fn run(session: &Session, name: Name, shown: Shown) -> Result<u8, Failure> {
-    let passes = session.show(Request::RunCheck { name }, shown, trial)?.verdict == "pass";
+    let LaterCheckOptions { one: OtherHost { host, key }, many } = session.later.options();
+    let passes = if many.is_given() {
+        run_on_many(session, &session.operator(key)?, &name, &many, shown)?
+    } else if let Some(host) = host {
+        let operator = session.operator(key)?;
+        let host: PeerRow = session.ask_for(Query::Peer { name: host })?;
+        operator.check_role(Role::Approver, &scope_of(&host))?;
+        session.show(signed_request(&operator, &name, host.id)?, shown, trial)?.verdict == "pass"
+    } else if session.is_remote() {
+        return Err(needs_host());
+    } else {
+        session.show(Request::RunCheck { name }, shown, trial)?.verdict == "pass"
+    };
     Ok(if passes { 0 } else { Exit::Degraded.code() })
+}
+
+pub(super) fn signed_request(
+    operator: &Operator,
+    check: &Name,
+    host: PeerId,
+) -> Result<Request, Failure> {
+    let request = CheckRequest {
+        mesh: operator.mesh_id,
+        check: check.clone(),
+        host,
+        expires: operator.now().plus(ORDER_HOLDS),
+    };
+    let signature = operator.key.sign(&request.signed_bytes())?;
+    Ok(Request::RunCheckOn { request: SignedCheckRequest { request, signature } })
+}
+
+/// Returns whether the check passes on all hosts.
+fn run_on_many(
+    session: &Session,
+    operator: &Operator,
+    name: &Name,
+    chosen: &ManyHosts,
+    shown: Shown,
+) -> Result<bool, Failure> {
+    let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };
+    let Document::Check(check) = host_choice::document(session, key.clone())?.document else {
+        unreachable!("the key is that of a check")
+    };
+    let hosts = host_choice::choose(session, chosen, &key, &check.selector)?;
+    hosts.iter().try_for_each(|host| operator.check_role(Role::Approver, &scope_of(host)))?;
+    operator.key.prepare()?;
+    let mut results = Vec::new();
+    for some in hosts.chunks(HOSTS_AT_ONCE) {
+        let ask =
+            |host: &PeerRow| session.ask_for::<TrialView>(signed_request(operator, name, host.id)?);
+        std::thread::scope(|threads| {
+            let asked: Vec<_> = some.iter().map(|host| threads.spawn(move || ask(host))).collect();
+            results.extend(asked.into_iter().map(|thread| {
+                thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            }));
+        });
+        if results.len() < hosts.len() {
+            format::message(&format!("{} of {} hosts have answered", results.len(), hosts.len()));
+        }
+    }
+    let passing = results.iter().flatten().filter(|trial| trial.verdict == "pass").count();
+    let rows = hosts.iter().zip(&results);
+    let answer = rows.clone().map(|(host, result)| match result {
+        Ok(trial) => json!(trial),
+        Err(failure) => json!({ "host": host.name, "verdict": null, "summary": failure.message }),
+    });
+    let answer = json!({ "schema": SCHEMA, "check": name, "passing": passing, "results": answer.collect::<Vec<_>>() });
+    format::show(shown, &answer, || {
+        let rows = rows.map(|(host, result)| match result {
+            Ok(trial) => cells!(trial: host = host.name, verdict, took = format!("{} ms", trial.took_ms), summary),
+            Err(failure) => cells!(host = host.name, verdict = "not run", took = "-", summary = failure.message),
+        });
+        format!(
+            "{}\n{name} passes on {passing} of {}\n",
+            table::of(rows, ""),
+            counted(hosts.len(), "host")
+        )
+    })?;
+    Ok(passing == hosts.len())
 }
 
 fn trial(trial: &TrialView) -> format::Text {
@@ -81,7 +177,6 @@ fn quoted(word: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn check_run_is_shown_with_all_details() {

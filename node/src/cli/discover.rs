@@ -1,5 +1,6 @@
 //! `hearten discover`. The documents go to standard output, and the summary to standard error.
 
+use super::host_choice;
 use super::{
     arguments::DiscoverOptions,
     documents,
@@ -11,17 +12,14 @@ use super::{
     session::Session,
 };
 use node_api::{
-    Exit, Failure, Query, Request,
+    Failure, Query, Request,
     views::{
-        DocumentRow, MeshView, SCHEMA,
-        discovery::DiscoveryRow,
-        documents::{DocumentView, RevisionRow},
+        DocumentRow, MeshView, SCHEMA, discovery::DiscoveryRow, documents::RevisionRow,
         envelope::rows,
     },
 };
 use node_recipes::{Existing, Host, Plan, Proposal, Recipe};
 use protocol::{
-    document::{bundle::Source, source_text::written},
     text::counted,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -32,8 +30,10 @@ use protocol::{
 const HOSTS_NAMED_MAX: usize = 3;
 
 pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Failure> {
-    let DiscoverOptions { apply, shadow, folder, change } = options;
-    let recipes = recipes::load(&folder)?;
+    let DiscoverOptions { apply, shadow, with, folder, change } = options;
+    let mut recipes = recipes::load(&folder)?;
+    with.iter().try_for_each(|name| recipes::named(&recipes, name).map(drop))?;
+    recipes.iter_mut().filter(|recipe| with.contains(&recipe.name)).for_each(Recipe::request);
     let applies = apply || change.propose || change.dry_run;
     // A missing key should not show only after the wait.
     let operator = if applies { documents::author(session, &change)? } else { None };
@@ -84,15 +84,7 @@ fn existing(session: &Session) -> Result<Existing, Failure> {
     for key in keys.filter(|key| {
         matches!(key.kind, DocumentKind::Check | DocumentKind::Runbook | DocumentKind::Host)
     }) {
-        let view: DocumentView = session.ask_for(Query::Document { key: key.clone() })?;
-        // Only this one document is taken from the text.
-        let own = view
-            .text
-            .and_then(|text| written(&Source { file: key.to_string(), text }).remove(&key));
-        let unreadable = || {
-            Failure::new(Exit::Failed, format!("the text of {key} can't be read: apply it again"))
-        };
-        existing.documents.insert(key.clone(), own.ok_or_else(unreadable)?);
+        existing.documents.insert(key.clone(), host_choice::document(session, key)?);
     }
     let changes = session
         .rows::<RevisionRow>(Query::History)?

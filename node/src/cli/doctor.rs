@@ -49,6 +49,12 @@ pub(super) fn run(session: &Session, bundle: Option<&Path>, shown: Shown) -> Res
 }
 
 fn examine(session: &Session) -> Result<Vec<Finding>, Failure> {
+    if session.is_remote() {
+        format::message(
+            "asking the hosts; run this command on one of them to examine its files too",
+        );
+        return session.ask_for(Request::Diagnose);
+    }
     let data = session.data();
     let config = match Config::load(data) {
         Err(error @ (SetupError::NotAPeer { .. } | SetupError::File { .. })) => {

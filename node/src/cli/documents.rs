@@ -2,7 +2,8 @@
 //! documents with the operator's key and sends them to the agent.
 
 use super::{
-    arguments::{ApplyOptions, ChangeOptions},
+    arguments::{ApplyOptions, ChangeOptions, later::LaterApplyOptions},
+    dry_run::{self, touch},
     format::{
         self,
         table::{self, Cell, cells},
@@ -15,7 +16,7 @@ use crate::cli::arguments::common::Shown;
 use node_api::{
     Exit, Failure, Query,
     views::{
-        AppliedView, PreviewView, TouchView,
+        AppliedView, MeshView, PreviewView,
         documents::{DocumentRow, DocumentView, RevisionRow},
         envelope::{self, SCHEMA},
     },
@@ -44,13 +45,41 @@ use std::{
     path::PathBuf,
 };
 
-pub(super) fn apply(session: &Session, options: ApplyOptions) -> Result<(), Failure> {
+pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
+    let LaterApplyOptions { check } = session.later.options();
+    options.change.dry_run |= check;
     let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {
         sources.extend(removals(&sources, &session.rows(Query::Documents)?));
     }
-    apply_sources(session, operator, sources, options.canary, options.change)
+    if !check {
+        return apply_sources(session, operator, sources, options.canary, options.change);
+    }
+    let (answer, preview) = preview(session, &sources)?;
+    dry_run::show(session, answer, &preview, &sources, options.change.shown)?;
+    let drift = match (preview.changes.len(), session.ask_for::<MeshView>(Query::Mesh)?.canary) {
+        (0, None) => return Ok(()),
+        (0, Some(canary)) => format!("the files are only {canary}"),
+        (count, _) => format!(
+            "the mesh differs from the files in {}",
+            protocol::text::counted(count, "document")
+        ),
+    };
+    Err(Failure::new(Exit::Drift, drift))
+}
+
+fn preview(
+    session: &Session,
+    sources: &[Source],
+) -> Result<(serde_json::Value, PreviewView), Failure> {
+    let answer = session.ask(Query::Preview { sources: sources.to_vec() })?;
+    let preview: PreviewView = envelope::read(&answer)?;
+    refuse(&preview.problems, preview.more_problems, "nothing was applied")?;
+    for warning in &preview.warnings {
+        format::message(&format!("warning: {warning}"));
+    }
+    Ok((answer, preview))
 }
 
 /// The operator for documents that a command writes itself, or `None` for a dry run.
@@ -75,18 +104,11 @@ pub(super) fn apply_sources(
     change: ChangeOptions,
 ) -> Result<(), Failure> {
     let shown = change.shown;
-    let answer = session.ask(Query::Preview { sources: sources.clone() })?;
-    let preview: PreviewView = envelope::read(&answer)?;
-    refuse(&preview.problems, preview.more_problems, "nothing was applied")?;
-    for warning in &preview.warnings {
-        format::message(&format!("warning: {warning}"));
-    }
-    let changes: String = preview.changes.iter().map(touch).collect();
+    let (answer, preview) = preview(session, &sources)?;
     let Some(operator) = operator else {
-        return format::show(shown, &answer, || {
-            if changes.is_empty() { "nothing would change\n".to_owned() } else { changes }
-        });
+        return dry_run::show(session, answer, &preview, &sources, shown);
     };
+    let changes: String = preview.changes.iter().map(touch).collect();
     let base = preview.revision;
     let running = &operator.mesh.canary;
     let stable = running.as_ref().map_or(base, |canary| canary.stable);
@@ -185,31 +207,6 @@ pub(super) fn revision(shown: Shown, applied: AppliedView) -> Result<(), Failure
     let AppliedView { schema, revision, changed } = applied;
     let answer = json!({ "schema": schema, "revision": revision, "changed": changed });
     format::show(shown, &answer, || format!("revision {revision}\n"))
-}
-
-const HOSTS_NAMED_MAX: usize = 8;
-
-/// Describes a change in one line: the document, the affected hosts, and the open incidents about
-/// it.
-pub(super) fn touch(touch: &TouchView) -> String {
-    let sign = match touch.change.as_str() {
-        "added" => '+',
-        "removed" => '-',
-        _ => '~',
-    };
-    let mut line = format!("{sign} {}", touch.document);
-    let named = touch.hosts.iter().take(HOSTS_NAMED_MAX).map(String::as_str);
-    let named = named.collect::<Vec<&str>>().join(", ");
-    match touch.hosts.len() {
-        0 => {}
-        1..=HOSTS_NAMED_MAX => line.push_str(&format!("  on {named}")),
-        count => line.push_str(&format!("  on {count} hosts: {named}, …")),
-    }
-    if !touch.incidents.is_empty() {
-        let are = if touch.incidents.len() == 1 { "is" } else { "are" };
-        line.push_str(&format!("  while {} {are} open", touch.incidents.join(", ")));
-    }
-    line + "\n"
 }
 
 /// Prints all problems, one per line, and fails if there are any.

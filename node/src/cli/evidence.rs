@@ -27,7 +27,7 @@ use protocol::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
-use std::{collections::BTreeSet, time::Instant};
+use std::collections::BTreeSet;
 
 /// How much of a long line is shown on each side of the start of a match.
 const CONTEXT_BYTES: usize = 150;
@@ -35,12 +35,11 @@ const CONTEXT_BYTES: usize = 150;
 struct EvidenceClient<'a> {
     session: &'a Session,
     operator: Operator,
-    began: Instant,
 }
 
 impl<'a> EvidenceClient<'a> {
     fn new(session: &'a Session, key: KeyOption) -> Result<Self, Failure> {
-        Ok(Self { session, operator: session.operator(key)?, began: Instant::now() })
+        Ok(Self { session, operator: session.operator(key)? })
     }
 
     fn ask<T: DeserializeOwned>(
@@ -49,7 +48,7 @@ impl<'a> EvidenceClient<'a> {
         part: Option<[u8; 32]>,
     ) -> Result<T, Failure> {
         let Operator { key, mesh, mesh_id, .. } = &self.operator;
-        let expires = mesh.now.plus(self.began.elapsed() + ORDER_HOLDS);
+        let expires = self.operator.now().plus(ORDER_HOLDS);
         let request = EvidenceRequest { mesh: *mesh_id, incident, reader: mesh.host, expires };
         let signature = key.sign(&request.signed_bytes())?;
         let request = SignedEvidenceRequest { request, signature };

@@ -1,7 +1,7 @@
 //! The command line of operators.
 //!
-//! A command sends a request to the agent of this host over its control socket, and prints the
-//! answer. Changes to the mesh are signed here with the operator's key, which the agent never has.
+//! A command sends a request to the agent of this host over its control socket, or to any host over
+//! the network (`connection`), and prints the answer. Changes to the mesh are signed here with the operator's key, which the agent never has.
 //! Data goes to standard output, messages go to standard error.
 //!
 //! - [`arguments`]: every command and its options.
@@ -17,14 +17,21 @@ mod alerts;
 mod audit;
 mod backup;
 mod browsers;
+mod check_history;
 mod checks;
+mod connect;
+mod connection;
 mod discover;
 mod doctor;
 mod documents;
+mod dry_run;
 mod editor_schema;
 mod evidence;
 mod failures;
+mod follow;
 mod format;
+mod host_changes;
+mod host_choice;
 mod hosts;
 mod import;
 mod incidents;
@@ -47,6 +54,7 @@ mod recover;
 mod reference;
 mod review;
 mod revisions;
+mod rolling_run;
 mod rollout;
 mod runbooks;
 mod secrets;
@@ -121,9 +129,33 @@ pub fn main() -> ExitCode {
     } else if let Command::Demo(options) = command {
         crate::demo::run(options.hosts.into(), options.keep).map_err(failure).map(|()| 0)
     } else {
-        carry_out(&Session::new(data_dir), command)
+        let remote = if is_about_this_machine(&command) {
+            Ok(None)
+        } else {
+            connection::Remote::find(&data_dir)
+        };
+        remote.and_then(|remote| carry_out(&Session::new(data_dir).with(later, remote), command))
     };
     exit_code(result)
+}
+
+/// Such a command never goes to another host.
+const fn is_about_this_machine(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Init(_)
+            | Command::Join(_)
+            | Command::Restore(_)
+            | Command::Migrate(_)
+            | Command::Connect(_)
+            | Command::Import { .. }
+            | Command::Job { command: JobCommand::Run { .. } }
+            | Command::Help { .. }
+            | Command::Guard(_)
+            | Command::Supervise
+            | Command::Launch { .. }
+            | Command::Pause(arguments::PauseOptions { apt: true, .. })
+    )
 }
 
 fn exit_code(result: Result<u8, Failure>) -> ExitCode {
@@ -172,6 +204,12 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             HostCommand::Show { name, output } => {
                 session.show(Query::Peer { name }, output, hosts::host)?;
             }
+            HostCommand::Label { name, labels, change } => {
+                host_changes::label(session, name, labels, change)?
+            }
+            HostCommand::Rename { name, new_name, key } => {
+                host_changes::rename(session, name, new_name, key)?
+            }
             HostCommand::Promote { name, key } => voters::promote(session, name, key)?,
             HostCommand::Demote { name, key } => voters::demote(session, name, key)?,
             HostCommand::Remove { name, force, key } => {
@@ -200,6 +238,15 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         },
         Command::Check { command } => match command {
             CheckCommand::List(shown) => checks::list(session, shown)?,
+            CheckCommand::Show { name, host, labels, period, output } => {
+                check_history::show(
+                    session,
+                    name,
+                    (host, labels.into_iter().collect()),
+                    period,
+                    output,
+                )?;
+            }
             CheckCommand::Run { name, output } => return checks::run(session, name, output),
         },
         Command::Incident { command } => match command {
@@ -210,13 +257,14 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             IncidentCommand::Explain { id, output } => {
                 session.show(Query::Explain { id }, output, incidents::explanation)?;
             }
+            IncidentCommand::Follow { id } => return follow::follow(session, id),
             IncidentCommand::Evidence(options) => evidence::show(session, options)?,
             IncidentCommand::Search(options) => return evidence::search(session, options),
             IncidentCommand::Ack { id, key } => {
                 let said = format!("{id} is acknowledged");
                 session.order_and_say(key, Action::Acknowledge { incident: id }, &said)?;
             }
-            IncidentCommand::Open(options) => runbooks::run(session, options)?,
+            IncidentCommand::Open(options) => return runbooks::run(session, options),
             IncidentCommand::Close { id, reason, key } => {
                 operator_commands::close(session, id, reason, key)?;
             }
@@ -237,7 +285,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 let key = DocumentKey { kind: DocumentKind::Runbook, name };
                 session.show(Query::Document { key }, output, documents::document)?;
             }
-            RunbookCommand::Run(options) => runbooks::run(session, options)?,
+            RunbookCommand::Run(options) => return runbooks::run(session, options),
         },
         Command::Notifier { command } => notifiers::run(session, command)?,
         Command::Secret { command } => secrets::run(session, command)?,
@@ -281,6 +329,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Operator { command } => match command {
             OperatorCommand::Key { create, key } => operator_keys::show(session, create, key)?,
             OperatorCommand::Add(new) => operators::add(session, new)?,
+            OperatorCommand::Remote { name, off, key } => connect::allow(session, name, !off, key)?,
             OperatorCommand::Require(options) => operators::require(session, options)?,
             OperatorCommand::Recover { name, key } => operator_keys::recover(session, &name, key)?,
             OperatorCommand::List(shown) => operators::list(session, shown)?,
@@ -295,6 +344,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 operator_keys::rotate(session, &new, key)?
             }
         },
+        Command::Connect(options) => connect::connect(session, options)?,
         Command::Certificate { names } => browsers::certificate(session, names)?,
         Command::Pause(options) => pause::pause(session, options)?,
         Command::Unpause => pause::unpause(session)?,

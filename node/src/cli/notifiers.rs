@@ -110,7 +110,8 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     new_secrets.keys().try_for_each(|name| refuse_existing("secret", name))?;
     let mut sources = vec![Source { file: format!("notifier {name}"), text }];
     let parsed = parse(&sources[0]).map_err(usage)?;
-    let Some(Document::Notifier(notifier)) = parsed.first().map(|one| &one.document) else {
+    let Some(notifier) = parsed.first().map(|one| &one.document).and_then(Document::as_notifier)
+    else {
         unreachable!("the text has one notifier")
     };
     // Only an agent can read the secrets that exist already.

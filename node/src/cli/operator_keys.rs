@@ -11,13 +11,13 @@ use super::{
 use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure, Query};
 use node_net::identity::recovery_key::RecoveryKey;
-use node_setup::operator_key::{self, OperatorKey};
+use node_setup::operator_key::OperatorKey;
 use protocol::types::id::Name;
 use std::{io::IsTerminal, path::Path};
 use zeroize::Zeroizing;
 
 pub(super) fn show(session: &Session, create: bool, key: KeyOption) -> Result<(), Failure> {
-    let path = operator_key::path(key.key, session.data());
+    let path = session.key_path(key.key);
     if !create && !path.exists() {
         let message = format!(
             "there is no key at {}: use --create, or name another file with --key",
@@ -72,7 +72,7 @@ pub(super) fn recover(session: &Session, name: &Name, key: KeyOption) -> Result<
             "this recovery key belongs to another mesh: use the right one, or ask an admin to add your new key"
         }));
     }
-    replace_key(session, &signer, name, &operator_key::path(key.key, session.data())).map(drop)
+    replace_key(session, &signer, name, &session.key_path(key.key)).map(drop)
 }
 
 pub(super) fn read_recovery_key() -> std::io::Result<Zeroizing<String>> {

@@ -14,7 +14,7 @@ use super::{
 use data_encoding::HEXLOWER;
 use node_api::{
     Exit, Failure, Query,
-    views::{MeshView, envelope::SCHEMA},
+    views::{FullMeshView, envelope::SCHEMA},
 };
 use protocol::types::{
     id::Name,
@@ -32,15 +32,24 @@ struct OperatorRow {
     scope: Scope,
     key: String,
     key_id: String,
+    remote: bool,
 }
 
 pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
-    let mesh: MeshView = session.ask_for(Query::Mesh)?;
+    let FullMeshView { mesh, remote_operators, .. } = session.ask_for(Query::Mesh)?;
     let (trust, browsers) = (&mesh.chain.newest().trust, &mesh.chain.newest().browsers);
     let row = |name: &Name, kind, Operator { key, role, scope }: &Operator| {
         let (key, role) = (HEXLOWER.encode(key), role.as_str());
         let key_id = key[..16].to_owned();
-        OperatorRow { name: name.clone(), kind, role, scope: scope.clone(), key, key_id }
+        OperatorRow {
+            name: name.clone(),
+            kind,
+            role,
+            scope: scope.clone(),
+            key,
+            key_id,
+            remote: remote_operators.contains(name),
+        }
     };
     let browsers = browsers.iter().map(|(name, key)| {
         row(name, "browser", &Operator { key: *key, role: Role::Approver, scope: Scope::MESH })
@@ -60,7 +69,7 @@ pub(super) fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
     }
     format::show(shown, &answer, || {
         let operators = table::of(
-            rows.iter().map(|row| cells!(row: name, role, where = row.scope, kind, key_id)),
+            rows.iter().map(|row| cells!(row: name, role, where = row.scope, kind, key_id, remote)),
             "",
         );
         format!("{operators}\nsignatures needed: {}\n", trust.thresholds)
@@ -110,6 +119,8 @@ pub(super) fn remove(session: &Session, name: &Name, key: KeyOption) -> Result<(
             "there is no operator or browser \"{name}\": see `hearten operator list`"
         )));
     }
+    next.browsers
+        .retain(|browser, _| admin.verified.first_browser_of(browser.as_str()) != Some(name));
     let has_browsers = !next.browsers.is_empty();
     session.change_trust(&admin, next)?;
     format::message(&format!("{name} can no longer take actions"));

@@ -9,7 +9,7 @@ const TASKS: [(&str, &str); 12] = [
     ("Watch services", "check job alert stream notifier"),
     ("Handle incidents", "incident explain runbook approve deny"),
     ("Hold repairs", "maintenance pause unpause freeze unfreeze"),
-    ("Manage access", "operator secret certificate"),
+    ("Manage access", "operator connect secret certificate"),
     ("Keep the mesh", "backup restore recover upgrade migrate"),
     ("Read the manual", "help"),
     ("Extend the shell", "completions man"),

@@ -1,17 +1,27 @@
-//! `hearten pause` and `hearten unpause`: hold the repairs of this host, without a key.
+//! `hearten pause` and `hearten unpause`: hold the repairs of a host. On the host itself, root needs no key.
 
-use super::{arguments::PauseOptions, format, session::Session};
+use super::{
+    arguments::{PauseOptions, REASON_OF_ROOT, later::OtherHost},
+    format,
+    session::{Session, needs_host},
+};
 use node_api::{Exit, Failure, Request, views::PausedView};
 use node_daemon::local_pause;
 use node_setup::data_dir;
 use protocol::{
-    record::pause::{Pause, PauseSource},
+    record::{
+        operator_command::Action,
+        pause::{Pause, PauseSource},
+    },
     types::{id::IncidentId, time::format_span},
 };
 use std::time::Duration;
 
 pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Failure> {
     let PauseOptions { lasts, reason, apt } = options;
+    if order(session, lasts, &reason)? {
+        return Ok(());
+    }
     let source = if apt { PauseSource::Apt } else { PauseSource::Manual };
     // A step can run this command, for example through apt. It must not hold its own incident.
     let except = std::env::var("HEARTEN_INCIDENT").ok().and_then(|id| IncidentId::parse(&id).ok());
@@ -23,7 +33,31 @@ pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Fail
     Ok(())
 }
 
+/// Returns `false` if the command is about this host.
+fn order(session: &Session, lasts: Duration, reason: &str) -> Result<bool, Failure> {
+    let OtherHost { host, key } = session.later.options();
+    let Some(host) = host else {
+        return if session.is_remote() { Err(needs_host()) } else { Ok(false) };
+    };
+    let reason =
+        if reason == REASON_OF_ROOT { "an operator works on this host" } else { reason }.to_owned();
+    let action =
+        Action::PauseRepairs { peer: super::runbooks::find(session, host.clone())?, lasts, reason };
+    let done = if lasts.is_zero() {
+        format!("the repairs of {host} go on, unless root has paused them there")
+    } else {
+        format!(
+            "the repairs of {host} are paused for {}; `hearten unpause --host {host}` ends that",
+            format_span(lasts)
+        )
+    };
+    session.order_and_say(key, action, &done).map(|()| true)
+}
+
 pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
+    if order(session, Duration::ZERO, "")? {
+        return Ok(());
+    }
     let end = |source| {
         let reason = "the pause was ended".to_owned();
         send(session, Pause { source, lasts: Duration::ZERO, reason, except: None })

@@ -7,7 +7,7 @@ use super::{documents, format::table, session::Session};
 use data_encoding::HEXLOWER;
 use node_api::{
     Exit, Failure, Query,
-    views::{MeshView, PreviewView, StatusView, documents::DocumentView},
+    views::{MeshView, PeerRow, PreviewView, documents::DocumentView},
 };
 use protocol::{
     document::{bundle::Bundle, parse::parse, source_text::written},
@@ -15,7 +15,7 @@ use protocol::{
         operator_command::Action, proposal::Proposal, token::TokenGrant,
         trust_document::TrustDocument,
     },
-    types::{document_key::DocumentKey, id::PeerId, operators::Operator},
+    types::{document_key::DocumentKey, id::PeerId, operators::Operator, time::format_span},
 };
 use similar::TextDiff;
 
@@ -24,9 +24,9 @@ pub(super) fn describe(
     mesh: &MeshView,
     proposal: &Proposal,
 ) -> Result<String, Failure> {
-    let status: StatusView = session.ask_for(Query::Status)?;
+    let hosts: Vec<PeerRow> = session.rows(Query::Peers)?;
     let host = |id: &PeerId| {
-        let row = status.hosts.iter().find(|row| row.id == *id);
+        let row = hosts.iter().find(|row| row.id == *id);
         row.map_or_else(|| id.to_string(), |row| format!("{} ({id})", row.name))
     };
     Ok(match proposal {
@@ -60,7 +60,7 @@ fn revision(session: &Session, bundle: &Bundle) -> Result<String, Failure> {
         Err(failure) => Err(failure),
     };
     let mut text = format!("revision {}:\n", bundle.revision);
-    text.extend(preview.changes.iter().map(documents::touch));
+    text.extend(preview.changes.iter().map(super::dry_run::touch));
     text.extend(preview.warnings.iter().map(|warning| format!("warning: {warning}\n")));
     for source in &bundle.sources {
         let texts = written(source);
@@ -131,6 +131,20 @@ fn action(action: &Action, host: impl Fn(&PeerId) -> String) -> String {
             format!("run runbook \"{runbook}\" on {}: {reason}", host(peer))
         }
         Action::EndAlert { alert, reason } => format!("end alert {alert}: {reason}"),
+        Action::AllowRemote { operator, is_allowed: true } => {
+            format!("let {operator} work from outside the mesh")
+        }
+        Action::AllowRemote { operator, is_allowed: false } => {
+            format!("end the remote access of {operator}")
+        }
+        Action::RenameHost { peer, name } => format!("rename host {} to {name}", host(peer)),
+        Action::PauseRepairs { peer, lasts, .. } if lasts.is_zero() => {
+            format!("end the pause of {}", host(peer))
+        }
+        Action::PauseRepairs { peer, lasts, reason } => {
+            format!("pause the repairs of {} for {}: {reason}", host(peer), format_span(*lasts))
+        }
+        Action::ReadEvidence { incident, .. } => format!("read the evidence of {incident}"),
         Action::Upgrade(binary) => format!("run {binary} as the agent on all hosts"),
         Action::RejectProposal { proposal, reason } => format!("reject {proposal}: {reason}"),
     }

@@ -47,7 +47,7 @@ pub(super) fn run(command: RecipeCommand) -> Result<u8, Failure> {
     Ok(Exit::Done.code())
 }
 
-fn named<'a>(recipes: &'a [Recipe], name: &str) -> Result<&'a Recipe, Failure> {
+pub(super) fn named<'a>(recipes: &'a [Recipe], name: &str) -> Result<&'a Recipe, Failure> {
     recipes.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
         let hint = did_you_mean(name, recipes.iter().map(|recipe| recipe.name.as_str()));
         let hint = hint.unwrap_or_else(|| "`hearten recipe list` names them".to_owned());

@@ -43,7 +43,7 @@ pub(super) fn rollback(session: &Session, options: RollbackOptions) -> Result<()
     }
     let preview: PreviewView = session.ask_for(Query::Preview { sources: view.sources.clone() })?;
     documents::refuse(&preview.problems, preview.more_problems, "nothing was rolled back")?;
-    let touched: String = preview.changes.iter().map(documents::touch).collect();
+    let touched: String = preview.changes.iter().map(super::dry_run::touch).collect();
     let Some(operator) = operator else {
         return format::show(shown, &answer, || differences + "\n" + &touched);
     };

@@ -1,7 +1,7 @@
 //! Commands that list and start runbooks and maintenance.
 
 use super::{
-    arguments::{MaintenanceOptions, RunOptions, common::Shown},
+    arguments::{MaintenanceOptions, RunOptions, common::Shown, later::LaterRunOptions},
     format::{
         self,
         table::{self, cells},
@@ -32,7 +32,16 @@ pub(super) fn list_maintenance(session: &Session, shown: Shown) -> Result<(), Fa
 }
 
 /// `hearten runbook run` and `hearten incident open`
-pub(super) fn run(session: &Session, options: RunOptions) -> Result<(), Failure> {
+pub(super) fn run(session: &Session, options: RunOptions) -> Result<u8, Failure> {
+    let later: LaterRunOptions = session.later.options();
+    if later.hosts.is_given() {
+        super::rolling_run::run(session, options, later)
+    } else {
+        run_on_one(session, options).map(|()| 0)
+    }
+}
+
+fn run_on_one(session: &Session, options: RunOptions) -> Result<(), Failure> {
     let RunOptions { name: runbook, host: peer, reason, dry_run, key, shown } = options;
     if dry_run {
         return session.show(Query::Plan { runbook, peer }, shown, plan).map(drop);
@@ -41,12 +50,10 @@ pub(super) fn run(session: &Session, options: RunOptions) -> Result<(), Failure>
     let peer = find(session, peer)?;
     let answer = session.order(&operator, Action::RunRunbook { runbook, peer, reason })?;
     let OpenedView { id, .. } = read(&answer)?;
-    format::show(shown, &answer, || {
-        format!("{id} is open: follow it with `hearten incident explain`\n")
-    })
+    format::show(shown, &answer, || format!("{id} is open: see `hearten incident follow {id}`\n"))
 }
 
-fn find(session: &Session, name: String) -> Result<PeerId, Failure> {
+pub(super) fn find(session: &Session, name: String) -> Result<PeerId, Failure> {
     Ok(session.ask_for::<PeerRow>(Query::Peer { name })?.id)
 }
 

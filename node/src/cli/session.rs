@@ -1,7 +1,8 @@
 //! The context of a command: the data directory, the agent and the operator's key.
 
 use super::{
-    arguments::ChangeOptions,
+    arguments::{ChangeOptions, later::Later},
+    connection::Remote,
     format::{
         self,
         table::{self, Cell},
@@ -22,6 +23,7 @@ use protocol::{
     types::{
         operators::{Role, Scope, Trust},
         refusal::Refusal,
+        time::Timestamp,
     },
 };
 use serde::de::DeserializeOwned;
@@ -29,6 +31,7 @@ use serde_json::Value;
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
+    time::Instant,
 };
 
 #[derive(Debug, Clone)]
@@ -36,6 +39,9 @@ pub(super) struct Session {
     data: PathBuf,
     /// A command opens its key once, so it asks for the passphrase once.
     key: OnceLock<Arc<OperatorKey>>,
+    pub(super) later: Later,
+    /// Set on a machine outside the mesh.
+    remote: Option<Arc<Remote>>,
 }
 
 /// A key, and the mesh for which it signs.
@@ -45,6 +51,12 @@ pub(super) struct Operator {
     pub(super) mesh_id: [u8; 32],
     /// Its signatures are verified, back to the first trust document.
     pub(super) verified: Mesh,
+    began: Instant,
+}
+
+/// For a command that is about "this host" by default.
+pub(super) fn needs_host() -> Failure {
+    Failure::new(Exit::Usage, "this machine is not a host of the mesh: name one with --host")
 }
 
 /// A compromised agent can make up another mesh. But the real one refuses what is signed for it.
@@ -61,7 +73,12 @@ pub(super) fn verify(mesh: &MeshView) -> Result<Mesh, Failure> {
 impl Operator {
     pub(super) fn new(key: Arc<OperatorKey>, mesh: MeshView) -> Result<Self, Failure> {
         let verified = verify(&mesh)?;
-        Ok(Self { key, mesh, mesh_id: verified.id, verified })
+        Ok(Self { key, mesh, mesh_id: verified.id, verified, began: Instant::now() })
+    }
+
+    /// The time of the log, so that the clock of this machine doesn't matter.
+    pub(super) fn now(&self) -> Timestamp {
+        self.mesh.now.plus(self.began.elapsed())
     }
 
     pub(super) fn trust(&self) -> &Trust {
@@ -92,8 +109,31 @@ impl Operator {
 }
 
 impl Session {
-    pub(super) const fn new(data: PathBuf) -> Self {
-        Self { data, key: OnceLock::new() }
+    /// Talks to the agent of this host.
+    pub(super) fn new(data: PathBuf) -> Self {
+        Self { data, key: OnceLock::new(), later: Later::default(), remote: None }
+    }
+
+    pub(super) fn with(self, later: Later, remote: Option<Remote>) -> Self {
+        Self { later, remote: remote.map(Arc::new), ..self }
+    }
+
+    pub(super) const fn is_remote(&self) -> bool {
+        self.remote.is_some()
+    }
+
+    /// The next request goes to a host that has a leader, if there is one.
+    pub(super) fn reconnect(&self) {
+        self.remote.iter().for_each(|remote| remote.disconnect());
+    }
+
+    /// The key that the operator has named, or the one of the connection, or the usual one.
+    pub(super) fn key_path(&self, given: Option<PathBuf>) -> PathBuf {
+        operator_key::path(given.or_else(|| self.remote.as_ref()?.key_path()), &self.data)
+    }
+
+    fn open_key(&self, given: Option<PathBuf>) -> Result<Arc<OperatorKey>, Failure> {
+        Ok(self.use_key(OperatorKey::open(&self.key_path(given))?))
     }
 
     /// Uses a key that this command has created.
@@ -106,11 +146,17 @@ impl Session {
     }
 
     pub(super) fn ask(&self, request: impl Into<Request>) -> Result<Value, Failure> {
-        client::call(&self.data, &request.into())
+        match &self.remote {
+            Some(remote) => remote.call(&request.into(), || self.open_key(self.later.key())),
+            None => client::call(&self.data, &request.into()),
+        }
     }
 
     /// The name of the agent's host.
     pub(super) fn own_name(&self) -> Result<String, Failure> {
+        if self.is_remote() {
+            return Err(needs_host());
+        }
         let own = self.ask_for::<MeshView>(Query::Mesh)?.host;
         let host = self.rows::<PeerRow>(Query::Peers)?.into_iter().find(|host| host.id == own);
         host.map(|host| host.name).ok_or_else(|| Failure::unavailable("this host is still joining"))
@@ -179,7 +225,7 @@ impl Session {
     ///
     /// The key is loaded first, because the agent doesn't have to be asked if there is none.
     pub(super) fn operator(&self, option: KeyOption) -> Result<Operator, Failure> {
-        let key = self.use_key(OperatorKey::open(&operator_key::path(option.key, &self.data))?);
+        let key = self.open_key(option.key)?;
         let operator = Operator::new(key, self.ask_for(Query::Mesh)?)?;
         match operator.verified.operator(&operator.key.public) {
             Ok(_) => Ok(operator),

@@ -62,9 +62,8 @@ impl Session {
 
     pub(super) fn order(&self, operator: &Operator, action: Action) -> Result<Value, Failure> {
         let is_alone = operator.trust().thresholds.of(action.risk()) == 1;
-        // The log's time, so that this host's clock doesn't matter.
         let expires =
-            operator.mesh.now.plus(if is_alone { ORDER_HOLDS } else { PROPOSED_ORDER_HOLDS });
+            operator.now().plus(if is_alone { ORDER_HOLDS } else { PROPOSED_ORDER_HOLDS });
         let order = Order { mesh: operator.mesh_id, nonce: rand::random(), expires, action };
         let signature = operator.key.sign(&order.signed_bytes())?;
         self.submit(

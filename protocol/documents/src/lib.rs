@@ -32,6 +32,7 @@ pub mod parse;
 pub mod privileges;
 pub mod probe;
 pub mod problem;
+pub mod redaction;
 pub mod regex;
 pub mod runbook;
 pub mod schema;
@@ -63,7 +64,7 @@ pub use limits::{Bounds, GROUP_MIN, Limits};
 pub use maintenance::{Maintenance, Schedule, SilencePolicy};
 pub use mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
 pub use notification_policy::{Escalate, Policy, Quiet, Route};
-pub use notifier::{Channel, Notifier, Where};
+pub use notifier::{Channel, Notifier, NotifierOptions, Where};
 pub use probe::{
     AggregateProbe, AlertProbe, DiskProbe, FactKind, FileProbe, HostLabel, HttpProbe, IcmpProbe,
     JobProbe, Jobs, LoadProbe, PluginProbe, Probe, ProcessProbe, Quorum, Setting, SmartProbe,
@@ -105,9 +106,18 @@ pub enum Document {
     /// Like [`Self::Mesh`], with keys that formats 4 and 5 don't have.
     MeshWith(MeshSettings, LaterSettings),
     Secret(Secret),
+    /// Like [`Self::Notifier`], with keys that formats 4 and 5 don't have.
+    NotifierWith(Notifier, NotifierOptions),
 }
 
 impl Document {
+    pub const fn as_notifier(&self) -> Option<&Notifier> {
+        if let Self::Notifier(notifier) | Self::NotifierWith(notifier, _) = self {
+            Some(notifier)
+        } else {
+            None
+        }
+    }
     /// The key of this document. For [`Document::Remove`], the key of the document to remove.
     pub fn key(&self) -> DocumentKey {
         let single = |kind: DocumentKind| DocumentKey {
@@ -118,7 +128,9 @@ impl Document {
         match self {
             Self::Check(check) => named(DocumentKind::Check, &check.name),
             Self::Runbook(runbook) => named(DocumentKind::Runbook, &runbook.name),
-            Self::Notifier(notifier) => named(DocumentKind::Notifier, &notifier.name),
+            Self::Notifier(notifier) | Self::NotifierWith(notifier, _) => {
+                named(DocumentKind::Notifier, &notifier.name)
+            }
             Self::Ladder(ladder) => named(DocumentKind::Ladder, &ladder.name),
             Self::Maintenance(window) => named(DocumentKind::Maintenance, &window.name),
             Self::Stream(stream) => named(DocumentKind::Stream, &stream.name),

@@ -31,6 +31,8 @@ pub struct MeshSettings {
 #[non_exhaustive]
 pub struct LaterSettings {
     pub alerts_expire_after: Option<Duration>,
+    /// The addresses after the first one in `web_url`.
+    pub more_web_urls: Vec<String>,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they

@@ -18,6 +18,14 @@ pub struct Notifier {
     pub policy: Policy,
 }
 
+/// The keys of a notifier that format 6 adds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct NotifierOptions {
+    /// Whether messages contain what checks, steps and services have printed.
+    pub quotes: bool,
+}
+
 impl Notifier {
     /// Whether it sends notifications itself, and doesn't forward them to other notifiers.
     pub const fn is_a_way(&self) -> bool {

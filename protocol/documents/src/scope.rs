@@ -44,6 +44,16 @@ impl Document {
         Ok(())
     }
 
+    /// Whether it is a check, a runbook or maintenance that can apply to a host in the scope. All documents
+    /// concern the whole mesh.
+    pub fn concerns(&self, scope: &Scope) -> bool {
+        let hosts = Selector::of(scope.0.clone());
+        *scope == Scope::MESH
+            || matches!(self, Self::Check(check) if check.selector.overlaps(&hosts))
+            || matches!(self, Self::Runbook(runbook) if runbook.selector.overlaps(&hosts))
+            || matches!(self, Self::Maintenance(window) if window.selector.overlaps(&hosts))
+    }
+
     /// Checks that this document affects only hosts in the scope.
     ///
     /// # Errors
@@ -68,6 +78,7 @@ impl Document {
             Self::Runbook(runbook) => &runbook.selector,
             Self::Maintenance(window) => &window.selector,
             Self::Notifier(_)
+            | Self::NotifierWith(..)
             | Self::Limits(_)
             | Self::Mesh(_)
             | Self::MeshWith(..)

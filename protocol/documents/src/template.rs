@@ -65,6 +65,9 @@ pub const MESH_ID: &str = "mesh id";
 /// The fact that is the same in all notifications about one problem, and in no others.
 pub const PROBLEM: &str = "problem key";
 
+/// The fact with the lines of a failed step or of the journal that explain the problem.
+pub const CAUSE: &str = "quoted cause";
+
 /// The facts with the title and the text before the notifier's templates were applied.
 pub const USUAL_TITLE: &str = "usual title";
 pub const USUAL_TEXT: &str = "usual text";

@@ -181,5 +181,20 @@ pub fn describe_action(action: &Action, host_name: impl Fn(PeerId) -> String) ->
             (ChangeKind::Reject, proposal.clone(), reason)
         }
         Action::EndAlert { alert, reason } => (ChangeKind::EndAlert, alert.to_string(), reason),
+        Action::AllowRemote { operator, is_allowed } => {
+            let kind = if *is_allowed { ChangeKind::AllowRemote } else { ChangeKind::ForbidRemote };
+            (kind, operator.to_string(), "")
+        }
+        Action::RenameHost { peer, name } => {
+            (ChangeKind::RenameHost, format!("{name}, formerly {}", host_name(*peer)), "")
+        }
+        Action::PauseRepairs { peer, lasts, reason } => {
+            let kind =
+                if lasts.is_zero() { ChangeKind::UnpauseRepairs } else { ChangeKind::PauseRepairs };
+            (kind, host_name(*peer), reason)
+        }
+        Action::ReadEvidence { incident, .. } => {
+            (ChangeKind::ReadEvidence, incident.to_string(), "")
+        }
     }
 }

@@ -55,6 +55,7 @@ fn is_for(
         Document::Maintenance(window) => window.selector.fits(labels),
         Document::Limits(_) | Document::Mesh(_) | Document::MeshWith(..) => true,
         Document::Notifier(_)
+        | Document::NotifierWith(..)
         | Document::Stream(_)
         | Document::AgentlessHost(_)
         | Document::Secret(_)
@@ -85,7 +86,7 @@ fn concerns(document: &Document, key: &DocumentKey, incident: &Incident) -> bool
             plan.name == key.name || plan.steps.iter().any(of_level)
         }),
         Document::Ladder(_) => plan.is_some_and(|plan| plan.name == key.name),
-        Document::Notifier(_) => plan.is_some_and(|plan| {
+        Document::Notifier(_) | Document::NotifierWith(..) => plan.is_some_and(|plan| {
             plan.steps.iter().any(
                 |step| matches!(&step.action, Action::Notify(notifier) if *notifier == key.name),
             )

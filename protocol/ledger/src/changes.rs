@@ -50,11 +50,17 @@ word_enum! {
         Recover = "recover",
         Upgrade = "upgrade",
         CreateSilence = "create-silence",
-                ExpireSilence = "expire-silence",
+        ExpireSilence = "expire-silence",
         Pause = "pause",
         Unpause = "unpause",
         ReplaceHost = "replace-host",
         CorrectClock = "correct-clock",
+        AllowRemote = "allow-remote",
+        ForbidRemote = "forbid-remote",
+        RenameHost = "rename-host",
+        PauseRepairs = "pause-repairs",
+        UnpauseRepairs = "unpause-repairs",
+        ReadEvidence = "read-evidence",
     }
 }
 

@@ -10,7 +10,8 @@
 //! - [`jobs`], [`alerts`], [`stream_offsets`], [`agentless_hosts`]: reports from other systems.
 //! - [`repair_rules`], [`storm_brake`], `default_limits`, `rollout`, `locks`: whether a repair
 //!   may start.
-//! - [`pauses`], [`replacements`]: hosts that pause their repairs, and hosts that are installed anew.
+//! - [`pauses`], [`replacements`], [`renames`]: hosts that pause their repairs, are installed anew, or
+//!   get another name.
 //! - `clock_correction`: how the time of the log goes back after a wrong clock.
 //! - [`budgets`]: which hosts may repair themselves without a quorum.
 //! - [`alert_silences`]: which incidents a silence covers.
@@ -51,6 +52,7 @@ pub mod proposals;
 mod public_methods;
 pub mod recent_repairs;
 pub mod record_limits;
+pub mod renames;
 pub mod repair_results;
 pub mod repair_rules;
 pub mod replacements;
@@ -209,6 +211,27 @@ impl Ledger {
     /// The latest order that approves a binary.
     pub const fn approved_upgrade(&self) -> Option<&SignedOrder> {
         self.approved_upgrade.as_ref()
+    }
+
+    /// The operators who may call from outside the mesh.
+    pub const fn remote_operators(&self) -> &std::collections::BTreeSet<Name> {
+        &self.later.remote_operators
+    }
+
+    /// The hosts that a proposal affects.
+    pub fn scope_of(
+        &self,
+        proposal: &protocol_records::proposal::Proposal,
+    ) -> protocol_types::operators::Scope {
+        apply::reviews::scope_of_proposal(self, proposal)
+    }
+
+    /// The hosts that an incident concerns. That can be more than its own host.
+    pub fn scope_of_incident(&self, incident: IncidentId) -> protocol_types::operators::Scope {
+        apply::operator_commands::scope_of(
+            self,
+            &protocol_records::operator_command::Action::Acknowledge { incident },
+        )
     }
 
     /// Set while the mesh is frozen.

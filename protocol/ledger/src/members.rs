@@ -148,16 +148,18 @@ impl Roster {
         documents: &DocumentStore,
         context: &Context,
         info: &PeerInfo,
+        is_renamed_by_admin: bool,
     ) -> Outcome {
         let not_allowed = |why| Refusal::NotAllowed { by: context.by, why };
         record_limits::check_host(info).map_err(|error| not_allowed(error.to_string()))?;
         let old_name = self.member(info.id).map(|member| &member.info().name);
         let is_described = |name: &Name| documents.host(name).is_some();
         if old_name != Some(&info.name)
+            && !is_renamed_by_admin
             && (is_described(&info.name) || old_name.is_some_and(is_described))
         {
             // Neighbors would act on the host that the document describes.
-            let why = "a host can't take or give up a name that has a [[host]] document: remove that document, then rename the host";
+            let why = "a host can't take or give up a name that has a [[host]] document: use `hearten host rename`";
             return Err(not_allowed(why.to_owned()));
         }
         self.name_is_free(&info.name, info.id)?;

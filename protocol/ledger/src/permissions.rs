@@ -49,6 +49,15 @@ impl Mesh {
         Signer { key, name, is_browser: browser.is_some() }
     }
 
+    /// A browser has one key for each address of the web interface: `phone`, `phone.2` and so on. For one of the
+    /// further keys, this is the name of the first.
+    pub fn first_browser_of(&self, name: &str) -> Option<&Name> {
+        let browsers = &self.trust.newest().browsers;
+        let (first, number) = name.rsplit_once('.')?;
+        let named = |name: &str| browsers.keys().find(|known| known.as_str() == name);
+        named(name).and(named(first)).filter(|_| matches!(number.as_bytes(), [b'2'..=b'8']))
+    }
+
     /// The current operator who has this key.
     ///
     /// # Errors

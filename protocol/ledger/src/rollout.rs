@@ -131,6 +131,21 @@ impl IncidentStore {
     }
 }
 
+impl Incident {
+    /// Whether its runbook goes through the hosts in batches.
+    pub fn is_in_rollout(&self) -> bool {
+        rollout_of(self).is_some()
+    }
+
+    /// Whether another incident is of the same rollout, and has not begun.
+    pub fn is_awaited_by(&self, other: &Self) -> bool {
+        self.is_in_rollout()
+            && rollout_of(self) == rollout_of(other)
+            && other.attempts.is_empty()
+            && !has_ended(other)
+    }
+}
+
 /// The runbook whose rollout this incident belongs to. Orders of operators don't wait for one.
 fn rollout_of(incident: &Incident) -> Option<&Name> {
     let plan = incident.plan.as_ref().filter(|plan| plan.rollout == Rollout::Canary)?;

@@ -3,6 +3,7 @@
 pub mod alert_silence;
 pub mod attempt_report;
 pub mod budget;
+pub mod check_request;
 pub mod epoch;
 pub mod evidence_request;
 pub mod operator_command;

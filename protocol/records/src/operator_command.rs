@@ -19,7 +19,7 @@ use protocol_types::{
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 /// The start of the signed bytes.
 pub const CONTEXT: &[u8] = b"hearten order 1\n";
@@ -96,6 +96,28 @@ pub enum Action {
     },
     /// Admins can roll this binary out.
     Upgrade(Binary),
+    /// An operator can use machines outside the mesh, or no longer.
+    AllowRemote {
+        operator: Name,
+        is_allowed: bool,
+    },
+    /// The host writes this name into its configuration, and restarts its agent.
+    RenameHost {
+        peer: PeerId,
+        name: Name,
+    },
+    /// Holds the repairs of one host. Its problems are still reported.
+    PauseRepairs {
+        peer: PeerId,
+        /// Zero ends the pause.
+        lasts: Duration,
+        reason: String,
+    },
+    /// Only adds an entry to the audit log. The host `reader` then shows the evidence once.
+    ReadEvidence {
+        incident: IncidentId,
+        reader: PeerId,
+    },
 }
 
 impl Action {
@@ -104,7 +126,9 @@ impl Action {
             Self::Freeze { .. }
             | Self::Deny { .. }
             | Self::Acknowledge { .. }
+            | Self::ReadEvidence { .. }
             | Self::RejectProposal { .. } => Risk::Stop,
+            Self::PauseRepairs { lasts, .. } if !lasts.is_zero() => Risk::Stop,
             Self::Unfreeze
             | Self::Close { .. }
             | Self::Approve { .. }
@@ -112,9 +136,25 @@ impl Action {
             | Self::StartMaintenance { .. }
             | Self::EndMaintenance { .. }
             | Self::RunRunbook { .. }
+            | Self::PauseRepairs { .. }
             | Self::EndAlert { .. } => Risk::Action,
-            Self::CreateToken(_) | Self::Upgrade(_) | Self::RemovePeer { .. } => Risk::Trust,
+            Self::CreateToken(_)
+            | Self::Upgrade(_)
+            | Self::RemovePeer { .. }
+            | Self::AllowRemote { .. }
+            | Self::RenameHost { .. } => Risk::Trust,
         }
+    }
+
+    /// Whether formats 4 and 5 lack it.
+    pub const fn is_later(&self) -> bool {
+        matches!(
+            self,
+            Self::AllowRemote { .. }
+                | Self::RenameHost { .. }
+                | Self::PauseRepairs { .. }
+                | Self::ReadEvidence { .. }
+        )
     }
 
     /// Whether the key of a browser may sign this. It may not change who is in the mesh.
@@ -128,12 +168,16 @@ impl Action {
             | Self::Acknowledge { .. }
             | Self::StartMaintenance { .. }
             | Self::EndMaintenance { .. }
+            | Self::PauseRepairs { .. }
+            | Self::ReadEvidence { .. }
             | Self::RunRunbook { .. } => true,
             Self::CreateToken(_)
             | Self::RemovePeer { .. }
             | Self::Approve { .. }
             | Self::RejectProposal { .. }
             | Self::Upgrade(_)
+            | Self::AllowRemote { .. }
+            | Self::RenameHost { .. }
             | Self::EndAlert { .. } => false,
         }
     }

@@ -14,6 +14,8 @@ word_enum! {
     pub enum PauseSource {
         Manual = "manual",
         Apt = "apt",
+        /// A signed order, from anywhere.
+        Operator = "operator",
     }
 }
 

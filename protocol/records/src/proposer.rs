@@ -110,6 +110,7 @@ impl Record {
                 | Action::Approve { incident }
                 | Action::ApproveRequest { incident, .. }
                 | Action::Deny { incident, .. }
+                | Action::ReadEvidence { incident, .. }
                 | Action::Acknowledge { incident } => Some(*incident),
                 Action::CreateToken(_)
                 | Action::RemovePeer { .. }
@@ -120,6 +121,9 @@ impl Record {
                 | Action::RunRunbook { .. }
                 | Action::Upgrade(_)
                 | Action::RejectProposal { .. }
+                | Action::AllowRemote { .. }
+                | Action::RenameHost { .. }
+                | Action::PauseRepairs { .. }
                 | Action::EndAlert { .. } => None,
             },
             // An operation has a number of its own.

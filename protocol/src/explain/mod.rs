@@ -5,6 +5,7 @@
 //! short-lived to be logged. So this module evaluates the rules again, with the same functions that
 //! the leader uses.
 
+pub mod cause;
 pub mod dry_run;
 mod waiting;
 mod way_out;

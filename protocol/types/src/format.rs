@@ -62,6 +62,9 @@ pub enum Feature {
     HistoryBytes,
     /// Checks run when their service ends, and can cover many items.
     ServiceEvents,
+    /// Operators can work from machines outside the mesh, rename and pause hosts, and read evidence in a
+    /// browser. A canary rollout waits for all checks of a host.
+    FleetCommands,
 }
 
 impl Feature {
@@ -79,7 +82,8 @@ impl Feature {
             | Self::MoreForms
             | Self::JobRules
             | Self::HistoryBytes
-            | Self::ServiceEvents => Format(6),
+            | Self::ServiceEvents
+            | Self::FleetCommands => Format(6),
         }
     }
 }

@@ -149,6 +149,7 @@ fn given(given: &Given) -> Moment {
                 text
             }
         }
+        Happens::Run { runbook } => format!("given: an operator runs {runbook} on {peers}"),
         Happens::Maintenance { lasts } => {
             format!("given: {peers} is under maintenance for {}", format_span(*lasts))
         }

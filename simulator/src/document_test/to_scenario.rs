@@ -49,7 +49,9 @@ pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) ->
             }
         }
         Happens::Job { times, every, .. } => *every * (times - 1),
-        Happens::Fate(_) | Happens::Deed(_) | Happens::Maintenance { .. } => Duration::ZERO,
+        Happens::Fate(_) | Happens::Deed(_) | Happens::Run { .. } | Happens::Maintenance { .. } => {
+            Duration::ZERO
+        }
     };
     test.lasts.unwrap_or_else(|| {
         let last = test.given.iter().map(|given| given.at.saturating_add(verdict(given)));
@@ -177,6 +179,7 @@ fn actions(given: &Given, place: impl Fn(&Name) -> Option<usize>) -> Vec<Scenari
         Happens::Fate(HostEvent::Unreachable) => HostAction::PowerOff,
         Happens::Fate(HostEvent::Stopped) => HostAction::Stop,
         Happens::Fate(HostEvent::Back) => HostAction::Start,
+        Happens::Run { runbook } => HostAction::Run(runbook.clone()),
         Happens::Deed(OperatorAction::Close) => HostAction::Close,
         Happens::Deed(OperatorAction::Approve) => HostAction::Answer(true),
         Happens::Deed(OperatorAction::Deny) => HostAction::Answer(false),

@@ -173,6 +173,8 @@ pub(crate) enum HostAction {
     Alert(Labels, bool),
     /// An operator closes all open incidents about the host.
     Close,
+    /// An operator starts this runbook on the host.
+    Run(Name),
     /// An operator approves (`true`) or denies (`false`) the waiting steps for the host.
     Answer(bool),
     /// The host writes its own documents to the log, without an operator's signature.

@@ -92,8 +92,10 @@ impl World<'_> {
     }
 
     fn host_action(&mut self, peer: PeerId, action: &HostAction) {
-        let for_all =
-            matches!(action, HostAction::Alert(..) | HostAction::Close | HostAction::Answer(_));
+        let for_all = matches!(
+            action,
+            HostAction::Alert(..) | HostAction::Close | HostAction::Run(_) | HostAction::Answer(_)
+        );
         if !for_all && !self.hosts.contains_key(&peer) {
             // An agentless host has only surgeons.
             let start = matches!(action, HostAction::Start);
@@ -105,6 +107,10 @@ impl World<'_> {
         match action {
             HostAction::Alert(labels, fires) => self.alert(peer, labels, *fires),
             HostAction::Close => self.close_everything_about(peer),
+            HostAction::Run(runbook) => {
+                let (runbook, reason) = (runbook.clone(), REASON.to_owned());
+                self.order(Action::RunRunbook { runbook, peer, reason });
+            }
             HostAction::Answer(yes) => self.answer_questions_about(peer, *yes),
             HostAction::Break(check, says) => {
                 self.break_service((peer, check.clone()), *says);

@@ -14,6 +14,7 @@ fn manual_shows_the_table_of_calls() {
             Interface::Http => "HTTP",
             Interface::Stream => "QUIC stream",
             Interface::Peer => "QUIC request",
+            Interface::Remote => "remote command",
         };
         let names: Vec<&str> = calls.iter().map(|call| call.name).collect();
         format!("| {interface} | {} | `{}` |\n", calls[0].who.description(), names.join("`, `"))

@@ -4,6 +4,7 @@
 //! of operators again when it applies the log. The manual page `reference/access.md` is generated from
 //! the table, and the test `access` tries each row as each kind of caller.
 
+pub mod remote;
 pub mod rule;
 pub mod table;
 

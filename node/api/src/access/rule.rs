@@ -5,6 +5,7 @@ use protocol::types::operators::Role;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Interface {
     Control,
+
     /// The action in a signed order, however it arrives.
     Order,
     Http,
@@ -12,6 +13,8 @@ pub enum Interface {
     Stream,
     /// A request on a `Forward` stream.
     Peer,
+    /// A command on a machine outside the mesh.
+    Remote,
 }
 
 /// Who may make a call. See [`Who::description`].
@@ -30,6 +33,7 @@ pub enum Who {
     Applicant,
     Member,
     Voter,
+    NoOne,
 }
 
 impl Who {
@@ -53,6 +57,7 @@ impl Who {
             Self::Applicant => "hosts that know the ID of the mesh; only a join token admits them",
             Self::Member => "all hosts of the mesh",
             Self::Voter => "hosts that may vote",
+            Self::NoOne => "no one; only root on a host can make these calls",
         }
     }
 }

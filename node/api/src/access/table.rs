@@ -1,13 +1,13 @@
 //! The table of all calls.
 //!
 //! **Invariant:** no call is missing. A new variant of these enums doesn't compile without a row, and
-//! the HTTP server refuses a route without one.
+//! the HTTP server refuses a route without one. So does the server for remote calls.
 
 use super::rule::{
     Call, Interface, Listed,
     Who::{
-        Anyone, Applicant, Group, Member, Operator, Owner, Reader, ScriptReader, SecretHolder,
-        Sender, SenderWithKey, Silencer, Voter,
+        Anyone, Applicant, Group, Member, NoOne, Operator, Owner, Reader, ScriptReader,
+        SecretHolder, Sender, SenderWithKey, Silencer, Voter,
     },
 };
 use crate::{
@@ -24,10 +24,12 @@ use protocol::{
 macro_rules! calls {
     (
         [$($interface:ident: $request:ident $(or $inner:ident)? { $($who:expr => $($variant:ident)+,)+ })+]
+        Remote { $($role:expr => $($remote:ident)+,)+ }
         Http { $($client:expr => $($route:literal)+,)+ }
     ) => {
         pub static CALLS: &[Call] = &[
             $($($(Call { interface: Interface::$interface, name: stringify!($variant), who: $who },)+)+)+
+            $($(Call { interface: Interface::Remote, name: stringify!($remote), who: $role },)+)+
             $($(Call { interface: Interface::Http, name: $route, who: $client },)+)+
         ];
 
@@ -50,21 +52,21 @@ calls! {
             Group => Status Peers Peer Incidents Incident Explain WhyNot Documents Document History
                 Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
                 Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
-                Recipients,
+                Recipients MeshAddress,
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
-                Diagnose Discover,
+                Diagnose Discover StepOutput CheckHistory InviteEverywhere,
             Owner => Leave RepairAudit Ledger RecoverySurvey Upgrade PauseHost,
             Operator(Viewer) => Evidence,
-            Operator(Approver) => Order Propose,
+            Operator(Approver) => Order Propose RunCheckOn,
             Operator(Author) => Apply,
             Operator(Admin) => ChangeTrust ChangeOperators Recover,
         }
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
-                StartMaintenance EndMaintenance RunRunbook EndAlert RejectProposal,
-            Operator(Admin) => CreateToken RemovePeer Upgrade,
+                StartMaintenance EndMaintenance RunRunbook EndAlert RejectProposal PauseRepairs ReadEvidence,
+            Operator(Admin) => CreateToken RemovePeer Upgrade AllowRemote RenameHost,
         }
         Stream: StreamKind {
             Applicant => Join,
@@ -74,9 +76,22 @@ calls! {
         Peer: PeerRequest {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
-                Upgrade BinaryPart MissingSecrets Inventory,
+                Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
+                OrderedEvidence Invitation,
+            Voter => Cause,
         }
     ]
+    Remote {
+        Operator(Viewer) => Status Peers Peer Incidents Incident Explain WhyNot Documents Document
+            History Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
+            Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
+            Recipients MeshAddress Streams Audit VerifyAudit Diagnose StepOutput CheckHistory
+            Evidence,
+        Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert,
+        Operator(Author) => Apply Discover,
+        Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
+        NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck,
+    }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"
             "GET /sign.js" "GET /v1/openapi.json",
@@ -89,6 +104,7 @@ calls! {
         SenderWithKey => "ANY /ping/{token}/{name}" "POST /" "POST /http" "POST /vote"
             "GET /heartbeats" "DELETE /heartbeats" "GET /history",
         Reader => "GET / (web page)" "GET /hosts" "GET /hosts/{name}" "GET /runbooks" "GET /jobs"
+            "GET /checks" "GET /checks/{name}"
             "GET /incidents" "GET /sign-in" "GET /metrics" "GET /counters" "GET /v1/status"
             "GET /v1/incidents" "GET /v1/hosts" "GET /v1/checks" "GET /v1/runbooks" "GET /v1/jobs"
             "GET /v1/alerts" "GET /v1/documents" "GET /v1/stats" "GET /v1/changes" "POST /actions"
@@ -102,4 +118,24 @@ calls! {
 /// The calls of one interface.
 pub fn of(interface: Interface) -> impl Iterator<Item = &'static Call> {
     CALLS.iter().filter(move |call| call.interface == interface)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_command_has_one_remote_rule_and_those_of_root_are_refused() {
+        for call in of(Interface::Control) {
+            let rules: Vec<_> =
+                of(Interface::Remote).filter(|remote| remote.name == call.name).collect();
+            let [remote] = rules[..] else { panic!("{call:?} has the rules {rules:?}") };
+            assert!(matches!(remote.who, Operator(_) | NoOne));
+            assert!(call.who != Owner || remote.who == NoOne, "{call:?}");
+            assert!(
+                !matches!(call.who, Operator(_)) || [call.who, NoOne].contains(&remote.who),
+                "{call:?}"
+            );
+        }
+    }
 }

@@ -87,17 +87,22 @@ fn between(store: &DocumentStore, from: u64, to: u64) -> Option<Vec<DiffRow>> {
     let shown = changes.iter().map(|change| {
         let text = |texts: &Texts| texts.get(&change.key).map_or("", |one| &one.text).to_owned();
         let (old, new, title) = (text(&before), text(&after), change.key.to_string());
-        let diff = TextDiff::from_lines(&old, &new);
-        let mut lines = diff.unified_diff();
-        lines.context_radius(CONTEXT);
-        lines.header(&format!("{title} (revision {from})"), &format!("{title} (revision {to})"));
-        DiffRow {
-            change: change.kind.as_str().to_owned(),
-            document: title,
-            diff: lines.to_string(),
-        }
+        let diff = unified_diff(
+            [&old, &new],
+            [from, to].map(|revision| format!("{title} (revision {revision})")),
+        );
+        DiffRow { change: change.kind.as_str().to_owned(), document: title, diff }
     });
     Some(shown.collect())
+}
+
+/// The lines that differ between an old and a new text, below their titles.
+pub fn unified_diff([old, new]: [&str; 2], [from, to]: [String; 2]) -> String {
+    TextDiff::from_lines(old, new)
+        .unified_diff()
+        .context_radius(CONTEXT)
+        .header(&from, &to)
+        .to_string()
 }
 
 #[cfg(test)]

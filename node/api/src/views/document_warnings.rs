@@ -182,6 +182,7 @@ fn selectors(document: &Document) -> Vec<(String, &Selector)> {
             all
         }
         Document::Notifier(_)
+        | Document::NotifierWith(..)
         | Document::Limits(_)
         | Document::Mesh(_)
         | Document::MeshWith(..)

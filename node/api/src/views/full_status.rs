@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PauseRow {
     pub host: String,
-    /// `manual` or `apt`.
+    /// `manual`, `apt` or `operator`.
     source: String,
     #[schemars(with = "super::envelope::Time")]
     pub until: Timestamp,
@@ -39,6 +39,10 @@ pub struct FullStatus {
 }
 
 impl PauseRow {
+    /// Whether an operator has signed it, and can end it from anywhere.
+    pub fn is_ordered(&self) -> bool {
+        self.source == protocol::record::pause::PauseSource::Operator.as_str()
+    }
     pub fn all(agent: &Agent, now: Now) -> Vec<Self> {
         let of_host = agent.ledger().roster().members().flat_map(|(peer, member)| {
             agent.pauses_of(peer, now).into_iter().map(|(pause, until)| Self {

@@ -39,6 +39,14 @@ pub struct EvidenceTextView {
     pub files: Vec<Attachment>,
 }
 
+/// What the running step has printed so far.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepOutputView {
+    /// 0 if no step runs.
+    pub attempt: u32,
+    pub output: String,
+}
+
 /// The same data as in a list, plus the output of the attempts, the timeline and so on.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[non_exhaustive]

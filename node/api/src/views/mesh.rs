@@ -2,6 +2,8 @@
 
 use super::peer::Role;
 use crate::{requests::Failure, views::envelope::SCHEMA};
+use node_net::Contact;
+use node_setup::connection::MeshAddress;
 use protocol::{
     agent::Agent,
     document::{bundle::Canary, signatures::Endorsed},
@@ -15,6 +17,7 @@ use protocol::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 /// What an operator needs for signing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +38,39 @@ pub struct MeshView {
     /// The hosts in it that are no longer members.
     pub departed: Vec<PeerId>,
     pub web_url: Option<String>,
+}
+
+/// The answer to `Query::Mesh`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FullMeshView {
+    #[serde(flatten)]
+    pub mesh: MeshView,
+    /// The operators who may call from outside the mesh.
+    #[serde(default)]
+    pub remote_operators: BTreeSet<Name>,
+    #[serde(default)]
+    pub web_urls: Vec<String>,
+}
+
+impl FullMeshView {
+    pub fn of(agent: &Agent, now: Now) -> Option<Self> {
+        let (remote_operators, web_urls) =
+            (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
+        Some(Self { mesh: MeshView::of(agent, now)?, remote_operators, web_urls })
+    }
+}
+
+/// Names the hosts that may vote first, because they stay longest.
+pub fn mesh_address(agent: &Agent, hosts_max: usize) -> Option<MeshAddress> {
+    let ledger = agent.ledger();
+    let mut hosts: Vec<_> = ledger.roster().members().collect();
+    hosts.sort_by_cached_key(|(peer, _)| !ledger.may_vote(*peer));
+    let hosts = hosts.iter().take(hosts_max).map(|(_, member)| Contact {
+        address: member.info().address,
+        public_key: member.info().public_key,
+    });
+    Some(MeshAddress { mesh: ledger.mesh()?.id, hosts: hosts.collect() })
 }
 
 impl MeshView {

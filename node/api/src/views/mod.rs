@@ -8,6 +8,7 @@
 mod agentless_hosts;
 pub mod alerts;
 pub mod audit;
+pub mod check_history;
 pub mod checks;
 pub mod discovery;
 mod document_diff;
@@ -36,10 +37,11 @@ pub(crate) use agentless_hosts::agentless_hosts;
 pub use alerts::{AlertRow, alert_rows, alerts};
 pub use checks::{CheckRow, checks, trial};
 pub(crate) use document_diff::difference;
-pub use document_diff::{DiffRow, DifferenceView, RollbackView};
+pub use document_diff::{DiffRow, DifferenceView, RollbackView, unified_diff};
 pub use documents::{DocumentRow, document, documents, history};
 pub use documents::{PreviewView, TouchView};
 pub use envelope::SCHEMA;
+pub use incident::StepOutputView;
 pub use incident::{
     EvidenceTextView, EvidenceView, ExplanationView, IncidentView, NotificationRow, Sentence,
     TimelineRow, WhyNotView,
@@ -51,12 +53,12 @@ pub use jobs::pause as pause_job;
 pub use jobs::row as job_row;
 pub use jobs::state as state_of_job;
 pub use jobs::{job, jobs};
-pub use mesh::effect;
 pub(crate) use mesh::members;
 pub use mesh::{
     AppliedView, CountersView, GroupView, MemberRow, MeshView, NotifierTestView, OpenedView,
     PausedView,
 };
+pub use mesh::{FullMeshView, effect, mesh_address};
 pub(crate) use peer::peer;
 pub use peer::{Health, PeerRow, PeerState, PeerView, ResultRow, Role, SilenceView};
 pub use peer::{find_peer, peers};

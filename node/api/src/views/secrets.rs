@@ -152,7 +152,9 @@ fn needs<'a>(
             };
             runbook.steps.iter().map(|step| (of_step(step), workers(step))).collect()
         }
-        Document::Notifier(notifier) => vec![(of_notifier(notifier), voters())],
+        Document::Notifier(notifier) | Document::NotifierWith(notifier, _) => {
+            vec![(of_notifier(notifier), voters())]
+        }
         Document::Stream(stream) => {
             let names = stream.login.iter().map(|(_, login)| login.password.to_string());
             vec![(names.collect(), voters())]

@@ -18,10 +18,18 @@ use protocol::{
     record::{
         attempt_report::EvidenceSummary,
         evidence_request::{AccessDenied, SignedEvidenceRequest},
+        operator_command::{Action, SignedOrder},
     },
-    types::{id::PeerId, operators::Scope, refusal::Refusal},
+    types::{
+        id::{IncidentId, PeerId},
+        operators::Scope,
+        refusal::Refusal,
+    },
 };
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, PoisonError},
+    time::Duration,
+};
 
 /// Time limit for fetching the text from another host.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
@@ -57,10 +65,77 @@ pub(crate) async fn hand_out(
     if let Err(denied) = authorize(daemon, reader, signed) {
         return PeerResponse::Refused(denied.to_string());
     }
-    match daemon.evidence.read(signed.request.incident, hash).await {
+    own_copy(daemon, signed.request.incident, hash).await
+}
+
+async fn own_copy(daemon: &Daemon, incident: IncidentId, hash: [u8; 32]) -> PeerResponse {
+    match daemon.evidence.read(incident, hash).await {
         Ok(found) => PeerResponse::Evidence(found.map(|bundle| bundle.bytes)),
         Err(error) => PeerResponse::Refused(error.to_string()),
     }
+}
+
+/// The incident whose evidence a browser has ordered for this reader.
+fn ordered_incident(
+    daemon: &Daemon,
+    from: PeerId,
+    signed: &SignedOrder,
+) -> Result<IncidentId, AccessDenied> {
+    let trust = daemon.trust.chain();
+    let is_signed = trust.newest().browsers.values().any(|key| *key == signed.signature.key)
+        && signed.order.mesh == trust.mesh_id()
+        && signed.is_intact();
+    let ordered = if let Action::ReadEvidence { incident, reader } = signed.order.action
+        && is_signed
+    {
+        Some((incident, reader))
+    } else {
+        None
+    };
+    let allowed = ordered.ok_or(AccessDenied::NoOperator).and_then(|(incident, reader)| {
+        if reader != from {
+            Err(AccessDenied::OtherReader)
+        } else if daemon.log_now() > signed.order.expires {
+            Err(AccessDenied::Expired)
+        } else {
+            Ok(incident)
+        }
+    });
+    let host = daemon.agent().ledger().roster().name(from);
+    allowed.inspect_err(|denied| daemon.reject("evidence", &host, &denied.to_string()))
+}
+
+/// Like [`hand_out`], for a browser.
+pub(crate) async fn hand_out_as_ordered(
+    daemon: &Daemon,
+    reader: PeerId,
+    hash: [u8; 32],
+    signed: &SignedOrder,
+) -> PeerResponse {
+    match ordered_incident(daemon, reader, signed) {
+        Ok(incident) => own_copy(daemon, incident, hash).await,
+        Err(denied) => PeerResponse::Refused(denied.to_string()),
+    }
+}
+
+/// Like [`read`], for a browser. The order is in the audit log first.
+pub(crate) async fn read_as_ordered(
+    daemon: &Daemon,
+    order: SignedOrder,
+) -> Result<EvidenceTextView, Failure> {
+    let id = ordered_incident(daemon, daemon.me, &order)
+        .map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
+    let (summary, now) = (summary_of(daemon, id)?, daemon.log_now());
+    // The audit log shows the signature to others, who must not use it again.
+    {
+        let mut shown = daemon.shown_evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        shown.retain(|_, expires| now <= *expires);
+        if shown.insert(order.order.nonce, order.order.expires).is_some() {
+            return Err(Refusal::OrderSpent.into());
+        }
+    }
+    crate::commit::give_order(daemon, order.clone()).await?;
+    text_of(daemon, id, &summary, &PeerRequest::OrderedEvidence { hash: summary.hash, order }).await
 }
 
 /// Reads the evidence of an incident, from this host or from another one that has a copy.
@@ -69,13 +144,23 @@ pub(crate) async fn read(
     signed: &SignedEvidenceRequest,
 ) -> Result<EvidenceTextView, Failure> {
     let summary = authorized_summary(daemon, signed)?;
-    let (from, bundle) = find(daemon, signed, &summary, summary.hash).await?;
+    let request = PeerRequest::Evidence { hash: summary.hash, request: signed.clone() };
+    text_of(daemon, signed.request.incident, &summary, &request).await
+}
+
+async fn text_of(
+    daemon: &Daemon,
+    id: IncidentId,
+    summary: &EvidenceSummary,
+    request: &PeerRequest,
+) -> Result<EvidenceTextView, Failure> {
+    let (from, bundle) = find(daemon, id, request, summary, summary.hash).await?;
     let (text, files) = (bundle.text()?, bundle.attachments()?);
     let agent = daemon.agent();
     let roster = agent.ledger().roster();
     Ok(EvidenceTextView {
         schema: SCHEMA,
-        id: signed.request.incident.to_string(),
+        id: id.to_string(),
         hash: HEXLOWER.encode(&summary.hash),
         bytes: summary.bytes,
         taken_by: roster.name(summary.taken_by),
@@ -93,7 +178,8 @@ pub(crate) async fn read_part(
     hash: [u8; 32],
 ) -> Result<String, Failure> {
     let summary = authorized_summary(daemon, signed)?;
-    let (_, part) = find(daemon, signed, &summary, hash).await?;
+    let request = PeerRequest::Evidence { hash, request: signed.clone() };
+    let (_, part) = find(daemon, signed.request.incident, &request, &summary, hash).await?;
     Ok(BASE64.encode(&part.bytes))
 }
 
@@ -103,7 +189,10 @@ fn authorized_summary(
 ) -> Result<EvidenceSummary, Failure> {
     let allowed = authorize(daemon, daemon.me, signed);
     allowed.map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
-    let id = signed.request.incident;
+    summary_of(daemon, signed.request.incident)
+}
+
+fn summary_of(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> {
     let agent = daemon.agent();
     let Some(incident) = agent.ledger().incidents().get(&id) else {
         return Err(Refusal::UnknownIncident { incident: id }.into());
@@ -122,12 +211,12 @@ fn authorized_summary(
 }
 
 async fn find(
-    daemon: &Arc<Daemon>,
-    signed: &SignedEvidenceRequest,
+    daemon: &Daemon,
+    id: IncidentId,
+    request: &PeerRequest,
     summary: &EvidenceSummary,
     hash: [u8; 32],
 ) -> Result<(PeerId, Bundle), Failure> {
-    let id = signed.request.incident;
     let within = if hash == summary.hash { FETCH_WITHIN } else { PART_WITHIN };
     match daemon.evidence.read(id, hash).await {
         Ok(Some(bundle)) => return Ok((daemon.me, bundle)),
@@ -140,7 +229,7 @@ async fn find(
     let others = [summary.taken_by].into_iter().chain(summary.keepers.iter().copied());
     let mut asked: FuturesUnordered<_> = others
         .filter(|peer| *peer != daemon.me)
-        .map(|peer| async move { (peer, fetch(daemon, peer, hash, signed, within).await) })
+        .map(|peer| async move { (peer, fetch(daemon, peer, hash, request, within).await) })
         .collect();
     let (mut faults, mut unreached) = (Vec::new(), false);
     while let Some((peer, fetched)) = asked.next().await {
@@ -168,13 +257,13 @@ async fn fetch(
     daemon: &Daemon,
     peer: PeerId,
     hash: [u8; 32],
-    signed: &SignedEvidenceRequest,
+    request: &PeerRequest,
     within: Duration,
 ) -> Result<Option<Bundle>, (bool, String)> {
     if daemon.agent().ledger().roster().member(peer).is_none() {
         return Err((true, "has left the mesh".to_owned()));
     }
-    let ask = codec::encode(&PeerRequest::Evidence { hash, request: signed.clone() });
+    let ask = codec::encode(request);
     let answer = daemon.net().request(peer, StreamKind::Forward, &ask, within).await;
     let answer = match answer {
         Ok(answer) => answer,

@@ -49,6 +49,10 @@ pub(crate) async fn to_leader(
         | PeerResponse::BinaryPart(_)
         | PeerResponse::MissingSecrets(_)
         | PeerResponse::Inventory(_)
+        | PeerResponse::CheckRan(_)
+        | PeerResponse::Text(_)
+        | PeerResponse::History(_)
+        | PeerResponse::Invited(_)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }

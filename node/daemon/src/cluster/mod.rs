@@ -28,6 +28,7 @@ mod gossip_transport;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
+pub(crate) mod peer_client;
 pub(crate) mod peer_watch;
 pub(crate) mod probe;
 pub(crate) mod propose;

@@ -4,7 +4,7 @@
 use super::{
     admission, confirmation, evidence_reading, evidence_replication, log_follower, voter_search,
 };
-use crate::{audit, context::Daemon, old_copy, recovery::epoch_watch, upgrade};
+use crate::{audit, context::Daemon, old_copy, recovery::epoch_watch, remote_access, upgrade};
 use async_trait::async_trait;
 use node_api::{
     access::{Listed, Who},
@@ -98,6 +98,19 @@ impl Handler for PeerRequestHandler {
             Some(daemon) => admission::answer_applicant(&daemon, request, &binding, remote).await,
             None => admission::unavailable("the agent is starting or stopping"),
         }
+    }
+
+    async fn admit_operator(&self, key: [u8; 32]) -> Result<Vec<u8>, String> {
+        match self.daemon().filter(|daemon| !daemon.stop.is_cancelled()) {
+            Some(daemon) => remote_access::admit(&daemon, key).await,
+            None => Ok(Vec::new()),
+        }
+    }
+
+    async fn answer_operator(&self, key: [u8; 32], request: Vec<u8>) -> Result<Vec<u8>, String> {
+        let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
+        serde_json::to_vec(&remote_access::answer(&daemon, key, &request).await)
+            .map_err(|error| error.to_string())
     }
 
     fn refused(&self, stranger: Contact) {
@@ -205,6 +218,29 @@ pub(crate) async fn answer_ask(
         PeerRequest::Inventory { programs, tries } => {
             Ok(PeerResponse::Inventory(Box::new(daemon.discovery().report(programs, tries).await?)))
         }
+        PeerRequest::RunCheck(request) => {
+            let caller = daemon.agent().ledger().roster().name(from);
+            let answer =
+                Box::pin(crate::manual_checks::run_signed(daemon, &caller, &request)).await;
+            Ok(PeerResponse::CheckRan(answer.map(|answer| answer.to_string())))
+        }
+        PeerRequest::StepOutput { incident, attempt } => {
+            crate::step_output::of_own_attempt(daemon, incident, attempt).await
+        }
+        PeerRequest::History { check, period } => {
+            crate::history::queries::for_peer(daemon, check, period)
+                .await
+                .map_err(|failure| failure.message)
+        }
+        PeerRequest::Cause(incident) => {
+            Ok(Box::pin(crate::causes::of_own_incident(daemon, incident)).await)
+        }
+        PeerRequest::OrderedEvidence { hash, order } => {
+            Ok(evidence_reading::hand_out_as_ordered(daemon, from, hash, &order).await)
+        }
+        PeerRequest::Invitation { code, acceptance } => Ok(PeerResponse::Invited(
+            daemon.invitations.accept(&code, &acceptance, daemon.now().mono),
+        )),
         PeerRequest::Trust => Ok(voter_search::answer(&daemon.voter_search())),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)

@@ -3,8 +3,9 @@
 //! A file is split into parts that fit into one message between hosts. Each part is a [`Bundle`] of
 //! its own. The bundle with the text lists their hashes, so the hash in the log covers them too.
 
-use super::{redact::Redaction, safe_open, source::within, store::Bundle};
+use super::{safe_open, source::within, store::Bundle};
 use crate::evidence::{error::EvidenceError, safe_open::Private};
+use protocol::document::redaction::Redaction;
 use protocol::{codec, document::EvidenceItem, types::hash_chain::Hex};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

@@ -1,15 +1,14 @@
 //! Collects one evidence item within its time limit and formats it as text.
 
 use super::{
-    files,
-    redact::Redaction,
-    snapshot,
+    files, snapshot,
     source::{Found, blocking, failed, run, table, whole, within},
     tables,
 };
 use crate::{
     environment::Environment, evidence::safe_open::Private, process::bounded_output::Output,
 };
+use protocol::document::redaction::Redaction;
 use protocol::{
     document::{Collect, EvidenceItem, command::Command},
     types::time::format_span,

@@ -2,7 +2,7 @@
 //! sockets.
 //!
 //! A bundle is one plain text. For each item, it shows what was collected, how that ended and the
-//! result. Items are redacted (`redact`), and the size of each item and of the bundle is limited.
+//! result. Items are redacted, and the size of each item and of the bundle is limited.
 //! The bundle is compressed and identified by the hash of its compressed bytes ([`store`]). The
 //! replicated log contains this hash, so any changed copy is detected. Files are also stored
 //! completely, next to the text ([`attachment`]).
@@ -16,7 +16,8 @@ pub mod attachment;
 mod collect;
 pub mod error;
 mod files;
-mod redact;
+#[cfg(test)]
+mod redaction_tests;
 pub mod safe_open;
 mod snapshot;
 mod source;
@@ -25,7 +26,7 @@ mod tables;
 
 use crate::{environment::Environment, process::bounded_output::Output, secrets::Mask};
 use protocol::{
-    document::{Collect, EvidenceItem},
+    document::{Collect, EvidenceItem, redaction::Redaction},
     types::{id::IncidentId, time::Timestamp},
 };
 use std::time::Instant;
@@ -128,7 +129,7 @@ fn analysis_section(analysis: &str, items: &[EvidenceItem], secrets: &Mask) -> S
         return String::new();
     }
     let patterns: Vec<String> = items.iter().flat_map(|item| item.redact.clone()).collect();
-    let shown = match redact::Redaction::new(&patterns) {
+    let shown = match Redaction::new(&patterns) {
         Ok(redaction) => redaction.apply(&secrets.apply(analysis.to_owned())),
         Err(fault) => format!("left out: {fault}\n"),
     };

@@ -11,6 +11,7 @@
 mod services;
 mod slack;
 pub mod smtp;
+mod urgency;
 pub mod webhook;
 
 use crate::{
@@ -28,7 +29,7 @@ use protocol::{
         Channel, Mail, Notifier, Where,
         command::Command,
         notifier::{ServiceChannel, WebhookRequest},
-        template::{MESH_ID, PROBLEM},
+        template::{CAUSE, MESH_ID, PROBLEM},
     },
     types::id::Name,
 };
@@ -322,8 +323,9 @@ fn way<'a>(
             };
             post.headers.push(("title", header(&shortened(&message.title, NTFY_TITLE_BYTES_MAX))));
             post.headers.push(("tags", tag.to_owned()));
-            // The end of an incident has normal priority, so that it wakes nobody.
-            post.headers.push(("priority", (if over { 3 } else { *priority }).to_string()));
+            post.headers
+                .push(("priority", urgency::Urgency::of(message).in_ntfy(*priority).to_string()));
+            post.headers.extend((!link.is_empty()).then(|| ("click", header(link))));
             if let Some(token) = token {
                 post.headers.push(("authorization", format!("Bearer {}", secret(token)?)));
             }
@@ -381,6 +383,8 @@ fn plain(message: &Notification) -> Value {
         "owner": message.facts.get("owner").filter(|owner| !owner.is_empty()),
         "check": message.facts.get("check"),
         "why": message.facts.get("why"),
+        "cause": message.facts.get(CAUSE),
+        "link": message.facts.get("link"),
         "since": message.facts.get("last"),
         "title": message.title,
         "text": message.text,
@@ -414,6 +418,9 @@ fn pagerduty(message: &Notification, routing_key: &str, severity: Option<&str>) 
             "group": message.mesh.as_str(),
             "custom_details": plain(message),
         });
+        if let Some(link) = message.facts.get("link") {
+            event["links"] = json!([{ "href": link, "text": message.incident.to_string() }]);
+        }
         // Leave out an unknown runbook, because PagerDuty does not accept null here.
         if let Some(runbook) = &message.runbook {
             event["payload"]["class"] = runbook.as_str().into();

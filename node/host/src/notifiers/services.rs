@@ -5,6 +5,7 @@
 
 use super::{
     slack::{without_markdown, without_mentions},
+    urgency::Urgency,
     webhook::{Post, Request},
 };
 use crate::escaping::Escaping;
@@ -29,8 +30,9 @@ struct Content<'a> {
     account: &'a Account<'a>,
     title: String,
     text: String,
-    /// Whether someone has to act. The end of an incident wakes no one.
-    is_call: bool,
+    urgency: Urgency,
+    /// The page of the incident.
+    link: Option<&'a str>,
 }
 
 struct Api {
@@ -51,6 +53,11 @@ struct Api {
 
 /// The limit of Pushover. The others have none, or a higher one.
 const TITLE_MAX: usize = 250;
+
+/// The limit of Pushover and Discord.
+const LINK_MAX: usize = 512;
+
+const OPEN: &str = "Open the incident";
 
 const CLIENT_ERRORS: [u16; 100] = {
     let (mut codes, mut at) = ([400; 100], 1);
@@ -78,12 +85,16 @@ const TELEGRAM: Api = Api {
     path: "/bot{token}/sendMessage",
     escape: |text, _| without_mentions(text),
     body: |it| {
-        json!({
+        let mut body = json!({
             "chat_id": it.account.recipient,
             "text": it.text,
             "link_preview_options": { "is_disabled": true },
-            "disable_notification": !it.is_call,
-        })
+            "disable_notification": it.urgency.is_silent(),
+        });
+        if let Some(link) = it.link.filter(|link| fits_a_button(link)) {
+            body["reply_markup"] = json!({ "inline_keyboard": [[{ "text": OPEN, "url": link }]] });
+        }
+        body
     },
     ..USUAL
 };
@@ -91,14 +102,20 @@ const TELEGRAM: Api = Api {
 /// <https://discord.com/developers/docs/resources/webhook#execute-webhook>. Without `wait`, a message
 /// that is not saved causes no error. After a 404, a webhook must not be used again.
 const DISCORD: Api = Api {
-    query: "wait=true",
+    query: "wait=true&with_components=true",
     text_max: 2_000,
     escape: |text, link| without_markdown(text, link).replace('<', "\\<").replace('>', "\\>"),
     body: |it| {
         const NO_PREVIEWS: u32 = 1 << 2;
         const SILENT: u32 = 1 << 12;
-        let flags = if it.is_call { NO_PREVIEWS } else { NO_PREVIEWS | SILENT };
-        json!({ "content": it.text, "allowed_mentions": { "parse": [] }, "flags": flags })
+        let flags = if it.urgency.is_silent() { NO_PREVIEWS | SILENT } else { NO_PREVIEWS };
+        let mut body =
+            json!({ "content": it.text, "allowed_mentions": { "parse": [] }, "flags": flags });
+        if let Some(link) = it.link.filter(|link| fits_a_button(link)) {
+            let button = json!({ "type": 2, "style": 5, "label": OPEN, "url": link });
+            body["components"] = json!([{ "type": 1, "components": [button] }]);
+        }
+        body
     },
     permanent_errors: &[400, 404, 413],
     ..USUAL
@@ -118,6 +135,7 @@ const TEAMS: Api = Api {
             "type": "AdaptiveCard",
             "version": "1.2",
             "body": [run(&it.title, "Bolder"), run(&it.text, "Default")],
+            "actions": Vec::from_iter(it.link.map(|link| json!({ "type": "Action.OpenUrl", "title": OPEN, "url": link }))),
         });
         let kind = "application/vnd.microsoft.card.adaptive";
         json!({ "type": "message", "attachments": [{ "contentType": kind, "content": content }] })
@@ -133,7 +151,7 @@ const MATRIX: Api = Api {
     login: Some(("authorization", "Bearer ")),
     text_max: 10_000,
     body: |it| {
-        let kind = if it.is_call { "m.text" } else { "m.notice" };
+        let kind = if it.urgency.is_silent() { "m.notice" } else { "m.text" };
         json!({ "msgtype": kind, "body": it.text, "m.mentions": {} })
     },
     ..USUAL
@@ -145,13 +163,21 @@ const PUSHOVER: Api = Api {
     path: "/1/messages.json",
     text_max: 1_024,
     body: |it| {
-        json!({
+        let mut body = json!({
             "token": it.account.token,
             "user": it.account.recipient,
             "title": it.title,
             "message": it.text,
-            "priority": if it.is_call { 1 } else { -1 },
-        })
+            "priority": match it.urgency {
+                Urgency::Critical => 1,
+                Urgency::Warning => 0,
+                Urgency::Info | Urgency::None => -1,
+            },
+        });
+        if let Some(link) = it.link {
+            (body["url"], body["url_title"]) = (link.into(), OPEN.into());
+        }
+        body
     },
     permanent_errors: &CLIENT_ERRORS,
     shortest_wait: Duration::from_secs(5),
@@ -163,12 +189,16 @@ const GOTIFY: Api = Api {
     path: "/message",
     login: Some(("x-gotify-key", "")),
     body: |it| {
-        json!({
-            "title": it.title,
-            "message": it.text,
-            "priority": if it.is_call { 8 } else { 3 },
-            "extras": { "client::display": { "contentType": "text/plain" } },
-        })
+        let mut extras = json!({ "client::display": { "contentType": "text/plain" } });
+        if let Some(link) = it.link {
+            extras["client::notification"] = json!({ "click": { "url": link } });
+        }
+        let priority = match it.urgency {
+            Urgency::Critical => 8,
+            Urgency::Warning => 5,
+            Urgency::Info | Urgency::None => 3,
+        };
+        json!({ "title": it.title, "message": it.text, "priority": priority, "extras": extras })
     },
     ..USUAL
 };
@@ -187,13 +217,24 @@ pub(super) fn request(service: Service, account: &Account<'_>, message: &Notific
         account,
         title: cut(&message.title, TITLE_MAX),
         text: keeping_link(&(api.escape)(&message.text, link), link, api.text_max, cut),
-        is_call: message.news.is_call(),
+        urgency: Urgency::of(message),
+        link: Some(link).filter(|link| (1..=LINK_MAX).contains(&link.len())),
     };
     let body = (api.body)(&content).to_string().into_bytes();
     let mut post = Post::json(&url(&api, account, message), body);
     post.permanent_errors = api.permanent_errors;
     post.headers.extend(api.login.map(|(name, start)| (name, format!("{start}{}", account.token))));
     Request { method: api.method, shortest_wait: api.shortest_wait, ..post.into() }
+}
+
+/// Telegram and Discord refuse the whole message if they dislike the address of a button, such as a host without a domain.
+fn fits_a_button(link: &str) -> bool {
+    let is_top_level = |last: &str| last.len() > 1 && last.chars().all(|c| c.is_ascii_alphabetic());
+    reqwest::Url::parse(link).is_ok_and(|url| {
+        url.domain()
+            .and_then(|name| name.rsplit_once('.'))
+            .is_some_and(|(_, last)| is_top_level(last))
+    })
 }
 
 fn url(api: &Api, account: &Account<'_>, message: &Notification) -> String {
@@ -293,7 +334,7 @@ mod tests {
     fn each_service_gets_its_address_and_its_token() {
         let url = |service| sent(service, "a").0.post.url;
         assert_eq!(url(Service::Telegram), "https://chat.example/bot1:t/sendMessage");
-        assert_eq!(url(Service::Discord), "https://chat.example/?wait=true");
+        assert_eq!(url(Service::Discord), "https://chat.example/?wait=true&with_components=true");
         assert_eq!(url(Service::Teams), "https://chat.example/");
         assert_eq!(url(Service::Pushover), "https://chat.example/1/messages.json");
         assert_eq!(url(Service::Gotify), "https://chat.example/message");
@@ -321,5 +362,51 @@ mod tests {
         let text = body["message"].as_str().unwrap();
         assert!(text.ends_with(&format!("a… {link}")) && text.chars().count() == 1_024, "{text}");
         assert!([400, 422, 499].iter().all(|code| post.permanent_errors.contains(code)));
+    }
+
+    #[test]
+    fn severity_is_the_priority_and_the_link_is_the_action() {
+        let name = Name::parse("ops").unwrap();
+        let body = |service, severity: &str, link: &str| {
+            let mut message = test_message(name.clone(), name.clone(), "web-1", 7);
+            message.facts.extend(
+                [("severity", severity), ("link", link)].map(|(a, b)| (a.to_owned(), b.to_owned())),
+            );
+            serde_json::from_slice::<Value>(&request(service, &ACCOUNT, &message).post.body)
+                .unwrap()
+        };
+        let link = "https://a.example.com/incidents/INC-1";
+        for (service, priority, expected, action) in [
+            (Service::Pushover, "/priority", json!([1, 0, -1]), "/url"),
+            (
+                Service::Gotify,
+                "/priority",
+                json!([8, 5, 3]),
+                "/extras/client::notification/click/url",
+            ),
+            (
+                Service::Telegram,
+                "/disable_notification",
+                json!([false, false, true]),
+                "/reply_markup/inline_keyboard/0/0/url",
+            ),
+            (Service::Discord, "/flags", json!([4, 4, 4_100]), "/components/0/components/0/url"),
+            (
+                Service::Teams,
+                "/none",
+                json!([null, null, null]),
+                "/attachments/0/content/actions/0/url",
+            ),
+        ] {
+            let bodies =
+                ["critical", "warning", "info"].map(|severity| body(service, severity, link));
+            assert_eq!(json!(bodies.each_ref().map(|body| body.pointer(priority))), expected);
+            assert_eq!(bodies[0].pointer(action), Some(&json!(link)));
+        }
+        assert!(
+            body(Service::Telegram, "critical", "https://web-1:4328/incidents/INC-1")
+                .get("reply_markup")
+                .is_none()
+        );
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn message(notifier: &Notifier, message: &Notification, url: &str) ->
             fields.push(field(title, known));
         }
     }
-    json!({
+    let mut body = json!({
         "attachments": [{
             "color": color,
             "fallback": escaped(notifier.text.as_ref(), &message.text, message, without_mentions),
@@ -53,7 +53,11 @@ pub(super) fn message(notifier: &Notifier, message: &Notification, url: &str) ->
             "fields": fields,
             "footer": message.facts.get("explain"),
         }],
-    })
+    });
+    if !link.is_empty() {
+        body["attachments"][0]["title_link"] = link.into();
+    }
+    body
 }
 
 /// Escapes the values in a text that may come from this template.

@@ -9,6 +9,7 @@
 //! The recipients that a job has named get their copies afterwards, each in its own session. So a
 //! bad address cannot keep the mail from the operators. A failed copy is reported, but not retried.
 
+use super::urgency::Urgency;
 use lettre::{
     Address, Message as Mime,
     message::{
@@ -238,6 +239,16 @@ fn made(mail: &Mail, message: &Notification) -> Result<Made, DeliveryError> {
     for to in &to {
         builder = builder.to(Mailbox::new(None, to.clone()));
     }
+    // RFC 2156
+    let importance = match Urgency::of(message) {
+        Urgency::Critical => "high",
+        Urgency::Info => "low",
+        Urgency::Warning | Urgency::None => "normal",
+    };
+    builder = builder.raw_header(HeaderValue::new(
+        HeaderName::new_from_ascii_str("Importance"),
+        importance.to_owned(),
+    ));
     // RFC 3834: prevents automatic replies, such as out-of-office messages.
     let automatic = HeaderName::new_from_ascii("Auto-Submitted".to_owned());
     let automatic = automatic.map_err(|error| wrong(&error))?;

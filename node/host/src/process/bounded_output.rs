@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 const MARKER_BYTES: usize = 64;
 
 /// Keeps the beginning and the end of a stream.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Output {
     head: Vec<u8>,
     tail: VecDeque<u8>,

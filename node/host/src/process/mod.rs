@@ -31,6 +31,7 @@ use crate::{
     },
 };
 use output_reader::{DRAIN, Reader};
+pub(crate) use output_reader::{SharedOutput, shared_output};
 use process_wrap::tokio::{ChildWrapper, CommandWrap, ProcessSession};
 use protocol::document::command::Command;
 use rustix::{fs::Mode, process::Pid};
@@ -65,6 +66,18 @@ pub async fn run(
     options: RunOptions,
     cancel: &CancellationToken,
 ) -> CommandResult {
+    let kept = shared_output(options.output_max_bytes);
+    run_into(command, environment, options, cancel, kept).await
+}
+
+/// Like [`run`], for a caller that watches the output.
+pub(crate) async fn run_into(
+    command: &Command,
+    environment: &Environment,
+    options: RunOptions,
+    cancel: &CancellationToken,
+    kept: SharedOutput,
+) -> CommandResult {
     let started = Instant::now();
     let without_process = |end| CommandResult {
         end,
@@ -90,8 +103,9 @@ pub async fn run(
     // child.
     let mut guard = Guard { tree: Arc::new(Mutex::new(tree)), armed: true };
     let flooded = CancellationToken::new();
-    let read = |pipe| Reader::start(pipe, options.output_max_bytes, flooded.clone());
-    let (reader, errors) = (read(output), errors.map(read));
+    let reader = Reader::start(output, kept, flooded.clone());
+    let errors = errors
+        .map(|pipe| Reader::start(pipe, shared_output(options.output_max_bytes), flooded.clone()));
     let writer = input.map(|pipe| tokio::spawn(feed(pipe, options.input)));
 
     let cut_short = tokio::select! {

@@ -30,12 +30,19 @@ pub(crate) async fn until_pipes_are_closed() {
     READERS.wait().await;
 }
 
+/// The output of a command so far.
+pub(crate) type SharedOutput = Arc<Mutex<Output>>;
+
+pub(crate) fn shared_output(max_bytes: usize) -> SharedOutput {
+    Arc::new(Mutex::new(Output::new(max_bytes)))
+}
+
 /// Reads a pipe in its own task.
 ///
 /// It keeps reading after the command has ended, as long as a leftover service holds the other end.
 /// If the pipe were closed, the next line that the service prints would kill it (SIGPIPE).
 pub(super) struct Reader {
-    kept: Arc<Mutex<Output>>,
+    kept: SharedOutput,
     _until_ended: DropGuard,
     task: JoinHandle<()>,
 }
@@ -44,10 +51,9 @@ impl Reader {
     /// Cancels `flooded` as soon as output is left out.
     pub(super) fn start(
         pipe: pipe::Receiver,
-        output_max_bytes: usize,
+        kept: SharedOutput,
         flooded: CancellationToken,
     ) -> Self {
-        let kept = Arc::new(Mutex::new(Output::new(output_max_bytes)));
         let ended = CancellationToken::new();
         let task = READERS.spawn(read(pipe, Arc::clone(&kept), ended.clone(), flooded));
         Self { kept, _until_ended: ended.drop_guard(), task }
@@ -65,7 +71,7 @@ impl Reader {
 
 async fn read(
     mut pipe: pipe::Receiver,
-    kept: Arc<Mutex<Output>>,
+    kept: SharedOutput,
     ended: CancellationToken,
     flooded: CancellationToken,
 ) {

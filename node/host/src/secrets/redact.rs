@@ -85,6 +85,25 @@ impl Mask {
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
     }
 
+    /// For output that goes on. Its end may be the beginning of a secret, so that is left out.
+    pub(crate) fn apply_to_unfinished(&self, mut text: String) -> String {
+        let flat = without_line_ends(text.as_bytes());
+        let begins = |form: &Zeroizing<Vec<u8>>| {
+            (1..form.len()).rev().find(|length| flat.ends_with(&form[..*length]))
+        };
+        let held = self.forms.iter().filter_map(begins).max().unwrap_or(0);
+        let places =
+            (0..text.len()).rev().filter(|at| !matches!(text.as_bytes()[*at], b'\n' | b'\r'));
+        let mut end = places.take(held).last().unwrap_or(text.len());
+        // The cut must not split a complete secret either.
+        let hidden = self.hidden(text.as_bytes());
+        while end > 0 && hidden.get(end) == Some(&true) && hidden[end - 1] {
+            end -= 1;
+        }
+        text.truncate(text.floor_char_boundary(end));
+        self.apply(text)
+    }
+
     /// Overwrites each secret in a file with as many `*`, so that all offsets stay valid. Returns
     /// whether there was one.
     ///
@@ -303,5 +322,16 @@ mod tests {
         let text = "häll😀\n\r\n".repeat(50);
         assert_eq!(hidden(&text), text);
         assert_eq!(Mask::default().apply(text.clone()), text);
+    }
+
+    #[test]
+    fn unfinished_output_shows_no_part_of_a_secret() {
+        let mask = Mask::of(["top\nsecret-t"].into_iter());
+        let whole = "key top\nsecret-t done\n";
+        for end in 0..whole.len() {
+            let shown = mask.apply_to_unfinished(whole[..end].to_owned());
+            assert!("key *** done\n".starts_with(&shown), "{shown:?}");
+        }
+        assert_eq!(mask.apply_to_unfinished(whole.to_owned()), "key *** done\n");
     }
 }

@@ -5,6 +5,7 @@
 //! deleted, the supervisor ends the command.
 //!
 //! `INCIDENT.ATTEMPT.RUN.json` is the report. A newer version of the agent may have to read it.
+//! `INCIDENT.ATTEMPT.RUN.out` has the output so far, while the command runs.
 
 use super::secret_files;
 use node_disk::durable_file::{PRIVATE, write_durably};
@@ -75,6 +76,19 @@ impl AttemptFiles {
         write_durably(&self.path("json"), report, PRIVATE)
     }
 
+    /// A crash may lose it, because the report has the output too.
+    pub(super) fn save_output(&self, text: &str) -> io::Result<()> {
+        let mut file = tempfile::NamedTempFile::new_in(&self.folder)?;
+        io::Write::write_all(&mut file, text.as_bytes())?;
+        file.persist(self.path("out")).map(drop).map_err(|error| error.error)
+    }
+
+    /// What the command has printed so far, without secrets.
+    pub fn output(&self) -> io::Result<String> {
+        let bytes = node_disk::durable_file::read_if_present(&self.path("out"))?;
+        Ok(protocol::text::decode_lossy(&bytes.unwrap_or_default()))
+    }
+
     /// Whether the command may still run, or its report is not saved yet.
     pub fn is_locked(&self) -> bool {
         match File::open(self.log()) {
@@ -109,9 +123,12 @@ impl AttemptFiles {
 
     /// Deletes the files. This ends the command if it still runs.
     pub fn remove(&self) -> io::Result<()> {
-        match fs::remove_file(self.path("json")) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(()) | Err(_) => fs::remove_file(self.log()),
+        for extension in ["json", "out"] {
+            match fs::remove_file(self.path(extension)) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                Ok(()) | Err(_) => {}
+            }
         }
+        fs::remove_file(self.log())
     }
 }

@@ -34,6 +34,7 @@ use rustix::fs::{FlockOperation, flock, fstat};
 use serde::{Deserialize, Serialize};
 use std::{
     io::{self, Write},
+    sync::PoisonError,
     time::Duration,
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -45,6 +46,8 @@ pub(super) const READY: &str = "ready";
 /// A longer preparation shortens the time limit of the command. The mesh assumes that an attempt has
 /// ended ten seconds after its time limit, and killing the command can take most of them.
 const PREPARE_WITHIN: Duration = Duration::from_secs(3);
+
+const PUBLISH_EVERY: Duration = Duration::from_millis(300);
 
 /// It contains secrets, so it does not implement `Debug`.
 #[derive(Serialize, Deserialize)]
@@ -171,12 +174,39 @@ async fn prepare_and_run(
         launcher,
         ..RunOptions::new(timeout.ok_or("the time limit was over before the command could start")?)
     };
-    let mut ran =
-        process::run(&order.command, &Environment::from(variables), options, cancel).await;
+    let (environment, output) =
+        (Environment::from(variables), process::shared_output(options.output_max_bytes));
+    let mut ran = tokio::select! {
+        ran = process::run_into(&order.command, &environment, options, cancel, output.clone()) => ran,
+        never = publish(order, output) => match never {},
+    };
     if cgroup.is_some_and(|cgroup| cgroup.ran_out_of_memory()) {
         add_note(&mut ran.output, "a process was killed, because the step ran out of memory");
     }
     Ok(ran)
+}
+
+/// Keeps the output so far in a file, for people who follow the step.
+async fn publish(order: &StepOrder, output: process::SharedOutput) -> std::convert::Infallible {
+    let (first, mut saved) = (order.secrets_file.mask(), String::new());
+    let given = Mask::of(order.masked.iter().map(String::as_str));
+    loop {
+        tokio::time::sleep(PUBLISH_EVERY).await;
+        let text = output.lock().unwrap_or_else(PoisonError::into_inner).clone().into_text();
+        if text == saved {
+            continue;
+        }
+        saved.clone_from(&text);
+        let masks = [first.clone(), order.secrets_file.mask(), given.clone()];
+        let files = order.files.clone();
+        // A slow disk must not delay the time limit of the command.
+        let saving = node_disk::blocking::run_blocking(move || {
+            files.save_output(&masks.iter().fold(text, |text, mask| mask.apply_to_unfinished(text)))
+        });
+        if let Err(error) = saving.await.map_err(io::Error::other).flatten() {
+            tracing::debug!(%error, "the output can't be followed");
+        }
+    }
 }
 
 /// Returns the outcome, the exit code (if any) and the output.

@@ -4,7 +4,10 @@
 //! All clients that watch the same URL share one task that renders it. So 200 open pages cost hardly
 //! more than one, and nothing runs while no page is open.
 
-use super::resource::{Parameters, Resource, has};
+use super::{
+    from_hosts::FromHosts,
+    resource::{Parameters, Resource, has},
+};
 use crate::{backend::Backend, error::ApiError};
 use axum::{
     http::{HeaderMap, StatusCode, Uri, header},
@@ -14,7 +17,7 @@ use axum::{
     },
 };
 use futures::{StreamExt, stream};
-use node_api::views::discovery::FoundService;
+
 use protocol::{
     agent::Agent,
     types::time::{Now, parse_span},
@@ -41,8 +44,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 const WAIT_MAX: Duration = Duration::from_secs(300);
 
-/// Only the first page of an empty mesh gets the services.
-pub(super) type Render = fn(&Agent, Now, &Uri, &[FoundService]) -> Result<Resource, ApiError>;
+pub(super) type Render = fn(&Agent, Now, &Uri, &FromHosts) -> Result<Resource, ApiError>;
 
 pub(super) struct Live {
     backend: Arc<dyn Backend>,
@@ -88,7 +90,7 @@ impl Live {
 
     async fn render(&self, render: Render, uri: Uri) -> Result<Arc<Resource>, ApiError> {
         let is_first = uri.path() == "/" && super::pages::is_empty(&self.backend.agent());
-        let found = if is_first { self.backend.found_services().await } else { Vec::new() };
+        let found = FromHosts::gather(&*self.backend, &uri, is_first).await;
         self.read(move |agent, now| render(agent, now, &uri, &found)).await?.map(Arc::new)
     }
 

@@ -102,6 +102,7 @@ impl Metrics {
         agent: &Agent,
         at: Timestamp,
         network: BTreeMap<String, u64>,
+        own_checks: &[protocol::history::Excerpt],
     ) -> Result<String, fmt::Error> {
         // Prometheus can only see the first increase of a series that it has already seen as 0.
         for runbook in agent.ledger().documents().runbooks() {
@@ -137,6 +138,7 @@ impl Metrics {
         );
         registry.register("network_events", "Network and gossip counters of this host", events);
         gauges(&mut registry, agent, at);
+        super::check_metrics::register(&mut registry, agent, at, own_checks);
         let mut text = String::new();
         encode(&mut text, &registry).map(|()| text)
     }

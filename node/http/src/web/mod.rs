@@ -1,13 +1,16 @@
 //! The web interface, the JSON API, metrics and traces. Every host serves them from its own replica.
 //!
 //! - `api` and [`pages`] are pure functions from the agent's knowledge and a URL to a `resource`.
+//! - [`from_hosts`] asks other hosts for what a page needs of them.
 //! - `live` sends resources: with an ETag, by long polling, or as server-sent events.
 //! - `actions` passes on the orders that browsers have signed.
-//! - `metrics` is for Prometheus, and `traces` for OpenTelemetry.
+//! - `metrics` and `check_metrics` are for Prometheus, and `traces` for OpenTelemetry.
 //! - `routes` lists the paths.
 
 mod actions;
 mod api;
+mod check_metrics;
+pub mod from_hosts;
 mod live;
 mod metrics;
 pub mod pages;

@@ -85,6 +85,14 @@ impl Parameters {
         self.0.keys().map(String::as_str)
     }
 
+    /// The same query as a link, with other values for some parameters. An empty value removes one.
+    pub(super) fn link_with(&self, changes: &[(&str, &str)]) -> String {
+        let kept = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let all: BTreeMap<&str, &str> = kept.chain(changes.iter().copied()).collect();
+        let pairs = all.into_iter().filter(|(_, value)| !value.is_empty());
+        format!("?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish())
+    }
+
     /// Empty if the parameter is missing.
     pub(super) fn text(&self, name: &str) -> &str {
         self.0.get(name).map_or("", |value| value.trim())
@@ -119,9 +127,12 @@ pub(super) fn not_found(what: &str, name: &str) -> ApiError {
 impl From<Failure> for ApiError {
     fn from(failure: Failure) -> Self {
         let status = match failure.exit_code {
-            Exit::Usage | Exit::Failed | Exit::Done | Exit::Degraded | Exit::Pending => {
-                StatusCode::BAD_REQUEST
-            }
+            Exit::Usage
+            | Exit::Failed
+            | Exit::Done
+            | Exit::Degraded
+            | Exit::Pending
+            | Exit::Drift => StatusCode::BAD_REQUEST,
             Exit::NotFound => StatusCode::NOT_FOUND,
             Exit::NotAllowed => StatusCode::FORBIDDEN,
             Exit::Conflict => StatusCode::CONFLICT,

@@ -23,7 +23,9 @@ use axum::{
 };
 use std::sync::Arc;
 
-const PAGES: [&str; 8] = [
+const PAGES: [&str; 10] = [
+    "/checks",
+    "/checks/{name}",
     "/hosts",
     "/hosts/{name}",
     "/runbooks",
@@ -119,8 +121,14 @@ async fn metrics(
     request: HeaderMap,
 ) -> Result<Response, ApiError> {
     let network = shared.backend.counters();
-    let text =
-        live.read(move |agent, now| metrics.encode(agent, agent.log_now(now), network)).await?;
+    // The state of the mesh matters most when the disk of this host fails.
+    let own = shared.backend.own_checks().await.unwrap_or_else(|failure| {
+        tracing::warn!(%failure, "the metrics lack the values of this host's checks");
+        Vec::new()
+    });
+    let text = live
+        .read(move |agent, now| metrics.encode(agent, agent.log_now(now), network, &own))
+        .await?;
     let text =
         text.map_err(|error| ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?;
     let media_type = "application/openmetrics-text; version=1.0.0; charset=utf-8";

@@ -177,7 +177,7 @@ fn checksum(body: &[u8]) -> [u8; CHECKSUM_BYTES] {
 }
 
 /// Matches a token in a text, also one that is cut off.
-pub const PATTERN: &str = "(?i)hearten1-[a-z2-7]+";
+pub const PATTERN: &str = protocol::document::redaction::JOIN_TOKEN;
 
 /// Removes the tokens from a command line.
 pub fn redacted(text: &str) -> String {

@@ -1,9 +1,15 @@
 //! Arguments of the commands for documents, checks, runbooks, notifiers and maintenance.
 
-use super::values::{parse_message, parse_name, parse_one_label, parse_some_time};
+use super::{
+    later,
+    values::{parse_message, parse_name, parse_one_label, parse_period, parse_some_time},
+};
 use crate::cli::arguments::common::{KeyOption, Shown};
 use clap::{Args, Subcommand};
-use protocol::types::{document_key::DocumentKey, id::Name};
+use protocol::{
+    history::Period,
+    types::{document_key::DocumentKey, id::Name},
+};
 use std::{path::PathBuf, time::Duration};
 
 #[derive(Debug, Clone, Args)]
@@ -92,7 +98,25 @@ pub struct RollbackOptions {
 pub enum CheckCommand {
     /// List the active checks.
     List(Shown),
-    /// Run a check once on this host and show all details. Exits with 7 if it doesn't pass.
+    /// Show the availability of a check, its verdicts on each host, and charts of its metrics.
+    Show {
+        /// The check, or `CHECK:ITEM` for one item of a check with a pattern.
+        #[arg(value_parser = Name::parse_derived)]
+        name: Name,
+        /// Only this host. Default: all hosts, with the metrics of the first.
+        #[arg(long)]
+        host: Option<String>,
+        /// Only the hosts with this label. Can be repeated.
+        #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label)]
+        labels: Vec<(String, String)>,
+        /// hour, day, week or month.
+        #[arg(long, default_value = "day", value_parser = parse_period)]
+        period: Period,
+        #[command(flatten)]
+        output: Shown,
+    },
+    /// Run a check once, on this host or on others. Exits with 7 if it doesn't pass.
+    #[command(args = later::declared::<later::LaterCheckOptions>())]
     Run {
         /// The check, or `CHECK:ITEM` for one item of a check with a pattern.
         #[arg(value_parser = Name::parse_derived)]
@@ -113,7 +137,7 @@ pub enum RunbookCommand {
         #[command(flatten)]
         output: Shown,
     },
-    /// Run a runbook for a host now. All limits still apply.
+    /// Run a runbook now: for one host, or for many in turn. All limits still apply.
     Run(RunOptions),
 }
 
@@ -131,11 +155,12 @@ pub enum NotifierCommand {
 }
 
 #[derive(Debug, Clone, Args)]
+#[command(args = later::declared::<later::LaterRunOptions>())]
 pub struct RunOptions {
     #[arg(value_name = "RUNBOOK", value_parser = parse_name)]
     pub name: Name,
     /// The host to repair, by name or id.
-    #[arg(long)]
+    #[arg(long, default_value = "", hide_default_value = true, required_unless_present_any = ["labels", "all"])]
     pub host: String,
     /// The reason, which is stored in the incident log.
     #[arg(long, default_value = "started by hand")]

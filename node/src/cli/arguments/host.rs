@@ -134,6 +134,25 @@ pub enum HostCommand {
         #[command(flatten)]
         output: Shown,
     },
+    /// Set and remove labels in the `[[host]]` document of a host.
+    Label {
+        /// The name or id of the host.
+        name: String,
+        /// KEY=VALUE sets a label, and KEY- removes one.
+        #[arg(required = true, value_name = "KEY=VALUE", value_parser = LabelChange::parse)]
+        labels: Vec<LabelChange>,
+        #[command(flatten)]
+        change: super::ChangeOptions,
+    },
+    /// Give a host another name. It keeps its vote and its history, and its agent restarts.
+    Rename {
+        /// The name or id of the host.
+        name: String,
+        #[arg(value_parser = parse_name)]
+        new_name: Name,
+        #[command(flatten)]
+        key: KeyOption,
+    },
     /// Let a host vote. The mesh then chooses up to `voters_max` voters among these hosts.
     Promote {
         /// The name or id of the host.
@@ -158,6 +177,23 @@ pub enum HostCommand {
         #[command(flatten)]
         key: KeyOption,
     },
+}
+
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct LabelChange {
+    pub key: String,
+    /// `None` removes the label.
+    pub value: Option<String>,
+}
+
+impl LabelChange {
+    fn parse(text: &str) -> Result<Self, String> {
+        let removed = text.strip_suffix('-').filter(|_| !text.contains('='));
+        let (key, value) =
+            parse_one_label(&removed.map_or(text.to_owned(), |key| format!("{key}=x")))?;
+        Ok(Self { key, value: removed.is_none().then_some(value) })
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -214,13 +250,15 @@ pub struct DemoServiceOptions {
     pub pid_file: PathBuf,
 }
 
+pub(crate) const REASON_OF_ROOT: &str = "root works on this host";
+
 #[derive(Debug, Args)]
 pub struct PauseOptions {
     /// How long the pause lasts, at most 2h.
     #[arg(long = "for", value_name = "TIME", default_value = "10m", value_parser = super::values::parse_some_time)]
     pub lasts: Duration,
     /// The reason, which is shown in the status and in the audit log.
-    #[arg(long, default_value = "root works on this host")]
+    #[arg(long, default_value = REASON_OF_ROOT)]
     pub reason: String,
     /// Changes the pause of apt, and leaves a manual one alone.
     #[arg(long, hide = true)]

@@ -30,6 +30,11 @@ pub enum IncidentCommand {
         #[command(flatten)]
         output: Shown,
     },
+    /// Print events and the output of steps as they come. Exits with 7 if a person has to take over.
+    Follow {
+        #[arg(value_parser = parse_incident)]
+        id: IncidentId,
+    },
     /// Print the evidence that was collected before the repair.
     Evidence(EvidenceOptions),
     /// Search the evidence of all hosts for a regular expression.

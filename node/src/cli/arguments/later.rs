@@ -2,9 +2,70 @@
 //!
 //! Programs can build the released types of options field by field, so these get no new fields.
 
+use super::{
+    common::KeyOption,
+    values::{parse_one_label, parse_some_time},
+};
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
+use std::{path::PathBuf, time::Duration};
 
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterApplyOptions {
+    /// Like --dry-run, but exit with 9 if anything would change.
+    #[arg(long, conflicts_with_all = ["propose", "canary"])]
+    pub(crate) check: bool,
+}
+
+/// Chooses several hosts.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct ManyHosts {
+    /// All hosts with this label. Can be repeated.
+    #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_one_label, conflicts_with = "host")]
+    pub(crate) labels: Vec<(String, String)>,
+    /// All hosts to which it applies.
+    #[arg(long, conflicts_with_all = ["host", "labels"])]
+    pub(crate) all: bool,
+}
+
+impl ManyHosts {
+    pub(crate) const fn is_given(&self) -> bool {
+        self.all || !self.labels.is_empty()
+    }
+}
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct OtherHost {
+    /// Another host than this one, by name or id. This needs the key of an approver.
+    #[arg(long)]
+    pub(crate) host: Option<String>,
+    #[command(flatten)]
+    pub(crate) key: KeyOption,
+}
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterCheckOptions {
+    #[command(flatten)]
+    pub(crate) one: OtherHost,
+    #[command(flatten)]
+    pub(crate) many: ManyHosts,
+}
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterRunOptions {
+    #[command(flatten)]
+    pub(crate) hosts: ManyHosts,
+    /// How many hosts are changed at the same time. At most one of them is a voter.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..), conflicts_with = "host")]
+    pub(crate) at_once: u16,
+    /// How long the checks of a host may take to pass again.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_some_time, conflicts_with = "host")]
+    pub(crate) recover_within: Duration,
+    /// How long the runbook may take on one host, including the time on hold.
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = parse_some_time, conflicts_with = "host")]
+    pub(crate) timeout: Duration,
+}
+
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterUpOptions {
     /// Install the agent as a service of systemd, start it, and return.
     #[arg(long)]
@@ -17,16 +78,33 @@ pub(super) fn declared<T: Args>() -> Vec<Arg> {
 }
 
 /// The arguments of the innermost command.
-#[derive(Debug, Clone)]
-pub(crate) struct Later<'a>(&'a ArgMatches);
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Later(Option<ArgMatches>);
 
-impl<'a> Later<'a> {
-    pub(crate) fn of(matches: &'a ArgMatches) -> Self {
-        matches.subcommand().map_or(Self(matches), |(_, inner)| Self::of(inner))
+impl Later {
+    pub(crate) fn of(matches: &ArgMatches) -> Self {
+        matches
+            .subcommand()
+            .map_or_else(|| Self(Some(matches.clone())), |(_, inner)| Self::of(inner))
     }
 
     /// The command must have declared these options.
-    pub(crate) fn options<T: FromArgMatches>(&self) -> T {
-        T::from_arg_matches(self.0).unwrap_or_else(|error| error.exit())
+    pub(crate) fn options<T: FromArgMatches + Default>(&self) -> T {
+        self.0.as_ref().map_or_else(T::default, |matches| {
+            T::from_arg_matches(matches).unwrap_or_else(|error| error.exit())
+        })
+    }
+
+    /// The value of `--key`, or of its variable if the command has no such option.
+    pub(crate) fn key(&self) -> Option<PathBuf> {
+        let given = self
+            .0
+            .as_ref()
+            .and_then(|matches| matches.try_get_one::<PathBuf>("key").ok()?.cloned());
+        given.or_else(|| {
+            std::env::var_os("HEARTEN_OPERATOR_KEY")
+                .filter(|path| !path.is_empty())
+                .map(PathBuf::from)
+        })
     }
 }

@@ -20,12 +20,13 @@ pub use documents::{
     MaintenanceCommand, MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions,
     RunbookCommand,
 };
-pub use host::MigrateOptions;
+pub(crate) use host::REASON_OF_ROOT;
 pub use host::{
     DebugCommand, DemoOptions, DemoServiceOptions, GuardOptions, HostArguments, HostCommand,
     InitOptions, JoinOptions, NewMesh, PauseOptions, StatusOptions, TokenArguments, TokenCommand,
     TokenOptions, UpOptions, UpgradeOptions,
 };
+pub use host::{LabelChange, MigrateOptions};
 pub use incidents::{
     EvidenceOptions, ExplainOptions, IncidentCommand, IncidentListOptions, SearchOptions, Since,
 };
@@ -34,7 +35,9 @@ pub use integrations::{
     NewAgentlessHostOptions, RaiseOptions, StreamCommand,
 };
 pub use onboarding::{DiscoverOptions, ImportCommand, ImportOptions, RecipeCommand, RecipeFolder};
-pub use operators::{NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions};
+pub use operators::{
+    ConnectOptions, NewOperator, OperatorCommand, ReviewOptions, ThresholdOptions,
+};
 pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
 pub use secrets::{SecretCommand, SetSecretOptions};
 
@@ -75,7 +78,8 @@ pub struct Cli {
 
 const AFTER_HELP: &str = "\
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 not allowed, 5 conflict,
-6 no agent, no leader or no quorum, 7 a check or a test failed.";
+6 no agent, no leader or no quorum, 7 a check or a test failed,
+8 waits for more signatures, 9 the documents differ from the files.";
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -119,7 +123,7 @@ pub enum Command {
     },
     /// Watch incidents and hosts in the terminal, and approve, close or freeze.
     Top(KeyOption),
-    /// List, show and remove hosts.
+    /// List, show, label, rename and remove hosts.
     Host {
         #[command(subcommand)]
         command: HostCommand,
@@ -137,6 +141,7 @@ pub enum Command {
         command: ImportCommand,
     },
     /// Check documents, sign them, and make them the next revision.
+    #[command(args = later::declared::<later::LaterApplyOptions>())]
     Apply(ApplyOptions),
     /// List, read, approve or reject changes that wait for more signatures.
     Review(ReviewOptions),
@@ -149,7 +154,7 @@ pub enum Command {
     Test(simulator::cli::TestArguments),
     /// Run failure scenarios in virtual time. Works without an agent.
     Simulate(simulator::cli::RunArguments),
-    /// List checks, and run one by hand.
+    /// List checks, show their history, and run one by hand.
     Check {
         #[command(subcommand)]
         command: CheckCommand,
@@ -169,7 +174,7 @@ pub enum Command {
         #[command(subcommand)]
         command: SecretCommand,
     },
-    /// List, explain and close incidents.
+    /// List, follow, explain and close incidents.
     Incident {
         #[command(subcommand)]
         command: IncidentCommand,
@@ -238,9 +243,11 @@ pub enum Command {
         #[command(subcommand)]
         command: MaintenanceCommand,
     },
-    /// Pause the repairs of this host, as root and without a key.
+    /// Pause the repairs of a host. On the host itself, root needs no key.
+    #[command(args = later::declared::<later::OtherHost>())]
     Pause(PauseOptions),
-    /// End the pause of this host early.
+    /// End the pause of a host early.
+    #[command(args = later::declared::<later::OtherHost>())]
     Unpause,
     /// Stop all repairs in the mesh. A running step continues until its time limit.
     Freeze {
@@ -266,6 +273,8 @@ pub enum Command {
         #[command(subcommand)]
         command: OperatorCommand,
     },
+    /// Let this machine send commands to a mesh, without being a member.
+    Connect(ConnectOptions),
     /// Show the Raft group and network counters.
     Debug {
         #[command(subcommand)]
@@ -348,6 +357,12 @@ mod tests {
             "hearten document validate a.toml",
             "hearten check list --json",
             "hearten check run web-alive",
+            "hearten check run web-alive --where role=web --where zone=a --key /k",
+            "hearten check show web-alive --period week --host web-1",
+            "hearten runbook run reboot --all --at-once 2",
+            "hearten runbook run reboot --host web-1",
+            "hearten host label web-1 role=web canary-",
+            "hearten apply a.toml --check --prune",
             "hearten check run web-alive -o yaml",
             "hearten notifier test ops --json",
             "hearten incident list --open --host web-1 --since 2h",
@@ -386,6 +401,11 @@ mod tests {
             "hearten incident close 42",
             "hearten incident list --since yesterday",
             "hearten freeze",
+            "hearten runbook run reboot",
+            "hearten runbook run reboot --host a --where role=web",
+            "hearten check run web-alive --host a --all",
+            "hearten host label web-1 role",
+            "hearten connect hearten-mesh-abc",
         ] {
             let error = parse(line).expect_err(line);
             assert_eq!(error.exit_code(), 2, "{line}");

@@ -26,6 +26,9 @@ pub struct DiscoverOptions {
     /// The runbooks only record what they would do.
     #[arg(long)]
     pub shadow: bool,
+    /// Also use a recipe that is only used on request, such as `rolling`. Can be repeated.
+    #[arg(long, value_name = "RECIPE")]
+    pub with: Vec<String>,
     #[command(flatten)]
     pub folder: RecipeFolder,
     #[command(flatten)]

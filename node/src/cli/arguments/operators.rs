@@ -23,6 +23,16 @@ pub enum OperatorCommand {
     List(Shown),
     /// Add an operator.
     Add(NewOperator),
+    /// Let an operator work from machines outside the mesh, and print the command that sets one up.
+    Remote {
+        #[arg(value_parser = Name::parse)]
+        name: Name,
+        /// End the remote access of this operator.
+        #[arg(long)]
+        off: bool,
+        #[command(flatten)]
+        key: KeyOption,
+    },
     /// Set how many operators must sign a change.
     Require(ThresholdOptions),
     /// Print a link and a QR code that let one browser take actions, and wait until it is used.
@@ -30,7 +40,7 @@ pub enum OperatorCommand {
         /// The name of the person or the device. An earlier browser with this name is replaced.
         #[arg(value_parser = Name::parse)]
         name: Name,
-        /// The address at which the browser reaches this host. Default: `web_url` of the mesh,
+        /// The address at which the browser reaches a host. Default: `web_url` of the mesh,
         /// or the HTTP address of this host.
         #[arg(long)]
         url: Option<String>,
@@ -130,4 +140,21 @@ fn parse_key(text: &str) -> Result<[u8; 32], &'static str> {
     parse_public(text).or_else(|| parse_public(&simulator::user_files::read_text(text).ok()?)).ok_or(
         "this is neither a public Ed25519 key nor a file with one: `hearten operator key --create` prints one",
     )
+}
+
+#[derive(Debug, Args)]
+#[non_exhaustive]
+pub struct ConnectOptions {
+    /// What `hearten operator remote` has printed. Without it, this shows and tries the present connection.
+    pub address: Option<node_setup::connection::MeshAddress>,
+    /// Another address of a host, such as a name in DNS or a forwarded port. Can be repeated.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub via: Vec<String>,
+    /// Delete the connection of this machine.
+    #[arg(long, conflicts_with_all = ["address", "via"])]
+    pub forget: bool,
+    #[command(flatten)]
+    pub key: KeyOption,
+    #[command(flatten)]
+    pub shown: Shown,
 }

@@ -3,6 +3,7 @@
 use super::Since;
 use protocol::{
     document::bundle::MESSAGE_BYTES_MAX,
+    history::Period,
     types::{
         id::{IncidentId, Name, parse_label},
         time::{Timestamp, parse_span},
@@ -45,4 +46,11 @@ pub(super) fn parse_since(text: &str) -> Result<Since, String> {
             Err("write a moment such as 2026-11-21T02:00:00Z, or a span such as 2h".to_owned())
         }
     }
+}
+
+pub(super) fn parse_period(text: &str) -> Result<Period, String> {
+    Period::ALL
+        .into_iter()
+        .find(|period| period.as_str() == text)
+        .ok_or_else(|| "write hour, day, week or month".to_owned())
 }

@@ -64,8 +64,8 @@ table! {
     budget_lifetime: Value::Duration { min: Duration::from_secs(10), max: DAY }, default = "15m";
     /// Ignores the labels that hosts report about themselves. Only those in `[[host]]` documents count.
     signed_labels: Value::Boolean, default = "false";
-    /// The address of the web interface. Notifications and invitations link to it.
-    web_url: URL, example = "https://hearten.example.com";
+    /// The address of the web interface, or a list of up to eight. Notifications link to the first one that is up.
+    web_url: Value::Either(&URL, &Value::List(&URL, 8)), example = "https://hearten.example.com";
     /// An external service that expects regular calls, and notifies someone if the whole mesh is gone.
     check_in: Value::Table(&CHECK_IN), example = "{ url = \"https://hc-ping.com/UUID\" }";
     /// Lets `amtool` and other clients of Alertmanager create silences, which need no signature.
@@ -135,15 +135,24 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
         budget_lifetime: reader.duration("budget_lifetime")?,
         silences: reader.table("silences").and_then(|table| silences(&table)),
         signed_labels: reader.boolean("signed_labels"),
-        web_url: reader.string("web_url").map(|url| url.trim_end_matches('/').to_owned()),
+        web_url: web_urls(reader).next(),
     })
+}
+
+fn web_urls<'a>(reader: &Reader<'a, '_>) -> impl Iterator<Item = String> + use<'a> {
+    reader.texts("web_url").into_iter().map(|url| url.trim_end_matches('/').to_owned())
 }
 
 pub(super) fn with_later_keys(reader: &mut Reader<'_, '_>, settings: MeshSettings) -> Document {
     const KEY: &str = "alerts_expire_after";
-    reader.note_newer_unless(!reader.has(KEY), KEY);
-    if reader.has(KEY) {
-        Document::MeshWith(settings, LaterSettings { alerts_expire_after: reader.duration(KEY) })
+    let is_list = reader.value("web_url").is_some_and(|value| value.is_array());
+    reader.note_newer_unless(!is_list, "web_url");
+    if reader.has_newer(&[KEY]) || is_list {
+        let more_web_urls = web_urls(reader).skip(1).collect();
+        Document::MeshWith(
+            settings,
+            LaterSettings { alerts_expire_after: reader.duration(KEY), more_web_urls },
+        )
     } else {
         Document::Mesh(settings)
     }

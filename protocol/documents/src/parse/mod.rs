@@ -235,7 +235,9 @@ impl Walk<'_> {
                     .map(|(runbook, parts)| with_parts((Document::Runbook(runbook), parts))),
                 "ladder" => ladder::ladder(reader)
                     .map(|(ladder, p)| with_parts((Document::Ladder(ladder), p))),
-                "notifier" => notifier::notifier(reader).map(Document::Notifier),
+                "notifier" => {
+                    notifier::notifier(reader).map(|one| notifier::with_later_keys(reader, one))
+                }
                 "limits" => Some(Document::Limits(limits::limits(reader))),
                 "mesh" => mesh_settings::mesh(reader)
                     .map(|mesh| mesh_settings::with_later_keys(reader, mesh)),

@@ -11,7 +11,7 @@ use super::{
     step::headers,
 };
 use crate::{
-    Channel, Notifier, Security, Template, Where,
+    Channel, Document, Notifier, NotifierOptions, Security, Template, Where,
     notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
 };
@@ -82,7 +82,7 @@ table! {
     room: SHORT_TEXT, needs = "kind=matrix", example = "!abc:example.org";
     /// The key of a user or a group in Pushover.
     user_key: SECRET, needs = "kind=pushover", example = "secret:pushover-user";
-    /// The priority in ntfy.
+    /// The priority in ntfy. With 4, a warning gets 3, and `info` gets 2. Any other number is for all severities.
     priority: Value::Number { min: 1, max: 5 }, default = "4", needs = "kind=ntfy";
     /// The mail server.
     server: SERVER, needs = "kind=smtp", example = "mail.example.com";
@@ -113,6 +113,8 @@ table! {
     title: TEMPLATE, example = "{severity}: {check} on {host}";
     /// The text, with placeholders.
     text: TEMPLATE, example = "{why}. {explain}";
+    /// Quotes the lines of checks, steps and the journal that explain the problem.
+    quotes: Value::Boolean, default = "true";
     /// Repeats the notification at this interval until someone acknowledges the incident.
     repeat: Value::Duration { min: Duration::from_secs(60), max: DURATION_MAX }, example = "4h";
     /// Another notifier that is used if no one acknowledges the incident in time.
@@ -126,7 +128,8 @@ table! {
 }
 
 /// Keys that describe a channel, which a route has not.
-const NOT_FOR_ROUTES: [&str; 6] = ["title", "text", "repeat", "escalate", "quiet", "recovery"];
+const NOT_FOR_ROUTES: [&str; 7] =
+    ["title", "text", "quotes", "repeat", "escalate", "quiet", "recovery"];
 
 const URL: (&str, &str) = ("url", "write url = \"https://…\"");
 const TOKEN: (&str, &str) = ("token", "write token = \"secret:NAME\"");
@@ -175,6 +178,14 @@ pub(super) fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let (title, text, body) = (template("title"), template("text"), template("body"));
     let name = reader.name("name")?;
     Some(Notifier { name, channel: channel(reader, kind)?, title, text, body, policy })
+}
+
+pub(super) fn with_later_keys(reader: &mut Reader<'_, '_>, notifier: Notifier) -> Document {
+    if reader.has_newer(&["quotes"]) {
+        Document::NotifierWith(notifier, NotifierOptions { quotes: reader.boolean("quotes") })
+    } else {
+        Document::Notifier(notifier)
+    }
 }
 
 fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {

@@ -96,7 +96,7 @@ table! {
 
 table! {
     /// Something that happens to hosts or jobs.
-    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator", "job"];
+    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator", "run", "job"];
     /// The time since the beginning of the test.
     at: Value::Duration { min: Duration::ZERO, max: LASTS_MAX }, required = true, example = "5s";
     /// The host, or a list of hosts.
@@ -113,7 +113,9 @@ table! {
     operator: Value::Choice(&words(&OPERATOR)), example = "freeze";
     /// How long a maintenance lasts.
     for: DURATION, needs = "operator=maintenance", example = "10m";
-    /// A job calls the mesh. A check must declare it.
+    /// An operator starts this runbook on the host.
+    run: NAME, example = "rolling-upgrade";
+/// A job calls the mesh. A check must declare it.
     job: super::job::JOB, example = "nightly-backup";
     /// The signal of the job.
     sends: Value::Choice(&words(&SIGNALS)), default = "success", needs = "job";
@@ -312,6 +314,9 @@ fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option
         Happens::Check { check, says: reader.choice("says", &Verdict::WORDS)? }
     } else if let Some(event) = reader.choice("is", &HostEvent::WORDS) {
         Happens::Fate(event)
+    } else if let Some(runbook) = reader.name("run") {
+        reader.note_newer_unless(false, "run");
+        Happens::Run { runbook }
     } else if let Some(action) = action? {
         Happens::Deed(action)
     } else {

@@ -62,6 +62,10 @@ pub enum Happens {
     Maintenance {
         lasts: Duration,
     },
+    /// An operator starts this runbook on the hosts.
+    Run {
+        runbook: Name,
+    },
     /// A job calls the mesh `times` times, at this interval.
     Job {
         job: String,

@@ -59,6 +59,9 @@ impl<'a> Reference<'a> {
             if let Happens::Job { job, .. } = &given.what {
                 self.job(given.place, job);
             }
+            if let Happens::Run { runbook } = &given.what {
+                self.runbook(given.place, runbook);
+            }
             if let Happens::Check { check, .. } = &given.what
                 && let Some(known) = self.check(given.place, "check", check)
             {

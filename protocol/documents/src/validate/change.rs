@@ -216,7 +216,7 @@ impl Change<'_> {
                 let hint = "remove or change that check together with it".to_owned();
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
-            if let Document::Notifier(notifier) = document
+            if let Some(notifier) = document.as_notifier()
                 && gone.kind == DocumentKind::Notifier
                 && crate::validate::notifiers::named_in(notifier)
                     .any(|(_, named)| *named == gone.name)

@@ -145,7 +145,9 @@ pub fn validate(
                 Document::Remove(key) => change.removal(one, key, &mut problems),
                 Document::Ladder(ladder) => change.ladder(one, ladder, &mut problems),
                 Document::Check(check) => change.check(place, one, check, &mut problems),
-                Document::Notifier(notifier) => change.notifier(one, notifier, &mut problems),
+                Document::Notifier(notifier) | Document::NotifierWith(notifier, _) => {
+                    change.notifier(one, notifier, &mut problems)
+                }
                 Document::Host(host) => change.host(one, host, &mut problems),
                 Document::Limits(_)
                 | Document::Mesh(_)

@@ -1,7 +1,7 @@
 //! Validates the notifiers that a notifier refers to.
 
 use crate::{
-    Channel, Document, Notifier,
+    Notifier,
     parse::part::Parsed,
     problem::Problem,
     validate::change::{Change, near, problem},
@@ -34,8 +34,8 @@ impl Change<'_> {
                 Some(_) if *name == notifier.name => {
                     (format!("{subject}: it leads to itself"), None)
                 }
-                Some(Document::Notifier(Notifier { channel: Channel::Route(_), .. }))
-                    if key == "route" =>
+                Some(found)
+                    if key == "route" && found.as_notifier().is_some_and(|it| !it.is_a_way()) =>
                 {
                     let hint = "write its routes here".to_owned();
                     (format!("{subject}: \"{name}\" is a route itself"), Some(hint))

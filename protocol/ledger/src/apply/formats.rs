@@ -6,11 +6,16 @@ use protocol_documents::{
     parse::part::Parsed,
     problem::{Problem, Problems},
 };
-use protocol_records::Record;
+use protocol_records::{Record, proposal::Proposal};
 use protocol_types::{format::Feature, refusal::Refusal};
 
 pub(crate) fn check_readable(ledger: &Ledger, record: &Record) -> Result<(), Refusal> {
-    if let Record::HostPaused { .. } = record {
+    let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
+        || matches!(record, Record::Proposed { proposal }
+            if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
+    if has_later_action {
+        ledger.check_feature(Feature::FleetCommands)
+    } else if let Record::HostPaused { .. } = record {
         ledger.check_feature(Feature::LocalPause)
     } else if let Record::ReplacementOffered { .. } | Record::PeerReplaced { .. } = record {
         ledger.check_feature(Feature::StepOptions)

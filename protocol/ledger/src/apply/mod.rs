@@ -254,6 +254,9 @@ impl Ledger {
         if let Some(bound_to) = token.grant.name.as_ref().filter(|bound_to| *bound_to != name) {
             return Err(Refusal::TokenBound { bound_to: bound_to.clone() });
         }
+        if crate::renames::is_reserved(self, name, None) {
+            return Err(Refusal::NameTaken { name: name.clone() });
+        }
         if token.grant.name.is_none() && self.documents.host(name).is_some() {
             // Neighbors would act on the host that the document describes.
             return Err(Refusal::NameDescribed { name: name.clone() });

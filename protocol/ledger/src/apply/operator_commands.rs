@@ -7,14 +7,19 @@ use crate::{
     clock_correction,
     incident::ApprovalRequest,
     outcome::{Context, Effect, Outcome},
-    storm_brake,
+    pauses, renames, storm_brake,
 };
 use protocol_documents::Selector;
 use protocol_records::{
     Trigger,
     operator_command::{Action, SignedOrder},
 };
-use protocol_types::{id::PeerId, operators::Scope, refusal::Refusal};
+use protocol_types::{
+    format::Feature,
+    id::{Name, PeerId},
+    operators::Scope,
+    refusal::Refusal,
+};
 
 pub const REASON_BYTES_MAX: usize = 1_000;
 
@@ -35,7 +40,11 @@ pub(crate) fn order(ledger: &mut Ledger, context: &Context, signed: &SignedOrder
     }
     reviews::check_not_closed(ledger, &order.signed_bytes(), context.at)?;
     reviews::check_nonce_is_free(ledger, order)?;
-    let signer = mesh.signer(signed.signature.key);
+    let mut signer = mesh.signer(signed.signature.key);
+    if ledger.has(Feature::FleetCommands) {
+        signer.name =
+            mesh.first_browser_of(&signer.name).map_or(signer.name.clone(), Name::to_string);
+    }
     if signer.is_browser && order.expires.since(context.at) > BROWSER_ORDER_LIFETIME {
         let why = "an action from a browser must expire within ten minutes".to_owned();
         return Err(Refusal::NotAllowed { by: context.by, why });
@@ -62,6 +71,7 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         | Action::Approve { incident }
         | Action::ApproveRequest { incident, .. }
         | Action::Deny { incident, .. }
+        | Action::ReadEvidence { incident, .. }
         | Action::Acknowledge { incident } => {
             // Ladders, groups, storms, notifiers and votes concern more than one host.
             let about_host = ledger.incidents.all.get(incident).filter(|one| {
@@ -75,7 +85,7 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
             });
             about_host.map(|one| host(&one.peer))
         }
-        Action::RunRunbook { peer, .. } => Some(host(peer)),
+        Action::PauseRepairs { peer, .. } | Action::RunRunbook { peer, .. } => Some(host(peer)),
         Action::StartMaintenance { name, peers, selector, .. } => {
             Some(window(name).into_iter().fold(hosts(peers, selector), Scope::union))
         }
@@ -89,6 +99,8 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         | Action::Upgrade(_)
         | Action::Freeze { .. }
         | Action::Unfreeze
+        | Action::AllowRemote { .. }
+        | Action::RenameHost { .. }
         | Action::EndAlert { .. } => None,
     };
     scope.unwrap_or(Scope::MESH)
@@ -181,7 +193,28 @@ fn carry_out(
         Action::RejectProposal { proposal, reason } => {
             reviews::reject(ledger, proposal, operator, bounded(reason)?)
         }
+        Action::AllowRemote { operator, is_allowed } => allow_remote(ledger, operator, *is_allowed),
+        Action::RenameHost { peer, name } => renames::rename(ledger, *peer, name, signed),
+        Action::PauseRepairs { peer, lasts, reason } => {
+            pauses::rules::pause_by_order(ledger, context, *peer, *lasts, reason)
+        }
+        Action::ReadEvidence { incident, .. } => {
+            ledger.incidents.known(*incident).map(|_| Effect::Done)
+        }
     }
+}
+
+fn allow_remote(ledger: &mut Ledger, operator: &Name, is_allowed: bool) -> Outcome {
+    if !ledger.mesh.as_ref().is_some_and(|mesh| mesh.operators().operators.contains_key(operator)) {
+        let why = format!("there is no operator \"{operator}\": see `hearten operator list`");
+        return Err(Refusal::Forbidden { why });
+    }
+    if is_allowed {
+        ledger.later.remote_operators.insert(operator.clone());
+    } else {
+        ledger.later.remote_operators.remove(operator);
+    }
+    Ok(Effect::Done)
 }
 
 fn bounded(reason: &str) -> Result<String, Refusal> {

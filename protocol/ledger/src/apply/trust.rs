@@ -5,6 +5,7 @@ use crate::{
     apply::{incident_closing, incident_lifecycle, reviews},
     incident::Subject,
     outcome::{Context, Effect, Outcome},
+    renames,
 };
 use protocol_documents::signatures::Endorsed;
 use protocol_records::{
@@ -59,7 +60,11 @@ pub(crate) fn start(ledger: &mut Ledger, context: &Context, peer: &PeerInfo) -> 
         member.map_or((0, 0), |member| (member.stores_lost, member.info().run.id))
     };
     let (lost_before, run_before) = known(ledger);
-    let done = ledger.roster.start(&ledger.documents, context, peer)?;
+    let is_renamed = renames::is_ordered(ledger, peer);
+    let done = ledger.roster.start(&ledger.documents, context, peer, is_renamed)?;
+    if is_renamed {
+        ledger.later.renames.remove(&peer.id);
+    }
     let (lost, run) = known(ledger);
     if peer.run.is_restored && run != run_before {
         ledger.incidents.forget_attempts_of(context, peer);
@@ -115,6 +120,8 @@ pub(crate) fn change_trust(
             let why = "documents were applied meanwhile: run the command again".to_owned();
             return Err(Refusal::TrustRefused(TrustError::Invalid(why)));
         }
+        ledger.later.remote_operators.retain(|name| operators.operators.contains_key(name));
+        ledger.later.renames.retain(|_, order| order.is_authorised(operators));
         // A thief of the old key may have created tokens.
         ledger.tokens.retain(|_, token| token.order.is_authorised(operators));
     }

@@ -87,7 +87,7 @@ macro_rules! accessors {
 accessors! {
     Check: checks;
     Runbook: runbooks runbook;
-    Notifier: notifiers notifier;
+
     Ladder: ladders ladder;
     Stream: streams stream;
     Maintenance: maintenances;
@@ -97,6 +97,35 @@ accessors! {
 }
 
 impl DocumentStore {
+    pub fn notifiers(&self) -> impl Iterator<Item = &Notifier> {
+        self.of_kind(DocumentKind::Notifier).filter_map(Document::as_notifier)
+    }
+
+    pub fn notifier(&self, name: &Name) -> Option<&Notifier> {
+        self.notifier_document(name)?.as_notifier()
+    }
+
+    pub fn notifier_document(&self, name: &Name) -> Option<&Document> {
+        self.documents.get(&DocumentKey { kind: DocumentKind::Notifier, name: name.clone() })
+    }
+
+    /// Whether the messages of this notifier may contain what programs have printed.
+    pub fn quotes(&self, notifier: &Name) -> bool {
+        !matches!(self.notifier_document(notifier), Some(Document::NotifierWith(_, options)) if !options.quotes)
+    }
+
+    /// All addresses of the web interface, in the order in which they are preferred.
+    pub fn web_urls(&self) -> Vec<String> {
+        let more = self.of_kind(DocumentKind::Mesh).find_map(|document| {
+            if let Document::MeshWith(_, later) = document {
+                Some(later.more_web_urls.clone())
+            } else {
+                None
+            }
+        });
+        self.settings().web_url.into_iter().chain(more.unwrap_or_default()).collect()
+    }
+
     /// For the name of an item, this is the check that covers it.
     pub fn check(&self, name: &Name) -> Option<&Check> {
         let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };

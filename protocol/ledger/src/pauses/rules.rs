@@ -85,6 +85,22 @@ pub(crate) fn pause_host(
     Ok(Effect::Done)
 }
 
+pub(crate) fn pause_by_order(
+    ledger: &mut Ledger,
+    context: &Context,
+    peer: PeerId,
+    lasts: Duration,
+    reason: &str,
+) -> Outcome {
+    ledger.roster.known(peer)?;
+    let pause =
+        Pause { source: PauseSource::Operator, lasts, reason: reason.to_owned(), except: None };
+    pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
+    let until = context.at.plus(lasts);
+    ledger.later.pauses.entry(peer).or_default().by_source.insert(pause.source, (pause, until));
+    Ok(Effect::Done)
+}
+
 pub(crate) fn check_pause(
     ledger: &Ledger,
     incident: &Incident,

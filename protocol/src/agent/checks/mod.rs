@@ -77,6 +77,8 @@ struct Verifying {
     from: Duration,
     /// When the settling time of the step ends.
     settled_at: Duration,
+    /// The repair is not about this check, and must only leave it passing.
+    is_bystander: bool,
 }
 
 /// The time of a run. `began` and `ended` are monotonic; `at` is the end in the log's time.
@@ -196,13 +198,21 @@ impl CheckScheduler {
         mono: Duration,
         settle: Duration,
     ) {
+        let settled_at = mono + settle;
+        self.start_verifying(
+            name,
+            Verifying { incident, attempt, from: mono, settled_at, is_bystander: false },
+        );
+    }
+
+    fn start_verifying(&mut self, name: &Name, new: Verifying) {
+        let Verifying { incident, attempt, from: mono, .. } = new;
         let Some(tracked) = self.tracked.get_mut(name) else { return };
         let known = tracked.verifying.is_some_and(|verifying| {
             verifying.incident == incident && verifying.attempt >= attempt
         });
         if !known {
-            tracked.verifying =
-                Some(Verifying { incident, attempt, from: mono, settled_at: mono + settle });
+            tracked.verifying = Some(new);
             tracked.events.end_grace();
             tracked.due = mono;
             if self.format.has(Feature::TimeToStart) {
@@ -427,7 +437,12 @@ impl ScheduledCheck {
             self.due = mono;
         }
         let (incident, attempt) = (verifying.incident, verifying.attempt);
-        Some(Verification { incident, attempt, settled })
+        // The verdict still is `pass` after one bad run, so the leader would take that run for a good one.
+        (good || settled || !verifying.is_bystander).then_some(Verification {
+            incident,
+            attempt,
+            settled,
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Selects the checks that this host runs, and runs them again after repairs.
 
+use super::Verifying;
 use crate::{
     agent::{Agent, BOOT_ID, Observation, Output, context::AgentContext, environment},
     document::{Check, Document, Probe},
@@ -108,6 +109,33 @@ impl Agent {
                         Some(_) | None => check,
                     };
                 self.checks.verify(check, (incident.id, attempt.number), now.mono, settle);
+            }
+            if incident.peer == me
+                && self.context.ledger.has(Feature::FleetCommands)
+                && incident.is_in_rollout()
+            {
+                let own = self
+                    .context
+                    .ledger
+                    .open_incidents()
+                    .filter(|other| other.peer == me && other.is_under_repair());
+                let repaired: Vec<&Name> = own.filter_map(|other| other.trigger.check()).collect();
+                let others = self.checks.tracked.iter().filter(|(name, tracked)| {
+                    !repaired.contains(name)
+                        && !name.is_remote()
+                        && !matches!(tracked.check.probe, Probe::Alert(_))
+                });
+                let (from, settled_at) = (now.mono, now.mono + settle);
+                let verifying = Verifying {
+                    incident: incident.id,
+                    attempt: attempt.number,
+                    from,
+                    settled_at,
+                    is_bystander: true,
+                };
+                for name in others.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+                    self.checks.start_verifying(&name, verifying);
+                }
             }
         }
     }

@@ -10,7 +10,7 @@ use crate::{
         Output, Proposal,
         context::AgentContext,
         failure_detector::storm::HoldReason,
-        leader::{Leader, replacing, worker_choice},
+        leader::{Leader, replacing, side_effects, worker_choice},
     },
     document::Mode,
     ledger::{
@@ -100,6 +100,11 @@ impl Leader {
         if let Some(reason) =
             self.leader_checks.has_cleared(&self.suspicions, context, incident, at)
         {
+            if let ControlFlow::Break(record) =
+                side_effects::await_other_checks(context, incident, at)
+            {
+                return record;
+            }
             return Some(Record::Resolved { incident: id, reason });
         }
         if context.ledger.roster().member(incident.peer).is_none() {

@@ -24,12 +24,14 @@ mod ladders;
 pub(super) mod notification_facts;
 pub mod notification_groups;
 pub mod notification_queue;
+mod notification_quotes;
 mod notification_text;
 mod notifications;
 pub(super) mod proposals;
 mod recovery;
 mod remote_checks;
 mod replacing;
+mod side_effects;
 #[deprecated = "this module has no public items"]
 pub mod state;
 mod test_message;

@@ -1,7 +1,7 @@
 //! The text of notifications, for a person who reads it on a phone at night.
 //!
-//! It begins with the host and the problem. Then it says what was tried and why it did not help, or
-//! what holds the repair back.
+//! It begins with the host, the problem and its cause. Then it says what was tried and why it did not
+//! help, or what holds the repair back.
 
 use super::notification_facts::{RAN_MAX, fill_templates};
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
         output::{Notification, OtherNotice},
     },
     document::Notifier,
-    explain,
+    explain::{self, cause},
     ledger::{
         incident::{Fact, Incident, Notice, NotificationKind},
         repair_results::RECURRING_AT,
@@ -62,7 +62,8 @@ impl AgentContext {
         let peer = self.ledger.roster().name(incident.peer);
         let mut facts = self.facts_of(incident, notice, &mesh, at);
         let mut words = self.words(incident, notice, at);
-        let problem = self.problem(incident);
+        let quotes = self.ledger.documents().quotes(&notice.notifier);
+        let problem = self.problem(incident, quotes);
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
         if !others.is_empty() {
             let (_, example) = self.place_of(incident);
@@ -101,7 +102,7 @@ impl AgentContext {
             notice: notice.number,
             peer: self.ledger.roster().name(incident.peer),
         };
-        Some(Notification {
+        let mut message = Notification {
             incident: incident.id,
             notice: notice.number,
             news: notice.news,
@@ -114,20 +115,28 @@ impl AgentContext {
             facts,
             others: others.iter().map(other).collect(),
             job_addresses: incident.job_addresses().to_owned(),
-        })
+        };
+        if quotes
+            && notice.news.is_call()
+            && let Some((_, cause)) = cause::of_failed_step(incident)
+        {
+            message.quote(notifier, &cause);
+        }
+        Some(message)
     }
 
     fn words(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> Words {
         let id = incident.id;
-        let Words { who, what, rest: details } = self.problem(incident);
+        let quotes = self.ledger.documents().quotes(&notice.notifier);
+        let Words { who, what, rest: details } = self.problem(incident, quotes);
         match notice.news {
             NotificationKind::Called => {
-                let next = self.state_of_repair(incident, at);
+                let next = self.state_of_repair(incident, quotes, at);
                 let earlier = called_before(incident, notice);
                 Words { who, what, rest: format!("{details}.{next}{earlier} ({id})") }
             }
             NotificationKind::Asked => {
-                let tried = self.tried(incident);
+                let tried = self.tried(incident, quotes);
                 let step = incident.next_step().map_or("", |step| &step.name);
                 let rest = format!(
                     "{details}.{tried} Step \"{step}\" waits for approval: `hearten approve {id}` or `hearten deny {id}`."
@@ -163,7 +172,7 @@ impl AgentContext {
     }
 
     /// Describes the problem of an incident. `rest` contains details, if there are any.
-    fn problem(&self, incident: &Incident) -> Words {
+    fn problem(&self, incident: &Incident, quotes: bool) -> Words {
         let roster = self.ledger.roster();
         // A group or a job that runs elsewhere is not the problem of this host.
         let stands_in = check_of_others(&self.ledger, incident).is_some();
@@ -173,7 +182,17 @@ impl AgentContext {
             incident.trigger.problem(&host, |peer| roster.name(peer));
         // This text is our own, and ends with what to do.
         let is_own = matches!(incident.trigger, Trigger::Unhandled { .. });
-        let details = if is_own { details } else { one_line(&details) };
+        let is_printed = matches!(
+            incident.trigger,
+            Trigger::Check { .. } | Trigger::Job { .. } | Trigger::Ladder { .. }
+        );
+        let details = if is_own {
+            details
+        } else if is_printed && !quotes {
+            String::new()
+        } else {
+            one_line(&cause::redacted(incident, &details))
+        };
         let rest = if details.is_empty() { details } else { format!(": {details}") };
         Words { who, what, rest }
     }
@@ -189,7 +208,7 @@ impl AgentContext {
     }
 
     /// What was tried, and why the repair does not continue. Begins with a space.
-    fn state_of_repair(&self, incident: &Incident, at: Timestamp) -> String {
+    fn state_of_repair(&self, incident: &Incident, quotes: bool, at: Timestamp) -> String {
         if incident.trigger.is_storm() {
             let calm = format_span(self.ledger.settings().storm_calm);
             return format!(
@@ -205,8 +224,13 @@ impl AgentContext {
         if incident.is_uncovered() {
             return self.why_not_repaired(incident);
         }
-        let tried = self.tried(incident);
-        let next = if incident.is_on_hold() {
+        let tried = self.tried(incident, quotes);
+        let next = if !self.persists(incident)
+            && incident.is_in_rollout()
+            && let Some(reason) = handed_over_because(incident)
+        {
+            format!(" The rollout has stopped: {reason}.")
+        } else if incident.is_on_hold() {
             let waiting = explain::waiting(&self.ledger, incident, Some(self.info.id), at);
             let reason = waiting.map_or_else(String::new, |waiting| waiting.text);
             format!(" The repair is on hold: {reason}.")
@@ -250,12 +274,13 @@ impl AgentContext {
     }
 
     /// The latest steps, and why each one did not solve the problem. Begins with a space.
-    fn tried(&self, incident: &Incident) -> String {
+    fn tried(&self, incident: &Incident, quotes: bool) -> String {
+        let cause = cause::of_failed_step(incident).map(|(_, cause)| cause);
         let name = |place: u32| incident.step(place).map_or("", |step| &step.name);
         let mut tried: Vec<String> = Vec::new();
         for line in &incident.timeline {
             if let Fact::Reported(number) | Fact::Lost(number, _) = &line.fact {
-                tried.extend(self.attempt_in_words(incident, *number));
+                tried.extend(self.attempt_in_words(incident, *number, quotes, cause.as_deref()));
             } else if let Fact::Skipped(place, refusal) = &line.fact {
                 tried.push(format!("\"{}\" was skipped ({refusal})", name(*place)));
             }
@@ -264,16 +289,27 @@ impl AgentContext {
         if latest.is_empty() { String::new() } else { format!(" Tried: {}.", latest.join("; ")) }
     }
 
-    fn attempt_in_words(&self, incident: &Incident, number: u32) -> Option<String> {
+    /// The message begins with `cause`, so it is not repeated.
+    fn attempt_in_words(
+        &self,
+        incident: &Incident,
+        number: u32,
+        quotes: bool,
+        cause: Option<&str>,
+    ) -> Option<String> {
         let attempt = incident.attempts.iter().find(|attempt| attempt.number == number)?;
         let step = incident.step(attempt.step).filter(|_| attempt.part == Part::Act)?;
         let output = attempt.report.as_ref().map_or("", |report| &report.output);
-        let output = one_line(output);
+        let output = cause::redacted(incident, output);
+        let lines = cause::lines(&output);
+        let is_repeated = lines.is_some() && lines.as_deref() == cause;
+        let output = one_line(&lines.unwrap_or(output));
         let why = |alone: &str| if output.is_empty() { alone.to_owned() } else { output.clone() };
         let ended = match attempt.outcome()? {
             // In a workflow, only all steps together solve the problem.
             Outcome::Succeeded if incident.is_staged() => "succeeded".to_owned(),
             Outcome::Succeeded => "ran, but the problem remained".to_owned(),
+            Outcome::Failed if is_repeated || !quotes => "failed".to_owned(),
             Outcome::Failed => format!("failed ({})", why("without an output")),
             Outcome::TimedOut => format!("took longer than {}", format_span(step.timeout)),
             Outcome::Refused => format!("was refused ({})", why("without a reason")),

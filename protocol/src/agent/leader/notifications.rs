@@ -13,7 +13,7 @@ use crate::{
             proposals::PendingProposals,
         },
     },
-    document::{Channel, Document},
+    document::Channel,
     ledger::{
         apply::incident_closing::OVER,
         incident::{Incident, Notice},
@@ -272,8 +272,7 @@ impl AgentContext {
         if self.policy.observe_only {
             return Some("observe_only is set in hearten.toml of this host".to_owned());
         }
-        let document = Document::Notifier(notifier.clone());
-        let signed = self.is_authorised(&document);
+        let signed = self.is_authorised(self.ledger.documents().notifier_document(name)?);
         (!signed).then(|| format!("not enough operators signed the program of \"{name}\""))
     }
 }

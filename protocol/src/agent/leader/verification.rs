@@ -29,7 +29,7 @@ use std::time::Duration;
 const RETURN_GRACE: Duration = Duration::from_secs(10);
 
 /// How long the affected host has to run its check again, in addition to the check's own run time.
-const VERIFY_GRACE: Duration = Duration::from_secs(5);
+pub(super) const VERIFY_GRACE: Duration = Duration::from_secs(5);
 
 /// How long to wait after a refused attempt before the next one.
 const AFTER_REFUSED_ATTEMPT: Duration = Duration::from_secs(1);
@@ -115,8 +115,10 @@ impl LeaderChecks {
         let attempt = incident.last_attempt()?;
         let step = incident.step(attempt.step).map_or("", |step| &step.name);
         match check {
-            None => (attempt.outcome() == Some(Outcome::Succeeded))
-                .then(|| format!("step \"{step}\" succeeded, as ordered")),
+            // A reboot can end its own step before that has reported.
+            None => (attempt.outcome() == Some(Outcome::Succeeded)
+                || matches!(attempt.reboot, Reboot::Seen(_)))
+            .then(|| format!("step \"{step}\" succeeded, as ordered")),
             Some(check) => {
                 let state = self.state_of(context, incident.peer, check)?;
                 let seen = state.verified.is_some_and(|verified| {
@@ -267,7 +269,7 @@ impl AgentContext {
 
 /// How long a check needs to change its verdict to `pass`: one run, and `pass_after - 1` more at
 /// its interval.
-fn time_to_pass(check: &Check) -> Duration {
+pub(super) fn time_to_pass(check: &Check) -> Duration {
     let turn = check.every.max(check.timeout);
     check.timeout.saturating_add(turn.saturating_mul(check.pass_after.saturating_sub(1)))
 }

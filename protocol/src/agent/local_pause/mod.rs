@@ -5,7 +5,10 @@ pub(crate) mod state;
 use super::{Agent, Output, PendingFact, context::AgentContext};
 use crate::{
     ledger::incident::Incident,
-    record::{Record, pause::Pause},
+    record::{
+        Record,
+        pause::{Pause, PauseSource},
+    },
     types::{
         format::Feature,
         id::PeerId,
@@ -67,7 +70,12 @@ impl Agent {
 impl AgentContext {
     fn own_pauses(&self, now: Now) -> impl Iterator<Item = (&Pause, Timestamp)> {
         let active = self.pauses.active.values().filter(move |(_, end)| now.mono < *end);
-        active.map(move |(pause, end)| (pause, self.clock.now(now).plus(*end - now.mono)))
+        let at = self.clock.now(now);
+        let ordered = self
+            .ledger
+            .pauses_of(self.info.id, at)
+            .filter(|(pause, _)| pause.source == PauseSource::Operator);
+        active.map(move |(pause, end)| (pause, at.plus(*end - now.mono))).chain(ordered)
     }
 
     pub(super) fn check_not_paused(&self, incident: &Incident, now: Now) -> Result<(), Refusal> {

@@ -26,13 +26,23 @@ async function post(path, fields) {
   return answer;
 }
 
-// The code is in the fragment of the link, so it appears in no log of a server.
+// The fragment of the link has the code, so it appears in no log of a server. The addresses at which this browser
+// has signed in with the same invitation follow.
+const [code, ...earlier] = location.hash.slice(1).split(',');
+
 async function signIn(form) {
   const keys = await crypto.subtle.generateKey('Ed25519', false, ['sign', 'verify']);
-  const { name } = await post('sign-in', { code: location.hash.slice(1), key: await publicKey(keys) });
+  const done = [...earlier, location.origin].join(',');
+  const { name, next, left } = await post('sign-in', { code, done, key: await publicKey(keys) });
   await keyStore(store => store.put(keys, 'own'));
   form.querySelector('button').remove();
-  return `You are signed in as ${name}.`;
+  if (next) {
+    location.replace(`${next},${done}`);
+    return { said: 'Signing in at the next address…' };
+  }
+  const places = earlier.length ? `, here and at ${earlier.join(' and ')}` : '';
+  const missed = left.length ? ` These addresses are down, and need another invitation: ${left.join(', ')}` : '';
+  return { said: `You are signed in as ${earlier.length ? name.replace(/\.\d$/, '') : name}${places}.${missed}` };
 }
 
 async function act(form) {
@@ -40,10 +50,10 @@ async function act(form) {
   if (!keys) throw new Error('this browser is not signed in: ask an operator to run `hearten operator invite NAME`');
   const { order, sign } = await post('prepare', new FormData(form));
   const signature = hex(await crypto.subtle.sign('Ed25519', keys.privateKey, bytes(sign)));
-  const { id } = await post('submit', { order, signature, key: await publicKey(keys) });
-  if (id) location.assign(`/incidents/${id}`);
-  form.reset();
-  return 'Done.';
+  const answer = await post('submit', { do: form.elements.do.value, order, signature, key: await publicKey(keys) });
+  if (answer.id) location.assign(`/incidents/${answer.id}`);
+  if (!answer.said) form.reset();
+  return { said: 'Done.', ...answer };
 }
 
 document.addEventListener('submit', async event => {
@@ -52,14 +62,20 @@ document.addEventListener('submit', async event => {
   event.preventDefault();
   const [button, output] = ['button', 'output'].map(tag => form.querySelector(tag));
   button.disabled = true;
+  form.querySelector('.answer')?.remove();
   output.className = '';
   output.textContent = 'Signing…';
   try {
     if (!isSecureContext) throw new Error('actions need HTTPS: see `hearten help web-interface`');
-    output.textContent = await (form.elements.do.value === 'sign-in' ? signIn : act)(form);
+    const { said, text, failed } = await (form.elements.do.value === 'sign-in' ? signIn : act)(form);
+    Object.assign(output, { textContent: said, className: failed ? 'failed' : '' });
+    if (text) output.after(Object.assign(document.createElement('pre'), { className: 'answer', textContent: text }));
   } catch (error) {
     output.className = 'failed';
     output.textContent = `Error: ${error.message}`;
   }
   button.disabled = false;
 });
+
+// One tap signs in at all addresses.
+if (location.pathname.endsWith('/sign-in') && earlier.length) document.querySelector('form').requestSubmit();

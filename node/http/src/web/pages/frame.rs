@@ -10,9 +10,10 @@ use crate::{error::ApiError, web::resource::Resource};
 use maud::{DOCTYPE, Markup, html};
 use node_api::views::{PeerState, Role, full_status::PauseRow};
 
-const SECTIONS: [(&str, &str); 5] = [
+const SECTIONS: [(&str, &str); 6] = [
     ("", "Overview"),
     ("hosts", "Hosts"),
+    ("checks", "Checks"),
     ("runbooks", "Runbooks"),
     ("jobs", "Jobs"),
     ("incidents", "History"),
@@ -131,37 +132,38 @@ fn banners(view: &View<'_>) -> Markup {
         ),
     ];
     html! {
-            div id="notices" {
-                @if !status.quorum {
-                    (banner(Mark::NeedsAction, "The mesh has no quorum", &html! {
-                        "Nothing is repaired, and incidents may be out of date. Checks continue. "
-                        @if !missing.is_empty() { "Start or reconnect " (missing.join(", ")) "." }
-                    }, None))
-                }
-                @if let Some(frozen) = &status.frozen {
-                    @let text = html! { "Since " (date(frozen.since)) ": " (frozen.reason) };
-                    (banner(Mark::OnHold, "Repairs are frozen", &text, unfreeze("End the freeze")))
-                }
-                @if let Some(brake) = &status.brake {
-                    (banner(Mark::OnHold, "The storm brake is on", &html! {
-                        (brake.silent) " hosts are silent at once, so the network may be the cause. "
-                        "Neighbors do not act on them before " (clock(brake.until)) "."
-                    }, unfreeze("Let neighbors act now")))
-                }
-                @for window in &status.maintenances {
-                    @let end = form("end-maintenance", &[("name", &window.name)], &html! {}, "End it now");
-                    (banner(Mark::OnHold, &format!("Maintenance on {}", window.covers), &html! {
-                        "Until " (date(window.until.unwrap_or(view.at))) ": " (window.reason)
-                    }, (window.from != "document").then_some(end)))
-                }
-                            @for pause in PauseRow::all(view.agent, view.now) {
-                    (banner(Mark::OnHold, &format!("Repairs of {} are paused", pause.host), &html! {
-                        "Until " (date(pause.until)) ": " (pause.reason)
-                    }, None))
-                }
-    @for (title, problem) in problems {
-                    @if let Some(text) = problem { (banner(Mark::NeedsAction, title, &sentence(text), None)) }
-                }
+        div id="notices" {
+            @if !status.quorum {
+                (banner(Mark::NeedsAction, "The mesh has no quorum", &html! {
+                    "Nothing is repaired, and incidents may be out of date. Checks continue. "
+                    @if !missing.is_empty() { "Start or reconnect " (missing.join(", ")) "." }
+                }, None))
+            }
+            @if let Some(frozen) = &status.frozen {
+                @let text = html! { "Since " (date(frozen.since)) ": " (frozen.reason) };
+                (banner(Mark::OnHold, "Repairs are frozen", &text, unfreeze("End the freeze")))
+            }
+            @if let Some(brake) = &status.brake {
+                (banner(Mark::OnHold, "The storm brake is on", &html! {
+                    (brake.silent) " hosts are silent at once, so the network may be the cause. "
+                    "Neighbors do not act on them before " (clock(brake.until)) "."
+                }, unfreeze("Let neighbors act now")))
+            }
+            @for window in &status.maintenances {
+                @let end = form("end-maintenance", &[("name", &window.name)], &html! {}, "End it now");
+                (banner(Mark::OnHold, &format!("Maintenance on {}", window.covers), &html! {
+                    "Until " (date(window.until.unwrap_or(view.at))) ": " (window.reason)
+                }, (window.from != "document").then_some(end)))
+            }
+                        @for pause in PauseRow::all(view.agent, view.now) {
+                @let end = form("unpause", &[("host", &pause.host)], &html! {}, "End the pause");
+                (banner(Mark::OnHold, &format!("Repairs of {} are paused", pause.host), &html! {
+                    "Until " (date(pause.until)) ": " (pause.reason)
+                }, pause.is_ordered().then_some(end)))
+            }
+            @for (title, problem) in problems {
+                @if let Some(text) = problem { (banner(Mark::NeedsAction, title, &sentence(text), None)) }
             }
         }
+    }
 }

@@ -1,6 +1,7 @@
 //! The last 30 days: statistics, recurring problems, incidents, and the changes by operators.
 
 use super::{
+    breakdown,
     forms::search,
     incident_lists::past_list,
     view::View,
@@ -14,20 +15,33 @@ use protocol::ledger::{
 };
 use std::{cmp::Reverse, collections::BTreeMap};
 
-pub(super) fn page(view: &View<'_>) -> Markup {
+fn patterns(view: &View<'_>) -> Markup {
     let tallies = |by| view.ledger.statistics(by, view.at, DAYS_MAX).into_iter();
     let mut recurring: Vec<_> = tallies(Grouping::Problem).filter(|(_, it)| it.count > 1).collect();
     recurring.sort_by_key(|(_, tally)| Reverse(tally.count));
     let mut weak: Vec<_> = tallies(Grouping::Step).filter(|(_, it)| it.helped < it.count).collect();
     weak.sort_by_key(|(_, tally)| (tally.helped * 100 / tally.count, Reverse(tally.count)));
+    html! {
+        h2 { "Recurring problems" } (table(["Host and problem", "Repaired"], &recurring))
+        h2 { "Least effective steps" } (table(["Runbook and step", "Helped"], &weak))
+        h2 { "Changes by operators" } (changes(view))
+    }
+}
+
+pub(super) fn page(view: &View<'_>) -> Markup {
+    let choices = breakdown::choices(view);
+    let is_split = !choices.0.is_empty() || !view.query.text("by").is_empty();
     let statistics = view.live(html! {
         section id="statistics" {
-            h2 { "Recurring problems" } (table(["Host and problem", "Repaired"], &recurring))
-            h2 { "Least effective steps" } (table(["Runbook and step", "Helped"], &weak))
-            h2 { "Changes by operators" } (changes(view))
+            nav.tabs aria-label="Statistics" {
+                a href="/incidents" aria-current=[(!is_split).then_some("true")] { "Patterns" }
+                a href="/incidents?by=runbook" aria-current=[is_split.then_some("true")] { "By runbook and zone" }
+            }
+            @if is_split { (breakdown::tables(view)) } @else { (patterns(view)) }
         }
     });
-    let (incidents, more) = view.paginate(view.ledger.incidents().values().rev().filter(|one| {
+    let chosen = view.ledger.incidents().values().rev().filter(breakdown::filter(view));
+    let (incidents, more) = view.paginate(chosen.filter(|one| {
         let runbook = one.plan.as_ref().map_or("", |plan| plan.name.as_str());
         view.is_wanted([
             &view.ledger.roster().name(one.peer),
@@ -37,7 +51,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
         ])
     }));
     html! {
-        (view.live(days(view)))
+        (choices) (view.live(days(view)))
         div.two.even {
             (statistics)
             section {
@@ -53,7 +67,8 @@ fn days(view: &View<'_>) -> Markup {
     // The number of all incidents and of the repaired ones, by their age in days.
     let mut days: BTreeMap<u64, [u32; 2]> = BTreeMap::new();
     let (mut all, mut repaired, mut notified) = (0_usize, 0, 0);
-    for incident in view.ledger.recent_incidents(view.at, DAYS_MAX) {
+    for incident in view.ledger.recent_incidents(view.at, DAYS_MAX).filter(breakdown::filter(view))
+    {
         let day =
             days.entry(view.at.since(incident.opened_at).as_secs() / DAY.as_secs()).or_default();
         let is_repaired = incident.was_repaired();
@@ -128,8 +143,12 @@ const fn verb(kind: ChangeKind) -> &'static str {
         ChangeKind::EndMaintenance => "ended maintenance",
         ChangeKind::CreateSilence => "created silence",
         ChangeKind::ExpireSilence => "ended silence",
-        ChangeKind::Pause => "paused the repairs of",
-        ChangeKind::Unpause => "ended the pause of",
+        ChangeKind::Pause | ChangeKind::PauseRepairs => "paused the repairs of",
+        ChangeKind::Unpause | ChangeKind::UnpauseRepairs => "ended the pause of",
+        ChangeKind::AllowRemote => "gave remote access to",
+        ChangeKind::ForbidRemote => "ended the remote access of",
+        ChangeKind::RenameHost => "renamed a host to",
+        ChangeKind::ReadEvidence => "read the evidence of",
         ChangeKind::ReplaceHost => "replaced host",
         ChangeKind::CorrectClock => "corrected the time of the log",
         ChangeKind::RunRunbook => "started runbook",

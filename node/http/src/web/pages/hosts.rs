@@ -1,18 +1,16 @@
 //! The list of hosts, and the page of one host.
 
 use super::{
-    forms,
+    checks, forms,
+    history_charts::with_unit,
     incident_lists::{mark_of, open_list, past_list, problem},
-    view::View,
+    view::{ROWS_MAX, View},
     widgets::{Mark, counted, day_strip, sentence, word},
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
-use node_api::views::{Health, PeerRow, PeerState, find_peer};
-use protocol::{
-    ledger::incident::Incident,
-    types::{id::PeerId, verdict::Verdict},
-};
+use node_api::views::{Health, PeerRow, PeerState, check_history::has_history, find_peer};
+use protocol::{history::Period, ledger::incident::Incident, types::id::PeerId};
 use std::collections::BTreeMap;
 
 pub(super) struct MarkedHost<'a> {
@@ -127,6 +125,10 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
         }
     });
     let documents = view.ledger.documents();
+    let reported =
+        view.agent.view().report(peer).into_iter().flat_map(|report| report.checks.keys());
+    let runnable = reported.filter(|name| documents.check(name).is_some_and(has_history));
+    let runnable: Vec<String> = runnable.map(ToString::to_string).collect();
     let runbooks = documents.runbooks().filter(|runbook| {
         let check = runbook.on.check().and_then(|check| documents.check(check));
         runbook.selector.fits(&member.labels)
@@ -137,11 +139,14 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
             (head) (view.live(checks(view, peer)))
             div {
                 h2 { "Facts" } (facts)
-                h2 { "Runbooks for this host" }
-                ul.plain { @for runbook in runbooks {
-                    li { a href={ "/runbooks/" (runbook.name) "?host=" (name) } { (runbook.name) } }
+                h2 { "Run a runbook" }
+                ul.plain { @for runbook in runbooks.take(ROWS_MAX) {
+                    li { a href={ "/runbooks/" (runbook.name) "?host=" (name) "&run=now#run" } { (runbook.name) "…" } }
                 } }
-                div.stop { (forms::maintenance(name)) }
+                div.stop {
+                    @if !runnable.is_empty() { (forms::run_check(&runnable, &[name.to_owned()], name)) }
+                    (forms::pause(name)) (forms::maintenance(name))
+                }
             }
         }
     })
@@ -150,6 +155,8 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
 fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     let recent = of_last_day(view).remove(&peer).unwrap_or_default();
     let checks = view.agent.view().report(peer).into_iter().flat_map(|report| &report.checks);
+    let (window, history) = (view.window(), view.history(peer).unwrap_or_default());
+    let host = view.ledger.roster().name(peer);
     let earlier = view
         .ledger
         .incidents()
@@ -159,19 +166,26 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     html! {
         section id="checks" {
             h2 { "Latest results" }
+            (view.period_tabs())
             table {
-                thead { tr { th { "Check" } th { "Last 24 hours" } th.num.wide { "Unchanged for" } } }
+                thead { tr { th { "Check" } th { "Last " (window.period.in_words()) } th.num.wide { "Unchanged for" } } }
                 tbody { @for (name, state) in checks { tr {
                     th scope="row" {
-                        @match state.verdict {
-                            Verdict::Pass => (Mark::Good),
-                            Verdict::Fail => (Mark::Down),
-                            Verdict::Warn | Verdict::Unknown => (Mark::Unreported),
-                        }
-                        (name) em { (state.verdict.as_str()) } span.sum { (state.summary) }
+                        (checks::mark(Some(state.verdict)))
+                        a href={ "/checks/" (name.base()) "?host=" (host) } { (name) }
+                        em { (state.verdict.as_str()) } span.sum { (state.summary) }
                     }
-                    @let own = recent.iter().filter(|one| one.trigger.check() == Some(name));
-                    td.strip { (day_strip(view.at, own.copied())) }
+                    td.strip {
+                        @if let Some(result) = history.iter().find(|result| result.name == *name) {
+                            (window.strip(&result.verdicts))
+                            @if let Some(metric) = result.metrics.first() {
+                                (window.small_chart(metric))
+                                span.sum { (metric.latest.label) " " (with_unit(metric.latest.value, &metric.latest.unit)) }
+                            }
+                        } @else if window.period == Period::Day {
+                            (day_strip(view.at, recent.iter().filter(|one| one.trigger.check() == Some(name)).copied()))
+                        }
+                    }
                     td.num.wide { (view.age(state.since)) }
                 } } }
             }

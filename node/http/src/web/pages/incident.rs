@@ -24,6 +24,9 @@ use protocol::{
 /// A step that polls can have thousands of attempts. Only the latest entries are shown.
 const ENTRIES_MAX: usize = 200;
 
+const LIVE_LINES_MAX: usize = 30;
+const LIVE_BYTES_MAX: usize = 8 << 10;
+
 pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
     let incident = IncidentId::parse(id).ok().and_then(|id| view.ledger.incidents().get(&id));
     let incident = incident.ok_or_else(|| not_found("incident", id))?;
@@ -39,6 +42,9 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                 ", " (view.age(row.opened_at)) " ago"
             }
             h1 { @if !problem.who.is_empty() { (problem.who) ": " } (problem.what) }
+            @if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
+                pre.cause { (cause) }
+            }
             p.out { (problem.details) }
             p.verdict.(mark.class()) {
                 (mark)
@@ -59,6 +65,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             (chart(view, incident))
             @if omitted > 0 { p.soft { (omitted) " earlier entries are not shown." } }
             ol.scenario { @for line in &incident.timeline[omitted..] { (entry(view, incident, line)) } }
+            @if incident.evidence.as_ref().is_some_and(|evidence| evidence.bytes > 0) { (evidence(incident)) }
         }
     });
     Ok(html! {
@@ -84,6 +91,33 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             }
         }
     })
+}
+
+fn evidence(incident: &Incident) -> Markup {
+    let effect = html! { p { "Evidence can contain private data. Your browser signs the request, and the audit log records it." } };
+    html! {
+        details.stop id="evidence" open {
+            summary { "Evidence from before the repair" }
+            (form("evidence", &[("incident", &incident.id.to_string())], &effect, "Show the evidence"))
+        }
+    }
+}
+
+/// The end of what a running step has printed.
+fn live_output(view: &View<'_>, attempt: &Attempt) -> Markup {
+    let Some(live) = view.from_hosts.output.as_ref().filter(|live| live.attempt == attempt.number)
+    else {
+        return html! { p.soft { "Its host has not sent the output yet." } };
+    };
+    let start = live
+        .output
+        .trim_end()
+        .rmatch_indices('\n')
+        .nth(LIVE_LINES_MAX - 1)
+        .map_or(0, |(at, _)| at + 1);
+    let start =
+        live.output.ceil_char_boundary(start.max(live.output.len().saturating_sub(LIVE_BYTES_MAX)));
+    html! { @if !live.output.is_empty() { pre { @if start > 0 { "…\n" } (live.output[start..]) } } }
 }
 
 fn actions(view: &View<'_>, incident: &Incident) -> Markup {
@@ -148,10 +182,7 @@ fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
         // The attempt and the result of the notification say the same.
         return html! {};
     } else if line.fact == Fact::EvidenceTaken {
-        (
-            Mark::Off,
-            html! { p { "Evidence saved: " code { "hearten incident evidence " (incident.id) } } },
-        )
+        (Mark::Off, html! { p { "Evidence saved" } })
     } else {
         let mark = match explain::fact_name(&line.fact) {
             "opened" | "handed-over" => Mark::NeedsAction,
@@ -194,6 +225,7 @@ fn attempt(view: &View<'_>, incident: &Incident, attempt: &Attempt) -> (Mark, Ma
             " on " (view.ledger.roster().name(attempt.worker))
             @if let Some(code) = report.and_then(|report| report.exit_code) { ", exit code " (code) }
         }
+        @if attempt.ended_at.is_none() && !view.ledger.roster().is_agentless(attempt.worker) { (live_output(view, attempt)) }
         @if let Some(report) = report.filter(|report| !report.output.is_empty()) {
             details id={ "output-" (attempt.number) } open[report.output.len() < 300] {
                 summary { "Output" } pre { (report.output) }

@@ -1,11 +1,14 @@
 //! The web pages, rendered on the server. `maud` escapes every value.
 //!
-//! `frame` surrounds each page. `widgets`, `forms`, `incident_lists` and `incident_chart` are shared
-//! parts. All other files are pages.
+//! `frame` surrounds each page. `widgets`, `forms`, `incident_lists`, `incident_chart` and
+//! `history_charts` are shared parts, and `breakdown` belongs to the history. All other files are pages.
 
+mod breakdown;
+mod checks;
 mod forms;
 mod frame;
 mod history;
+mod history_charts;
 mod hosts;
 mod incident;
 mod incident_chart;
@@ -19,10 +22,13 @@ mod widgets;
 
 pub(super) use frame::error;
 
-use super::resource::{Resource, not_found};
+use super::{
+    from_hosts::FromHosts,
+    resource::{Resource, not_found},
+};
 use crate::error::ApiError;
 use axum::http::Uri;
-use node_api::views::discovery::FoundService;
+
 use protocol::types::document_key::DocumentKind;
 use protocol::{agent::Agent, types::time::Now};
 use view::View;
@@ -37,13 +43,15 @@ pub(super) fn render(
     agent: &Agent,
     now: Now,
     uri: &Uri,
-    found: &[FoundService],
+    from_hosts: &FromHosts,
 ) -> Result<Resource, ApiError> {
-    let view = View::new(agent, now, uri);
+    let view = View::new(agent, now, uri, from_hosts);
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
     let is_new = is_empty(agent) && view.status.incidents.open == 0;
     let (title, main) = match path[..] {
-        [""] if is_new => ("First steps", start::first_steps(&view, found)),
+        [""] if is_new => ("First steps", start::first_steps(&view, &from_hosts.services)),
+        ["checks"] => ("Checks", checks::list(&view)),
+        ["checks", name] => (name, checks::page(&view, name)?),
         [""] => ("Overview", overview::page(&view)),
         ["hosts"] => ("Hosts", hosts::list(&view)),
         ["hosts", name] => (name, hosts::page(&view, name)?),
@@ -60,5 +68,10 @@ pub(super) fn render(
 
 /// The HTML of the page at this path, for benchmarks.
 pub fn html(agent: &Agent, now: Now, path: &str) -> Option<Vec<u8>> {
-    render(agent, now, &path.parse().ok()?, &[]).ok().map(|page| page.body.into())
+    html_with(agent, now, path, &FromHosts::default())
+}
+
+/// Like [`html()`], with the answers of other hosts.
+pub fn html_with(agent: &Agent, now: Now, path: &str, from_hosts: &FromHosts) -> Option<Vec<u8>> {
+    render(agent, now, &path.parse().ok()?, from_hosts).ok().map(|page| page.body.into())
 }

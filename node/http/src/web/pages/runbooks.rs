@@ -125,10 +125,10 @@ fn dry_run(view: &View<'_>, runbook: &Runbook) -> Markup {
                     @if refusals.is_empty() { li { (Mark::Good) "No rule holds back the first step." } }
                     @for rule in refusals { li { (Mark::OnHold) span { (sentence(&rule.to_string())) } } }
                 }
-                details.stop id="run" {
+                details.stop id="run" open[!view.query.text("run").is_empty()] {
                     summary { "Run it on " (chosen) "…" }
                     (form("run", &[("runbook", runbook.name.as_str()), ("host", chosen)],
-                        &with_reason("This opens an incident, and runs the steps above."), "Run now"))
+                        &with_reason(&format!("This opens an incident, and runs the steps above for {chosen}.")), "Run now"))
                 }
             }
         }

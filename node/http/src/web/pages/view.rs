@@ -1,14 +1,22 @@
 //! What all parts of a page need: the state of the mesh, the time and the query.
 
-use super::widgets::duration;
-use crate::web::resource::Parameters;
+use super::{history_charts::Window, widgets::duration};
+use crate::web::{
+    from_hosts::{self, FromHosts},
+    resource::Parameters,
+};
 use axum::http::Uri;
 use maud::{Markup, html};
 use node_api::views::StatusView;
 use protocol::{
     agent::Agent,
+    history::{Excerpt, Period},
     ledger::Ledger,
-    types::time::{Now, Timestamp},
+    types::{
+        id::PeerId,
+        time::{Now, Timestamp},
+        verdict::Verdict,
+    },
 };
 use std::cell::RefCell;
 
@@ -24,10 +32,11 @@ pub(super) struct View<'a> {
     pub(super) at: Timestamp,
     pub(super) query: Parameters,
     pub(super) parts: RefCell<Vec<String>>,
+    pub(super) from_hosts: &'a FromHosts,
 }
 
 impl<'a> View<'a> {
-    pub(super) fn new(agent: &'a Agent, now: Now, uri: &Uri) -> Self {
+    pub(super) fn new(agent: &'a Agent, now: Now, uri: &Uri, from_hosts: &'a FromHosts) -> Self {
         let (at, query) = (agent.log_now(now), Parameters::read(uri.query().unwrap_or_default()));
         Self {
             agent,
@@ -37,7 +46,40 @@ impl<'a> View<'a> {
             at,
             query,
             parts: RefCell::default(),
+            from_hosts,
         }
+    }
+
+    pub(super) fn window(&self) -> Window {
+        Window { period: from_hosts::period(&self.query), now: self.at }
+    }
+
+    pub(super) fn period_tabs(&self) -> Markup {
+        html! {
+            nav.tabs aria-label="Period" { @for period in Period::ALL {
+                a href=(self.query.link_with(&[("period", period.as_str())]))
+                    aria-current=[(period == self.window().period).then_some("true")] {
+                    @if period == Period::Hour { "1 " } (period.in_words())
+                }
+            } }
+        }
+    }
+
+    /// The history that a host has sent for this page, or why it is missing.
+    pub(super) fn history(&self, peer: PeerId) -> Result<&'a [Excerpt], &'a str> {
+        let answer = self.from_hosts.histories.get(&peer).ok_or("asking the host…")?;
+        answer.as_deref().map_err(|failure| failure.message.as_str())
+    }
+
+    /// The last report of a host that is down says nothing about now.
+    pub(super) fn current_verdict(
+        &self,
+        peer: PeerId,
+        reported: Option<Verdict>,
+    ) -> Option<Verdict> {
+        reported.filter(|_| {
+            self.ledger.roster().is_running(peer) && self.agent.view().is_alive(peer) != Some(false)
+        })
     }
 
     /// Marks an element that the browser replaces when it changes. It must have an `id`.
@@ -61,11 +103,10 @@ impl<'a> View<'a> {
         let skipped: usize = self.query.text("from").parse().unwrap_or(0);
         let mut rest = all.into_iter().skip(skipped);
         let rows: Vec<T> = rest.by_ref().take(ROWS_MAX).collect();
-        let search: String =
-            form_urlencoded::byte_serialize(self.query.text("q").as_bytes()).collect();
+        let search = self.query.text("q");
         let below = html! {
             @if rest.next().is_some() {
-                p { a href={ "?q=" (search) "&from=" (skipped + ROWS_MAX) } { "Next page" } }
+                p { a href=(self.query.link_with(&[("from", &(skipped + ROWS_MAX).to_string())])) { "Next page" } }
             } @else if rows.is_empty() && !search.is_empty() {
                 p.soft { "Nothing matches your search." }
             }

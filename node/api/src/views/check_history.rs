@@ -1,0 +1,183 @@
+//! The history of a check on its hosts, for the command line and the pages.
+
+use protocol::{
+    agent::Agent,
+    anomaly::check_models::short,
+    document::{Check, Probe},
+    history::{Excerpt, MetricExcerpt, Outage, Period, Reading, Times},
+    ledger::{Ledger, statistics::DAYS_MAX},
+    types::{
+        id::{IncidentId, Name, PeerId},
+        member::Member,
+        silence::Silence,
+        time::Timestamp,
+        verdict::Verdict,
+    },
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CheckHistoryView {
+    pub schema: u32,
+    pub check: Name,
+    pub period: String,
+    pub until: Timestamp,
+    /// From 0 to 1, of all hosts below.
+    pub availability: Availability,
+    /// Those with a problem come first.
+    pub hosts: Vec<HostHistory>,
+    /// How many hosts are left out.
+    pub more_hosts: usize,
+}
+
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Availability {
+    pub day: Option<f64>,
+    pub week: Option<f64>,
+    pub month: Option<f64>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct HostHistory {
+    pub host: String,
+    /// Why there are no results.
+    pub problem: Option<String>,
+    /// One for the check, and one for each of its items.
+    pub results: Vec<Excerpt>,
+    pub repairs: Vec<Repair>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Repair {
+    pub incident: IncidentId,
+    pub check: Name,
+    /// When its first step began.
+    pub at: Timestamp,
+    pub helped: bool,
+}
+
+/// The times of a day, a week and 30 days.
+pub fn totals<'a>(results: impl Iterator<Item = &'a Excerpt>) -> [Times; 3] {
+    results.fold([Times::default(); 3], |[day, week, month], one| {
+        [[day, one.day], [week, one.week], [month, one.month]].map(|both| both.into_iter().sum())
+    })
+}
+
+impl Availability {
+    pub fn of(totals: [Times; 3]) -> Self {
+        let [day, week, month] = totals.map(Times::availability);
+        Self { day, week, month }
+    }
+}
+
+/// Whether hosts run this check. Otherwise, its incidents are its only history.
+pub const fn has_history(check: &Check) -> bool {
+    !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_))
+}
+
+/// The worst current verdict of a check and its items on a host.
+pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> {
+    let states = agent.view().report(peer)?.checks.range(check.clone()..);
+    let own = states.take_while(|(name, _)| name.as_str().starts_with(check.as_str()));
+    own.filter(|(name, _)| name.base() == *check)
+        .map(|(_, state)| state.verdict)
+        .reduce(Verdict::worse)
+}
+
+/// The hosts that run a check, by name. Those on which it doesn't pass come first.
+pub fn hosts_of<'a>(agent: &'a Agent, check: &'a Check) -> Vec<(PeerId, &'a Member)> {
+    let is_shared = matches!(check.probe, Probe::Remote(..));
+    let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| has_history(check));
+    let mut hosts: Vec<_> = hosts
+        .filter(|(peer, _)| !is_shared || verdict_of(agent, *peer, &check.name).is_some())
+        .collect();
+    hosts.sort_by_cached_key(|(peer, member)| {
+        let verdict = verdict_of(agent, *peer, &check.name);
+        (verdict != Some(Verdict::Fail), verdict == Some(Verdict::Pass), member.info().name.clone())
+    });
+    hosts
+}
+
+/// The repairs of a host's checks in a period, newest first.
+pub fn repairs(ledger: &Ledger, peer: PeerId, period: Period, now: Timestamp) -> Vec<Repair> {
+    let recent =
+        ledger.incidents().values().rev().take_while(|one| one.opened_at >= period.start(now));
+    let repairs = recent.filter(|one| one.peer == peer).filter_map(|one| {
+        let (check, at) = (one.trigger.check()?.clone(), one.attempts.first()?.assigned_at);
+        Some(Repair { incident: one.id, check, at, helped: one.was_repaired() })
+    });
+    repairs.collect()
+}
+
+/// When nothing on a host has answered.
+pub fn outages(ledger: &Ledger, peer: PeerId, now: Timestamp) -> Vec<Outage> {
+    let own = ledger.recent_incidents(now, DAYS_MAX + 1).filter(|one| one.peer == peer);
+    let silent = own.filter(|one| one.trigger.silence() == Some(Silence::Unreachable));
+    silent.map(|one| (one.trigger.since(), one.closed_at.unwrap_or(now))).collect()
+}
+
+/// The values at the bottom and the top of a chart.
+#[derive(Debug, Clone, Copy)]
+pub struct Scale {
+    pub low: f64,
+    pub high: f64,
+}
+
+/// The ends of the thresholds, each with whether it is critical, and whether it is the upper one.
+fn ends(latest: &Reading) -> impl Iterator<Item = (bool, bool, f64)> {
+    let ranges = [(false, latest.warn), (true, latest.crit)]
+        .into_iter()
+        .filter_map(|(is_critical, range)| Some((is_critical, range?)));
+    ranges.flat_map(|(is_critical, range)| {
+        // The threshold "80" means 0 to 80.
+        let from = range.from.filter(|from| *from != 0.0 || range.to.is_none());
+        [
+            from.map(|end| (is_critical, range.inside, end)),
+            range.to.map(|end| (is_critical, !range.inside, end)),
+        ]
+        .into_iter()
+        .flatten()
+    })
+}
+
+impl Scale {
+    /// It includes zero. A threshold is left out if it would make the values flat.
+    pub fn of(metric: &MetricExcerpt) -> Self {
+        let widen =
+            |Self { low, high }, value: f64| Self { low: low.min(value), high: high.max(value) };
+        let values = metric.samples.iter().flat_map(|slot| {
+            [slot.value.min, slot.value.max, slot.value.usual.map_or(0.0, |usual| usual.1)]
+        });
+        let own =
+            values.filter(|value| value.is_finite()).fold(Self { low: 0.0, high: 0.0 }, widen);
+        let near = ends(&metric.latest)
+            .map(|(.., end)| end)
+            .filter(|end| (own.low * 5.0..=own.high * 5.0).contains(end));
+        let scale = near.fold(own, widen);
+        if scale.low < scale.high { scale } else { Self { high: 1.0, ..scale } }
+    }
+
+    /// From 0 at the bottom to 1 at the top.
+    pub fn share(self, value: f64) -> f64 {
+        let share = (value / 2.0 - self.low / 2.0) / (self.high / 2.0 - self.low / 2.0);
+        if share.is_nan() { 0.0 } else { share.clamp(0.0, 1.0) }
+    }
+
+    /// The thresholds within the chart, each with whether it is critical.
+    pub fn limits(self, latest: &Reading) -> impl Iterator<Item = (bool, f64)> {
+        ends(latest)
+            .map(|(is_critical, _, end)| (is_critical, end))
+            .filter(move |(_, end)| (self.low..=self.high).contains(end))
+    }
+
+    pub fn limits_in_words(latest: &Reading) -> impl Iterator<Item = String> {
+        ends(latest).map(|(is_critical, is_upper, end)| {
+            format!(
+                "{} {} {}",
+                if is_critical { "fails" } else { "warns" },
+                if is_upper { "above" } else { "below" },
+                short(end)
+            )
+        })
+    }
+}

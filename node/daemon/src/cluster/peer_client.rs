@@ -1,0 +1,33 @@
+//! Sends one request to another host.
+
+use crate::context::Daemon;
+use node_api::{
+    Failure,
+    peer_messages::{PeerRequest, PeerResponse},
+};
+use node_net::{NetError, StreamKind};
+use protocol::{codec, types::id::PeerId};
+use std::time::Duration;
+
+pub(crate) async fn ask(
+    daemon: &Daemon,
+    peer: PeerId,
+    request: &PeerRequest,
+    within: Duration,
+) -> Result<PeerResponse, Failure> {
+    let answer =
+        daemon.net().request(peer, StreamKind::Forward, &codec::encode(request), within).await;
+    let answer = answer.map_err(|error| {
+        let name = daemon.agent().ledger().roster().name(peer);
+        Failure::unavailable(if let NetError::Failed { message, .. } = error {
+            format!("{name} refuses, or has an older version: {message}")
+        } else {
+            format!("{name} does not answer")
+        })
+    })?;
+    codec::decode(&answer).map_err(|_malformed| unexpected())
+}
+
+pub(crate) fn unexpected() -> Failure {
+    Failure::unavailable("the host has answered another question")
+}

@@ -1,0 +1,225 @@
+//! One compressed file for each check, in the folder `history`. Together they take at most 16 MiB.
+
+use node_disk::durable_file::{self, PRIVATE};
+use protocol::{
+    history::{CheckHistory, Period},
+    types::id::Name,
+};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// For the checks that this host runs. They get equal shares.
+const CURRENT_BYTES: usize = 12 << 20;
+
+/// For checks that it no longer runs. The last MiB is for the folder and a file that is being written.
+const FORMER_BYTES: usize = 3 << 20;
+
+pub(super) const CHECKS_MAX: usize = CURRENT_BYTES / BLOCK_BYTES;
+
+#[derive(Debug)]
+pub(super) struct Files(PathBuf);
+
+struct Entry {
+    name: String,
+    /// Rounded up to whole blocks.
+    bytes: usize,
+    written: SystemTime,
+}
+
+/// The name of an item can be long, and contain slashes.
+fn file_name(check: &Name) -> String {
+    format!(
+        "{}.{}",
+        check.base(),
+        data_encoding::HEXLOWER.encode(&Sha256::digest(check.as_str())[..8])
+    )
+}
+
+impl Files {
+    pub(super) fn of(data: &Path) -> Self {
+        Self(data.join("history"))
+    }
+
+    fn list(&self) -> io::Result<Vec<Entry>> {
+        let entries = match fs::read_dir(&self.0) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let read = |entry: io::Result<fs::DirEntry>| {
+            let entry = entry?;
+            let (name, metadata) =
+                (entry.file_name().to_string_lossy().into_owned(), entry.metadata()?);
+            let bytes = usize::try_from(metadata.len())
+                .unwrap_or(CURRENT_BYTES)
+                .next_multiple_of(BLOCK_BYTES);
+            Ok(Entry { name, bytes, written: metadata.modified()? })
+        };
+        entries.map(read).collect()
+    }
+
+    fn read(&self, name: &str) -> io::Result<Option<CheckHistory>> {
+        let path = self.0.join(name);
+        let Some(packed) = durable_file::read_if_present(&path)? else { return Ok(None) };
+        let history =
+            zstd::decode_all(&packed[..]).ok().and_then(|bytes| durable_file::unseal(&bytes));
+        if history.is_none() {
+            tracing::warn!(path = %path.display(), "the history of a check is damaged, and begins anew");
+            fs::remove_file(path)?;
+        }
+        Ok(history)
+    }
+
+    /// Passes on the history of a check and its items, or of all checks, with the minutes that are not saved yet.
+    pub(super) fn visit(
+        &self,
+        check: Option<&Name>,
+        mut recent: BTreeMap<Name, CheckHistory>,
+        mut visit: impl FnMut(CheckHistory),
+    ) -> io::Result<()> {
+        for entry in self.list()? {
+            let base = entry.name.rsplit_once('.').map_or("", |(base, _)| base);
+            if !entry.name.starts_with('.')
+                && check.is_none_or(|check| check.as_str() == base)
+                && let Some(mut history) = self.read(&entry.name)?
+            {
+                recent.remove(history.name()).iter().for_each(|newer| history.merge(newer));
+                visit(history);
+            }
+        }
+        recent.into_values().for_each(visit);
+        Ok(())
+    }
+
+    /// Adds the recent minutes. After an error, `recent` has those that are not saved. `current` are the checks that this host runs.
+    pub(super) fn add(
+        &self,
+        recent: &mut BTreeMap<Name, CheckHistory>,
+        current: &BTreeSet<Name>,
+    ) -> io::Result<()> {
+        if !self.0.exists() {
+            durable_file::create_private_dir(&self.0)?;
+        }
+        let current: BTreeSet<String> = recent.keys().chain(current).map(file_name).collect();
+        let (kept, mut former): (Vec<_>, Vec<_>) =
+            self.list()?.into_iter().partition(|entry| current.contains(&entry.name));
+        former.sort_by_key(|entry| std::cmp::Reverse(entry.written));
+        let mut bytes = 0;
+        for entry in former {
+            bytes += entry.bytes;
+            let is_old = entry.written.elapsed().is_ok_and(|age| age > Period::Month.span());
+            if bytes > FORMER_BYTES || is_old || entry.name.starts_with('.') {
+                fs::remove_file(self.0.join(entry.name))?;
+            }
+        }
+        let share = CURRENT_BYTES / current.len().max(1) / BLOCK_BYTES * BLOCK_BYTES;
+        for entry in kept.iter().filter(|entry| entry.bytes > share) {
+            self.read(&entry.name)?.map_or(Ok(()), |history| self.write(history, share))?;
+        }
+        while let Some(newer) = recent.first_entry() {
+            let mut history = self
+                .read(&file_name(newer.key()))?
+                .unwrap_or_else(|| CheckHistory::new(newer.key().clone()));
+            history.merge(newer.get());
+            self.write(history, share)?;
+            newer.remove();
+        }
+        Ok(())
+    }
+
+    fn write(&self, mut history: CheckHistory, share: usize) -> io::Result<()> {
+        let path = self.0.join(file_name(history.name()));
+        loop {
+            let packed = zstd::bulk::compress(&durable_file::seal(&history), 1)?;
+            if packed.len() <= share {
+                return durable_file::write_durably(&path, &packed, PRIVATE);
+            }
+            if !history.drop_last_metric() {
+                tracing::warn!(check = %history.name(), "this host has too many checks to keep the history of this one");
+                return if path.exists() { fs::remove_file(path) } else { Ok(()) };
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::types::{perfdata::Datum, time::Timestamp, verdict::Verdict};
+    use std::{os::unix::fs::MetadataExt, time::Duration};
+
+    const NOW: Timestamp = Timestamp::from_millis(1_795_219_200_000);
+
+    /// 30 days with as many metrics as a check can have. Random values can't be compressed.
+    fn full() -> CheckHistory {
+        let mut history = CheckHistory::new(Name::parse("full").unwrap());
+        history.add_verdict(Verdict::Pass, Period::Month.start(NOW), NOW);
+        for period in Period::ALL.into_iter().rev() {
+            for slot in 0..period.slots() {
+                let at = period.start(NOW).plus(Duration::from_millis(slot * period.slot_ms()));
+                for label in (0..32).map(|number| (number % 16).to_string()) {
+                    let datum = Datum {
+                        label,
+                        value: Some(rand::random()),
+                        unit: String::new(),
+                        warn: None,
+                        crit: None,
+                        min: None,
+                        max: None,
+                    };
+                    history.add_value(&datum, Some(rand::random()), at);
+                }
+            }
+        }
+        history
+    }
+
+    fn all(files: &Files, check: Option<&Name>) -> Vec<CheckHistory> {
+        let mut all = Vec::new();
+        files.visit(check, BTreeMap::new(), |history| all.push(history)).unwrap();
+        all
+    }
+
+    #[test]
+    fn folder_stays_below_16_mib_and_metrics_go_before_verdicts() {
+        let (folder, full) = (tempfile::tempdir().unwrap(), full());
+        let files = Files::of(folder.path());
+        let name = |number: usize| Name::parse_derived(&format!("disks:/mnt/{number}")).unwrap();
+        let used = || {
+            fs::read_dir(&files.0)
+                .unwrap()
+                .map(|it| it.unwrap().metadata().unwrap().blocks() * 512)
+                .sum::<u64>()
+        };
+        // The second set of checks replaces the first.
+        for numbers in [0..50, 50..100] {
+            let mut recent =
+                BTreeMap::from_iter(numbers.map(|number| (name(number), full.clone())));
+            files.add(&mut recent, &BTreeSet::new()).unwrap();
+            assert!(recent.is_empty() && (10 << 20..15 << 20).contains(&used()), "{}", used());
+        }
+        let kept =
+            files.read(&file_name(&name(70))).unwrap().unwrap().excerpt(Period::Month, NOW, &[]);
+        assert_eq!(kept.month, full.excerpt(Period::Month, NOW, &[]).month);
+        assert!((1..16).contains(&kept.metrics.len()), "{}", kept.metrics.len());
+    }
+
+    #[test]
+    fn damaged_file_costs_only_its_own_history() {
+        let folder = tempfile::tempdir().unwrap();
+        let (files, [web, db]) =
+            (Files::of(folder.path()), ["web", "web.db"].map(|name| Name::parse(name).unwrap()));
+        let mut recent =
+            BTreeMap::from([&web, &db].map(|name| (name.clone(), CheckHistory::new(name.clone()))));
+        files.add(&mut recent, &BTreeSet::new()).unwrap();
+        assert_eq!(all(&files, Some(&web)), [CheckHistory::new(web.clone())]);
+        fs::write(files.0.join(file_name(&web)), "noise").unwrap();
+        assert_eq!(all(&files, None), [CheckHistory::new(db)]);
+    }
+}

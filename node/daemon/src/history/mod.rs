@@ -1,0 +1,10 @@
+//! Keeps the verdicts and metrics of this host's checks, and fetches those of other hosts.
+//!
+//! - `recorder` collects the latest minutes in memory, and `files` has the rest on disk.
+//! - `queries` answers commands, pages and other hosts.
+
+mod files;
+pub(crate) mod queries;
+mod recorder;
+
+pub(crate) use recorder::{Recorder, keep};

@@ -1,0 +1,229 @@
+//! Answers questions about the history of checks.
+
+use crate::{cluster::peer_client, context::Daemon};
+use futures::{
+    FutureExt, StreamExt,
+    future::{BoxFuture, Shared},
+};
+use node_api::{
+    Answer, Exit, Failure,
+    peer_messages::{PeerRequest, PeerResponse},
+    queries::json,
+    views::{
+        SCHEMA,
+        check_history::{self, Availability, CheckHistoryView, HostHistory},
+        find_peer,
+    },
+};
+use node_disk::blocking::run_blocking;
+use node_http::backend::Fetched;
+use protocol::{
+    agent::checks::manual_run::ManualRunError,
+    history::{Excerpt, METRICS_MAX, Period},
+    types::{
+        id::{Labels, Name, PeerId},
+        operators::Scope,
+    },
+};
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// How often a page that stays open asks a host.
+const PAGE_KEPT_FOR: Duration = Duration::from_secs(5);
+
+/// Bounds the memory for pages, however many are open.
+const KEPT_MAX: usize = 128;
+
+/// How many checks or items a host sends at once.
+const RESULTS_MAX: usize = 50;
+
+const HOSTS_MAX: usize = 100;
+const HOSTS_AT_ONCE: usize = 32;
+
+/// The history on this host. With `None`, each check has only its first metric.
+pub(crate) async fn own(
+    daemon: &Daemon,
+    check: Option<Name>,
+    period: Period,
+    results_max: usize,
+) -> Result<Vec<Excerpt>, Failure> {
+    let _turn = daemon.history_reads.lock().await;
+    let (recorder, now) = (Arc::clone(&daemon.history), daemon.log_now());
+    let (outages, running) = {
+        let agent = daemon.agent();
+        let running = agent
+            .view()
+            .report(daemon.me)
+            .map(|report| Vec::from_iter(report.checks.keys().cloned()));
+        (check_history::outages(agent.ledger(), daemon.me, now), running.unwrap_or_default())
+    };
+    let reading = run_blocking(move || {
+        let mut all = BTreeMap::new();
+        recorder.visit(check.as_ref(), now, |history| {
+            let mut excerpt = history.excerpt(period, now, &outages);
+            if results_max == usize::MAX {
+                excerpt.verdicts = Vec::new();
+                excerpt.metrics.iter_mut().for_each(|metric| metric.samples = Vec::new());
+            } else if check.is_none() {
+                excerpt.metrics.truncate(1);
+            }
+            // Items that are gone come last.
+            all.insert((!running.contains(history.name()), history.name().clone()), excerpt);
+            if all.len() > results_max {
+                all.pop_last();
+            }
+        })?;
+        Ok(all.into_values().collect())
+    });
+    let read = reading.await.map_err(io::Error::other).flatten();
+    read.map_err(|error| Failure::new(Exit::Failed, format!("the history can't be read: {error}")))
+}
+
+/// The availability and the latest values of all checks, without their slots.
+pub(crate) async fn summaries(daemon: &Daemon) -> Result<Vec<Excerpt>, Failure> {
+    own(daemon, None, Period::Day, usize::MAX).await
+}
+
+pub(crate) async fn for_peer(
+    daemon: &Daemon,
+    check: Option<Name>,
+    period: Period,
+) -> Result<PeerResponse, Failure> {
+    own(daemon, check, period, RESULTS_MAX).await.map(PeerResponse::History)
+}
+
+async fn of_host(
+    daemon: &Daemon,
+    peer: PeerId,
+    check: Option<Name>,
+    period: Period,
+) -> Result<Vec<Excerpt>, Failure> {
+    let answer = if peer == daemon.me {
+        for_peer(daemon, check, period).await?
+    } else {
+        peer_client::ask(daemon, peer, &PeerRequest::History { check, period }, ANSWER_WITHIN)
+            .await?
+    };
+    let PeerResponse::History(mut results) = answer else { return Err(peer_client::unexpected()) };
+    // A compromised host could send far more.
+    let slots = usize::try_from(period.slots()).unwrap_or_default();
+    results.truncate(RESULTS_MAX);
+    for result in &mut results {
+        result.verdicts.truncate(slots);
+        result.metrics.truncate(METRICS_MAX);
+        result.metrics.iter_mut().for_each(|metric| metric.samples.truncate(slots));
+    }
+    Ok(results)
+}
+
+/// `hearten check show`. Only the first host has its metrics.
+pub(crate) async fn of_check(
+    daemon: &Daemon,
+    name: Name,
+    period: Period,
+    host: Option<String>,
+    labels: Labels,
+) -> Answer {
+    let (scope, until) = (Scope(labels), daemon.log_now());
+    let mut peers: Vec<PeerId> = {
+        let agent = daemon.agent();
+        let unknown =
+            || Failure::not_found(ManualRunError::Unknown { check: name.clone() }.to_string());
+        let check = agent.ledger().documents().check(&name).ok_or_else(unknown)?;
+        if !check_history::has_history(check) {
+            return Err(Failure::not_found(format!(
+                "no host runs check \"{name}\", so only `hearten incident list` has its history"
+            )));
+        }
+        let named = host.as_ref().map(|name| find_peer(&agent, name).map(|(peer, _)| peer));
+        let hosts = check_history::hosts_of(&agent, check).into_iter();
+        let hosts = hosts.filter(|(peer, member)| {
+            scope.contains(&Scope(member.labels.clone()))
+                && named.is_none_or(|named| named == Some(*peer))
+        });
+        hosts.map(|(peer, _)| peer).collect()
+    };
+    if peers.is_empty() {
+        let which = host
+            .map_or_else(|| format!("any host of {scope}"), |host| format!("a host \"{host}\""));
+        return Err(Failure::not_found(format!(
+            "check \"{name}\" doesn't run on {which}: see `hearten check list` and `hearten host list`"
+        )));
+    }
+    let more_hosts = peers.split_off(peers.len().min(HOSTS_MAX)).len();
+    let base = name.base();
+    let asking = futures::stream::iter(peers.into_iter().enumerate()).map(|(place, peer)| {
+        let (name, base) = (&name, &base);
+        async move {
+            let answer = of_host(daemon, peer, Some(base.clone()), period).await;
+            let (mut results, problem) = answer
+                .map_or_else(|failure| (Vec::new(), Some(failure.message)), |found| (found, None));
+            results.retain(|result| name == base || result.name == *name);
+            results.iter_mut().filter(|_| place > 0).for_each(|result| result.metrics.clear());
+            let agent = daemon.agent();
+            let mut repairs = check_history::repairs(agent.ledger(), peer, period, until);
+            repairs.retain(|repair| repair.check.base() == *base);
+            HostHistory { host: agent.ledger().roster().name(peer), problem, results, repairs }
+        }
+    });
+    let hosts: Vec<HostHistory> = asking.buffered(HOSTS_AT_ONCE).collect().await;
+    let availability =
+        Availability::of(check_history::totals(hosts.iter().flat_map(|host| &host.results)));
+    json(&CheckHistoryView {
+        schema: SCHEMA,
+        check: name,
+        period: period.as_str().to_owned(),
+        until,
+        availability,
+        hosts,
+        more_hosts,
+    })
+}
+
+type Question = (PeerId, Option<Name>, Period);
+
+struct Kept {
+    asked: Instant,
+    answer: Shared<BoxFuture<'static, Fetched>>,
+    /// It is shown until the new answer is there.
+    earlier: Option<Fetched>,
+}
+
+/// The answers for pages, which are rendered every second while they are open.
+#[derive(Default)]
+pub(crate) struct PageCache(Mutex<BTreeMap<Question, Kept>>);
+
+/// `None` if the host takes longer than `within`. It is still asked, for the next update of the page.
+pub(crate) async fn for_page(
+    daemon: Arc<Daemon>,
+    question: Question,
+    within: Duration,
+) -> Option<Fetched> {
+    let (answer, earlier) = {
+        let mut all = daemon.history_pages.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|_, kept| kept.asked.elapsed() < PAGE_KEPT_FOR * 3);
+        if all.len() >= KEPT_MAX && !all.contains_key(&question) {
+            all.pop_first();
+        }
+        if all.get(&question).is_none_or(|kept| kept.asked.elapsed() >= PAGE_KEPT_FOR) {
+            let earlier = all.get(&question).and_then(|kept| kept.answer.peek().cloned());
+            let (shared, (peer, check, period)) = (Arc::clone(&daemon), question.clone());
+            let asking = tokio::spawn(async move { of_host(&shared, peer, check, period).await });
+            let answer = asking.map(|asked| {
+                Arc::new(asked.unwrap_or_else(|error| Err(Failure::unavailable(error.to_string()))))
+            });
+            all.insert(
+                question.clone(),
+                Kept { asked: Instant::now(), answer: answer.boxed().shared(), earlier },
+            );
+        }
+        all.get(&question).map(|kept| (kept.answer.clone(), kept.earlier.clone()))?
+    };
+    tokio::time::timeout(within, answer).await.ok().or(earlier)
+}

@@ -1,0 +1,155 @@
+//! Collects the results of checks in memory, and saves them regularly.
+
+use super::files::{CHECKS_MAX, Files};
+use crate::{shared_agent::SharedAgent, state_saver::StateSaver};
+use node_disk::blocking::run_blocking;
+use node_host::checks::CheckRun;
+use protocol::{
+    document::Check,
+    history::CheckHistory,
+    types::{id::Name, time::Timestamp, verdict::Verdict},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+/// A power failure loses at most this much.
+const SAVE_EVERY: Duration = Duration::from_secs(600);
+
+/// The verdict of the latest run.
+#[derive(Debug, Clone, Copy)]
+struct Latest {
+    verdict: Verdict,
+    /// The time before this is in the history already.
+    counted: Timestamp,
+    /// Without another run, nothing is known after this time.
+    stale_at: Timestamp,
+}
+
+#[derive(Debug, Default)]
+struct Recent {
+    histories: BTreeMap<Name, CheckHistory>,
+    latest: BTreeMap<Name, Latest>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Recorder {
+    recent: Mutex<Recent>,
+    /// Locked first. A reader would miss the minutes that are on their way to the disk.
+    files: Mutex<Files>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Recent {
+    fn history(&mut self, name: &Name) -> &mut CheckHistory {
+        self.histories.entry(name.clone()).or_insert_with(|| CheckHistory::new(name.clone()))
+    }
+
+    fn count(&mut self, name: &Name, now: Timestamp) {
+        let Some(latest) = self.latest.get_mut(name) else { return };
+        let (verdict, from, until) = (latest.verdict, latest.counted, now.min(latest.stale_at));
+        if from < until {
+            latest.counted = until;
+            self.history(name).add_verdict(verdict, from, until);
+        }
+    }
+
+    fn count_all(&mut self, now: Timestamp) {
+        for name in Vec::from_iter(self.latest.keys().cloned()) {
+            self.count(&name, now);
+        }
+        self.latest.retain(|_, latest| now < latest.stale_at);
+    }
+}
+
+impl Recorder {
+    pub(crate) fn new(data: &Path) -> Arc<Self> {
+        Arc::new(Self { recent: Mutex::default(), files: Mutex::new(Files::of(data)) })
+    }
+
+    /// `usual` are the learned ranges of the metrics.
+    pub(crate) fn record(
+        &self,
+        check: &Check,
+        run: &CheckRun,
+        usual: &BTreeMap<String, (f64, f64)>,
+        at: Timestamp,
+    ) {
+        let mut recent = lock(&self.recent);
+        if recent.latest.len().max(recent.histories.len()) >= CHECKS_MAX
+            && !recent.latest.contains_key(&check.name)
+        {
+            return;
+        }
+        recent.count(&check.name, at);
+        let stale_at = at.plus(
+            check.every.saturating_mul(2).saturating_add(check.timeout).min(check.stale_after),
+        );
+        recent
+            .latest
+            .insert(check.name.clone(), Latest { verdict: run.verdict, counted: at, stale_at });
+        for datum in &run.data {
+            recent.history(&check.name).add_value(datum, usual.get(&datum.label).copied(), at);
+        }
+    }
+
+    /// Reads the disk, so it blocks. `None` stands for all checks.
+    pub(super) fn visit(
+        &self,
+        check: Option<&Name>,
+        now: Timestamp,
+        visit: impl FnMut(CheckHistory),
+    ) -> io::Result<()> {
+        let (files, mut recent) = (lock(&self.files), lock(&self.recent));
+        recent.count_all(now);
+        let wanted = recent
+            .histories
+            .iter()
+            .filter(|(name, _)| check.is_none_or(|check| name.base() == *check));
+        let wanted = wanted.map(|(name, history)| (name.clone(), history.clone())).collect();
+        drop(recent);
+        files.visit(check, wanted, visit)
+    }
+
+    fn save(&self, now: Timestamp) -> io::Result<()> {
+        let (files, mut recent) = (lock(&self.files), lock(&self.recent));
+        recent.count_all(now);
+        let current: BTreeSet<Name> = recent.latest.keys().cloned().collect();
+        let mut unsaved = std::mem::take(&mut recent.histories);
+        drop(recent);
+        if unsaved.is_empty() {
+            return Ok(());
+        }
+        let saved = files.add(&mut unsaved, &current);
+        let mut recent = lock(&self.recent);
+        for (name, mut older) in unsaved {
+            recent.histories.get(&name).into_iter().for_each(|newer| older.merge(newer));
+            recent.histories.insert(name, older);
+        }
+        saved
+    }
+}
+
+/// Saves regularly, and once more when the agent stops.
+pub(crate) async fn keep(saver: StateSaver, agent: SharedAgent, recorder: Arc<Recorder>) {
+    loop {
+        let is_stopping =
+            saver.stop.run_until_cancelled(saver.clock.tick(SAVE_EVERY)).await.is_none();
+        let (recorder, now) = (Arc::clone(&recorder), agent.log_now());
+        if let Err(error) =
+            run_blocking(move || recorder.save(now)).await.map_err(io::Error::other).flatten()
+        {
+            tracing::warn!(%error, "could not save the history of the checks; will try again");
+        }
+        if is_stopping {
+            return;
+        }
+    }
+}

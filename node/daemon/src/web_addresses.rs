@@ -1,0 +1,29 @@
+//! Finds an address of the web interface that is up.
+
+use futures::{StreamExt, stream::FuturesOrdered};
+use std::time::Duration;
+
+const ANSWER_WITHIN: Duration = Duration::from_millis(1_500);
+
+/// The first of these addresses that answers.
+pub async fn first_up(urls: Vec<String>) -> Option<String> {
+    // An error means that the provider is installed already.
+    drop(rustls::crypto::ring::default_provider().install_default());
+    // The request has no secret, and most of these certificates are self-signed.
+    let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true);
+    let client = client.redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_WITHIN).build();
+    let client = client
+        .inspect_err(|error| tracing::warn!(%error, "the addresses in web_url can't be tried"))
+        .ok()?;
+    let probe = async |url: String| {
+        let answer = client.get(format!("{url}/livez")).send().await;
+        // A proxy may ask for a login, but it reports a dead agent with 5xx.
+        answer.is_ok_and(|answer| !answer.status().is_server_error()).then_some(url)
+    };
+    let mut answers: FuturesOrdered<_> = urls.into_iter().map(probe).collect();
+    loop {
+        if let Some(url) = answers.next().await? {
+            return Some(url);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! What a page shows that is not in the ledger. The hosts are asked before the agent is locked.
+
+use super::resource::Parameters;
+use crate::backend::{Backend, Fetched};
+use axum::http::Uri;
+use futures::future::join_all;
+use node_api::views::{
+    StepOutputView, check_history::hosts_of, discovery::FoundService, find_peer,
+};
+use protocol::{
+    agent::Agent,
+    document::Check,
+    history::Period,
+    types::id::{IncidentId, Name, PeerId},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A first view doesn't wait longer for a host. The next update has its answer.
+const HISTORY_WITHIN: Duration = Duration::from_millis(60);
+
+const OUTPUT_WITHIN: Duration = Duration::from_millis(300);
+
+/// Each of them is asked for its history.
+pub(super) const HOSTS_PER_PAGE: usize = 20;
+
+#[derive(Debug, Default)]
+pub struct FromHosts {
+    /// For the first page of an empty mesh.
+    pub(super) services: Vec<FoundService>,
+    pub(super) output: Option<StepOutputView>,
+    /// A host is missing while it is being asked.
+    pub(super) histories: BTreeMap<PeerId, Fetched>,
+}
+
+/// The hosts on the page of a check.
+pub(super) struct ShownHosts {
+    pub(super) rows: Vec<PeerId>,
+    /// The host whose metrics are shown.
+    pub(super) charted: Option<PeerId>,
+    pub(super) matching: usize,
+}
+
+pub(super) fn period(query: &Parameters) -> Period {
+    Period::ALL
+        .into_iter()
+        .find(|period| period.as_str() == query.text("period"))
+        .unwrap_or(Period::Day)
+}
+
+pub(super) fn shown_hosts(agent: &Agent, check: &Check, query: &Parameters) -> ShownHosts {
+    let (mut all, wanted) = (hosts_of(agent, check), query.text("q").to_lowercase());
+    let chosen = all
+        .iter()
+        .find(|(_, member)| member.info().name.as_str() == query.text("host"))
+        .map(|(peer, _)| *peer);
+    all.retain(|(_, member)| {
+        let mut labels = member.labels.iter().map(|(key, value)| format!("{key}={value}"));
+        member.info().name.as_str().to_lowercase().contains(&wanted)
+            || labels.any(|label| label.to_lowercase().contains(&wanted))
+    });
+    let rows = all.iter().skip(query.text("from").parse().unwrap_or(0)).take(HOSTS_PER_PAGE);
+    let rows: Vec<PeerId> = rows.map(|(peer, _)| *peer).collect();
+    ShownHosts { charted: chosen.or(rows.first().copied()), rows, matching: all.len() }
+}
+
+/// The hosts whose history a page needs, and the check.
+fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId>, Option<Name>)> {
+    if let Some(name) = uri.path().strip_prefix("/hosts/") {
+        let (peer, _) = find_peer(agent, name)
+            .filter(|(peer, _)| !agent.ledger().roster().is_agentless(*peer))?;
+        return Some((vec![peer], None));
+    }
+    let name = Name::parse(uri.path().strip_prefix("/checks/")?).ok()?;
+    let ShownHosts { mut rows, charted, .. } =
+        shown_hosts(agent, agent.ledger().documents().check(&name)?, query);
+    rows.extend(charted.filter(|peer| !rows.contains(peer)));
+    Some((rows, Some(name)))
+}
+
+impl FromHosts {
+    pub(super) async fn gather(backend: &dyn Backend, uri: &Uri, is_first_page: bool) -> Self {
+        let (mut found, query) =
+            (Self::default(), Parameters::read(uri.query().unwrap_or_default()));
+        if is_first_page {
+            found.services = backend.found_services().await;
+        }
+        if let Some(id) =
+            uri.path().strip_prefix("/incidents/").and_then(|id| IncidentId::parse(id).ok())
+        {
+            // Without an answer, the page says that the output is not known.
+            found.output = tokio::time::timeout(OUTPUT_WITHIN, backend.step_output(id))
+                .await
+                .ok()
+                .and_then(Result::ok);
+        }
+        let (hosts, check) = questions(&backend.agent(), uri, &query).unwrap_or_default();
+        let ask = async |host| {
+            Some((
+                host,
+                backend.history(host, check.clone(), period(&query), HISTORY_WITHIN).await?,
+            ))
+        };
+        found.histories =
+            join_all(hosts.into_iter().map(ask)).await.into_iter().flatten().collect();
+        found
+    }
+
+    /// As if all hosts of a page had given this answer. For benchmarks.
+    pub fn with_history(agent: &Agent, path: &str, answer: &Fetched) -> Self {
+        let hosts = path.parse().ok().and_then(|uri: Uri| {
+            questions(agent, &uri, &Parameters::read(uri.query().unwrap_or_default()))
+        });
+        let histories = hosts.unwrap_or_default().0.into_iter().map(|host| (host, answer.clone()));
+        Self { histories: histories.collect(), ..Self::default() }
+    }
+}

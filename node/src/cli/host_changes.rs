@@ -1,0 +1,202 @@
+//! `hearten host label` and `hearten host rename`. Both edit the `[[host]]` document, and keep its comments.
+
+use super::{
+    arguments::{ChangeOptions, LabelChange, common::KeyOption},
+    documents, format, host_choice,
+    session::Session,
+};
+use node_api::{
+    Exit, Failure, Query,
+    views::{DocumentRow, PeerRow, documents::DocumentView},
+};
+use protocol::{
+    document::{
+        Document,
+        bundle::Source,
+        source_text::{Written, removal, written},
+    },
+    record::operator_command::Action,
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        id::Name,
+        operators::{Role, Scope},
+    },
+};
+use std::time::{Duration, Instant};
+use toml_edit::{DocumentMut, InlineTable, Item, Table, value};
+
+/// The agent has to restart.
+const RENAMED_WITHIN: Duration = Duration::from_secs(40);
+
+fn key_of(host: &str) -> Result<DocumentKey, Failure> {
+    let name = Name::parse(host).map_err(|error| Failure::new(Exit::Usage, error.to_string()))?;
+    Ok(DocumentKey { kind: DocumentKind::Host, name })
+}
+
+fn described(session: &Session, key: &DocumentKey) -> Result<Option<Written>, Failure> {
+    match host_choice::document(session, key.clone()) {
+        Err(failure) if failure.exit_code == Exit::NotFound => Ok(None),
+        found => found.map(Some),
+    }
+}
+
+fn edited(
+    key: &DocumentKey,
+    text: &str,
+    edit: impl FnOnce(&mut Table) -> Result<(), Failure>,
+) -> Result<Source, Failure> {
+    let unreadable =
+        || Failure::new(Exit::Failed, format!("the text of {key} can't be changed: edit its file"));
+    let mut document = text.parse::<DocumentMut>().map_err(|_malformed| unreadable())?;
+    edit(
+        document
+            .get_mut("host")
+            .and_then(Item::as_array_of_tables_mut)
+            .and_then(|all| all.get_mut(0))
+            .ok_or_else(unreadable)?,
+    )?;
+    Ok(Source { file: format!("host {}", key.name), text: document.to_string() })
+}
+
+pub(super) fn label(
+    session: &Session,
+    name: String,
+    labels: Vec<LabelChange>,
+    change: ChangeOptions,
+) -> Result<(), Failure> {
+    let operator = documents::author(session, &change)?;
+    let host: PeerRow = session.ask_for(Query::Peer { name })?;
+    let key = key_of(&host.name)?;
+    let text = described(session, &key)?
+        .map_or_else(|| format!("[[host]]\nname = \"{}\"\n", host.name), |it| it.text);
+    let source = edited(&key, &text, |table| {
+        let own = table.entry("labels").or_insert(value(InlineTable::new()));
+        for LabelChange { key, value: new } in &labels {
+            let Some(own) = own.as_table_like_mut() else { break };
+            match new {
+                Some(new) => drop(own.insert(key, value(new))),
+                None if own.remove(key).is_none() && host.labels.contains_key(key) => {
+                    let message = format!(
+                        "{} reports the label \"{key}\" itself: remove it from its hearten.toml, or set another value",
+                        host.name
+                    );
+                    return Err(Failure::new(Exit::Conflict, message));
+                }
+                None => {}
+            }
+        }
+        own.as_inline_table_mut().into_iter().for_each(InlineTable::fmt);
+        Ok(())
+    })?;
+    documents::apply_sources(session, operator, vec![source], Vec::new(), change)
+}
+
+/// Each part is skipped if it is done, so the same command finishes an interrupted renaming.
+pub(super) fn rename(
+    session: &Session,
+    name: String,
+    new_name: Name,
+    key: KeyOption,
+) -> Result<(), Failure> {
+    let admin = session.operator(key.clone())?;
+    admin.check_role(Role::Admin, &Scope::MESH)?;
+    let change = ChangeOptions {
+        key,
+        message: format!("rename {name} to {new_name}"),
+        ..ChangeOptions::default()
+    };
+    let apply = |source| {
+        documents::apply_sources(
+            session,
+            documents::author(session, &change)?,
+            vec![source],
+            Vec::new(),
+            change.clone(),
+        )
+    };
+    let hosts: Vec<PeerRow> = session.rows(Query::Peers)?;
+    let host = hosts.iter().find(|host| host.name == name || host.id.to_string() == name);
+    let taken = hosts.iter().find(|host| host.name == new_name.as_str());
+    let (old, new) = (key_of(host.map_or(&name, |host| &host.name))?, key_of(new_name.as_str())?);
+    if let Some(host) = host.filter(|_| old == new) {
+        session.order(&admin, Action::RenameHost { peer: host.id, name: new_name.clone() })?;
+        format::message(&format!("{new_name} keeps its name"));
+        return Ok(());
+    }
+    let rewrite = |it: Written| {
+        edited(&new, &it.text, |table| {
+            table["name"] = value(new_name.as_str());
+            Ok(())
+        })
+    };
+    let copy = described(session, &old)?.map(rewrite).transpose()?;
+    let (wanted, present): (Option<Document>, _) = (
+        copy.as_ref().and_then(|copy| Some(written(copy).remove(&new)?.document)),
+        described(session, &new)?,
+    );
+    let is_copied = wanted.is_some() && present.as_ref().map(|it| &it.document) == wanted.as_ref();
+    match (host, taken) {
+        (None, Some(_)) if is_copied => {}
+        (None, _) => {
+            return Err(Failure::not_found(format!(
+                "there is no host \"{name}\": `hearten host list` names them"
+            )));
+        }
+        (Some(_), Some(_)) => {
+            return Err(protocol::types::refusal::Refusal::NameTaken { name: new_name }.into());
+        }
+        // Neighbors would act on the machine that this document describes.
+        (Some(_), None) if present.is_some() && !is_copied => {
+            return Err(Failure::new(
+                Exit::Conflict,
+                format!("{new} describes another machine: remove that document first"),
+            ));
+        }
+        (Some(host), None) => {
+            copy.clone().filter(|_| !is_copied).map_or(Ok(()), apply)?;
+            session.order(&admin, Action::RenameHost { peer: host.id, name: new_name.clone() })?;
+            await_name(session, host, &new_name)?;
+        }
+    }
+    if copy.is_some() {
+        apply(Source { file: format!("host {}", old.name), text: removal(&old) })?;
+    }
+    format::message(&format!("{} is now {new_name}", old.name));
+    warn_of_mentions(session, &old.name)
+}
+
+fn await_name(session: &Session, host: &PeerRow, name: &Name) -> Result<(), Failure> {
+    format::message(&format!("waiting for the agent of {} to restart …", host.name));
+    let began = Instant::now();
+    while began.elapsed() < RENAMED_WITHIN {
+        match session.ask_for::<PeerRow>(Query::Peer { name: host.id.to_string() }) {
+            Ok(now) if now.name == name.as_str() => return Ok(()),
+            // It can be the agent that answers.
+            Ok(_) | Err(Failure { exit_code: Exit::Unavailable, .. }) => {
+                std::thread::sleep(Duration::from_millis(200))
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    Err(Failure::unavailable(format!(
+        "{} takes the name {name} when its agent runs and can write hearten.toml: run this command again then",
+        host.name
+    )))
+}
+
+fn warn_of_mentions(session: &Session, old: &Name) -> Result<(), Failure> {
+    for DocumentRow { kind, name, .. } in session.rows(Query::Documents)? {
+        let Ok(key) = DocumentKey::from_text(&format!("{kind}/{name}")) else { continue };
+        let text = session
+            .ask_for::<DocumentView>(Query::Document { key: key.clone() })?
+            .text
+            .unwrap_or_default();
+        if text
+            .split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c))
+            .any(|word| word == old.as_str())
+        {
+            format::message(&format!("warning: {key} still names {old}"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,87 @@
+//! The parts of a notification that only the network can supply: lines from the journal of the affected host, and an
+//! address of the web interface that is up.
+
+use super::notification_facts::fill_templates;
+use crate::{
+    agent::{Agent, Notification},
+    document::{
+        Collect, Notifier, Probe,
+        template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
+    },
+    ledger::incident::Incident,
+    types::id::{IncidentId, PeerId},
+};
+
+impl Notification {
+    /// Puts the cause right after the host and the problem.
+    pub fn quote(&mut self, notifier: &Notifier, cause: &str) {
+        let [title, text] =
+            [USUAL_TITLE, USUAL_TEXT].map(|fact| self.facts.get(fact).cloned().unwrap_or_default());
+        let Some(rest) = text.strip_prefix(&title) else { return };
+        let text = format!(
+            "{title}: {cause}{}{rest}",
+            if rest.starts_with(':') { ". Details" } else { "" }
+        );
+        self.facts.insert(CAUSE.to_owned(), cause.to_owned());
+        (self.title, self.text) = fill_templates(notifier, &mut self.facts, title, text);
+    }
+
+    /// Links to the same page at another address.
+    pub fn link_to(&mut self, web_url: &str) {
+        let Some(old) = self.facts.get("link").cloned() else { return };
+        let new = format!("{web_url}/incidents/{}", self.incident);
+        for text in self.facts.values_mut().chain([&mut self.title, &mut self.text]) {
+            *text = text.replace(&old, &new);
+        }
+    }
+}
+
+impl Agent {
+    /// The host whose journal may have the cause that this message lacks.
+    pub fn journal_host(&self, message: &Notification) -> Option<PeerId> {
+        let incident = self.ledger().incidents().get(&message.incident)?;
+        let is_wanted = message.news.is_call()
+            && !message.facts.contains_key(CAUSE)
+            && self.ledger().documents().quotes(&message.notifier)
+            && self.view().is_alive(incident.peer) != Some(false);
+        let check =
+            incident.trigger.check().and_then(|name| self.ledger().check_for(incident.peer, name));
+        let has_unit = unit_in_evidence(incident).is_some()
+            || check.is_some_and(|check| is_about_unit(&check.probe));
+        (is_wanted && has_unit).then_some(incident.peer)
+    }
+
+    /// The unit that an open incident of this host is about. Only signed documents can name it, because its journal
+    /// leaves the host.
+    pub fn unit_of(&self, id: IncidentId) -> Option<(&Incident, String)> {
+        let incident = self
+            .ledger()
+            .incidents()
+            .get(&id)
+            .filter(|one| one.peer == self.info().id && !one.state.is_over())?;
+        let name = incident.trigger.check()?;
+        if incident.plan.is_some() && !self.context.plan_is_authorised(incident) {
+            return None;
+        }
+        let of_check = || {
+            let (check, _) = self.trial(name).ok()?;
+            let (Probe::Unit(unit) | Probe::UnitWith { name: unit, .. }) = check.probe else {
+                return None;
+            };
+            Some(unit)
+        };
+        Some((incident, of_check().or_else(|| unit_in_evidence(incident).cloned())?))
+    }
+}
+
+fn is_about_unit(probe: &Probe) -> bool {
+    matches!(probe, Probe::Unit(_) | Probe::UnitWith { .. })
+        || matches!(probe, Probe::Each(inner, _) if is_about_unit(inner))
+}
+
+fn unit_in_evidence(incident: &Incident) -> Option<&String> {
+    let mut items = incident.plan.iter().flat_map(|plan| &plan.evidence);
+    items.find_map(|item| {
+        if let Collect::Journal { unit, .. } = &item.collect { Some(unit) } else { None }
+    })
+}
