@@ -20,15 +20,52 @@ use figures::Figures;
 use flate2::{Compression, read::GzEncoder};
 use large::Large;
 use node::control::views::StatusView;
+use node_http::web::from_hosts::FromHosts;
 use protocol::{
     agent::{Agent, AgentConfig, Input, LocalPolicy},
     types::time::Now,
+};
+use protocol::{
+    document::bundle::Source,
+    history::{CheckHistory, Excerpt, METRICS_MAX, Period},
+    record::Record,
+    types::{
+        id::Name,
+        perfdata::{Datum, Range},
+        time::Timestamp,
+        verdict::Verdict,
+    },
 };
 use std::{
     collections::BTreeSet,
     io::Read,
     time::{Duration, Instant},
 };
+
+/// The largest history of a check: 30 days of as many metrics as a host keeps, and a failure every three hours.
+fn full_history(name: &str, now: Timestamp) -> CheckHistory {
+    let mut history = CheckHistory::new(Name::parse(name).expect("a name"));
+    for minute in (1..30 * 24 * 60).rev() {
+        let at = Timestamp::from_millis(now.millis() - minute * 60_000);
+        let verdict = if minute % 180 == 0 { Verdict::Fail } else { Verdict::Pass };
+        history.add_verdict(verdict, at, at.plus(Duration::from_secs(60)));
+        for metric in 0..METRICS_MAX {
+            let (label, unit, value) =
+                (format!("metric-{metric}"), "ms".to_owned(), Some(rand::random_range(0.0..100.0)));
+            let datum = Datum {
+                label,
+                value,
+                unit,
+                warn: Range::parse("80"),
+                crit: Range::parse("90"),
+                min: None,
+                max: None,
+            };
+            history.add_value(&datum, value.map(|value| (value / 2.0, value + 9.0)), at);
+        }
+    }
+    history
+}
 
 fn main() -> std::io::Result<()> {
     if !std::env::args().any(|argument| argument == "--bench") {
@@ -37,6 +74,10 @@ fn main() -> std::io::Result<()> {
     let mut large = Large::founded();
     let bundle = large.bundle();
     large.apply_documents(bundle);
+    let text = "[[check]]\nname = \"everywhere\"\ncommand = [\"/usr/lib/check\"]".to_owned();
+    let sources = vec![Source { file: "everywhere.toml".to_owned(), text }];
+    let bundle = large.ledger.documents().next_bundle(large.mesh_id(), sources);
+    large.write(0, Record::DocumentsApplied { bundle: bundle.sign(&large::operator()) });
     for _ in 0..100_000 {
         for (position, entry) in large.life() {
             large.ledger.apply(position, &entry).expect("it is taken");
@@ -66,20 +107,30 @@ fn main() -> std::io::Result<()> {
         assert!(bytes.len() > 100_000 && status.incidents.open == 50, "it is the large mesh");
     }
     let mut figures = Figures::new("status")?;
-    for path in ["/", "/hosts", "/runbooks", "/jobs", "/incidents"] {
+    let history = full_history("everywhere", large.now());
+    let of_check = |period| vec![history.excerpt(period, large.now(), &[])];
+    let of_host = (0..large::CHECKS).map(|check| Excerpt {
+        name: Name::parse(&format!("r1-c{check}")).expect("a name"),
+        ..history.excerpt(Period::Day, large.now(), &[])
+    });
+    let plain = ["/", "/hosts", "/runbooks", "/jobs", "/incidents", "/checks"]
+        .map(|path| (&path[1..], path, Vec::new()));
+    for (name, path, answer) in plain.into_iter().chain([
+        ("by-runbook", "/incidents?by=runbook", Vec::new()),
+        ("check", "/checks/everywhere", of_check(Period::Day)),
+        ("check-month", "/checks/everywhere?period=month", of_check(Period::Month)),
+        ("host", "/hosts/host-1", of_host.collect()),
+    ]) {
+        let from_hosts = FromHosts::with_history(&agent, path, &std::sync::Arc::new(Ok(answer)));
         let render = || {
             let began = Instant::now();
-            let page = node::web::pages::html(&agent, now, path).expect("a page");
+            let page = node::web::pages::html_with(&agent, now, path, &from_hosts).expect("a page");
             let packed =
                 GzEncoder::new(&page[..], Compression::fast()).read_to_end(&mut Vec::new());
             (began.elapsed(), packed.expect("it is in memory"))
         };
         let (spans, sizes): (Vec<_>, Vec<_>) = (0..20).map(|_| render()).unzip();
-        figures.keep(
-            &format!("page-{}", &path[1..]),
-            &spans,
-            &format!("{} bytes with gzip", sizes[0]),
-        )?;
+        figures.keep(&format!("page-{name}"), &spans, &format!("{} bytes with gzip", sizes[0]))?;
     }
     figures.keep("status", &spans, "of a large mesh, as JSON")
 }

@@ -27,6 +27,8 @@ pub struct Host {
     pub through: Vec<String>,
     /// The binary that is installed on this host.
     pub program: PathBuf,
+    /// It has no agent, and `data` is the home directory of its user.
+    is_laptop: bool,
     daemon: Option<Child>,
 }
 
@@ -47,8 +49,17 @@ impl Host {
             http: None,
             through: Vec::new(),
             program: hearten(),
+            is_laptop: false,
             daemon: None,
         }
+    }
+
+    /// Creates a machine outside the mesh.
+    pub fn laptop(folder: &Path, name: &str) -> Result<Self> {
+        let mut laptop = Self::new(folder, name)?;
+        laptop.is_laptop = true;
+        std::fs::create_dir(&laptop.data)?;
+        Ok(laptop)
     }
 
     /// Runs a `hearten` command on this host.
@@ -72,6 +83,10 @@ impl Host {
     }
 
     fn prepared(&self, mut command: Command, arguments: &[&str]) -> Command {
+        if self.is_laptop {
+            command.args(arguments).env("HOME", &self.data).stdin(Stdio::null());
+            return command;
+        }
         command.arg("--data-dir").arg(&self.data).args(arguments);
         // No test may touch the key in the home directory.
         command.env("HEARTEN_OPERATOR_KEY", self.data.join("operator.key")).stdin(Stdio::null());

@@ -175,6 +175,15 @@ impl Mesh {
         self.hosts[0].data.join("operator.key").to_string_lossy().into_owned()
     }
 
+    /// Adds an operator with these options, and connects their laptop.
+    pub fn laptop(&self, operator: &str, options: &[&str]) -> Result<Host> {
+        let laptop = Host::laptop(&self.folder(), operator)?;
+        let key = laptop.ok(&["operator", "key", "--create"])?;
+        self[0].ok(&[&["operator", "add", operator, key.trim()], options].concat())?;
+        laptop.ok(&["connect", self[0].ok(&["operator", "remote", operator])?.trim()])?;
+        Ok(laptop)
+    }
+
     /// Applies documents as the operator, on the founder's host.
     pub fn apply(&self, documents: &str) -> Result<String> {
         self.apply_at(0, documents)

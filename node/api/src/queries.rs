@@ -54,7 +54,7 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::Recipients => views::secrets::recipients(ledger),
         Query::Peer { name } => {
             let (id, member) = peer(name)?;
-            views::peer(agent, id, member)
+            views::peer(agent, id, member, now)
         }
         Query::Incidents { open, peer, since } => {
             let known = |name: &String| known_peer(agent, name).ok_or_else(|| no_peer(name));

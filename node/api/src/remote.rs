@@ -144,14 +144,22 @@ impl RemoteClient {
             (address, self.greet(address, mesh).await)
         };
         let mut attempts: FuturesUnordered<_> = (0..).zip(addresses).map(attempt).collect();
-        let mut spare = None;
+        let (mut spare, mut refusal) = (None, None);
         while let Some((address, greeted)) = attempts.next().await {
             match greeted? {
                 Ok(greeted) if greeted.1.is_current => return Ok(greeted),
                 Ok(greeted) => drop(spare.get_or_insert(greeted)),
-                Err(RemoteError::Refused(why)) => return Err(Failure::new(Exit::NotAllowed, why)),
+                // One host may be cut off, and not know this operator yet.
+                Err(RemoteError::Refused(why)) => {
+                    if refusal.replace(why).is_some() {
+                        break;
+                    }
+                }
                 Err(error) => faults.push(format!("{address}: {error}")),
             }
+        }
+        if let Some(why) = refusal {
+            return Err(Failure::new(Exit::NotAllowed, why));
         }
         faults.truncate(ADDRESSES_NAMED_MAX);
         spare.ok_or_else(|| {

@@ -21,6 +21,7 @@ use node_api::{
         check_history::has_history, checks::TrialView, envelope::read,
     },
 };
+use protocol::document::Probe;
 use protocol::{
     document::{Document, Mode, Runbook},
     explain::cause,
@@ -45,7 +46,7 @@ const RECHECK_EVERY: Duration = Duration::from_secs(2);
 enum Ending {
     Done,
     Failed,
-    /// The host was down.
+    /// The host was down or paused.
     Skipped,
     NotStarted,
 }
@@ -210,16 +211,18 @@ impl Run<'_> {
                 text.clone_into(&mut said);
             }
         };
-        let before = self.session.ask_for::<PeerView>(Query::Peer { name: host.id.to_string() });
-        if let Ok(PeerView { row: PeerRow { state, .. }, .. }) = &before
-            && *state != PeerState::Up
-        {
-            let note = format!("it is {}", table::text(state));
+        let before = self.await_end_of_pause(host, &mut say);
+        let reason_to_skip = |view: &PeerView| match view.paused_for.first() {
+            _ if view.row.state != PeerState::Up => {
+                Some(format!("it is {}", table::text(&view.row.state)))
+            }
+            reason => reason.map(|reason| format!("it is paused: {reason}")),
+        };
+        if let Some(note) = before.as_ref().ok().and_then(reason_to_skip) {
             say(&format!("skipped, because {note}"));
             return HostRun::without_start(host, Ending::Skipped, Some(note));
         }
         let ended = before.and_then(|before| {
-            self.check_quorum(host)?;
             let passing = self.passing_checks(&before)?;
             let id = *incident.insert(self.open(host, &mut say)?);
             self.await_incident(id, &mut say)?;
@@ -239,27 +242,22 @@ impl Run<'_> {
         }
     }
 
-    /// A mesh with one voter has no choice.
-    fn check_quorum(&self, host: &PeerRow) -> Result<(), Failure> {
-        let all: Vec<PeerRow> =
-            if self.reboots() { self.session.rows(Query::Peers)? } else { Vec::new() };
-        let voters: Vec<&PeerRow> = all.iter().filter(|host| votes(host)).collect();
-        let down: Vec<&str> = voters
-            .iter()
-            .filter(|it| it.state != PeerState::Up)
-            .map(|it| it.name.as_str())
-            .collect();
-        if voters.iter().any(|voter| voter.id == host.id)
-            && !down.is_empty()
-            && (down.len() + 1) * 2 >= voters.len()
-        {
-            let message = format!(
-                "its reboot would end the quorum, so nothing was started: bring back {} first",
-                down.join(", ")
-            );
-            return Err(Failure::new(Exit::Conflict, message));
+    /// A pause means that a person or a package manager works on the host.
+    fn await_end_of_pause(
+        &self,
+        host: &PeerRow,
+        say: &mut impl FnMut(&str),
+    ) -> Result<PeerView, Failure> {
+        let began = Instant::now();
+        loop {
+            let view: PeerView = self.session.ask_for(Query::Peer { name: host.id.to_string() })?;
+            match view.paused_for.first().filter(|_| began.elapsed() < self.options.recover_within)
+            {
+                Some(reason) => say(&format!("waiting, because it is paused: {reason}")),
+                None => return Ok(view),
+            }
+            std::thread::sleep(RECHECK_EVERY);
         }
-        Ok(())
     }
 
     /// Each with whether it can be run on request. An alert can't.
@@ -277,6 +275,16 @@ impl Run<'_> {
                 kind.insert(matches!(check, Document::Check(check) if has_history(&check)));
             }
             passing.push((name.clone(), kinds[&name.base()]));
+        }
+        for name in before.pending_checks.iter().filter(|name| !kinds.contains_key(*name)) {
+            let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
+            let check = host_choice::document(self.session, key)?.document;
+            if matches!(check, Document::Check(check) if has_history(&check) && !matches!(check.probe, Probe::Remote(..)))
+            {
+                let trial: TrialView =
+                    self.session.ask_for(signed_request(&self.operator, name, before.row.id)?)?;
+                passing.extend((trial.verdict == "pass").then(|| (name.clone(), true)));
+            }
         }
         Ok(passing)
     }

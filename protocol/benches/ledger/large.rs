@@ -82,7 +82,7 @@ impl Large {
         large
     }
 
-    fn mesh_id(&self) -> [u8; 32] {
+    pub(crate) fn mesh_id(&self) -> [u8; 32] {
         self.ledger.mesh().expect("it is founded").id
     }
 
@@ -231,7 +231,7 @@ impl Large {
         (Position { index, term: TERM }, entry)
     }
 
-    fn write(&mut self, by: u64, record: Record) -> Effect {
+    pub(crate) fn write(&mut self, by: u64, record: Record) -> Effect {
         let index = self.ledger.position().index + 1;
         let (position, entry) = self.entry(index, by, record);
         self.ledger.apply(position, &entry).expect("it is taken")
@@ -256,6 +256,6 @@ fn key(peer: u64) -> SigningKey {
     SigningKey::from_bytes(&seed)
 }
 
-fn operator() -> SigningKey {
+pub(crate) fn operator() -> SigningKey {
     SigningKey::from_bytes(&[200; 32])
 }

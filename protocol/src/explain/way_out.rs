@@ -57,7 +57,7 @@ pub(super) fn way_out(
     } else if let Refusal::Paused { host, .. } = refusal {
         format!("; `hearten unpause` on {host} ends the pause")
     } else if let Refusal::QuorumLost { .. } = refusal {
-        "; a replaced host loses its vote, so first run `hearten host promote` for another one"
+        "; a host can't vote while it reboots or is replaced, so first run `hearten host promote` for another one"
             .to_owned()
     } else if let Refusal::Maintenance { name, .. } = refusal
         && ledger.windows().contains_key(name)

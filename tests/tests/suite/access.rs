@@ -8,6 +8,9 @@ use node::{
     control::{self, Exit, Query, Request, views::MeshView},
     net::StreamKind,
 };
+use node_api::remote::RemoteClient;
+use node_setup::{connection::Connection, operator_key::OperatorKey};
+use protocol::record::check_request::{CheckRequest, SignedCheckRequest};
 use protocol::{
     codec,
     document::bundle::Bundle,
@@ -18,6 +21,7 @@ use protocol::{
     },
     types::operators::Role,
 };
+use std::sync::Arc;
 use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 use tests::{
     Host, Mesh, Stranger,
@@ -81,6 +85,19 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
         }
         "Discover" => Request::Discover { programs: sample()? },
         "RunCheck" => Request::RunCheck { name: sample()? },
+        "RunCheckOn" => {
+            let request = CheckRequest { mesh, check: sample()?, host: view.host, expires };
+            let signature = unlocked(key).sign(&request.signed_bytes())?;
+            Request::RunCheckOn { request: SignedCheckRequest { request, signature } }
+        }
+        "StepOutput" => Request::StepOutput { incident: sample()? },
+        "CheckHistory" => Request::CheckHistory {
+            name: sample()?,
+            period: sample()?,
+            host: None,
+            labels: sample()?,
+        },
+        "InviteEverywhere" => Request::InviteEverywhere { code: sample()? },
         "TestNotifier" => Request::TestNotifier { name: sample()? },
         "Invite" => Request::Invite { code: sample()? },
         "PauseJob" => Request::PauseJob { name: sample()?, pauses: true },
@@ -96,8 +113,18 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
             found.with_context(|| format!("add an example of {name} to this function"))?
         }
     };
-    ensure!(request.call() == *call, "{request:?} is not {call:?}");
+    ensure!(request.call().name == call.name, "{request:?} is not {call:?}");
     Ok(request)
+}
+
+fn unlocked(key: &SigningKey) -> OperatorKey {
+    OperatorKey::unlocked("a key of the test".as_ref(), key.clone())
+}
+
+/// Adds an operator with this key.
+fn add(host: &Host, name: &str, key: &SigningKey, role: Role) -> Result<()> {
+    let public = data_encoding::HEXLOWER.encode(key.verifying_key().as_bytes());
+    host.ok(&["operator", "add", name, &public, "--role", role.as_str()]).map(drop)
 }
 
 #[test]
@@ -151,21 +178,13 @@ fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
         [("stranger", None), ("removed", None)].into_iter().chain(roles).zip(1..)
     {
         let (key, name) = (SigningKey::from_bytes(&[seed; 32]), format!("the-{caller}"));
-        let public = data_encoding::HEXLOWER.encode(key.verifying_key().as_bytes());
         if caller != "stranger" {
-            host.ok(&[
-                "operator",
-                "add",
-                &name,
-                &public,
-                "--role",
-                role.unwrap_or(Role::Admin).as_str(),
-            ])?;
+            add(host, &name, &key, role.unwrap_or(Role::Admin))?;
         }
         if caller == "removed" {
             host.ok(&["operator", "remove", &name])?;
         }
-        for call in table::CALLS {
+        for call in table::CALLS.iter().filter(|call| call.interface != Interface::Remote) {
             let Who::Operator(needed) = call.who else { continue };
             let answer = match control::call(&host.data, &request(call, host, &key)?) {
                 Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
@@ -179,6 +198,51 @@ fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
     }
     ensure!(host.ok(&["audit"])?.contains("the-viewer has the role viewer"));
     host.ok(&["audit", "verify"])?;
+    matrix.finish()
+}
+
+#[test]
+fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
+    let mesh = Mesh::sized(1)?;
+    let (host, mut matrix) = (&mesh[0], Matrix::default());
+    let address = host.ok(&["operator", "remote", "admin"])?.trim().parse()?;
+    let connection = Connection { via: Vec::new(), key: None, address };
+    let roles = Role::WORDS.map(|(name, role)| (name, Some(role)));
+    let others =
+        ["stranger", "browser", "local-admin", "removed", "disabled"].map(|name| (name, None));
+    for ((caller, role), seed) in others.into_iter().chain(roles).zip(1..) {
+        let (key, name) = (SigningKey::from_bytes(&[seed; 32]), format!("the-{caller}"));
+        let client = RemoteClient::new(connection.clone(), Arc::new(unlocked(&key)))?;
+        if caller == "browser" {
+            let view: MeshView =
+                serde_json::from_value(control::call(&host.data, &Query::Mesh.into())?)?;
+            let mut next = view.chain.next();
+            next.browsers.insert(name.parse()?, key.verifying_key().to_bytes());
+            let trust = next.sign(&node_setup::operator_key::load(mesh.key().as_ref())?);
+            control::call(&host.data, &Request::ChangeTrust { trust })?;
+        } else if caller != "stranger" {
+            add(host, &name, &key, role.unwrap_or(Role::Admin))?;
+        }
+        if role.is_some() || ["removed", "disabled"].contains(&caller) {
+            host.ok(&["operator", "remote", &name])?;
+            client.welcome()?;
+        }
+        // The connections of these two are still open.
+        match caller {
+            "removed" => drop(host.ok(&["operator", "remove", &name])?),
+            "disabled" => drop(host.ok(&["operator", "remote", &name, "--off"])?),
+            _ => {}
+        }
+        for call in table::of(Interface::Remote) {
+            let answer = match client.call(&request(call, host, &key)?) {
+                Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
+                other => Ok(format!("{other:?}")),
+            };
+            let may = matches!(call.who, Who::Operator(needed) if role >= Some(needed));
+            matrix.compare(call, caller, may, answer);
+        }
+    }
+    ensure!(host.ok(&["audit"])?.contains("the-viewer has the role viewer"));
     matrix.finish()
 }
 

@@ -66,3 +66,48 @@ step = [{{ name = "deploy", run = "cd {0}; touch broken; while test -e busy; do 
     assert_eq!(runs(), 3);
     Ok(())
 }
+
+#[test]
+fn rollout_stops_when_the_repair_of_the_canary_breaks_another_check() -> Result<()> {
+    let mesh = Mesh::sized(3)?;
+    let folder = mesh.folder();
+    mesh.apply(&format!(
+        r#"
+[[check]]
+name       = "web"
+every      = "200ms"
+fail_after = 1
+command    = "cd {0}; test ! -e broken || test -e $HEARTEN_HOST.mended"
+
+[[check]]
+name       = "mail"
+every      = "200ms"
+timeout    = "200ms"
+fail_after = 1
+command    = "test ! -e {0}/$HEARTEN_HOST.mended"
+
+[[runbook]]
+name    = "mend"
+on      = {{ check = "web" }}
+rollout = "canary"
+step    = [{{ name = "mend", run = "cd {0}; echo >> runs; touch $HEARTEN_HOST.mended", settle = "1s" }}]
+"#,
+        folder.display()
+    ))?;
+    until("all checks pass", || {
+        let hosts = mesh[0].status()?["hosts"].take();
+        hosts.as_array()?.iter().all(|host| host["health"] == "passing").then_some(())
+    })?;
+    fs::write(folder.join("broken"), "")?;
+    let is_canary =
+        |one: &serde_json::Value| one["trigger"]["check"] == "web" && one["state"] == "handed-over";
+    let canary = mesh.incident(0, "the canary is handed over", is_canary)?;
+    assert!(canary["timeline"].to_string().contains("passed before the repair"), "{canary:#}");
+    until("the others wait", || {
+        let stopped =
+            |one: &&serde_json::Value| one["waiting_for"].to_string().contains("rollout stopped");
+        (mesh.incidents(0).ok()?.iter().filter(stopped).count() == 2).then_some(())
+    })?;
+    assert_eq!(fs::read_to_string(folder.join("runs"))?, "\n");
+    Ok(())
+}

@@ -78,7 +78,8 @@ fn with_https(shop: &mut Shop, place: usize) -> Result<String> {
     Ok(format!("https://127.0.0.1:{}", shop.port(place)))
 }
 
-fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<()> {
+/// Returns the command that waits for the browser, and its link.
+fn invite(shop: &Shop, place: usize, site: &str) -> Result<(std::process::Child, String)> {
     let mut invite = shop.mesh[place].command(&[
         "operator",
         "invite",
@@ -93,6 +94,11 @@ fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<(
         .lines()
         .next()
         .context("a link")??;
+    Ok((invite, link))
+}
+
+fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<()> {
+    let (mut invite, link) = invite(shop, place, site)?;
     for answer in ["You are signed in as anna", "this link has expired"] {
         browser.open("about:blank")?;
         browser.open(&link)?;
@@ -178,5 +184,95 @@ fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
     browser.enter(".notice button", "")?;
     browser.sees("turn on JavaScript")?;
     ensure!(shop.mesh[place].status().context("a status")?["frozen"].is_object());
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn phone_signs_in_at_each_address_and_sees_history_output_and_evidence() -> Result<()> {
+    let mut shop = Shop::start(3)?;
+    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let sites = [with_https(&mut shop, 1)?, with_https(&mut shop, 2)?];
+    let (site, folder) = (&sites[1], shop.mesh.folder());
+    shop.open()?;
+    shop.mesh.apply(&format!(
+        r#"
+[mesh]
+web_url = {sites:?}
+
+[[check]]
+name       = "queue"
+every      = "500ms"
+fail_after = 1
+command    = "n=$(cat {0}/$HEARTEN_HOST.queue || echo 12); echo \"$n waiting | length=$n;40;80\"; test $n -lt 80 || exit 2"
+
+[[runbook]]
+name     = "drain"
+on       = {{ check = "queue" }}
+evidence = [{{ run = "printf 'oldest job: %s' 4711" }}]
+
+[[runbook.step]]
+name = "drain the queue"
+run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; done; rm {0}/$HEARTEN_HOST.queue"
+"#,
+        folder.display()
+    ))?;
+    let (mut invite, link) = invite(&shop, 0, &sites[0])?;
+    browser.open(&link)?;
+    browser.enter("main > form button", "")?;
+    browser.sees(&format!("You are signed in as anna, here and at {}", sites[0]))?;
+    ensure!(invite.wait()?.success());
+
+    let id = shop.fail("web-1", "queue", "95", "working")?;
+    let page = format!("/incidents/{id}");
+    browser.open(&format!("{site}{page}"))?;
+    browser.sees("30 of 95 done")?;
+    browser.inspect("incident-running")?;
+    fs::write(folder.join("go-on"), "")?;
+    browser.sees("Repaired by “drain the queue”")?;
+
+    // Reading the page is not enough for the evidence.
+    ensure!(!tests::web::get(shop.port(0), &page, "")?.body.contains("oldest job: 4711"));
+    browser.open(&format!("http://localhost:{}{page}", shop.port(0)))?;
+    browser.enter("#evidence button", "")?;
+    browser.sees("this browser is not signed in")?;
+    for site in &sites {
+        browser.open(&format!("{site}{page}"))?;
+        browser.enter("#evidence button", "")?;
+        browser.sees("oldest job: 4711")?;
+    }
+    browser.inspect("incident-evidence")?;
+    let audit = shop.mesh[0].ok(&["audit"])?;
+    ensure!(
+        audit.lines().any(|line| line.contains("anna") && line.contains("evidence")),
+        "{audit}"
+    );
+
+    let visit = |path: &str, text: &str, name: &str| {
+        browser.open(&format!("{site}{path}"))?;
+        browser.sees(text)?;
+        browser.inspect(name)
+    };
+    visit("/checks", "queue", "checks")?;
+    visit("/checks/queue?period=hour&host=web-1", "fails above 80", "check")?;
+    browser.enter("#check summary", "")?;
+    browser.enter("#check button", "")?;
+    browser.sees("queue on web-1: pass")?;
+    visit("/incidents?by=runbook", "drain", "by-runbook")?;
+    visit("/incidents?by=runbook&runbook=drain&zone=fra", "web-1", "by-host")?;
+    visit("/hosts/web-1", "length", "host-charts")?;
+    browser.enter("#pause summary", "")?;
+    browser.enter("#pause [name=reason]", ATTACK)?;
+    until("the host is paused", || {
+        shop.mesh[0].status()?.to_string().contains("onerror").then_some(())
+    })?;
+
+    let metrics = tests::web::get(shop.port(0), "/metrics", "")?.body;
+    for line in [
+        r#"hearten_check_value{check="queue",metric="length",unit=""} 12"#,
+        r#"hearten_check_availability_ratio{check="queue",period="day"} 1"#,
+    ] {
+        ensure!(metrics.contains(line), "{metrics}");
+    }
     Ok(())
 }

@@ -148,6 +148,11 @@ impl RemoteOperator {
                 keep(&mut change["hosts"], &has_host);
                 keep(&mut change["incidents"], &has_incident);
             }
+            // They can name other hosts and their labels.
+            if answer["warnings"].as_array().is_some_and(|all| !all.is_empty()) {
+                answer["warnings"] =
+                    ["there are warnings that only operators without a scope can see"].into();
+            }
         }
         Ok(answer)
     }

@@ -2,6 +2,7 @@
 
 use super::trigger::{WitnessRow, witnesses};
 use crate::views::envelope::{Row, SCHEMA, list};
+use protocol::types::time::Now;
 use protocol::{
     agent::Agent,
     record::Trigger,
@@ -96,6 +97,12 @@ pub struct PeerView {
     /// Only set while the host is silent.
     pub silence: Option<SilenceView>,
     pub open_incidents: Vec<IncidentId>,
+    /// The checks of this host without a verdict since the start of its agent.
+    #[serde(default)]
+    pub pending_checks: Vec<Name>,
+    /// The reasons of its active pauses.
+    #[serde(default)]
+    pub paused_for: Vec<String>,
 }
 
 /// The latest result of a check.
@@ -225,7 +232,7 @@ pub fn peers(agent: &Agent) -> Value {
 }
 
 /// The same data as in a list, plus the checks, the facts and so on.
-pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member) -> Value {
+pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Value {
     let (ledger, report) = (agent.ledger(), agent.view().report(peer));
     let checks = report.iter().flat_map(|report| &report.checks).map(|(name, state)| ResultRow {
         name: name.clone(),
@@ -248,7 +255,20 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member) -> Value {
         })
     });
     let open = ledger.open_incidents().filter(|incident| incident.peer == peer);
+    let current = report.filter(|report| report.generation == member.info().generation);
+    let pending = ledger.documents_for(peer).checks().filter(|check| {
+        let state = current.and_then(|report| report.checks.get(&check.name));
+        check.selector.fits(&member.labels)
+            && !check.probe.is_judged_by_leader()
+            && state.is_none_or(|state| state.verdict == Verdict::Unknown)
+    });
     json!(PeerView {
+        pending_checks: pending.map(|check| check.name.clone()).collect(),
+        paused_for: agent
+            .pauses_of(peer, now)
+            .iter()
+            .map(|(pause, _)| pause.reason.clone())
+            .collect(),
         schema: SCHEMA,
         row: PeerRow::of(agent, peer, member),
         joined_at: member.joined_at,
@@ -268,7 +288,7 @@ mod tests {
 
     fn show(sample: &Sample, named: &str) -> Value {
         let (id, member) = find_peer(&sample.agent, named).unwrap();
-        peer(&sample.agent, id, member)
+        peer(&sample.agent, id, member, sample.now())
     }
 
     #[test]

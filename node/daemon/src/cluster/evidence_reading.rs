@@ -112,10 +112,19 @@ pub(crate) async fn hand_out_as_ordered(
     hash: [u8; 32],
     signed: &SignedOrder,
 ) -> PeerResponse {
-    match ordered_incident(daemon, reader, signed) {
-        Ok(incident) => own_copy(daemon, incident, hash).await,
-        Err(denied) => PeerResponse::Refused(denied.to_string()),
+    let incident = match ordered_incident(daemon, reader, signed) {
+        Ok(incident) => incident,
+        Err(denied) => return PeerResponse::Refused(denied.to_string()),
+    };
+    // The log limits how long an order holds, and records who has read the evidence.
+    let is_logged = || daemon.agent().ledger().has_carried_out(signed.order.nonce);
+    if !is_logged() {
+        let caught_up = crate::commit::catch_up(daemon, Duration::from_secs(2)).await;
+        if caught_up.is_err() || !is_logged() {
+            return PeerResponse::Refused("the order to read it is not in the log".to_owned());
+        }
     }
+    own_copy(daemon, incident, hash).await
 }
 
 /// Like [`read`], for a browser. The order is in the audit log first.

@@ -66,9 +66,17 @@ impl Files {
 
     fn read(&self, name: &str) -> io::Result<Option<CheckHistory>> {
         let path = self.0.join(name);
-        let Some(packed) = durable_file::read_if_present(&path)? else { return Ok(None) };
-        let history =
-            zstd::decode_all(&packed[..]).ok().and_then(|bytes| durable_file::unseal(&bytes));
+        let history = match durable_file::read_if_present(&path) {
+            Ok(None) => return Ok(None),
+            Ok(Some(packed)) => {
+                zstd::decode_all(&packed[..]).ok().and_then(|bytes| durable_file::unseal(&bytes))
+            }
+            // A bad block must not stop the histories of all other checks.
+            Err(error) if error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()) => {
+                None
+            }
+            Err(error) => return Err(error),
+        };
         if history.is_none() {
             tracing::warn!(path = %path.display(), "the history of a check is damaged, and begins anew");
             fs::remove_file(path)?;

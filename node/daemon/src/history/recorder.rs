@@ -118,10 +118,11 @@ impl Recorder {
         files.visit(check, wanted, visit)
     }
 
-    fn save(&self, now: Timestamp) -> io::Result<()> {
+    /// `current` are the checks of this host. Some may not have run yet.
+    fn save(&self, now: Timestamp, mut current: BTreeSet<Name>) -> io::Result<()> {
         let (files, mut recent) = (lock(&self.files), lock(&self.recent));
         recent.count_all(now);
-        let current: BTreeSet<Name> = recent.latest.keys().cloned().collect();
+        current.extend(recent.latest.keys().cloned());
         let mut unsaved = std::mem::take(&mut recent.histories);
         drop(recent);
         if unsaved.is_empty() {
@@ -143,8 +144,11 @@ pub(crate) async fn keep(saver: StateSaver, agent: SharedAgent, recorder: Arc<Re
         let is_stopping =
             saver.stop.run_until_cancelled(saver.clock.tick(SAVE_EVERY)).await.is_none();
         let (recorder, now) = (Arc::clone(&recorder), agent.log_now());
-        if let Err(error) =
-            run_blocking(move || recorder.save(now)).await.map_err(io::Error::other).flatten()
+        let current = agent.lock().own_checks().take(CHECKS_MAX).cloned().collect();
+        if let Err(error) = run_blocking(move || recorder.save(now, current))
+            .await
+            .map_err(io::Error::other)
+            .flatten()
         {
             tracing::warn!(%error, "could not save the history of the checks; will try again");
         }

@@ -122,7 +122,12 @@ async fn metrics(
 ) -> Result<Response, ApiError> {
     let network = shared.backend.counters();
     // The state of the mesh matters most when the disk of this host fails.
-    let own = shared.backend.own_checks().await.unwrap_or_else(|failure| {
+    let own =
+        tokio::time::timeout(std::time::Duration::from_secs(1), shared.backend.own_checks()).await;
+    let own = own.unwrap_or_else(|_elapsed| {
+        Err(node_api::Failure::unavailable("the disk is slow".to_owned()))
+    });
+    let own = own.unwrap_or_else(|failure| {
         tracing::warn!(%failure, "the metrics lack the values of this host's checks");
         Vec::new()
     });

@@ -46,6 +46,9 @@ pub(crate) fn pause_host(
     if context.by != peer {
         return Err(not_allowed("a host can only pause itself".to_owned()));
     }
+    if pause.source == PauseSource::Operator {
+        return Err(not_allowed("this pause needs the signature of an operator".to_owned()));
+    }
     ledger.roster.known(peer)?;
     pause.validate().map_err(|why| not_allowed(why.to_string()))?;
     let roster = &ledger.roster;
@@ -96,8 +99,11 @@ pub(crate) fn pause_by_order(
     let pause =
         Pause { source: PauseSource::Operator, lasts, reason: reason.to_owned(), except: None };
     pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
-    let until = context.at.plus(lasts);
-    ledger.later.pauses.entry(peer).or_default().by_source.insert(pause.source, (pause, until));
+    let (until, own) = (context.at.plus(lasts), ledger.later.pauses.entry(peer).or_default());
+    // A pause needs fewer signatures than its end, so it never shortens another one.
+    if lasts.is_zero() || own.by_source.get(&pause.source).is_none_or(|(_, end)| *end < until) {
+        own.by_source.insert(pause.source, (pause, until));
+    }
     Ok(Effect::Done)
 }
 

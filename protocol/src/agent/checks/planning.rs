@@ -47,7 +47,9 @@ impl Agent {
         for check in self.checks.due(now.mono) {
             let mut variables = environment::for_check(&self.context, &check);
             let repair = self.checks.tracked.get(&check.name).and_then(|tracked| tracked.verifying);
-            if let (Probe::Log(_), Some(repair)) = (&check.probe, repair) {
+            if let (Probe::Log(_), Some(repair)) =
+                (&check.probe, repair.filter(|it| !it.is_bystander))
+            {
                 let value = format!("{}/{}", repair.incident, repair.attempt);
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
             }
@@ -67,6 +69,11 @@ impl Agent {
         std::mem::replace(&mut self.viewpoints, (index, chosen)).1 != self.viewpoints.1
     }
 
+    /// The checks and items that this host runs.
+    pub fn own_checks(&self) -> impl Iterator<Item = &Name> {
+        self.checks.tracked.keys()
+    }
+
     /// Whether this host runs a check or an item with this name.
     pub fn runs_check(&self, name: &Name) -> bool {
         self.checks.tracked.contains_key(name)
@@ -82,6 +89,8 @@ impl Agent {
     /// Runs checks again after the log shows that a repair attempt has ended.
     pub(in crate::agent) fn verify_repairs(&mut self, now: Now) {
         let me = self.context.info.id;
+        // A check verifies one repair at a time.
+        let mut has_canary = false;
         for incident in self.context.ledger.open_incidents() {
             let (IncidentState::Verifying, Some(attempt)) =
                 (incident.state, incident.last_attempt())
@@ -113,6 +122,7 @@ impl Agent {
             if incident.peer == me
                 && self.context.ledger.has(Feature::FleetCommands)
                 && incident.is_in_rollout()
+                && !std::mem::replace(&mut has_canary, true)
             {
                 let own = self
                     .context

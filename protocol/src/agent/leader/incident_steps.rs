@@ -202,7 +202,9 @@ impl Leader {
             }
             return held(refusal);
         }
-        if let Err(refusal) = context.may_replace(incident, step) {
+        if let Err(refusal) =
+            context.may_replace(incident, step).and_then(|()| context.may_reboot(incident, step))
+        {
             return held(refusal);
         }
         let worker = match worker_choice::choose_worker(

@@ -1,4 +1,4 @@
-//! The duties of the leader before and after a step that replaces a host.
+//! The duties of the leader before and after a step that replaces or reboots a host.
 
 use super::incident_steps::hold;
 use crate::{
@@ -12,8 +12,9 @@ use crate::{
     },
     document::{By, Step, later_formats::TIME_TO_RECOVER},
     ledger::incident::Incident,
-    record::Record,
+    record::{Record, Trigger},
     types::{
+        format::Feature,
         id::PeerId,
         incident_state::IncidentState,
         outcome::Part,
@@ -26,6 +27,16 @@ use std::ops::ControlFlow;
 impl AgentContext {
     pub(super) fn is_being_replaced(&self, peer: PeerId, now: Now) -> bool {
         self.ledger.check_not_replaced(peer, self.clock.now(now)).is_err()
+    }
+
+    /// An ordered reboot repairs nothing, so it can wait. With fewer than three voters, it would wait forever.
+    pub(super) fn may_reboot(&self, incident: &Incident, step: &Step) -> Result<(), Refusal> {
+        let can_wait = step.reboot
+            && incident.next_part == Part::Act
+            && matches!(incident.trigger, Trigger::Operator { .. })
+            && self.ledger.has(Feature::FleetCommands)
+            && self.raft_status.voters.len() >= 3;
+        if can_wait { self.keeps_quorum(|peer| peer == incident.target_of(step)) } else { Ok(()) }
     }
 
     /// A replaced host loses its vote, and the mesh must go on without it.

@@ -84,7 +84,11 @@ fn has_passed_before(
             && other.trigger.check() == Some(name)
             && other.opened_at < first.assigned_at
     };
-    (state.verdict == Verdict::Pass || state.since >= first.assigned_at)
+    // A warning opens no incident, so it may be old too.
+    let host = context.ledger.roster().member(incident.peer);
+    let is_undated =
+        state.verdict == Verdict::Warn && host.is_some_and(|host| host.since > first.assigned_at);
+    (state.verdict == Verdict::Pass || state.since >= first.assigned_at && !is_undated)
         && !context.ledger.open_incidents().any(is_older)
 }
 

@@ -26,6 +26,11 @@ impl Agent {
     pub fn pause(&mut self, now: Now, pause: Pause, left: Duration) -> Result<(), Refusal> {
         self.context.ledger.check_feature(Feature::LocalPause)?;
         pause.validate().map_err(|why| Refusal::Forbidden { why: why.to_string() })?;
+        if pause.source == PauseSource::Operator {
+            return Err(Refusal::Forbidden {
+                why: "this pause needs the signature of an operator".to_owned(),
+            });
+        }
         let pauses = &mut self.context.pauses;
         let end = now.mono + left.min(pause.lasts);
         pauses.count += 1;
