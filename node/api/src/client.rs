@@ -78,7 +78,7 @@ fn unreachable_daemon(data: &Path, error: &io::Error) -> Failure {
         ));
     }
     Failure::unavailable(format!(
-        "{shown} holds no host: run `hearten init` or `hearten join` first, or name another --data-dir"
+        "{shown} holds no host: run `hearten init` or `hearten join` first, or name another --data-dir; on a laptop, run `hearten connect`"
     ))
 }
 

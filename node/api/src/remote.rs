@@ -138,7 +138,10 @@ impl RemoteClient {
                 Err(error) => faults.push(error.to_string()),
             }
         }
-        addresses.extend(mesh.hosts.iter().map(|host| host.address));
+        let via = addresses.clone();
+        addresses.extend(
+            mesh.hosts.iter().map(|host| host.address).filter(|address| !via.contains(address)),
+        );
         let attempt = async |(place, address): (u32, SocketAddr)| {
             tokio::time::sleep(STAGGER * place).await;
             (address, self.greet(address, mesh).await)

@@ -5,12 +5,12 @@ use super::{
     format::{Color, Text, table::one_line},
     session::Session,
 };
+use node_api::views::check_history::short;
 use node_api::{
     Failure, Request,
     views::check_history::{CheckHistoryView, HostHistory, Scale, totals},
 };
 use protocol::{
-    anomaly::check_models::short,
     history::{MetricExcerpt, Period, Sample, Slot, Times},
     types::{
         id::{Labels, Name},
@@ -85,7 +85,7 @@ fn percent(times: Times) -> String {
 fn draw(view: &CheckHistoryView, columns: Columns) -> Text {
     let [day, week, month] = totals(view.hosts.iter().flat_map(|host| &host.results)).map(percent);
     let mut text = Text::from(format!(
-        "{} was available {day} of 24 hours, {week} of 7 days, {month} of 30 days\n\n",
+        "Availability of {}: {day} in 24 hours, {week} in 7 days, {month} in 30 days\n\n",
         view.check
     ));
     for HostHistory { host, problem, results, .. } in &view.hosts {

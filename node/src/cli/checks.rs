@@ -82,7 +82,7 @@ fn run_on_many(
     let Document::Check(check) = host_choice::document(session, key.clone())?.document else {
         unreachable!("the key is that of a check")
     };
-    let hosts = host_choice::choose(session, chosen, &key, &check.selector)?;
+    let hosts = host_choice::choose(session, chosen, &key, &[&check.selector])?;
     hosts.iter().try_for_each(|host| operator.check_role(Role::Approver, &scope_of(host)))?;
     operator.key.prepare()?;
     let mut results = Vec::new();

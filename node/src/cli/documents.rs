@@ -231,10 +231,18 @@ pub(super) fn validate(session: &Session, files: &[PathBuf]) -> Result<(), Failu
     let query = Query::Preview { sources: sources.clone() };
     let (problems, more) = match session.ask_for::<PreviewView>(query) {
         Ok(preview) => (preview.problems, preview.more_problems),
-        Err(failure) if failure.exit_code == Exit::Unavailable => {
-            format::message(
-                "no agent is running here: the files are only checked against each other, not against the mesh",
-            );
+        Err(failure)
+            if failure.exit_code == Exit::Unavailable
+                || session.is_remote() && failure.exit_code == Exit::NotAllowed =>
+        {
+            let why = if session.is_remote() {
+                format!("{failure}\nso")
+            } else {
+                "no agent is running here:".to_owned()
+            };
+            format::message(&format!(
+                "{why} the files are only checked against each other, not against the mesh"
+            ));
             let bundle = Bundle::new([0; 32], 1, sources);
             match read_bundle(&bundle, &BTreeMap::new()) {
                 Ok(_) => (Vec::new(), 0),

@@ -29,7 +29,7 @@ pub(super) fn choose(
     session: &Session,
     chosen: &ManyHosts,
     key: &DocumentKey,
-    applies: &Selector,
+    selectors: &[&Selector],
 ) -> Result<Vec<PeerRow>, Failure> {
     let mut hosts: Vec<PeerRow> = session.rows(Query::Peers)?;
     hosts.retain(|host| {
@@ -44,11 +44,13 @@ pub(super) fn choose(
         )));
     }
     let count = hosts.len();
-    hosts.retain(|host| applies.fits(&host.labels));
-    if hosts.is_empty() {
-        return Err(Failure::not_found(format!(
-            "{key} applies to none of these hosts: it is for hosts with {applies}"
-        )));
+    for applies in selectors {
+        hosts.retain(|host| applies.fits(&host.labels));
+        if hosts.is_empty() {
+            return Err(Failure::not_found(format!(
+                "{key} applies to none of these hosts: it is for hosts with {applies}"
+            )));
+        }
     }
     if hosts.len() < count && !chosen.all {
         super::format::message(&format!("{key} applies to {} of these {count} hosts", hosts.len()));

@@ -6,6 +6,10 @@ use super::{
     session::{Session, needs_host},
 };
 use node_api::{Exit, Failure, Request, views::PausedView};
+use node_api::{
+    Query,
+    views::{MeshView, PeerView},
+};
 use node_daemon::local_pause;
 use node_setup::data_dir;
 use protocol::{
@@ -63,7 +67,18 @@ pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
         send(session, Pause { source, lasts: Duration::ZERO, reason, except: None })
     };
     end(PauseSource::Apt)?;
-    format::message(&format!("the repairs of this host go on{}", end(PauseSource::Manual)?));
+    let note = end(PauseSource::Manual)?;
+    // Without an agent, no one knows.
+    let own = session.ask_for::<MeshView>(Query::Mesh);
+    let own = own
+        .and_then(|mesh| session.ask_for::<PeerView>(Query::Peer { name: mesh.host.to_string() }));
+    format::message(&match own.ok().filter(|own| !own.paused_for.is_empty()) {
+        Some(own) => format!(
+            "an operator has paused this host too: `hearten unpause --host {}` ends that{note}",
+            own.row.name
+        ),
+        None => format!("the repairs of this host go on{note}"),
+    });
     Ok(())
 }
 

@@ -14,6 +14,7 @@ use super::{
     host_choice::{self, scope_of},
     session::{Operator, Session},
 };
+use node_api::views::IncidentView;
 use node_api::{
     Exit, Failure, Query,
     views::{
@@ -113,7 +114,14 @@ pub(super) fn run(
             format!("{key} is in shadow mode, so it runs nothing: change its `mode` first"),
         ));
     }
-    let hosts = host_choice::choose(session, &options.hosts, &key, &runbook.selector)?;
+    let check =
+        runbook.on.check().map(|name| DocumentKey { kind: DocumentKind::Check, name: name.base() });
+    let check = check.map(|key| host_choice::document(session, key)).transpose()?;
+    let mut selectors = vec![&runbook.selector];
+    if let Some(Document::Check(check)) = check.as_ref().map(|it| &it.document) {
+        selectors.push(&check.selector);
+    }
+    let hosts = host_choice::choose(session, &options.hosts, &key, &selectors)?;
     let own = if session.is_remote() {
         None
     } else {
@@ -326,27 +334,20 @@ impl Run<'_> {
     fn await_incident(&self, id: IncidentId, say: &mut impl FnMut(&str)) -> Result<(), Failure> {
         let (began, mut state) = (Instant::now(), None);
         loop {
-            let row = look(self.session, id)?.row;
+            let IncidentView { row, timeline, .. } = look(self.session, id)?;
             let last = row.attempts.last();
             if is_resolved(&row) {
                 return Ok(());
             } else if has_ended(&row) {
-                let step = last.map(|it| {
-                    format!(
-                        "; step \"{}\": {}",
-                        it.step,
-                        it.outcome.as_deref().unwrap_or("under way")
-                    )
-                });
+                let end = timeline.iter().rfind(|line| line.event == row.state);
                 let cause = last
                     .and_then(|it| cause::lines(it.output.as_deref()?))
                     .map(|cause| format!(" ({cause})"));
                 return Err(Failure::new(
                     Exit::Failed,
                     format!(
-                        "{id} is {}{}{}",
-                        row.state,
-                        step.unwrap_or_default(),
+                        "{id}: {}{}",
+                        end.map_or(&row.state, |line| &line.text),
                         cause.unwrap_or_default()
                     ),
                 ));
@@ -365,6 +366,8 @@ impl Run<'_> {
             if std::mem::replace(&mut state, now.clone()) != now {
                 match last.filter(|it| it.finished_at.is_none()) {
                     Some(running) => say(&format!("{id}: step \"{}\" runs", running.step)),
+                    None if now
+                        .is_some_and(|(_, code)| code.is_some_and(|code| code == "leader")) => {}
                     None => row.waiting_for.iter().for_each(|why| say(&format!("{id}: {why}"))),
                 }
             }

@@ -4,6 +4,7 @@
 //! and to the command itself, which may contain a password.
 
 use ::regex::{NoExpand, Regex};
+use std::sync::LazyLock;
 
 /// Replaces each match.
 pub const BLOT: &str = "[redacted]";
@@ -70,6 +71,15 @@ impl Redaction {
             None => text,
         }
     }
+}
+
+/// Hides what looks like a password. A quoted line goes to other companies, and no one has reviewed it.
+pub fn without_passwords(line: &str) -> String {
+    static PASSWORD: LazyLock<Regex> = LazyLock::new(|| {
+        let pattern = r#"(?i)((?:passw(?:or)?d|secret|token|api[_-]?key)\s*=\s*)(?:"[^"]*"|'[^']*'|\S+)|(bearer\s+)\S{8,}|(://[^\s/:@]*:)[^\s/]+(@)"#;
+        Regex::new(pattern).expect("the pattern is valid")
+    });
+    PASSWORD.replace_all(line, format!("${{1}}${{2}}${{3}}{BLOT}${{4}}")).into_owned()
 }
 
 /// Removes the text on both sides of each gap where output was left out.

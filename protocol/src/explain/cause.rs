@@ -1,5 +1,6 @@
 //! Finds the lines that explain a failure, in the output of a step or in the journal of a service.
 
+use crate::document::redaction::without_passwords;
 use crate::{
     document::redaction::Redaction,
     ledger::incident::{Attempt, Incident},
@@ -75,7 +76,8 @@ pub fn lines(text: &str) -> Option<String> {
         useful.retain(|(_, lower)| is_trouble(lower));
     }
     let last = useful.split_off(useful.len().saturating_sub(LINES_MAX));
-    let last: Vec<String> = last.into_iter().map(|(line, _)| shortened(line)).collect();
+    let last: Vec<String> =
+        last.into_iter().map(|(line, _)| shortened(&without_passwords(line))).collect();
     (!last.is_empty()).then(|| last.join(" / "))
 }
 
@@ -157,5 +159,20 @@ Failed to start nginx.service - A high performance web server.\n";
         let failed = format!("{steps}E: No space left on device.\ncleaning up\n");
         assert_eq!(lines(&failed).as_deref(), Some("E: No space left on device"));
         assert_eq!(lines(&"é".repeat(500)).map(|line| line.chars().count()), Some(201));
+    }
+
+    #[test]
+    fn passwords_are_hidden_without_any_pattern() {
+        for (line, quoted) in [
+            ("error: DB_PASSWORD='a b' is wrong", "error: DB_PASSWORD=[redacted] is wrong"),
+            (
+                "cannot open redis://:p@ss@db-1:6379/0",
+                "cannot open redis://:[redacted]@db-1:6379/0",
+            ),
+            ("denied: Bearer abcdefghij", "denied: Bearer [redacted]"),
+            ("unknown token: at http://db-1:80/a@b", "unknown token: at http://db-1:80/a@b"),
+        ] {
+            assert_eq!(lines(line).as_deref(), Some(quoted));
+        }
     }
 }

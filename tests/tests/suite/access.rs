@@ -66,7 +66,11 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
     let (mesh, expires) = (view.chain.mesh_id(), view.now.plus(Duration::from_secs(60)));
     let nonce = host.json(&["debug", "raft"])?["applied"].as_u64().context("an index")?;
     let order = |action| Order { mesh, nonce, expires, action }.sign(key);
-    if call.interface == Interface::Order {
+    if call.name == "AllowRemote" {
+        return Ok(Request::Order {
+            order: order(Action::AllowRemote { operator: "admin".parse()?, is_allowed: true }),
+        });
+    } else if call.interface == Interface::Order {
         return Ok(Request::Order { order: order(variant(call.name)?) });
     }
     let trust = view.chain.next().sign(key);

@@ -30,15 +30,16 @@ fail_after = 1
 command    = "echo Connection refused; exit 2"
 
 [[runbook]]
-name = "restart-web"
-on   = {{ check = "web" }}
+name     = "restart-web"
+on       = {{ check = "web" }}
+evidence = [{{ run = "true", redact = ['customer \d+'] }}]
 
 [[runbook.step]]
 name   = "restart"
 settle = "0s"
 run    = '''
 echo 'reading the configuration'
-echo 'error: no database at db-9, password=hunter2'
+echo 'error: no database at db-9 for customer 4711, password=hunter2'
 exit 1
 '''
 "#,
@@ -50,10 +51,16 @@ exit 1
     let text = quoted["text"].as_str().unwrap_or_default();
     let start = format!("{}: error: no database at db-9", quoted["title"].as_str().unwrap_or("?"));
     ensure!(text.starts_with(&start) && text.contains("h1") && text.contains("web"), "{quoted:#}");
-    ensure!(!quoted.to_string().contains("hunter2"), "{quoted:#}");
+    ensure!(!quoted.to_string().contains("hunter2") && !text.contains("customer"), "{quoted:#}");
     ensure!(!plain.to_string().contains("db-9"), "{plain:#}");
     for message in [quoted, plain] {
-        assert_eq!(message["link"], format!("http://127.0.0.1:{up}/incidents/INC-1"));
+        assert_eq!(
+            message["link"],
+            format!(
+                "http://127.0.0.1:{up}/incidents/{}",
+                message["incident"].as_str().unwrap_or("?")
+            )
+        );
         ensure!(!message.to_string().contains(&format!(":{down}")), "{message:#}");
     }
     Ok(())

@@ -191,7 +191,43 @@ fn host_gets_labels_a_pause_and_a_new_name_from_a_laptop() -> Result<()> {
 
     laptop.ok(&["pause", "--host", "web-1", "--reason", "a new disk"])?;
     ensure!(ended(&laptop, &["status"])?.1.contains("a new disk"));
+    laptop.ok(&["pause", "--host", "web-1", "--for", "1s", "--reason", "shorter"])?;
+    let unpaused = String::from_utf8(mesh[1].hearten(&["unpause"])?.stderr)?;
+    ensure!(unpaused.contains("hearten unpause --host web-1"), "{unpaused}");
+    mesh.apply("[[runbook]]\nname = \"x\"\non = { operator = true }\nstep = [{ name = \"x\", run = \"true\" }]")?;
+    let run = [
+        "runbook",
+        "run",
+        "x",
+        "--where",
+        "role=web",
+        "--reason",
+        "a test",
+        "--recover-within",
+        "1s",
+    ];
+    let (code, summary) = ended(&laptop, &run)?;
+    ensure!(code == 7 && summary.contains("it is paused: a new disk"), "{summary}");
+    ensure!(mesh.incidents(0)?.is_empty());
     laptop.ok(&["unpause", "--host", "web-1"])?;
     ensure!(!ended(&laptop, &["status"])?.1.contains("a new disk"));
     Ok(())
+}
+
+#[test]
+fn ordered_reboot_waits_while_it_would_end_the_quorum() -> Result<()> {
+    let mut mesh = Mesh::sized(3)?;
+    let mark = mesh.folder().join("rebooted");
+    let step =
+        format!("{{ name = \"reboot\", run = \"touch {}\", reboot = true }}", mark.display());
+    mesh.apply(&format!(
+        "[[runbook]]\nname = \"reboot\"\non = {{ operator = true }}\nstep = [{step}]"
+    ))?;
+    mesh.hosts[2].stop()?;
+    until("h3 has stopped", || mesh[0].peer("h3").filter(|host| host["state"] == "stopped"))?;
+    mesh[0].ok(&["runbook", "run", "reboot", "--host", "h2", "--reason", "a new kernel"])?;
+    mesh.incident(0, "it is held", |one| one["waiting"]["code"] == "quorum-lost")?;
+    ensure!(!mark.exists());
+    mesh.hosts[2].start()?;
+    until("the step runs", || mark.exists().then_some(()))
 }

@@ -17,6 +17,11 @@ where   = { role = "db" }
 command = "echo fine"
 
 [[runbook]]
+name = "mend"
+on   = { check = "web" }
+step = [{ name = "mend", run = "true" }]
+
+[[runbook]]
 name = "greet"
 on   = { operator = true }
 step = [{ name = "greet", run = "echo hello" }]
@@ -34,7 +39,7 @@ fn laptop_outlives_the_leader_and_a_removed_operator_is_refused_at_once() -> Res
     let file = mesh.folder().join("new.toml").to_string_lossy().into_owned();
     fs::write(&file, DOCUMENTS)?;
     laptop.ok(&["apply", &file])?;
-    assert_eq!(names(&laptop.json(&["host", "list"])?, "peers"), ["h1", "h2", "h3"]);
+    assert_eq!(names(&laptop.json(&["host", "list"])?, "hosts"), ["h1", "h2", "h3"]);
     laptop.refused(&["leave"], 4, &["on a host"])?;
 
     // Each host is gone once, so the leader and the laptop's first choice are among them.
@@ -45,7 +50,7 @@ fn laptop_outlives_the_leader_and_a_removed_operator_is_refused_at_once() -> Res
         mesh.hosts[place].start()?;
         mesh.settled()?;
     }
-    assert_eq!(mesh[0].ok(&["audit"])?.matches("froze").count(), 3);
+    assert_eq!(mesh[0].ok(&["audit"])?.matches("a release").count(), 3);
 
     mesh[0].ok(&["operator", "remote", "bob", "--off"])?;
     laptop.refused(&["host", "list"], 4, &["hearten operator remote bob"])?;
@@ -67,9 +72,9 @@ fn operator_with_a_scope_sees_and_changes_only_these_hosts() -> Result<()> {
     };
     let (hidden, own) = (opened(&mesh[0], "h1")?, opened(&laptop, "h2")?);
 
-    assert_eq!(names(&laptop.json(&["host", "list"])?, "peers"), ["h2"]);
+    assert_eq!(names(&laptop.json(&["host", "list"])?, "hosts"), ["h2"]);
     assert_eq!(names(&laptop.json(&["check", "list"])?, "checks"), ["web"]);
-    assert_eq!(names(&laptop.json(&["document", "list"])?, "documents"), ["web", "greet"]);
+    assert_eq!(names(&laptop.json(&["document", "list"])?, "documents"), ["web", "greet", "mend"]);
     let incidents = laptop.ok(&["incident", "list"])?;
     ensure!(incidents.contains(&own) && !incidents.contains(&hidden), "{incidents}");
     ensure!(laptop.ok(&["incident", "follow", &own])?.contains("| hello"));
@@ -117,6 +122,11 @@ fn wrong_key_address_or_selector_gets_a_clear_message_and_changes_nothing() -> R
     let run = ["runbook", "run", "greet", "--reason", "a test", "--where", "role=wbe"];
     laptop.refused(&run, 3, &["no host has role=wbe"])?;
     laptop.refused(&["check", "run", "web", "--all"], 3, &["applies to none"])?;
+    laptop.refused(
+        &["runbook", "run", "mend", "--all", "--reason", "a test"],
+        3,
+        &["applies to none", "web"],
+    )?;
     ensure!(mesh.incidents(0)?.is_empty());
 
     let saved = fs::read_to_string(&file)?;

@@ -90,7 +90,7 @@ command    = "test ! -e {0}/$HEARTEN_HOST.mended"
 name    = "mend"
 on      = {{ check = "web" }}
 rollout = "canary"
-step    = [{{ name = "mend", run = "cd {0}; echo >> runs; touch $HEARTEN_HOST.mended", settle = "1s" }}]
+step    = [{{ name = "mend", run = "cd {0}; echo >> runs; until test -e go-on; do sleep 0.1; done; touch $HEARTEN_HOST.mended", settle = "1s" }}]
 "#,
         folder.display()
     ))?;
@@ -99,6 +99,8 @@ step    = [{{ name = "mend", run = "cd {0}; echo >> runs; touch $HEARTEN_HOST.me
         hosts.as_array()?.iter().all(|host| host["health"] == "passing").then_some(())
     })?;
     fs::write(folder.join("broken"), "")?;
+    until("all hosts have failed", || (mesh.incidents(0).ok()?.len() == 3).then_some(()))?;
+    fs::write(folder.join("go-on"), "")?;
     let is_canary =
         |one: &serde_json::Value| one["trigger"]["check"] == "web" && one["state"] == "handed-over";
     let canary = mesh.incident(0, "the canary is handed over", is_canary)?;
@@ -107,7 +109,8 @@ step    = [{{ name = "mend", run = "cd {0}; echo >> runs; touch $HEARTEN_HOST.me
         let stopped =
             |one: &&serde_json::Value| one["waiting_for"].to_string().contains("rollout stopped");
         (mesh.incidents(0).ok()?.iter().filter(stopped).count() == 2).then_some(())
-    })?;
+    })
+    .with_context(|| format!("{:?}", mesh[0].hearten(&["status"])))?;
     assert_eq!(fs::read_to_string(folder.join("runs"))?, "\n");
     Ok(())
 }

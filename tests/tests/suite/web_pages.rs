@@ -223,7 +223,7 @@ run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; don
     browser.sees(&format!("You are signed in as anna, here and at {}", sites[0]))?;
     ensure!(invite.wait()?.success());
 
-    let id = shop.fail("web-1", "queue", "95", "working")?;
+    let id = shop.fail("web-1", "queue", "95", "acting")?;
     let page = format!("/incidents/{id}");
     browser.open(&format!("{site}{page}"))?;
     browser.sees("30 of 95 done")?;

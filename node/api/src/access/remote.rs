@@ -60,9 +60,10 @@ impl RemoteOperator {
         let (Self { name, operator }, call) = (self, request.call().name);
         let rule = table::of(Interface::Remote).find(|rule| rule.name == call);
         let Some(Who::Operator(role)) = rule.map(|rule| rule.who) else {
-            return Err(forbidden(format!(
-                "{call} is refused from outside the mesh: run this command as root on a host"
-            )));
+            return Err(forbidden(
+                "this command doesn't work from outside the mesh: run it as root on a host"
+                    .to_owned(),
+            ));
         };
         if operator.role < role {
             let (has, needs) = (operator.role.as_str(), role.as_str());

@@ -2,7 +2,6 @@
 
 use protocol::{
     agent::Agent,
-    anomaly::check_models::short,
     document::{Check, Probe},
     history::{Excerpt, MetricExcerpt, Outage, Period, Reading, Times},
     ledger::{Ledger, statistics::DAYS_MAX},
@@ -54,6 +53,15 @@ pub struct Repair {
     /// When its first step began.
     pub at: Timestamp,
     pub helped: bool,
+}
+
+/// A number with about three significant digits. A whole number has no decimals.
+pub fn short(number: f64) -> String {
+    let text = protocol::anomaly::check_models::short(number);
+    match text.split_once('.') {
+        Some((whole, decimals)) if decimals.bytes().all(|digit| digit == b'0') => whole.to_owned(),
+        Some(_) | None => text,
+    }
 }
 
 /// The times of a day, a week and 30 days.

@@ -2,9 +2,9 @@
 
 use super::widgets::counted;
 use maud::{Markup, html};
+use node_api::views::check_history::short;
 use node_api::views::check_history::{Repair, Scale};
 use protocol::{
-    anomaly::check_models::short,
     history::{MetricExcerpt, Period, Slot, Times},
     types::{time::Timestamp, verdict::Verdict},
 };
