@@ -3,7 +3,7 @@
 use crate::{
     TestHooks, anomaly_store,
     clock::Clock,
-    cluster::{clock_sync::ClockSync, raft_status::RaftView, rpc_server::PeerRequestHandler},
+    cluster::{clock_sync::ClockSync, raft_status::RaftView, stream_handler::PeerRequestHandler},
     context::Daemon,
     mesh_memory,
     problem_board::Problems,

@@ -51,7 +51,7 @@ pub(crate) struct Daemon {
     pub(crate) plugins: Plugins,
     pub(crate) check_models: crate::anomaly_store::SharedModels,
     pub(crate) history: Arc<crate::history::Recorder>,
-    pub(crate) history_pages: crate::history::queries::PageCache,
+    pub(crate) history_pages: crate::history::PageCache,
     /// One request reads the history at a time, so that other hosts can't use up the threads.
     pub(crate) history_reads: tokio::sync::Mutex<()>,
     /// The nonces and the ends of the orders for which this host has shown evidence.

@@ -1,7 +1,7 @@
 //! Connects the HTTP server with the agent.
 
 use crate::{
-    cluster::{evidence_reading, leader_client, peer_client},
+    cluster::{browser_evidence, leader_client, peer_client},
     commit,
     context::Daemon,
     history::queries,
@@ -112,7 +112,7 @@ impl Backend for Daemon {
     }
 
     async fn read_evidence(&self, order: SignedOrder) -> Result<EvidenceTextView, Failure> {
-        evidence_reading::read_as_ordered(self, order).await
+        browser_evidence::read_as_ordered(self, order).await
     }
 
     async fn commit(

@@ -218,22 +218,6 @@ impl Ledger {
         &self.later.remote_operators
     }
 
-    /// The hosts that a proposal affects.
-    pub fn scope_of(
-        &self,
-        proposal: &protocol_records::proposal::Proposal,
-    ) -> protocol_types::operators::Scope {
-        apply::reviews::scope_of_proposal(self, proposal)
-    }
-
-    /// The hosts that an incident concerns. That can be more than its own host.
-    pub fn scope_of_incident(&self, incident: IncidentId) -> protocol_types::operators::Scope {
-        apply::operator_commands::scope_of(
-            self,
-            &protocol_records::operator_command::Action::Acknowledge { incident },
-        )
-    }
-
     /// Set while the mesh is frozen.
     pub const fn frozen(&self) -> Option<&Freeze> {
         self.frozen.as_ref()

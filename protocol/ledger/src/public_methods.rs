@@ -190,6 +190,22 @@ impl Ledger {
         self.spent_orders.contains_key(&nonce)
     }
 
+    /// The hosts that a proposal affects.
+    pub fn scope_of(
+        &self,
+        proposal: &protocol_records::proposal::Proposal,
+    ) -> protocol_types::operators::Scope {
+        crate::apply::reviews::scope_of_proposal(self, proposal)
+    }
+
+    /// The hosts that an incident concerns. That can be more than its own host.
+    pub fn scope_of_incident(&self, incident: IncidentId) -> protocol_types::operators::Scope {
+        crate::apply::operator_commands::scope_of(
+            self,
+            &protocol_records::operator_command::Action::Acknowledge { incident },
+        )
+    }
+
     /// Turns this ledger into the first state of a new Raft group.
     pub fn recover(&mut self, recovery: Recovery) {
         recover(self, recovery)

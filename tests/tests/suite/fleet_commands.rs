@@ -67,8 +67,8 @@ command    = "if test -e {0}/$HEARTEN_HOST.full; then echo 'too long | length=90
     let drawn = until("the failure is drawn", || {
         laptop.ok(&show).ok().filter(|drawn| has_failure(drawn) && drawn.contains("h3 length: 90"))
     })?;
-    ensure!(drawn.contains("h2 length: 3, fails above 50"), "{drawn}");
-    eprintln!("{drawn}");
+    ensure!(drawn.contains("h3 length: 90, fails above 50"), "{drawn}");
+    ensure!(laptop.ok(&["check", "show", "queue", "--host", "h2"])?.contains("h2 length: 3,"));
 
     mesh.hosts[2].stop()?;
     let (code, table) = ended(&laptop, &["check", "run", "queue", "--all"])?;
@@ -218,8 +218,10 @@ fn host_gets_labels_a_pause_and_a_new_name_from_a_laptop() -> Result<()> {
 fn ordered_reboot_waits_while_it_would_end_the_quorum() -> Result<()> {
     let mut mesh = Mesh::sized(3)?;
     let mark = mesh.folder().join("rebooted");
-    let step =
-        format!("{{ name = \"reboot\", run = \"touch {}\", reboot = true }}", mark.display());
+    let step = format!(
+        "{{ name = \"reboot\", run = \"touch {}\", reboot = true, settle = \"1m\" }}",
+        mark.display()
+    );
     mesh.apply(&format!(
         "[[runbook]]\nname = \"reboot\"\non = {{ operator = true }}\nstep = [{step}]"
     ))?;

@@ -26,10 +26,7 @@ use protocol::{
         refusal::Refusal,
     },
 };
-use std::{
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 /// Time limit for fetching the text from another host.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
@@ -76,7 +73,7 @@ async fn own_copy(daemon: &Daemon, incident: IncidentId, hash: [u8; 32]) -> Peer
 }
 
 /// The incident whose evidence a browser has ordered for this reader.
-fn ordered_incident(
+pub(super) fn ordered_incident(
     daemon: &Daemon,
     from: PeerId,
     signed: &SignedOrder,
@@ -118,33 +115,12 @@ pub(crate) async fn hand_out_as_ordered(
     };
     // The log limits how long an order holds, and records who has read the evidence.
     let is_logged = || daemon.agent().ledger().has_carried_out(signed.order.nonce);
-    if !is_logged() {
-        let caught_up = crate::commit::catch_up(daemon, Duration::from_secs(2)).await;
-        if caught_up.is_err() || !is_logged() {
-            return PeerResponse::Refused("the order to read it is not in the log".to_owned());
-        }
+    let mut applied = daemon.applied.subscribe();
+    let waiting = async { while !is_logged() && applied.changed().await.is_ok() {} };
+    if tokio::time::timeout(FETCH_WITHIN / 2, waiting).await.is_err() || !is_logged() {
+        return PeerResponse::Refused("the order to read it is not in the log".to_owned());
     }
     own_copy(daemon, incident, hash).await
-}
-
-/// Like [`read`], for a browser. The order is in the audit log first.
-pub(crate) async fn read_as_ordered(
-    daemon: &Daemon,
-    order: SignedOrder,
-) -> Result<EvidenceTextView, Failure> {
-    let id = ordered_incident(daemon, daemon.me, &order)
-        .map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
-    let (summary, now) = (summary_of(daemon, id)?, daemon.log_now());
-    // The audit log shows the signature to others, who must not use it again.
-    {
-        let mut shown = daemon.shown_evidence.lock().unwrap_or_else(PoisonError::into_inner);
-        shown.retain(|_, expires| now <= *expires);
-        if shown.insert(order.order.nonce, order.order.expires).is_some() {
-            return Err(Refusal::OrderSpent.into());
-        }
-    }
-    crate::commit::give_order(daemon, order.clone()).await?;
-    text_of(daemon, id, &summary, &PeerRequest::OrderedEvidence { hash: summary.hash, order }).await
 }
 
 /// Reads the evidence of an incident, from this host or from another one that has a copy.
@@ -157,7 +133,7 @@ pub(crate) async fn read(
     text_of(daemon, signed.request.incident, &summary, &request).await
 }
 
-async fn text_of(
+pub(super) async fn text_of(
     daemon: &Daemon,
     id: IncidentId,
     summary: &EvidenceSummary,
@@ -201,7 +177,7 @@ fn authorized_summary(
     summary_of(daemon, signed.request.incident)
 }
 
-fn summary_of(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> {
+pub(super) fn summary_of(daemon: &Daemon, id: IncidentId) -> Result<EvidenceSummary, Failure> {
     let agent = daemon.agent();
     let Some(incident) = agent.ledger().incidents().get(&id) else {
         return Err(Refusal::UnknownIncident { incident: id }.into());

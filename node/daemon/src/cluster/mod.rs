@@ -1,7 +1,7 @@
 //! Communication between agents.
 //!
 //! - `messages`: the requests that agents send each other. `leader_client` sends them to the leader,
-//!   and `rpc_server` answers them.
+//!   and `rpc_server` answers them. `stream_handler` checks who may send them.
 //! - `propose` appends what other hosts send to the log, and `log_quota` limits how much.
 //! - `gossip` spreads health reports, and `gossip_filter` checks the messages of other hosts.
 //!   `gossip_pace` slows it down while a large mesh is healthy.
@@ -14,6 +14,7 @@
 //! - `evidence_replication` copies evidence to other hosts, and `evidence_reading` fetches it.
 
 pub(crate) mod admission;
+pub(crate) mod browser_evidence;
 pub(crate) mod clock_comparison;
 pub(crate) mod clock_sync;
 pub(crate) mod confirmation;
@@ -35,4 +36,5 @@ pub(crate) mod propose;
 pub(crate) mod raft_status;
 pub(crate) mod removal;
 pub(crate) mod rpc_server;
+pub(crate) mod stream_handler;
 pub(crate) mod voter_search;

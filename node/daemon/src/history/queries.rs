@@ -1,10 +1,8 @@
 //! Answers questions about the history of checks.
 
+use super::page_cache::Question;
 use crate::{cluster::peer_client, context::Daemon};
-use futures::{
-    FutureExt, StreamExt,
-    future::{BoxFuture, Shared},
-};
+use futures::StreamExt;
 use node_api::{
     Answer, Exit, Failure,
     peer_messages::{PeerRequest, PeerResponse},
@@ -25,20 +23,9 @@ use protocol::{
         operators::Scope,
     },
 };
-use std::{
-    collections::BTreeMap,
-    io,
-    sync::{Arc, Mutex, PoisonError},
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-
-/// How often a page that stays open asks a host.
-const PAGE_KEPT_FOR: Duration = Duration::from_secs(5);
-
-/// Bounds the memory for pages, however many are open.
-const KEPT_MAX: usize = 128;
 
 /// How many checks or items a host sends at once.
 const RESULTS_MAX: usize = 50;
@@ -186,44 +173,13 @@ pub(crate) async fn of_check(
     })
 }
 
-type Question = (PeerId, Option<Name>, Period);
-
-struct Kept {
-    asked: Instant,
-    answer: Shared<BoxFuture<'static, Fetched>>,
-    /// It is shown until the new answer is there.
-    earlier: Option<Fetched>,
-}
-
-/// The answers for pages, which are rendered every second while they are open.
-#[derive(Default)]
-pub(crate) struct PageCache(Mutex<BTreeMap<Question, Kept>>);
-
-/// `None` if the host takes longer than `within`. It is still asked, for the next update of the page.
+/// Like [`PageCache::answer`](super::PageCache::answer), for the pages of this host.
 pub(crate) async fn for_page(
     daemon: Arc<Daemon>,
     question: Question,
     within: Duration,
 ) -> Option<Fetched> {
-    let (answer, earlier) = {
-        let mut all = daemon.history_pages.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.retain(|_, kept| kept.asked.elapsed() < PAGE_KEPT_FOR * 3);
-        if all.len() >= KEPT_MAX && !all.contains_key(&question) {
-            all.pop_first();
-        }
-        if all.get(&question).is_none_or(|kept| kept.asked.elapsed() >= PAGE_KEPT_FOR) {
-            let earlier = all.get(&question).and_then(|kept| kept.answer.peek().cloned());
-            let (shared, (peer, check, period)) = (Arc::clone(&daemon), question.clone());
-            let asking = tokio::spawn(async move { of_host(&shared, peer, check, period).await });
-            let answer = asking.map(|asked| {
-                Arc::new(asked.unwrap_or_else(|error| Err(Failure::unavailable(error.to_string()))))
-            });
-            all.insert(
-                question.clone(),
-                Kept { asked: Instant::now(), answer: answer.boxed().shared(), earlier },
-            );
-        }
-        all.get(&question).map(|kept| (kept.answer.clone(), kept.earlier.clone()))?
-    };
-    tokio::time::timeout(within, answer).await.ok().or(earlier)
+    let (shared, (peer, check, period)) = (Arc::clone(&daemon), question.clone());
+    let asking = async move { of_host(&shared, peer, check, period).await };
+    daemon.history_pages.answer(question, asking, within).await
 }

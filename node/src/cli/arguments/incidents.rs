@@ -1,16 +1,13 @@
 //! Arguments of the commands for incidents.
 
 use super::{
-    RunOptions,
+    RunOptions, Since,
     values::{parse_incident, parse_since},
 };
 use crate::cli::arguments::common::{KeyOption, Shown};
 use clap::{Args, Subcommand};
-use protocol::types::{
-    id::{IncidentId, Name},
-    time::Timestamp,
-};
-use std::{path::PathBuf, time::Duration};
+use protocol::types::id::{IncidentId, Name};
+use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
 pub enum IncidentCommand {
@@ -124,22 +121,4 @@ pub struct ExplainOptions {
     pub host: String,
     #[command(flatten)]
     pub shown: Shown,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Since {
-    Moment(Timestamp),
-    Ago(Duration),
-}
-
-impl Since {
-    pub fn at(self, now: Timestamp) -> Timestamp {
-        match self {
-            Self::Moment(moment) => moment,
-            Self::Ago(span) => {
-                let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-                Timestamp::from_millis(now.millis().saturating_sub(millis))
-            }
-        }
-    }
 }

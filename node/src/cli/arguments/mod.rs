@@ -28,7 +28,7 @@ pub use host::{
 };
 pub use host::{LabelChange, MigrateOptions};
 pub use incidents::{
-    EvidenceOptions, ExplainOptions, IncidentCommand, IncidentListOptions, SearchOptions, Since,
+    EvidenceOptions, ExplainOptions, IncidentCommand, IncidentListOptions, SearchOptions,
 };
 pub use integrations::{
     AgentlessCommand, AlertArguments, AlertCommand, ClearOptions, EndAlertOptions, JobCommand,
@@ -40,6 +40,7 @@ pub use operators::{
 };
 pub use recovery::{BackupOptions, RecoverOptions, RestoreOptions};
 pub use secrets::{SecretCommand, SetSecretOptions};
+pub use values::Since;
 
 use clap::{Parser, Subcommand};
 use node_setup::data_dir;

@@ -1,6 +1,5 @@
 //! How values are read.
 
-use super::Since;
 use protocol::{
     document::bundle::MESSAGE_BYTES_MAX,
     history::Period,
@@ -35,6 +34,24 @@ pub(super) fn parse_some_time(text: &str) -> Result<Duration, String> {
         Ok(span) if span.is_zero() => Err("it has to be longer than nothing".to_owned()),
         Ok(span) => Ok(span),
         Err(error) => Err(error.to_string()),
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Since {
+    Moment(Timestamp),
+    Ago(Duration),
+}
+
+impl Since {
+    pub fn at(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::Moment(moment) => moment,
+            Self::Ago(span) => {
+                let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+                Timestamp::from_millis(now.millis().saturating_sub(millis))
+            }
+        }
     }
 }
 
