@@ -26,6 +26,11 @@ on   = {{ check = "nginx" }}
 step = [{{ name = "restart", run = "systemctl restart nginx" }}]
 
 [[runbook]]
+name = "greet"
+on   = {{ operator = true }}
+step = [{{ name = "greet", run = "echo hello" }}]
+
+[[runbook]]
 name = "stop-shop"
 on   = {{ operator = true }}
 step = [{{ name = "stop", run = "echo stopping; sleep 2; systemctl stop shop; echo stopped" }}]
@@ -76,10 +81,14 @@ def without_leader(fleet, laptop):
     laptop.expect("hearten check run shop --all", rf"^{leader.name} +not run.*passes on 2 of 3", 7)
     laptop.expect("hearten check show shop --period hour", rf"^{other} +·*▁")
     laptop.expect(f"hearten pause --host {other} --reason test; hearten unpause --host {other}")
-    laptop.expect(f"hearten host rename {other} spare; hearten host rename spare {other}", f"spare is now {other}")
+    laptop.expect("hearten apply --check fleet.toml", "nothing would change")
+    laptop.expect("hearten runbook run greet --where role=web --reason test", rf"^{leader.name} +skipped.*done on 2 of 3", 7)
+    greeted = next(one["id"] for one in laptop.rows("incident list", "incidents") if one["runbook"] == "greet")
+    laptop.expect(f"hearten incident follow {greeted}", r"\| hello")
+laptop.expect(f"hearten host rename {other} spare; hearten host rename spare {other}", f"spare is now {other}")
     leader.plug()
     wait_for("a complete mesh", fleet.is_complete)
-    return f"labels, checks, charts, a pause and a new name, while {leader.name} was unplugged"
+    return f"labels, checks, charts, a runbook, a pause and a new name, while {leader.name} was unplugged"
 
 
 def rolling_reboot(fleet, laptop):

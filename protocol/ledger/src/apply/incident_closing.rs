@@ -1,5 +1,6 @@
 //! Applies records that end incidents: resolved, closed by an operator, or ended with their storm.
 
+use crate::incident::Reboot;
 use crate::{
     Ledger,
     apply::notification_routing,
@@ -9,7 +10,7 @@ use crate::{
     outcome::{Context, Effect, Outcome},
     repair_results, storm_brake,
 };
-use protocol_records::DeliveryStatus;
+use protocol_records::{DeliveryStatus, Trigger};
 use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
@@ -20,6 +21,9 @@ use std::collections::BTreeSet;
 
 /// The delivery detail of a notification that was not sent before its incident ended.
 pub const OVER: &str = "not sent: the incident is over";
+
+/// A host that is back from an ordered reboot settles only this long. Its services may need a repair.
+const SERVICES_START: std::time::Duration = std::time::Duration::from_secs(60);
 
 pub(crate) fn resolve(
     ledger: &mut Ledger,
@@ -39,12 +43,19 @@ pub(crate) fn resolve(
     // A slow service can recover after the last step. That step must run again next time.
     let has_helped = if credits_success { succeeded } else { in_time };
     let helped = step_on_peer(incident).filter(|_| has_helped);
+    let is_back = matches!(incident.trigger, Trigger::Operator { .. })
+        && incident.last_attempt().is_some_and(|last| matches!(last.reboot, Reboot::Seen(_)));
+    let peer = incident.peer;
     let repaired = helped.is_some() && in_time && incident.repaired_by().is_some();
     let reported = ledger.incidents.all.get(&id).filter(|_| repaired);
     let reported = reported
         .map(|incident| notification_routing::recipients_of_repair(ledger, incident))
         .unwrap_or_default();
     end(ledger, id, context.at, IncidentState::Resolved);
+    if is_back && ledger.has(Feature::FleetCommands) {
+        let settling = ledger.incidents.settling.entry(peer);
+        settling.and_modify(|until| *until = context.at.plus(SERVICES_START).min(*until));
+    }
     for notifier in reported {
         if let Some(incident) = ledger.incidents.all.get_mut(&id) {
             incident.give_notice(context.at, notifier, NotificationKind::Repaired);

@@ -116,9 +116,11 @@ impl LeaderChecks {
         let step = incident.step(attempt.step).map_or("", |step| &step.name);
         match check {
             // A reboot can end its own step before that has reported.
-            None => (attempt.outcome() == Some(Outcome::Succeeded)
-                || matches!(attempt.reboot, Reboot::Seen(_)))
-            .then(|| format!("step \"{step}\" succeeded, as ordered")),
+            None if attempt.outcome() == Some(Outcome::Succeeded) => {
+                Some(format!("step \"{step}\" succeeded, as ordered"))
+            }
+            None => matches!(attempt.reboot, Reboot::Seen(_))
+                .then(|| "the host has rebooted, as ordered".to_owned()),
             Some(check) => {
                 let state = self.state_of(context, incident.peer, check)?;
                 let seen = state.verified.is_some_and(|verified| {
