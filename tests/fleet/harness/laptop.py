@@ -85,7 +85,7 @@ def without_leader(fleet, laptop):
     laptop.expect("hearten runbook run greet --where role=web --reason test", rf"^{leader.name} +skipped.*done on 2 of 3", 7)
     greeted = next(one["id"] for one in laptop.rows("incident list", "incidents") if one["runbook"] == "greet")
     laptop.expect(f"hearten incident follow {greeted}", r"\| hello")
-laptop.expect(f"hearten host rename {other} spare; hearten host rename spare {other}", f"spare is now {other}")
+    laptop.expect(f"hearten host rename {other} spare; hearten host rename spare {other}", f"spare is now {other}")
     leader.plug()
     wait_for("a complete mesh", fleet.is_complete)
     return f"labels, checks, charts, a runbook, a pause and a new name, while {leader.name} was unplugged"
