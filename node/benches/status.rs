@@ -1,5 +1,5 @@
-//! The time for `hearten status` and the web pages of a large mesh: 10,000 documents, 100,000 closed
-//! incidents, 1,000 hosts with 20 checks each, and 50 open incidents. The goal is 100 ms.
+//! The time for `hearten status` and the web pages of a large mesh: 10,000 documents, 10,000 or 100,000
+//! closed incidents, 1,000 hosts with 20 checks each, and 50 open incidents. The goal is 100 ms.
 //!
 //! ```text
 //! cargo bench -p node --bench status
@@ -36,6 +36,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
+use protocol::{document::source_text::removal, types::document_key::DocumentKey};
 use std::{
     collections::BTreeSet,
     io::Read,
@@ -71,14 +72,23 @@ fn main() -> std::io::Result<()> {
     if !std::env::args().any(|argument| argument == "--bench") {
         return Ok(());
     }
+    let mut figures = Figures::new("status")?;
+    measure(&mut figures, 10_000, "-10000")?;
+    measure(&mut figures, 100_000, "")
+}
+
+/// The names of the figures end with `suffix`.
+fn measure(figures: &mut Figures, incidents: u32, suffix: &str) -> std::io::Result<()> {
     let mut large = Large::founded();
     let bundle = large.bundle();
     large.apply_documents(bundle);
-    let text = "[[check]]\nname = \"everywhere\"\ncommand = [\"/usr/lib/check\"]".to_owned();
+    let text = "[[check]]\nname = \"everywhere\"\ncommand = [\"/usr/lib/check\"]\n".to_owned();
+    // The mesh has as many documents as it may.
+    let text = removal(&DocumentKey::from_text("check/r249-c19").expect("a key")) + &text;
     let sources = vec![Source { file: "everywhere.toml".to_owned(), text }];
     let bundle = large.ledger.documents().next_bundle(large.mesh_id(), sources);
     large.write(0, Record::DocumentsApplied { bundle: bundle.sign(&large::operator()) });
-    for _ in 0..100_000 {
+    for _ in 0..incidents {
         for (position, entry) in large.life() {
             large.ledger.apply(position, &entry).expect("it is taken");
         }
@@ -106,7 +116,6 @@ fn main() -> std::io::Result<()> {
         spans.push(began.elapsed());
         assert!(bytes.len() > 100_000 && status.incidents.open == 50, "it is the large mesh");
     }
-    let mut figures = Figures::new("status")?;
     let history = full_history("everywhere", large.now());
     let of_check = |period| vec![history.excerpt(period, large.now(), &[])];
     let of_host = (0..large::CHECKS).map(|check| Excerpt {
@@ -130,7 +139,11 @@ fn main() -> std::io::Result<()> {
             (began.elapsed(), packed.expect("it is in memory"))
         };
         let (spans, sizes): (Vec<_>, Vec<_>) = (0..20).map(|_| render()).unzip();
-        figures.keep(&format!("page-{name}"), &spans, &format!("{} bytes with gzip", sizes[0]))?;
+        figures.keep(
+            &format!("page-{name}{suffix}"),
+            &spans,
+            &format!("{} bytes with gzip", sizes[0]),
+        )?;
     }
-    figures.keep("status", &spans, "of a large mesh, as JSON")
+    figures.keep(&format!("status{suffix}"), &spans, "of a large mesh, as JSON")
 }

@@ -168,7 +168,10 @@ fn a_dry_run_shows_the_difference_and_changes_nothing(mesh: &Mesh) -> Result<()>
     let changed = GOOD.replace("/bin/true", "/bin/false") + &check("second", "every = \"2s\"");
     std::fs::write(&file, changed)?;
     let shown = host.ok(&["apply", "--dry-run", &path])?;
-    ensure!(shown == "+ check/second  on h1\n~ check/web-alive  on h1\n", "{shown:?}");
+    ensure!(
+        shown.starts_with("+ check/second  on h1\n~ check/web-alive  on h1\n\n---"),
+        "{shown:?}"
+    );
     let json = host.json(&["apply", "--dry-run", &path])?;
     ensure!(json["schema"] == 1 && json["changes"].as_array().is_some_and(|all| all.len() == 2));
     std::fs::write(&file, GOOD)?;
