@@ -24,6 +24,7 @@
 pub mod agent;
 pub mod anomaly;
 pub mod audit;
+pub mod drill_report;
 pub mod explain;
 pub mod history;
 

@@ -12,6 +12,7 @@
 //! - `generate`: scenarios whose documents the seed draws.
 //! - `baseline`: the stored digests of all scenarios.
 //! - `document_test`: the `[[test]]` tables with which operators test their runbooks.
+//! - [`trial`]: plays such a test fast, for drills and rehearsals.
 //! - [`user_files`]: reads documents and other files that users write.
 //! - [`cli`]: the commands of `hearten-sim`.
 
@@ -32,5 +33,6 @@ mod run;
 mod scenario;
 mod shrink;
 mod trace;
+pub mod trial;
 pub mod user_files;
 mod world;

@@ -101,6 +101,8 @@ pub enum PeerRequest {
     OrderedEvidence { hash: [u8; 32], order: SignedOrder },
     /// Pass a browser's answer to the command that has created this invitation.
     Invitation { code: String, acceptance: Acceptance },
+    /// Keep the result of a drill for the web pages.
+    KeepDrill(protocol::drill_report::DrillReport),
 }
 
 /// The response to a [`PeerRequest`].

@@ -18,6 +18,10 @@ use protocol::{
         time::Now,
     },
 };
+use protocol::{
+    ledger::track_record::TrackRecord,
+    types::document_key::{DocumentKey, DocumentKind},
+};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -69,6 +73,19 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
             .ok_or_else(|| Refusal::UnknownDocument { key: key.clone() })?,
         Query::History => views::history(agent),
         Query::Mesh => json(&FullMeshView::of(agent, now).ok_or(Refusal::NotFounded)?)?,
+        Query::Sources => json(&views::past::SourcesView::of(ledger, at))?,
+        Query::Past { since, id } => json(&views::past::PastView::of(ledger, *since, *id))?,
+        Query::TrackRecord { runbook: name } => {
+            let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
+            let runbook = ledger.documents().runbooks().find(|one| one.name == *name);
+            let mut record = json(&TrackRecord::of(
+                ledger,
+                runbook.ok_or(Refusal::UnknownDocument { key })?,
+                at,
+            ))?;
+            record["schema"] = SCHEMA.into();
+            record
+        }
         Query::MeshAddress => {
             json(&views::mesh_address(agent, VOTERS_NAMED).ok_or(Refusal::NotFounded)?)?
         }

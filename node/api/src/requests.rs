@@ -110,6 +110,16 @@ pub enum Query {
     Recipients,
     /// What `hearten connect` needs.
     MeshAddress,
+    /// The texts of all documents.
+    Sources,
+    /// What a rehearsal needs: the incidents since then, or the one with this ID.
+    Past {
+        since: Timestamp,
+        id: Option<IncidentId>,
+    },
+    TrackRecord {
+        runbook: Name,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -170,6 +180,8 @@ pub enum Request {
     CheckHistory { name: Name, period: Period, host: Option<String>, labels: Labels },
     /// Like `Invite`. Also returns the code with which the browser goes on to the next address.
     InviteEverywhere { code: String },
+    /// Keeps the result of a drill for the web pages.
+    KeepDrill { report: protocol::drill_report::DrillReport },
     #[serde(untagged)]
     Query(Query),
 }

@@ -134,6 +134,7 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         Request::CheckHistory { name, period, host, labels } => {
             crate::history::queries::of_check(daemon, name, period, host, labels).await
         }
+        Request::KeepDrill { report } => crate::latest_drill::share(daemon, report).await,
         Request::InviteEverywhere { code } => {
             Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
         }

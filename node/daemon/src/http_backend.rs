@@ -103,6 +103,10 @@ impl Backend for Daemon {
         queries::summaries(self).await
     }
 
+    async fn latest_drill(&self) -> Result<Option<protocol::drill_report::DrillReport>, Failure> {
+        crate::latest_drill::read(self).await
+    }
+
     async fn step_output(&self, incident: IncidentId) -> Result<StepOutputView, Failure> {
         crate::step_output::of_incident(self, incident).await
     }

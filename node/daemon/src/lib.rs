@@ -44,6 +44,7 @@ mod http_backend;
 pub(crate) mod invitations;
 pub(crate) mod job_reports;
 pub(crate) mod kafka;
+mod latest_drill;
 pub(crate) mod local_alerts;
 pub mod local_pause;
 pub mod logging;

@@ -73,6 +73,8 @@ pub trait Backend: Send + Sync {
     /// The availability and the latest values of this host's checks.
     async fn own_checks(&self) -> Result<Vec<Excerpt>, Failure>;
 
+    async fn latest_drill(&self) -> Result<Option<protocol::drill_report::DrillReport>, Failure>;
+
     async fn step_output(&self, incident: IncidentId) -> Result<StepOutputView, Failure>;
 
     async fn run_check(&self, request: SignedCheckRequest) -> Result<Value, Failure>;

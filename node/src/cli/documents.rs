@@ -47,11 +47,20 @@ use std::{
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
-    let LaterApplyOptions { check } = session.later.options();
-    options.change.dry_run |= check;
+    let LaterApplyOptions { check, rehearse } = session.later.options();
+    options.change.dry_run |= check || rehearse.is_some() && !options.change.propose;
     let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {
         sources.extend(removals(&sources, &session.rows(Query::Documents)?));
+    }
+    if let Some(time) = rehearse {
+        let (_, preview) = preview(session, &sources)?;
+        let rehearsed = super::rehearsal::rehearse(session, &sources, time)?;
+        let text = preview.changes.iter().map(touch).collect::<String>() + "\n" + &rehearsed.text();
+        if operator.is_none() {
+            return format::show(options.change.shown, &rehearsed, || text);
+        }
+        format::message(&rehearsed.text());
     }
     if !check {
         return apply_sources(session, operator, sources, options.canary, options.change);
@@ -281,7 +290,7 @@ pub(super) fn history_row(row: &RevisionRow) -> Vec<Cell> {
     cells!(row: revision, at, by, signed_by = row.operators, changes = changes, message)
 }
 
-fn read(paths: &[PathBuf]) -> Result<Vec<Source>, Failure> {
+pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<Source>, Failure> {
     let files = read_files(paths)?;
     files.note().inspect(|note| format::message(note));
     Ok(files.sources)

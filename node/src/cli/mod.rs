@@ -24,6 +24,7 @@ mod connection;
 mod discover;
 mod doctor;
 mod documents;
+mod drill;
 mod dry_run;
 mod editor_schema;
 mod evidence;
@@ -37,6 +38,7 @@ mod import;
 mod incidents;
 mod job_run;
 mod jobs;
+mod live_mesh;
 mod man_pages;
 mod manual;
 #[cfg(test)]
@@ -52,6 +54,7 @@ mod proposal_text;
 mod recipes;
 mod recover;
 mod reference;
+mod rehearsal;
 mod review;
 mod revisions;
 mod rolling_run;
@@ -68,6 +71,7 @@ mod streams;
 #[cfg(test)]
 mod tests;
 mod top;
+mod track_record;
 mod upgrade;
 mod valid_documents;
 mod voters;
@@ -220,6 +224,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Discover(options) => discover::run(session, options)?,
         Command::Recipe { command } => return recipes::run(command),
         Command::Import { command } => return import::run(session, command),
+        Command::Drill(options) => return drill::run(session, options),
         Command::Review(options) => review::review(session, options)?,
         Command::Document { command } => match command {
             DocumentCommand::List(shown) => documents::list(session, shown)?,
@@ -257,6 +262,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
             IncidentCommand::Explain { id, output } => {
                 session.show(Query::Explain { id }, output, incidents::explanation)?;
             }
+            IncidentCommand::Test { id } => rehearsal::print_test(session, id)?,
             IncidentCommand::Follow { id } => return follow::follow(session, id),
             IncidentCommand::Evidence(options) => evidence::show(session, options)?,
             IncidentCommand::Search(options) => return evidence::search(session, options),
@@ -285,6 +291,8 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
                 let key = DocumentKey { kind: DocumentKind::Runbook, name };
                 session.show(Query::Document { key }, output, documents::document)?;
             }
+            RunbookCommand::Record { name, output } => track_record::show(session, name, output)?,
+            RunbookCommand::Promote(options) => track_record::promote(session, options)?,
             RunbookCommand::Run(options) => return runbooks::run(session, options),
         },
         Command::Notifier { command } => notifiers::run(session, command)?,

@@ -10,6 +10,10 @@ use super::{
     session::{self, Operator, Session},
     valid_documents,
 };
+use super::{
+    arguments::later::LaterReviewOptions,
+    rehearsal::{self, Rehearsed},
+};
 use node_api::{
     Exit, Failure, Query,
     views::{MeshView, PreviewView, envelope::SCHEMA},
@@ -47,6 +51,8 @@ struct ProposalView {
     #[serde(flatten)]
     row: ProposalRow,
     change: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rehearsal: Option<Rehearsed>,
 }
 
 pub(super) fn review(session: &Session, options: ReviewOptions) -> Result<(), Failure> {
@@ -82,14 +88,30 @@ pub(super) fn review(session: &Session, options: ReviewOptions) -> Result<(), Fa
         return approve(session, &session.operator(options.key)?, proposal);
     }
     let change = proposal_text::describe(session, &mesh, &proposal)?;
-    let answer = ProposalView { schema: SCHEMA, row, change };
+    let rehearsal = if let Proposal::Documents(signed) = &proposal {
+        let LaterReviewOptions { rehearse } = session.later.options();
+        let rehearsed = rehearsal::rehearse(session, &signed.bundle.sources, rehearse);
+        // The review itself doesn't depend on it.
+        rehearsed
+            .inspect_err(|failure| format::message(&format!("warning: no rehearsal: {failure}")))
+            .ok()
+    } else {
+        None
+    };
+    let answer = ProposalView { schema: SCHEMA, row, change, rehearsal };
     format::show(options.shown, &answer, || {
         let ProposalView { row, change, .. } = &answer;
         let (facts, change) = (
             table::lines(cells!(row: at, signed_by, missing, message)),
             table::indented(change, ""),
         );
-        format!("{facts}\n{change}\nto sign exactly this:\n  hearten review {id} --approve\n")
+        let past = answer
+            .rehearsal
+            .iter()
+            .filter(|it| it.has_incidents())
+            .map(|it| it.text() + "\n")
+            .collect::<String>();
+        format!("{facts}\n{change}\n{past}to sign exactly this:\n  hearten review {id} --approve\n")
     })
 }
 

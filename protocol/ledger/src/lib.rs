@@ -13,6 +13,7 @@
 //! - [`pauses`], [`replacements`], [`renames`]: hosts that pause their repairs, are installed anew, or
 //!   get another name.
 //! - `clock_correction`: how the time of the log goes back after a wrong clock.
+//! - [`past`], [`track_record`]: what happened in earlier incidents, for rehearsals and for trust in a runbook.
 //! - [`budgets`]: which hosts may repair themselves without a quorum.
 //! - [`alert_silences`]: which incidents a silence covers.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
@@ -46,6 +47,7 @@ mod later_state;
 mod locks;
 pub mod members;
 pub mod outcome;
+pub mod past;
 pub mod pauses;
 mod permissions;
 pub mod proposals;
@@ -66,6 +68,7 @@ pub mod statistics;
 pub mod step_facts;
 pub mod storm_brake;
 pub mod stream_offsets;
+pub mod track_record;
 mod voting;
 
 use crate::incident_store::IncidentStore;

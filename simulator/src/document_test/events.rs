@@ -2,7 +2,7 @@
 //! start of the test. Expectations are compared with the facts of these events.
 
 use super::to_scenario::WARM_UP;
-use crate::world::{execution::Happened, host::EPOCH, state::World};
+use crate::world::{execution::Happened, state::World};
 use protocol::{
     document::test::{About, Given, Happens, HostEvent, JobCall, OperatorAction, Test, Turn},
     explain,
@@ -68,14 +68,14 @@ pub(crate) struct IncidentStatus {
 
 impl History {
     /// Collects the history of a test run.
-    pub(super) fn of(test: &Test, world: &World<'_>) -> Self {
-        let mut moments: Vec<Moment> = test.given.iter().map(given).collect();
+    pub(crate) fn of(test: &Test, world: &World<'_>) -> Self {
+        let mut moments: Vec<Moment> = test.given.iter().filter_map(given).collect();
         let incidents = world.raft.truth.incidents();
         for incident in incidents.values() {
             for line in &incident.timeline {
                 let message = explain::line(&world.raft.truth, incident, line);
                 moments.push(Moment {
-                    at: since_beginning(line.at),
+                    at: since_beginning(world, line.at),
                     text: format!("{}: {}", incident.id, retold(world, &message)),
                     fact: ledger_fact(world, incident, &line.fact),
                 });
@@ -107,7 +107,7 @@ impl History {
     }
 }
 
-fn given(given: &Given) -> Moment {
+fn given(given: &Given) -> Option<Moment> {
     let peers: Vec<&str> = given.peers.iter().map(Name::as_str).collect();
     let peers = peers.join(", ");
     let text = match &given.what {
@@ -149,12 +149,16 @@ fn given(given: &Given) -> Moment {
                 text
             }
         }
+        Happens::Setup(_) => return None,
+        Happens::Notifier { notifier, is_up } => {
+            format!("given: notifier \"{notifier}\" is {}", if *is_up { "back" } else { "down" })
+        }
         Happens::Run { runbook } => format!("given: an operator runs {runbook} on {peers}"),
         Happens::Maintenance { lasts } => {
             format!("given: {peers} is under maintenance for {}", format_span(*lasts))
         }
     };
-    Moment { at: given.at, text, fact: None }
+    Some(Moment { at: given.at, text, fact: None })
 }
 
 fn ledger_fact(world: &World<'_>, incident: &Incident, fact: &incident::Fact) -> Option<Fact> {
@@ -251,8 +255,8 @@ fn name(world: &World<'_>, peer: PeerId) -> Name {
         .unwrap_or_else(|| unreachable!("the host is a current or former member of the mesh"))
 }
 
-fn since_beginning(at: Timestamp) -> Duration {
-    at.since(EPOCH).saturating_sub(WARM_UP)
+pub(crate) fn since_beginning(world: &World<'_>, at: Timestamp) -> Duration {
+    at.since(world.scenario.model.epoch).saturating_sub(WARM_UP)
 }
 
 /// Rewrites a sentence of the ledger: uses times relative to the start of the test, and host names
@@ -262,7 +266,7 @@ fn retold(world: &World<'_>, message: &str) -> String {
         let core = word.trim_end_matches([',', ';', ':', '.', ')']);
         let rest = &word[core.len()..];
         if let Ok(at) = Timestamp::from_rfc3339(core) {
-            return format!("{}{rest}", clock(since_beginning(at)));
+            return format!("{}{rest}", clock(since_beginning(world, at)));
         }
         match PeerId::parse(core) {
             Ok(peer) if world.hosts.contains_key(&peer) => format!("{}{rest}", world.name(peer)),

@@ -6,10 +6,10 @@
 //! [`assertions`] compares it with the expectations.
 
 mod assertions;
-mod events;
+pub(crate) mod events;
 pub(crate) mod output;
 pub(crate) mod suite;
-mod to_scenario;
+pub(crate) mod to_scenario;
 pub(crate) mod verdict;
 
 use crate::{user_files::DocumentFiles, world::state::World};

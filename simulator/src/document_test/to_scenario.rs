@@ -1,12 +1,14 @@
 //! Converts a `[[test]]` table to a scenario: a network without faults, a mesh that has settled
 //! before the test begins, and the test's events at their times.
 
+use crate::scenario::{EPOCH, Model};
 use crate::{
     document_test::suite::Suite,
     scenario::{
         Event, HostAction, NetworkConditions, Peer, Scenario, ScenarioAction, StepEffect, Who,
     },
 };
+use protocol::{document::test::Played, types::time::Timestamp};
 use protocol::{
     document::{
         Check, Document, Jobs, Probe,
@@ -26,7 +28,7 @@ use std::{
 
 /// How long the mesh can settle before a test begins. In this time, voters are appointed and all
 /// hosts hear of each other.
-pub(super) const WARM_UP: Duration = Duration::from_secs(30);
+pub(crate) const WARM_UP: Duration = Duration::from_secs(30);
 
 /// How long a test continues after its last event. Default for tests without `lasts`. This is
 /// enough to execute a step with the default timeout and to check its effect.
@@ -37,7 +39,7 @@ const TAKES: Duration = Duration::from_millis(300);
 
 /// Returns the duration of a test. Checks with a long interval need long for a verdict, so tests
 /// that use them last longer.
-pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) -> Duration {
+pub(crate) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) -> Duration {
     let verdict = |given: &Given| match &given.what {
         Happens::Check { check, .. } => {
             let key = DocumentKey { kind: DocumentKind::Check, name: check.base() };
@@ -49,9 +51,12 @@ pub(super) fn lasts(test: &Test, documents: &BTreeMap<DocumentKey, Document>) ->
             }
         }
         Happens::Job { times, every, .. } => *every * (times - 1),
-        Happens::Fate(_) | Happens::Deed(_) | Happens::Run { .. } | Happens::Maintenance { .. } => {
-            Duration::ZERO
-        }
+        Happens::Fate(_)
+        | Happens::Deed(_)
+        | Happens::Run { .. }
+        | Happens::Notifier { .. }
+        | Happens::Setup(_)
+        | Happens::Maintenance { .. } => Duration::ZERO,
     };
     test.lasts.unwrap_or_else(|| {
         let last = test.given.iter().map(|given| given.at.saturating_add(verdict(given)));
@@ -64,7 +69,38 @@ fn to_verdict(check: &Check) -> Duration {
     check.every.max(check.timeout).saturating_mul(check.fail_after.max(check.pass_after) + 1)
 }
 
-pub(super) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario {
+/// `place` is the index of its host.
+pub(crate) fn effect(played: &Played, place: Option<usize>) -> StepEffect {
+    StepEffect {
+        runbook: played.runbook.as_ref().map(Name::to_string),
+        step: played.step.clone(),
+        peer: place.map(Who::Peer),
+        attempt: played.attempt,
+        ends: played.ends,
+        helps: played.helps,
+        breaks: None,
+        takes: played.takes.unwrap_or(TAKES),
+        chance_percent: 100,
+        from: Duration::ZERO,
+        is_once: false,
+    }
+}
+
+fn model(test: &Test) -> Model {
+    let Some(setup) = test.setup() else { return Model::default() };
+    let count = |names: &[Name]| names.iter().collect::<BTreeSet<_>>().len();
+    let voters = (count(&setup.voters), count(&[&setup.voters[..], &setup.spares].concat()));
+    let before = |starts: Timestamp| {
+        Timestamp::from_millis(starts.millis().saturating_sub(WARM_UP.as_secs() * 1_000))
+    };
+    Model {
+        epoch: setup.starts.map_or(EPOCH, before),
+        voters: Some(voters).filter(|(count, _)| *count > 0),
+        is_fast: false,
+    }
+}
+
+pub(crate) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario {
     let order = order(test);
     let place = |name: &Name| order.iter().position(|other| *other == name);
     let peer = |name: &&Name| Peer {
@@ -73,17 +109,8 @@ pub(super) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario 
         cell: 0,
         starts: true,
     };
-    let steps = test.steps.iter().map(|played| StepEffect {
-        runbook: played.runbook.as_ref().map(Name::to_string),
-        step: played.step.clone(),
-        peer: played.peer.as_ref().and_then(place).map(Who::Peer),
-        attempt: played.attempt,
-        ends: played.ends,
-        helps: played.helps,
-        breaks: None,
-        takes: played.takes.unwrap_or(TAKES),
-        chance_percent: 100,
-    });
+    let steps =
+        test.steps.iter().map(|played| effect(played, played.peer.as_ref().and_then(place)));
     let events = test.given.iter().flat_map(|given| {
         let apart =
             if let Happens::Job { every, .. } = given.what { every } else { Duration::ZERO };
@@ -118,12 +145,16 @@ pub(super) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario 
         disk_max: Duration::from_millis(5),
         start_time: Duration::ZERO,
         expectations: Vec::new(),
+        model: model(test),
     }
 }
 
 /// Describes the hosts of the test, and other hosts that jobs name. An operator writes the test, so
 /// neighbors can use the labels in it.
 fn facts(order: &[&Name], test: &Test, suite: &Suite) -> Option<Source> {
+    if test.setup().is_some_and(|setup| !setup.signs_labels) {
+        return None;
+    }
     let jobs = suite.documents.values().filter_map(|document| {
         let Document::Check(Check { probe: Probe::Job(probe), .. }) = document else { return None };
         let Jobs::Job(job) = &probe.jobs else { return None };
@@ -158,7 +189,12 @@ fn order(test: &Test) -> Vec<&Name> {
         test.given.iter().filter(fated).any(|given| given.peers.contains(name))
     };
     let mut order: Vec<&Name> = test.peers.keys().collect();
-    order.sort_by_key(|name| ill_fated(name));
+    let mut voters =
+        test.setup().into_iter().flat_map(|setup| setup.voters.iter().chain(&setup.spares));
+    let voters: Vec<&Name> = voters.by_ref().collect();
+    order.sort_by_key(|name| {
+        (voters.iter().position(|voter| voter == name).unwrap_or(usize::MAX), ill_fated(name))
+    });
     order
 }
 
@@ -167,6 +203,10 @@ fn actions(given: &Given, place: impl Fn(&Name) -> Option<usize>) -> Vec<Scenari
     let action = match &given.what {
         Happens::Deed(OperatorAction::Freeze) => return vec![ScenarioAction::Freeze],
         Happens::Deed(OperatorAction::Unfreeze) => return vec![ScenarioAction::Unfreeze],
+        Happens::Setup(_) => return Vec::new(),
+        Happens::Notifier { notifier, is_up } => {
+            return vec![ScenarioAction::Notifier(notifier.clone(), *is_up)];
+        }
         Happens::Maintenance { lasts } => {
             return vec![ScenarioAction::Maintenance(places.collect(), *lasts)];
         }

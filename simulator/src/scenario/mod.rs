@@ -6,6 +6,7 @@
 pub(crate) mod file;
 pub(crate) mod parse;
 
+use protocol::types::time::Timestamp;
 use protocol::{
     document::{bundle::Source, test::JobCall},
     types::{
@@ -49,6 +50,26 @@ pub(crate) struct Scenario {
     pub(crate) start_time: Duration,
     /// The expectations of the final state.
     pub(crate) expectations: Vec<Expectation>,
+    pub(crate) model: Model,
+}
+
+/// The start time of a scenario, unless it has another one: 2026-01-01.
+pub(crate) const EPOCH: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+
+/// What makes a scenario resemble a given mesh.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Model {
+    pub(crate) epoch: Timestamp,
+    /// How many of the first hosts vote, and how many may. The first one leads. Default: the mesh chooses.
+    pub(crate) voters: Option<(usize, usize)>,
+    /// It checks no invariants, and takes the shortcuts of large meshes.
+    pub(crate) is_fast: bool,
+}
+
+impl Default for Model {
+    fn default() -> Self {
+        Self { epoch: EPOCH, voters: None, is_fast: false }
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -79,6 +100,10 @@ pub(crate) struct StepEffect {
     pub(crate) takes: Duration,
     /// The probability of this effect. Otherwise, the step exits with 1 and changes nothing.
     pub(crate) chance_percent: u64,
+    /// It applies from this time on.
+    pub(crate) from: Duration,
+    /// It applies to one execution only.
+    pub(crate) is_once: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -138,6 +163,8 @@ pub(crate) enum ScenarioAction {
     /// Notifications can no longer be delivered.
     ChannelDown,
     ChannelUp,
+    /// One notifier fails (`false`), or works again.
+    Notifier(Name, bool),
 }
 
 /// An action that affects a single host.

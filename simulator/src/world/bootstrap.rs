@@ -63,6 +63,7 @@ pub(crate) fn hosts(scenario: &Scenario, random: &mut Random) -> Vec<Host> {
             cell: 0,
             place_in_cell: 0,
             key,
+            epoch: scenario.model.epoch,
             powered: true,
             paused: false,
             clock_ahead_millis: 0,
@@ -94,6 +95,7 @@ pub(crate) fn first_entries(scenario: &Scenario, hosts: &[Host]) -> Vec<Entry> {
     let mut trust = TrustDocument::first(mesh, [42; 16], &operator(), founder).document;
     // Voters must be in the cell of the leader.
     let voters = hosts.iter().map(|host| &host.info).filter(|info| info.cell == founder.cell);
+    let voters = voters.take(scenario.model.voters.map_or(usize::MAX, |(_, may_vote)| may_vote));
     trust.voters = voters.map(|info| (info.id, info.public_key)).collect();
     let trust = trust.sign(&operator());
     let mesh = trust.document.mesh_id();
@@ -102,7 +104,7 @@ pub(crate) fn first_entries(scenario: &Scenario, hosts: &[Host]) -> Vec<Entry> {
     let grant = TokenGrant {
         id: token,
         verifying_key: [9; 32],
-        expires: EPOCH.plus(YEAR),
+        expires: scenario.model.epoch.plus(YEAR),
         uses: u32::try_from(hosts.len()).unwrap_or(u32::MAX),
         name: None,
         votes_under: None,
@@ -127,6 +129,6 @@ pub(crate) fn first_entries(scenario: &Scenario, hosts: &[Host]) -> Vec<Entry> {
     let sources = scenario.documents.clone();
     let bundle = DocumentStore::default().next_bundle(mesh, sources).sign(&operator());
     records.push((founder.id, Record::DocumentsApplied { bundle }));
-    let entry = |(by, record)| Entry { at: EPOCH, by, term: 1, record };
+    let entry = |(by, record)| Entry { at: scenario.model.epoch, by, term: 1, record };
     records.into_iter().map(entry).collect()
 }

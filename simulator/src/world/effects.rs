@@ -194,7 +194,11 @@ impl World<'_> {
     }
 
     pub(super) fn notice_arrives(&mut self, daemon: Daemon, incident: IncidentId, notice: u32) {
-        let result = if self.channel_up {
+        let mut notices =
+            self.raft.truth.incidents().get(&incident).into_iter().flat_map(|it| &it.notices);
+        let is_down =
+            notices.any(|it| it.number == notice && self.notifiers_down.contains(&it.notifier));
+        let result = if self.channel_up && !is_down {
             let times = self.received.entry((incident, notice)).or_default();
             *times += 1;
             let again = *times > 1;

@@ -94,6 +94,11 @@ impl World<'_> {
             .filter(|voter| self.hosts[voter].disk.logged >= committed)
             .filter(|voter| self.has_majority(*voter))
             .filter(|voter| {
+                self.raft.elections > 0
+                    || self.scenario.model.voters.is_none()
+                    || *voter == self.order[0]
+            })
+            .filter(|voter| {
                 self.raft
                     .stepped_down
                     .is_none_or(|(peer, until)| peer != *voter || self.time >= until)

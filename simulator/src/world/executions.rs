@@ -101,12 +101,22 @@ impl World<'_> {
         });
         let part = part.or_else(|| self.raft.truth.budget(incident).map(|_| Part::Act));
         let effect =
-            self.scenario.steps.iter().filter(|_| part == Some(Part::Act)).find(|effect| {
-                effect.runbook.as_ref().is_none_or(|runbook| runbook == told("HEARTEN_RUNBOOK"))
-                    && effect.step == told("HEARTEN_STEP")
-                    && effect.attempt.is_none_or(|attempt| attempt == number)
-                    && effect.peer.is_none_or(|who| self.who(who) == Some(target))
-            });
+            self.scenario.steps.iter().enumerate().filter(|_| part == Some(Part::Act)).find(
+                |(index, effect)| {
+                    effect.from <= self.time
+                        && !self.spent_effects.contains(index)
+                        && effect
+                            .runbook
+                            .as_ref()
+                            .is_none_or(|runbook| runbook == told("HEARTEN_RUNBOOK"))
+                        && effect.step == told("HEARTEN_STEP")
+                        && effect.attempt.is_none_or(|attempt| attempt == number)
+                        && effect.peer.is_none_or(|who| self.who(who) == Some(target))
+                },
+            );
+        self.spent_effects
+            .extend(effect.filter(|(_, effect)| effect.is_once).map(|(index, _)| index));
+        let effect = effect.map(|(_, effect)| effect);
         let nothing = (Outcome::Succeeded, false, TAKES, 100);
         let (mut ends, mut helps, takes, chance) = effect.map_or(nothing, |effect| {
             (effect.ends, effect.helps, effect.takes, effect.chance_percent)

@@ -1,11 +1,6 @@
 //! Executes the events of a scenario: faults, their ends, and the actions of operators.
 
-use super::{
-    bootstrap,
-    event_queue::Event,
-    host::{Daemon, EPOCH},
-    state::World,
-};
+use super::{bootstrap, event_queue::Event, host::Daemon, state::World};
 use crate::{
     coverage::CoverageGoal,
     scenario::{Disk, HostAction, ScenarioAction},
@@ -79,7 +74,7 @@ impl World<'_> {
             ScenarioAction::Messages(stream, every) => self.messages(stream, *every),
             ScenarioAction::Maintenance(peers, lasts) => {
                 let name = Name::parse("work").unwrap_or_else(|_| unreachable!("it is a name"));
-                let until = EPOCH.plus(self.time).plus(*lasts);
+                let until = self.scenario.model.epoch.plus(self.time).plus(*lasts);
                 let peers = peers.iter().filter_map(|place| self.order.get(*place).copied());
                 let (peers, selector) = (peers.collect(), Selector::default());
                 let reason = REASON.to_owned();
@@ -88,6 +83,11 @@ impl World<'_> {
             ScenarioAction::Apply(source) => self.apply(source),
             ScenarioAction::ChannelDown => self.set_channel(false),
             ScenarioAction::ChannelUp => self.set_channel(true),
+            ScenarioAction::Notifier(name, is_up) => {
+                self.notifiers_down.retain(|down| down != name);
+                self.notifiers_down.extend((!is_up).then(|| name.clone()));
+                self.channel_works_at = self.time + NOTIFIES_AGAIN;
+            }
         }
     }
 

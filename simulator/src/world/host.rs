@@ -22,8 +22,7 @@ use std::{
     time::Duration,
 };
 
-/// The start time of every scenario: 2026-01-01.
-pub(crate) const EPOCH: Timestamp = Timestamp::from_millis(1_767_225_600_000);
+pub(crate) use crate::scenario::EPOCH;
 
 /// One run of an agent: the host and the number of the start. Events for an earlier run are
 /// dropped.
@@ -63,6 +62,8 @@ pub(crate) struct Host {
     pub(crate) cell: usize,
     pub(crate) place_in_cell: usize,
     pub(crate) key: SigningKey,
+    /// The wall clock at the start of the scenario.
+    pub(crate) epoch: Timestamp,
     pub(crate) powered: bool,
     pub(crate) paused: bool,
     /// How far the host's wall clock is ahead of the simulated time, in milliseconds.
@@ -216,7 +217,7 @@ impl Host {
     }
 
     pub(crate) fn wall(&self, time: Duration) -> Timestamp {
-        let true_time = EPOCH.plus(self.drifted(time)).millis();
+        let true_time = self.epoch.plus(self.drifted(time)).millis();
         Timestamp::from_millis(true_time.saturating_add_signed(self.clock_ahead_millis))
     }
 

@@ -70,9 +70,13 @@ impl<'s> World<'s> {
         let fault_random = Random::new(random.next());
         let hosts = bootstrap::hosts(scenario, &mut random);
         let order: Vec<PeerId> = hosts.iter().map(Host::id).collect();
-        let is_large = order.len() > SMALL_MAX;
+        let is_large = order.len() > SMALL_MAX || scenario.model.is_fast;
         let entries = bootstrap::first_entries(scenario, &hosts);
-        let raft = Raft::founded(&hosts[0].info, entries, blanks, is_large);
+        let mut raft = Raft::founded(&hosts[0].info, entries, blanks, is_large);
+        if let Some((voters, _)) = scenario.model.voters {
+            raft.voters =
+                hosts.iter().take(voters).map(|host| (host.id(), host.info.raft_id)).collect();
+        }
         let network = Network {
             parts: None,
             cuts: BTreeSet::new(),
@@ -111,6 +115,8 @@ impl<'s> World<'s> {
             chaos: None,
             network,
             channel_up: true,
+            notifiers_down: Vec::new(),
+            spent_effects: BTreeSet::new(),
             channel_works_at: Duration::ZERO,
             firing: BTreeMap::new(),
             jobs: BTreeMap::new(),
@@ -120,7 +126,7 @@ impl<'s> World<'s> {
             planned_interrupts: Vec::new(),
             last_worker: None,
             nonce: 1,
-            invariants: invariants::all(),
+            invariants: if scenario.model.is_fast { Vec::new() } else { invariants::all() },
             violation: None,
         };
         world.begin();

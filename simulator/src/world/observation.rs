@@ -1,9 +1,6 @@
 //! Implements the invariants' view for the simulated world.
 
-use super::{
-    host::{EPOCH, Host},
-    state::World,
-};
+use super::{host::Host, state::World};
 use crate::{
     invariants::{AttemptKey, CallingJob, Flow, Logged, Observed, Operation},
     scenario::Disk,
@@ -28,7 +25,7 @@ impl Observed for World<'_> {
     }
 
     fn now(&self) -> Timestamp {
-        EPOCH.plus(self.time)
+        self.scenario.model.epoch.plus(self.time)
     }
 
     fn name(&self, peer: PeerId) -> String {
@@ -97,6 +94,7 @@ impl Observed for World<'_> {
             && self.working_leader().is_some()
             && self.network.is_whole_and_lossless()
             && self.channel_up
+            && self.notifiers_down.is_empty()
             && self.time >= self.channel_works_at
             && self.hosts.values().all(works)
     }

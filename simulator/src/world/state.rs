@@ -79,6 +79,9 @@ pub(crate) struct World<'s> {
     pub(super) chaos: Option<Chaos>,
     pub(super) network: Network,
     pub(super) channel_up: bool,
+    pub(super) notifiers_down: Vec<Name>,
+    /// The indexes of the effects that applied to one execution, and have done so.
+    pub(super) spent_effects: BTreeSet<usize>,
     /// When notifications that failed before are certainly repeated.
     pub(super) channel_works_at: Duration,
     /// The active alerts of external systems, with host, labels and start time.

@@ -1,5 +1,6 @@
 """Plays one situation on a new fleet."""
 
+import json
 import re
 import tomllib
 from pathlib import Path
@@ -108,8 +109,16 @@ def story(fleet):
     return text
 
 
+def rehearse(fleet):
+    """Replays the incidents with unchanged documents. Returns None if no host has a quorum."""
+    if host := fleet.observer():
+        empty = "[[host]]\nname = 'not-in-the-fleet'"
+        return json.loads(host.run("cat >same.toml; hearten apply --rehearse 1d same.toml --json 2>error || { cat error; false; }", input=empty))
+    return None
+
+
 def main(fleet_of, order, ready):
-    """Returns why the situation went wrong, or None."""
+    """Returns why the situation went wrong, if it did, and its rehearsal."""
     situation = order["situation"]
     fleet = fleet_of(situation["hosts"], situation["labels"])
     stage = "while the fleet was set up: "
@@ -118,9 +127,10 @@ def main(fleet_of, order, ready):
         ready()
         stage = ""
         play(fleet, situation)
-        return None
+        stage = "in the rehearsal: "
+        return {"why": None, "rehearsal": rehearse(fleet) if order["rehearse"] else None}
     except Wrong as wrong:
-        return f"{stage}{wrong}"
+        return {"why": f"{stage}{wrong}"}
     finally:
         if order["logs"]:
             save_logs(fleet, Path(order["logs"], situation["name"].replace("/", ".")))

@@ -94,6 +94,7 @@ fn request(call: &Call, host: &Host, key: &SigningKey) -> Result<Request> {
             let signature = unlocked(key).sign(&request.signed_bytes())?;
             Request::RunCheckOn { request: SignedCheckRequest { request, signature } }
         }
+        "KeepDrill" => Request::KeepDrill { report: sample()? },
         "StepOutput" => Request::StepOutput { incident: sample()? },
         "CheckHistory" => Request::CheckHistory {
             name: sample()?,

@@ -90,6 +90,7 @@ mod upgrades;
 mod voters;
 mod web_api;
 mod web_pages;
+mod what_if;
 mod without_quorum;
 mod workflow;
 mod wrong_clock;

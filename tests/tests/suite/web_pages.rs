@@ -253,6 +253,9 @@ run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; don
         browser.sees(text)?;
         browser.inspect(name)
     };
+    shop.mesh[0].fails(&["drill"])?;
+    visit("/drill", "second notifier", "drill")?;
+    visit("/runbooks/drain", "Too few to judge", "record")?;
     visit("/checks", "queue", "checks")?;
     visit("/checks/queue?period=hour&host=web-1", "fails above 80", "check")?;
     browser.enter("#check summary", "")?;

@@ -227,6 +227,9 @@ fn reach(agent: &Agent, request: &Request, own: &Scope) -> Option<Scope> {
             | Query::Counters
             | Query::Stats { .. }
             | Query::Secrets
+            | Query::Sources
+            | Query::Past { .. }
+            | Query::TrackRecord { .. }
             | Query::Recipients => Some(Scope::MESH),
         },
         Request::Apply { .. } | Request::Order { .. } | Request::Propose { .. } => None,
@@ -245,6 +248,7 @@ fn reach(agent: &Agent, request: &Request, own: &Scope) -> Option<Scope> {
         | Request::ChangeOperators { .. }
         | Request::Invite { .. }
         | Request::InviteEverywhere { .. }
+        | Request::KeepDrill { .. }
         | Request::Audit { .. }
         | Request::VerifyAudit
         | Request::RepairAudit

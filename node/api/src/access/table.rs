@@ -52,11 +52,11 @@ calls! {
             Group => Status Peers Peer Incidents Incident Explain WhyNot Documents Document History
                 Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
                 Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
-                Recipients MeshAddress,
+                Recipients MeshAddress Sources Past TrackRecord,
         }
         Control: Request or Query {
             Group => Streams RunCheck TestNotifier Invite PauseJob ReportAlert Audit VerifyAudit
-                Diagnose Discover StepOutput CheckHistory InviteEverywhere,
+                Diagnose Discover StepOutput CheckHistory InviteEverywhere KeepDrill,
             Owner => Leave RepairAudit Ledger RecoverySurvey Upgrade PauseHost,
             Operator(Viewer) => Evidence,
             Operator(Approver) => Order Propose RunCheckOn,
@@ -78,7 +78,7 @@ calls! {
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
                 OrderedEvidence Invitation,
-            Voter => Cause,
+            Voter => Cause KeepDrill,
         }
     ]
     Remote {
@@ -86,8 +86,8 @@ calls! {
             History Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan
             Maintenances Alerts Jobs Job AgentlessHosts RaftMembers Counters Stats Secrets
             Recipients MeshAddress Streams Audit VerifyAudit Diagnose StepOutput CheckHistory
-            Evidence,
-        Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert,
+            Evidence Sources Past TrackRecord,
+        Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert KeepDrill,
         Operator(Author) => Apply Discover,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
         NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck,
@@ -104,7 +104,7 @@ calls! {
         SenderWithKey => "ANY /ping/{token}/{name}" "POST /" "POST /http" "POST /vote"
             "GET /heartbeats" "DELETE /heartbeats" "GET /history",
         Reader => "GET / (web page)" "GET /hosts" "GET /hosts/{name}" "GET /runbooks" "GET /jobs"
-            "GET /checks" "GET /checks/{name}"
+            "GET /checks" "GET /checks/{name}" "GET /drill"
             "GET /incidents" "GET /sign-in" "GET /metrics" "GET /counters" "GET /v1/status"
             "GET /v1/incidents" "GET /v1/hosts" "GET /v1/checks" "GET /v1/runbooks" "GET /v1/jobs"
             "GET /v1/alerts" "GET /v1/documents" "GET /v1/stats" "GET /v1/changes" "POST /actions"

@@ -20,6 +20,7 @@ mod incident;
 mod incident_row;
 pub mod jobs;
 mod mesh;
+pub mod past;
 mod peer;
 pub mod runbooks;
 pub mod secrets;

@@ -97,6 +97,10 @@ pub(crate) async fn answer_ask(
         PeerRequest::Invitation { code, acceptance } => Ok(PeerResponse::Invited(
             daemon.invitations.accept(&code, &acceptance, daemon.now().mono),
         )),
+        PeerRequest::KeepDrill(report) => crate::latest_drill::store(daemon, &report)
+            .await
+            .map(|()| PeerResponse::Kept)
+            .map_err(|failure| failure.message),
         PeerRequest::Trust => Ok(voter_search::answer(&daemon.voter_search())),
         PeerRequest::Evidence { hash, request } => {
             Ok(evidence_reading::hand_out(daemon, from, hash, &request).await)

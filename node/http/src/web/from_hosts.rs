@@ -28,6 +28,7 @@ pub struct FromHosts {
     /// For the first page of an empty mesh.
     pub(super) services: Vec<FoundService>,
     pub(super) output: Option<StepOutputView>,
+    pub(super) drill: Option<Result<protocol::drill_report::DrillReport, node_api::Failure>>,
     /// A host is missing while it is being asked.
     pub(super) histories: BTreeMap<PeerId, Fetched>,
 }
@@ -81,6 +82,9 @@ impl FromHosts {
     pub(super) async fn gather(backend: &dyn Backend, uri: &Uri, is_first_page: bool) -> Self {
         let (mut found, query) =
             (Self::default(), Parameters::read(uri.query().unwrap_or_default()));
+        if uri.path() == "/drill" {
+            found.drill = backend.latest_drill().await.transpose();
+        }
         if is_first_page {
             found.services = backend.found_services().await;
         }

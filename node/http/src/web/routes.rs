@@ -23,8 +23,9 @@ use axum::{
 };
 use std::sync::Arc;
 
-const PAGES: [&str; 10] = [
+const PAGES: [&str; 11] = [
     "/checks",
+    "/drill",
     "/checks/{name}",
     "/hosts",
     "/hosts/{name}",

@@ -139,6 +139,15 @@ pub enum RunbookCommand {
     },
     /// Run a runbook now: for one host, or for many in turn. All limits still apply.
     Run(RunOptions),
+    /// Show how often each step helped, and whether the runbook deserves more trust.
+    Record {
+        #[arg(value_parser = parse_name)]
+        name: Name,
+        #[command(flatten)]
+        output: Shown,
+    },
+    /// Change the mode from `shadow` to `ask`, or from `ask` to `auto`. It shows the document first.
+    Promote(super::PromoteOptions),
 }
 
 #[derive(Debug, Subcommand)]

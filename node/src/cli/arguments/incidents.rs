@@ -32,6 +32,11 @@ pub enum IncidentCommand {
         #[arg(value_parser = parse_incident)]
         id: IncidentId,
     },
+    /// Print a `[[test]]` that plays the incident again.
+    Test {
+        #[arg(value_parser = parse_incident)]
+        id: IncidentId,
+    },
     /// Print the evidence that was collected before the repair.
     Evidence(EvidenceOptions),
     /// Search the evidence of all hosts for a regular expression.

@@ -14,6 +14,17 @@ pub(crate) struct LaterApplyOptions {
     /// Like --dry-run, but exit with 9 if anything would change.
     #[arg(long, conflicts_with_all = ["propose", "canary"])]
     pub(crate) check: bool,
+    /// Replay the incidents of this time, such as 30d, with the present and the new documents. It applies nothing,
+    /// but works with --propose.
+    #[arg(long, value_name = "DURATION", value_parser = parse_some_time, conflicts_with_all = ["check", "canary"])]
+    pub(crate) rehearse: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterReviewOptions {
+    /// Replay the incidents of this time with proposed documents.
+    #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = parse_some_time)]
+    pub(crate) rehearse: Duration,
 }
 
 /// Chooses several hosts.

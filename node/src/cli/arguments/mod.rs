@@ -3,6 +3,7 @@
 mod audit;
 pub(crate) mod common;
 mod documents;
+mod drill;
 mod host;
 mod incidents;
 mod integrations;
@@ -20,6 +21,7 @@ pub use documents::{
     MaintenanceCommand, MaintenanceOptions, NotifierCommand, RollbackOptions, RunOptions,
     RunbookCommand,
 };
+pub use drill::{DrillOptions, PromoteOptions};
 pub(crate) use host::REASON_OF_ROOT;
 pub use host::{
     DebugCommand, DemoOptions, DemoServiceOptions, GuardOptions, HostArguments, HostCommand,
@@ -145,7 +147,10 @@ pub enum Command {
     #[command(args = later::declared::<later::LaterApplyOptions>())]
     Apply(ApplyOptions),
     /// List, read, approve or reject changes that wait for more signatures.
+    #[command(args = later::declared::<later::LaterReviewOptions>())]
     Review(ReviewOptions),
+    /// Try faults on a copy of the mesh, and show those that end badly. Exits with 7 if there are any.
+    Drill(DrillOptions),
     /// List, compare, check and restore documents.
     Document {
         #[command(subcommand)]

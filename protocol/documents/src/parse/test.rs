@@ -5,6 +5,7 @@ use super::{
     reader::Reader,
     test_job::{SIGNALS, calls},
 };
+use crate::test::Setup;
 use crate::{
     By,
     problem::{Lines, did_you_mean},
@@ -14,6 +15,7 @@ use crate::{
         Test, Turn, What, Worker,
     },
 };
+use protocol_types::time::Timestamp;
 use protocol_types::{
     id::{Labels, Name, parse_label},
     incident_state::IncidentState,
@@ -25,7 +27,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// A test has to cover everything that happens once a week.
 const LASTS_MAX: Duration = Duration::from_secs(8 * 86_400);
-const HOSTS_MAX: usize = 50;
+const HOSTS_MAX: usize = 200;
 /// Matches any step or notifier.
 const ANY: &str = "*";
 
@@ -69,6 +71,10 @@ const ABOUT: Value = Value::Text(&Form::new("a trigger", |text| {
     parse_about(text).map(drop).ok_or_else(|| reason.to_owned())
 }));
 
+const MOMENT: Value = Value::Text(&Form::new("a time such as \"2026-11-21T02:00:00Z\"", |text| {
+    Timestamp::from_rfc3339(text).map(drop).map_err(|error| error.to_string())
+}));
+
 const NOTIFIER: Value = Value::Text(&Form::new("the name of a notifier, or \"*\"", |text| {
     no_reason(text == ANY || Name::parse(text).is_ok())
 }));
@@ -80,6 +86,14 @@ table! {
     name: TITLE, required = true, example = "a failing web server is restarted";
     /// The hosts and their labels. Default: the hosts that the test names, without labels.
     hosts: Value::Map(&Value::Map(&TEXT)), example = "{ web-1 = { role = \"web\" } }";
+    /// The hosts that vote. The first one leads. Default: the mesh chooses among all hosts.
+    voters: Value::OneOrMore(&NAME), example = "[\"web-1\"]";
+    /// Other hosts that may vote if a voter is lost.
+    spares: Value::OneOrMore(&NAME), needs = "voters", example = "[\"web-1\"]";
+    /// With `false`, only `[[host]]` documents sign labels, as in a real mesh.
+    sign_labels: Value::Boolean, default = "true";
+    /// The date and time at which the test begins. Default: the first minute of 2026, in UTC.
+    starts: MOMENT, example = "2026-11-21T02:00:00Z";
     /// What happens.
     given: Value::Tables(&GIVEN, 1_000), example = "[{ at = \"5s\", host = \"web-1\", is = \"unreachable\" }]";
     /// What steps achieve. The first entry that matches counts. By default, steps succeed but don't help.
@@ -109,13 +123,15 @@ table! {
     says: Value::Choice(&words(&Verdict::WORDS)), needs = "check", example = "fail";
     /// The new state of the host.
     is: Value::Choice(&words(&HostEvent::WORDS)), example = "unreachable";
+    /// Instead of a host, this notifier is `unreachable` or `back`.
+    notifier: NAME, needs = "is", example = "ops";
     /// The action of an operator.
     operator: Value::Choice(&words(&OPERATOR)), example = "freeze";
     /// How long a maintenance lasts.
     for: DURATION, needs = "operator=maintenance", example = "10m";
     /// An operator starts this runbook on the host.
     run: NAME, example = "rolling-upgrade";
-/// A job calls the mesh. A check must declare it.
+    /// A job calls the mesh. A check must declare it.
     job: super::job::JOB, example = "nightly-backup";
     /// The signal of the job.
     sends: Value::Choice(&words(&SIGNALS)), default = "success", needs = "job";
@@ -207,6 +223,21 @@ pub(super) fn test(reader: &mut Reader<'_, '_>, file: &Arc<str>, lines: &Lines) 
         .into_iter()
         .flatten()
         .collect();
+    if reader.has_newer(&["voters", "sign_labels", "starts"]) {
+        let (voters, spares): (Vec<Name>, Vec<Name>) =
+            (reader.names("voters"), reader.names("spares"));
+        voters.iter().for_each(|name| hosts.check(reader, "voters", name));
+        spares.iter().for_each(|name| hosts.check(reader, "spares", name));
+        let starts = reader.text("starts").and_then(|text| Timestamp::from_rfc3339(text).ok());
+        let what = Happens::Setup(Setup {
+            voters,
+            spares,
+            starts,
+            signs_labels: reader.boolean("sign_labels"),
+        });
+        given
+            .insert(0, Given { place: place(reader), at: Duration::ZERO, peers: Vec::new(), what });
+    }
     given.sort_by_key(|given| given.at);
     let steps = reader.each("steps", |_, table| played(table, &mut hosts, place(table)));
     let expect = reader.each("expect", |_, table| expected(table, &mut hosts, place(table)));
@@ -294,6 +325,22 @@ impl Hosts {
 fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option<Given> {
     if reader.has("job") {
         let what = calls(reader, LASTS_MAX)?;
+        return Some(Given { place, at: reader.duration("at")?, peers: Vec::new(), what });
+    }
+    if reader.has_newer(&["notifier"]) {
+        let event = reader.choice("is", &HostEvent::WORDS)?;
+        if reader.has("host") || ![HostEvent::Unreachable, HostEvent::Back].contains(&event) {
+            let hint = "write is = \"unreachable\" or is = \"back\", and no host";
+            reader.complain(
+                "notifier",
+                "a notifier is either down for all hosts, or up",
+                Some(hint),
+            );
+        }
+        let what = Happens::Notifier {
+            notifier: reader.name("notifier")?,
+            is_up: event == HostEvent::Back,
+        };
         return Some(Given { place, at: reader.duration("at")?, peers: Vec::new(), what });
     }
     let peers: Vec<Name> = reader.names("host");

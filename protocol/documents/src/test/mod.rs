@@ -62,6 +62,13 @@ pub enum Happens {
     Maintenance {
         lasts: Duration,
     },
+    /// From now on, this notifier delivers nothing, or works again.
+    Notifier {
+        notifier: Name,
+        is_up: bool,
+    },
+    /// It holds from before the beginning.
+    Setup(Setup),
     /// An operator starts this runbook on the hosts.
     Run {
         runbook: Name,
@@ -73,6 +80,27 @@ pub enum Happens {
         times: u32,
         every: Duration,
     },
+}
+
+/// How the mesh of a test is built.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Setup {
+    /// The first one leads. If there are none, all hosts may vote.
+    pub voters: Vec<Name>,
+    /// They may vote, but don't at first.
+    pub spares: Vec<Name>,
+    pub starts: Option<protocol_types::time::Timestamp>,
+    /// Whether each host without a `[[host]]` document gets one.
+    pub signs_labels: bool,
+}
+
+impl Test {
+    pub fn setup(&self) -> Option<&Setup> {
+        self.given.iter().find_map(|given| {
+            if let Happens::Setup(setup) = &given.what { Some(setup) } else { None }
+        })
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

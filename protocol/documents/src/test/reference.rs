@@ -59,6 +59,9 @@ impl<'a> Reference<'a> {
             if let Happens::Job { job, .. } = &given.what {
                 self.job(given.place, job);
             }
+            if let Happens::Notifier { notifier, .. } = &given.what {
+                self.has(given.place, "notifier", DocumentKind::Notifier, notifier);
+            }
             if let Happens::Run { runbook } = &given.what {
                 self.runbook(given.place, runbook);
             }

@@ -110,6 +110,8 @@ impl Names<'_> {
             breaks,
             takes: given.takes.map_or(TAKES, |span| span.0),
             chance_percent: given.chance_percent.unwrap_or(100),
+            from: Duration::ZERO,
+            is_once: false,
         })
     }
 

@@ -5,6 +5,7 @@
 
 mod breakdown;
 mod checks;
+mod drill;
 mod forms;
 mod frame;
 mod history;
@@ -57,6 +58,7 @@ pub(super) fn render(
         ["hosts", name] => (name, hosts::page(&view, name)?),
         ["runbooks"] => ("Runbooks", runbooks::list(&view)),
         ["runbooks", name] => (name, runbooks::page(&view, name)?),
+        ["drill"] => ("Drill", drill::page(&view)),
         ["jobs"] => ("Jobs", jobs::page(&view)),
         ["incidents"] => ("History", history::page(&view)),
         ["incidents", id] => (id, incident::page(&view, id)?),

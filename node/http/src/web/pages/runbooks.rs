@@ -8,6 +8,7 @@ use super::{
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
 use node_api::views::{self, RunbookRow, find_peer};
+use protocol::ledger::track_record::TrackRecord;
 use protocol::{
     document::{By, Runbook, Step},
     explain::dry_run::planned,
@@ -42,7 +43,10 @@ pub(super) fn list(view: &View<'_>) -> Markup {
         }
     });
     let head = view.live(html! { h1 id="head" { (counted(all().count(), "runbook")) } });
-    html! { (head) (search(view, "Name of a runbook")) (table) }
+    html! {
+        (head) p.soft { "The latest " a href="/drill" { "drill" } " shows which faults they would miss." }
+        (search(view, "Name of a runbook")) (table)
+    }
 }
 
 /// What a step does, where, and for how long. A command is shown completely.
@@ -65,15 +69,15 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     let runbook = view.ledger.documents().runbooks().find(|one| one.name.as_str() == name);
     let runbook = runbook.ok_or_else(|| not_found("runbook", name))?;
     let row = RunbookRow::of(view.agent, runbook);
-    let tallies = view.ledger.statistics(Grouping::Step, view.at, DAYS_MAX);
+    let record = TrackRecord::of(view.ledger, runbook, view.at);
     let steps = view.live(html! {
         ol.steps id="steps" {
             @for (place, step) in runbook.steps.iter().enumerate() {
                 li {
                     b.num { (place + 1) }
                     div { h3 { (step.name) } (describe_step(step)) }
-                    @if let Some(tally) = tallies.get(&format!("{name}/{}", step.name)) {
-                        p { b { "Helped" } (share(tally.helped, tally.count)) }
+                    @if let Some(own) = record.steps.iter().find(|own| own.name == step.name && own.helped.of > 0) {
+                        p { b { "Helped" } (share(own.helped.times, own.helped.of)) }
                     }
                 }
             }
@@ -92,11 +96,30 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
                     @if runbook.sequence { "All steps run in this order." }
                     @else { "Each step runs only if the previous one did not help." }
                 }
-                (steps) (dry_run(view, runbook))
+                (steps) (view.live(track_record(&record))) (dry_run(view, runbook))
             }
             (view.live(source(view, runbook)))
         }
     })
+}
+
+fn track_record(record: &TrackRecord) -> Markup {
+    let rows = [
+        ("Repaired by its steps", record.repaired),
+        ("Ended by itself while it waited", record.ended_by_itself),
+        ("Denied by a person", record.denied),
+    ];
+    html! {
+        div id="record" {
+            h2 { "Record of " (record.days) " days, in mode " (record.mode) }
+            table { tbody { @for (title, count) in rows.into_iter().filter(|(_, count)| count.of > 0) { tr {
+                th scope="row" { (title) @if !count.is_enough() { span.sum.plain { "Too few to judge" } } }
+                td.share { (share(count.times, count.of)) }
+            } } } }
+            @for advice in &record.advice { p { (sentence(advice)) "." } }
+            @if record.recommended_mode.is_some() { p.soft { "An author signs that with " code { "hearten runbook promote " (record.runbook) } "." } }
+        }
+    }
 }
 
 fn dry_run(view: &View<'_>, runbook: &Runbook) -> Markup {

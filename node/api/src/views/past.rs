@@ -1,0 +1,53 @@
+//! What drills and rehearsals read from the mesh.
+
+use protocol::{
+    document::bundle::Source,
+    ledger::{Ledger, past::PastIncident},
+    types::{id::IncidentId, time::Timestamp},
+};
+use serde::{Deserialize, Serialize};
+
+/// The answer has to fit into one message.
+const INCIDENTS_MAX: usize = 5_000;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct SourcesView {
+    pub revision: u64,
+    /// One for each document.
+    pub sources: Vec<Source>,
+    /// Whether an operator has frozen all repairs.
+    pub is_frozen: bool,
+    pub now: Timestamp,
+}
+
+impl SourcesView {
+    pub fn of(ledger: &Ledger, now: Timestamp) -> Self {
+        let revision = ledger.documents().revision();
+        let all = ledger.documents().written_at(revision).unwrap_or_default().into_iter();
+        let sources = all.map(|(key, one)| Source { file: key.to_string(), text: one.text });
+        Self { revision, sources: sources.collect(), is_frozen: ledger.frozen().is_some(), now }
+    }
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PastView {
+    /// Newest first.
+    pub incidents: Vec<PastIncident>,
+    /// How many more there are in this time.
+    pub left_out: usize,
+}
+
+impl PastView {
+    pub fn of(ledger: &Ledger, since: Timestamp, id: Option<IncidentId>) -> Self {
+        let wanted = ledger.incidents().values().rev().take_while(|one| one.opened_at >= since);
+        let wanted = wanted.filter(|one| id.is_none_or(|id| id == one.id));
+        let incidents: Vec<_> = wanted
+            .clone()
+            .filter_map(|one| PastIncident::of(ledger, one))
+            .take(INCIDENTS_MAX)
+            .collect();
+        Self { left_out: wanted.count() - incidents.len(), incidents }
+    }
+}
