@@ -41,6 +41,11 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         (Ok((mesh, catalog, view)), None) => (mesh, catalog, view.now, Some(view)),
         (Ok((mut mesh, _, view)), Some(files)) => {
             mesh.relabel(files.hosts());
+            for (name, _) in files.hosts().filter(|(name, _)| mesh.host(name).is_none()) {
+                format::message(&format!(
+                    "note: {name} has not joined the mesh, so the drill leaves it out"
+                ));
+            }
             (mesh, files, view.now, None)
         }
         // A laptop that can't reach its mesh must not report on another one.
@@ -55,7 +60,7 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
     let surprises = if let Some(host) = host {
         mesh.host(&host).ok_or_else(|| {
             Failure::not_found(format!(
-                "there is no host \"{host}\": `hearten host list` names them"
+                "there is no host \"{host}\": name a host of the mesh, or without a mesh, one of your files"
             ))
         })?;
         let loss = drill.lose(&host, live.is_some_and(|view| view.is_frozen)).map_err(failed)?;
@@ -73,7 +78,15 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         report.surprises
     };
     match tests {
-        _ if surprises.is_empty() => return Ok(Exit::Done.code()),
+        _ if surprises.is_empty() => {
+            tests.inspect(|path| {
+                format::message(&format!(
+                    "there is no surprise, so {} was not written",
+                    path.display()
+                ))
+            });
+            return Ok(Exit::Done.code());
+        }
         Some(path) => write_tests(&path, &surprises)?,
         None => format::message(
             "\n--tests FILE writes a test for each surprise, which `hearten test` shows step by step",

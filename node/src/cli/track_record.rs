@@ -38,19 +38,18 @@ fn text(record: &TrackRecord) -> String {
             row("it ended by itself while it waited", record.ended_by_itself),
         ])
         .chain(denied);
-    let advice: String =
+    let mut advice: Vec<String> =
         record.advice.iter().map(|line| table::wrapped(line, "→ ", "  ")).collect();
-    let command = record
-        .recommended_mode
-        .as_ref()
-        .map(|_| format!("  hearten runbook promote {}\n", record.runbook));
+    if let Some(first) = advice.first_mut().filter(|_| record.recommended_mode.is_some()) {
+        *first += &format!("  hearten runbook promote {}\n", record.runbook);
+    }
     format!(
-        "runbook {} in the last {} days, now in mode {}\n\n{}\n{advice}{}",
+        "runbook {} in the last {} days, now in mode {}\n\n{}\n{}",
         record.runbook,
         record.days,
         record.mode,
         table::of(rows, ""),
-        command.unwrap_or_default()
+        advice.concat()
     )
 }
 

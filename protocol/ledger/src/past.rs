@@ -219,27 +219,31 @@ impl PastIncident {
             opened_at: incident.opened_at,
             closed_at: incident.closed_at,
             steps: runs(incident).map(step).collect(),
-            actions: human_actions(incident, ledger.last_at()),
+            actions: human_actions(ledger, incident),
             handling: Handling::of(incident),
         })
     }
 }
 
-fn human_actions(incident: &Incident, now: Timestamp) -> Vec<(Timestamp, HumanAction)> {
+fn human_actions(ledger: &Ledger, incident: &Incident) -> Vec<(Timestamp, HumanAction)> {
+    // A rehearsal takes these from the documents, which a change may remove.
+    let is_document = |name: &Name| ledger.documents().maintenances().any(|it| it.name == *name);
     let action = |(place, line): (usize, &crate::incident::TimelineEntry)| {
         let mut later = incident.timeline.iter().skip(place + 1);
         let goes_on = later.find(|it| matches!(it.fact, Fact::Assigned(_) | Fact::Held(_)));
-        let until = goes_on.map(|it| it.at).or(incident.closed_at).unwrap_or(now);
+        // Otherwise, the hold has outlasted the incident, or still lasts.
+        let later =
+            incident.closed_at.map_or(ledger.last_at().plus(Duration::from_secs(86_400)), |at| {
+                at.plus(Duration::from_secs(60))
+            });
+        let until = goes_on.map_or(later, |it| it.at);
         [
             (matches!(line.fact, Fact::Approved(..)), line.at, HumanAction::Approve),
             (matches!(line.fact, Fact::Denied(..)), line.at, HumanAction::Deny),
             (matches!(line.fact, Fact::Closed(_)), line.at, HumanAction::Close),
             (matches!(line.fact, Fact::Held(Refusal::Frozen { .. })), until, HumanAction::Unfreeze),
             (
-                matches!(
-                    line.fact,
-                    Fact::Held(Refusal::Maintenance { .. } | Refusal::Paused { .. })
-                ),
+                matches!(&line.fact, Fact::Held(Refusal::Maintenance { name, .. }) if !is_document(name)) || matches!(line.fact, Fact::Held(Refusal::Paused { .. })),
                 until,
                 HumanAction::EndMaintenance,
             ),

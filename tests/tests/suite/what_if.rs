@@ -198,3 +198,37 @@ fn runbook_earns_its_promotion_and_an_operator_signs_it() -> Result<()> {
     host.refused(&["runbook", "promote", "web"], 5, &["already"])?;
     Ok(())
 }
+
+#[test]
+fn rehearsal_shows_the_removal_of_a_maintenance() -> Result<()> {
+    let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
+    let text = documents(&mesh, &hook, "auto");
+    mesh.apply(&format!(
+        "{text}[[maintenance]]\nname = \"always\"\ncron = \"0 * * * *\"\nlasts = \"1h\""
+    ))?;
+    fs::write(mesh.folder().join("broken"), "")?;
+    mesh.incident(0, "a hold", |one| one["state"] == "waiting")?;
+    let result = mesh[0].json(&[
+        "apply",
+        "--rehearse",
+        "1d",
+        "--prune",
+        &write(&mesh, "new.toml", &text)?,
+    ])?;
+    assert_eq!(result["incidents"][0]["present"]["held"], "maintenance");
+    assert_eq!(result["incidents"][0]["new"]["unknown"], "step \"reload\" did not run then");
+    Ok(())
+}
+
+#[test]
+fn rehearsal_keeps_a_freeze_that_still_lasts() -> Result<()> {
+    let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
+    let text = documents(&mesh, &hook, "auto");
+    mesh.apply(&text)?;
+    mesh[0].ok(&["freeze", "--reason", "test"])?;
+    fs::write(mesh.folder().join("broken"), "")?;
+    mesh.incident(0, "a hold", |one| one["state"] == "waiting")?;
+    let result = mesh[0].json(&["apply", "--rehearse", "1d", &write(&mesh, "new.toml", &text)?])?;
+    ensure!(result["agreeing"] == 1 && result["present"]["held_back"] == 1, "{result:#}");
+    Ok(())
+}

@@ -9,6 +9,7 @@ mod fights;
 mod judge;
 mod pairs;
 mod remedy;
+mod start_time;
 #[cfg(test)]
 mod tests;
 
@@ -23,7 +24,7 @@ use choice::Choice;
 use fault::{Fault, Part, Place, Stage};
 use judge::Ending;
 use protocol::{
-    document::Document,
+    document::{Document, Mode, Runbook},
     drill_report::{DrillReport, Surprise, SurpriseKind},
     text::counted,
     types::{
@@ -59,16 +60,6 @@ pub struct Loss {
     pub surprise: Option<Surprise>,
 }
 
-/// Faults happen when no one is at work: on the next Sunday at 03:00 UTC.
-fn at_night(now: Timestamp) -> Timestamp {
-    const HOUR: u64 = 3_600_000;
-    // 1970 began on a Thursday.
-    const FIRST: u64 = (3 * 24 + 3) * HOUR;
-    Timestamp::from_millis(
-        now.millis().saturating_sub(FIRST).next_multiple_of(7 * 24 * HOUR) + FIRST,
-    )
-}
-
 impl Drill<'_> {
     /// # Errors
     /// If a fault can't be played.
@@ -77,7 +68,7 @@ impl Drill<'_> {
         let stage = Stage {
             mesh: &mesh,
             catalog: self.catalog,
-            starts: at_night(self.now),
+            starts: start_time::outside_maintenance(self.catalog, self.now),
             within: self.within,
             is_frozen: false,
         };
@@ -183,12 +174,22 @@ impl Drill<'_> {
             (count > 0).then(|| format!("{} {what}", counted(count, noun)))
         };
         let checks = || self.catalog.checks();
+        let asks = |it: &&Runbook| {
+            it.mode == Mode::Ask || it.steps.iter().any(|step| step.approve.is_some())
+        };
         let nowhere = checks()
             .filter(|it| !it.probe.is_judged_by_leader() && choice::hosts_of(stage, it).is_empty());
         let agentless =
             self.catalog.documents().filter(|it| matches!(it, Document::AgentlessHost(_))).count();
         [
-            number(choice.equivalent, "fault", "like one that was tried"),
+            number(choice.equivalent, "fault", "that would end like another one"),
+            number(
+                self.catalog.runbooks().filter(asks).count(),
+                "runbook",
+                "beyond the request for approval",
+            ),
+            (stage.starts != start_time::at_night(self.now))
+                .then(|| format!("times of maintenance: the faults happen at {}", stage.starts)),
             number(pairs, "pair", "of faults beyond the sample"),
             number(postponed, "fault", "outside the service hours"),
             number(

@@ -3,12 +3,17 @@
 use super::fault::{Fault, Part, Stage};
 use crate::mesh::{Host, Vote};
 use protocol::{
-    document::Retry,
+    document::{Document, Retry},
     drill_report::SurpriseKind,
     ledger::incident::Incident,
-    types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::format_span},
+    types::{
+        format::Format, id::Name, incident_state::IncidentState, refusal::Refusal,
+        time::format_span,
+    },
 };
 use simulator::trial::Trial;
+
+const SHORTEN_MAINTENANCE: &str = "shorten the `[[maintenance]]`, or narrow its `where`";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Finding {
@@ -84,7 +89,7 @@ pub(super) fn for_hold(
         "parameter" => format!(
             "give the hosts what runbook \"{runbook}\" needs, in `[[host]]` documents, or give its parameter a `default`"
         ),
-        "maintenance" => "shorten the `[[maintenance]]`, or narrow its `where`".to_owned(),
+        "maintenance" => SHORTEN_MAINTENANCE.to_owned(),
         "quorum-lost" => "let more hosts vote, with `hearten host promote`".to_owned(),
         "not-attested" => "add hosts, or lower the number of witnesses in `[mesh]`".to_owned(),
         "min-healthy" => format!(
@@ -92,7 +97,8 @@ pub(super) fn for_hold(
         ),
         _ => format!("loosen the limits of runbook \"{runbook}\""),
     };
-    let effect = format!("step \"{step}\" never runs: {refusal}");
+    let effect =
+        format!("step \"{step}\" never runs: {refusal}").trim_end_matches([':', ' ']).to_owned();
     Finding { kind: SurpriseKind::HeldBack, effect, remedy, missing: (host, Some(step.to_owned())) }
 }
 
@@ -114,6 +120,7 @@ pub(super) fn for_silence(
         (Some(down), Some(one)) if !one.notices.is_empty() => {
             format!("let \"{down}\" `escalate` to another notifier, or notify both")
         }
+        (_, None) if is_under_maintenance(stage, problem) => SHORTEN_MAINTENANCE.to_owned(),
         (_, None) => match problem.check() {
             Some(check) => format!(
                 "it opens no incident: see `hearten explain --check {}`, and its `start_delay`",
@@ -126,6 +133,15 @@ pub(super) fn for_silence(
     let effect =
         format!("no one learns within {} that {}", format_span(stage.within), problem.problem());
     Finding { kind: SurpriseKind::Unreported, effect, remedy, missing: (None, None) }
+}
+
+fn is_under_maintenance(stage: &Stage<'_>, problem: &Part) -> bool {
+    let hosts = || problem.hosts().iter().filter_map(|name| stage.mesh.host(name));
+    stage.catalog.documents().any(|it| {
+        let Document::Maintenance(window) = it else { return false };
+        window.schedule.covers_in(Format::NEWEST, stage.starts).is_some()
+            && hosts().any(|host| window.selector.fits(&host.labels))
+    })
 }
 
 /// What keeps an incident from reaching a person.

@@ -208,7 +208,15 @@ fn checks_with_the_same_shape_are_tried_once() {
 
 #[test]
 fn drill_happens_on_a_sunday_night() {
-    let night = |text| at_night(Timestamp::from_rfc3339(text).unwrap()).to_string();
+    let night = |text| start_time::at_night(Timestamp::from_rfc3339(text).unwrap()).to_string();
     assert!(night("2026-11-18T12:00:00Z").starts_with("2026-11-22T03:00:00"));
     assert!(night("2026-11-22T03:00:01Z").starts_with("2026-11-29T03:00:00"));
+}
+
+#[test]
+fn maintenance_that_ends_in_the_morning_is_no_surprise() {
+    let night = "[[maintenance]]\nname = \"night\"\ncron = \"0 22 * * *\"\nlasts = \"8h\"";
+    let report = drill(&mesh(), &GOOD.replace("#end", night));
+    assert_eq!(report.surprises, []);
+    assert!(report.skipped.iter().any(|line| line.contains("2026-11-22T06:00")), "{report:?}");
 }

@@ -274,7 +274,13 @@ impl Rehearsal<'_> {
         script.expectations = vec![("expect", expected)];
         let acted =
             past.handling.repaired_at.or(past.handling.notified_at).unwrap_or(past.opened_at);
-        let last_action = past.actions.iter().map(|(at, _)| *at).max().unwrap_or(acted);
+        let last_action = past
+            .actions
+            .iter()
+            .map(|(at, _)| *at)
+            .filter(|at| *at <= self.now)
+            .max()
+            .unwrap_or(acted);
         let every = checks_of(&past.cause)
             .into_iter()
             .filter_map(|name| self.present.check(name))
