@@ -6,8 +6,9 @@ use crate::{
     log_subscription::Feed,
     network::Lines,
     options::Options,
+    raft_types::State,
     raft_types::{Answer, Member, Raft, StoredMembership, position},
-    state_machine::{State, continued},
+    state_machine::continued,
     status::{self, GroupStatus, Heard},
     store::{self, OpenError, Opening, log::Log},
     transport::{FRAME_BYTES_MAX, Wire},
@@ -29,10 +30,14 @@ use std::{
     },
     time::Duration,
 };
+use tokio::sync::Semaphore;
 use tokio::{sync::watch, task::AbortHandle, time::Instant};
 
 /// Half a frame. This leaves room for the envelope and for other entries in the same call.
 const ENTRY_BYTES_MAX: usize = FRAME_BYTES_MAX / 2;
+
+/// openraft sends no heartbeat while it syncs its queue of proposals. So it gets only as many as take this long.
+const QUEUE_MILLIS: u8 = 100;
 
 /// A handle to this peer's Raft instance. Clones share the instance.
 #[derive(Clone)]
@@ -53,6 +58,9 @@ pub(crate) struct Inner {
     pub(crate) steps_down: Mutex<Option<Instant>>,
     may_lead: AtomicBool,
     watcher: AbortHandle,
+    /// One permit for each millisecond of [`QUEUE_MILLIS`].
+    queue: Semaphore,
+    encoding: crate::log_subscription::LatestEncoding,
 }
 
 impl Drop for Inner {
@@ -81,7 +89,7 @@ pub enum ProposeError {
     /// No majority follows this leader. Nothing was proposed.
     #[error("no majority of the voters answers")]
     NoQuorum,
-    /// The entry was proposed and may still be committed.
+    /// The entry may still be committed. It is also the answer if too many others wait.
     #[error("the entry was not committed within {after:?}, but it may still be committed later")]
     Unknown { after: Duration },
     /// The entry does not fit into one call. Nothing was proposed.
@@ -108,9 +116,11 @@ impl Consensus {
         let path = dir.to_owned();
         let settings = options.clone();
         let opened = run_blocking(move || store::open(&path, me, &settings)).await;
-        let store =
+        let mut store =
             opened.map_err(|error| OpenError::Raft(format!("opening the store: {error}")))??;
+        store.log.state = Some(store.machine.follow());
         let lines = Lines {
+            delays: store.log.delays.clone(),
             me: store.raft_id,
             wire,
             patience: options.election_max.max(options.heartbeat),
@@ -123,7 +133,8 @@ impl Consensus {
             .await
             .map_err(|error| OpenError::Raft(error.to_string()))?;
         let heard = Heard::default();
-        let (status, watcher) = status::keep(&raft, options.clone(), heard.clone());
+        let (status, watcher) =
+            status::keep(&raft, options.clone(), heard.clone(), log.delays.clone());
         let inner = Arc::new(Inner {
             raft,
             lines,
@@ -135,6 +146,8 @@ impl Consensus {
             state,
             steps_down: Mutex::default(),
             may_lead: AtomicBool::new(true),
+            queue: Semaphore::new(QUEUE_MILLIS.into()),
+            encoding: Arc::default(),
             watcher,
         });
         election::watch(&inner);
@@ -193,10 +206,27 @@ impl Consensus {
                 return Err(ProposeError::NoQuorum);
             }
         }
-        let after = inner.options.propose_timeout;
-        let written = tokio::time::timeout(after, inner.raft.client_write(entry))
-            .await
-            .map_err(|_elapsed| ProposeError::Unknown { after })?;
+        let after = inner.options.propose_timeout + inner.log.delays.own_margin();
+        let (began, millis) = (
+            Instant::now(),
+            u8::try_from(inner.log.delays.write_time().as_millis()).unwrap_or(u8::MAX),
+        );
+        let turn = tokio::time::timeout(
+            after,
+            inner.queue.acquire_many(millis.clamp(3, QUEUE_MILLIS).into()),
+        )
+        .await;
+        // A proposal that times out frees its turn, but stays in openraft's queue. So each needs enough time left.
+        let _turn = turn
+            .ok()
+            .filter(|_| began.elapsed() < after / 2)
+            .ok_or(ProposeError::Unknown { after })?;
+        let written = tokio::time::timeout(
+            after.saturating_sub(began.elapsed()),
+            inner.raft.client_write(entry),
+        )
+        .await
+        .map_err(|_elapsed| ProposeError::Unknown { after })?;
         match written {
             Ok(done) => match done.data {
                 Answer(Some(outcome)) => Ok((position(&done.log_id), outcome)),
@@ -260,7 +290,12 @@ impl Consensus {
     /// Subscribes to the committed log after the index `after`; 0 starts at the beginning. If the
     /// log no longer reaches back that far, the first item is a snapshot.
     pub fn feed(&self, after: u64) -> Feed {
-        Feed::new(self.inner.log.clone(), self.inner.state.clone(), after)
+        Feed::new(
+            self.inner.log.clone(),
+            self.inner.state.clone(),
+            Arc::clone(&self.inner.encoding),
+            after,
+        )
     }
 
     /// Requests a snapshot, for example before a backup. The snapshot is made in the background.

@@ -5,7 +5,7 @@
 //! with the higher id cannot win, they compete forever. So openraft's own timer is off, and this
 //! module triggers the elections:
 //!
-//! - Each election timeout is drawn anew.
+//! - Each election timeout is drawn anew. It doubles after each election without a winner.
 //! - Before it stands, a voter asks the others whether they would elect it (Pre-Vote, §9.6 of
 //!   Ongaro's thesis). A voter that cannot win, because it is cut off or its log is too short, does
 //!   not raise the term. So it does not disturb the group when it returns.
@@ -28,6 +28,9 @@ use std::{
 };
 use tokio::time::Instant;
 
+/// More hosts can overload all voters at once. Another leader would not help then.
+const CALM_HOSTS_MAX: usize = 32;
+
 /// Starts the task that triggers elections. It ends with the group.
 pub(crate) fn watch(inner: &Arc<Inner>) {
     tokio::spawn(Watch::new(inner).run(Arc::downgrade(inner)));
@@ -39,6 +42,8 @@ struct Watch {
     vote: Vote,
     /// The current random election timeout, without the leader's lease.
     patience: Duration,
+    /// The elections since the last leader.
+    elections: u32,
     /// When this leader lost its majority.
     alone_since: Option<Instant>,
     /// Since when this leader has seen an unfinished membership change.
@@ -49,7 +54,14 @@ impl Watch {
     fn new(inner: &Inner) -> Self {
         let vote = inner.raft.metrics().borrow().vote;
         let patience = drawn(&inner.options);
-        Self { since: Instant::now(), vote, patience, alone_since: None, changing_since: None }
+        Self {
+            since: Instant::now(),
+            vote,
+            patience,
+            elections: 0,
+            alone_since: None,
+            changing_since: None,
+        }
     }
 
     async fn run(mut self, watched: Weak<Inner>) {
@@ -63,9 +75,13 @@ impl Watch {
             let takes_part = !status.borrow().voters.is_empty();
             inner.raft.runtime_config().tick(takes_part);
             let wait = self.look(&inner).await;
+            let has_many_hosts =
+                inner.state.borrow().ledger.roster().members().nth(CALM_HOSTS_MAX).is_some();
+            let (delays, due) = (inner.lines.delays.clone(), Instant::now() + wait);
             drop(inner);
             if takes_part {
                 tokio::time::sleep(wait).await;
+                delays.woke_up(if has_many_hosts { due.elapsed() } else { Duration::ZERO });
             } else if status.wait_for(|status| !status.voters.is_empty()).await.is_err() {
                 return;
             }
@@ -82,6 +98,7 @@ impl Watch {
         };
         if vote != self.vote {
             self.vote = vote;
+            self.elections = if vote.committed { 0 } else { self.elections + 1 };
             self.since = Instant::now();
             self.patience = drawn(&inner.options);
         }
@@ -106,18 +123,29 @@ impl Watch {
         let status = !vote.committed && vote.leader_id.node_id == me;
         let heard = inner.heard.last().map_or(self.since, |heard| heard.max(self.since));
         // Only an elected leader has a lease to wait for.
-        let lease = if vote.committed { inner.options.election_max } else { Duration::ZERO };
-        let due = heard + lease + self.patience;
+        let wait = if vote.committed {
+            inner.options.election_max + self.patience + inner.lines.delays.own_margin()
+        } else {
+            self.patience * (1 << self.elections.saturating_sub(1).min(3))
+                + inner.lines.delays.margin()
+        };
+        let due = heard + wait;
         let now = Instant::now();
         // A sole voter waits for no other voter, only for its own vote to reach the disk.
         if now < due && (!alone || status) {
-            return due - now;
+            // The margins can shrink meanwhile.
+            return (due - now).min(inner.options.heartbeat);
         }
         self.patience = drawn(&inner.options);
         self.since = Instant::now();
         let candidate = Vote::new(vote.leader_id.term + 1, me);
         let last = inner.log.last();
-        if inner.majority_says_yes(membership, || Call::WouldYouElect { candidate, last }).await {
+        let would_win =
+            inner.majority_says_yes(membership, || Call::WouldYouElect { candidate, last }).await;
+        // Over a long distance, another election can end before the answers arrive.
+        let has_news =
+            inner.raft.metrics().borrow().vote != vote || inner.heard.last() > Some(self.since);
+        if would_win && !has_news {
             tracing::info!(term = candidate.leader_id.term, "standing for election");
             if let Err(error) = inner.raft.trigger().elect().await {
                 tracing::debug!(%error, "no election was held: the group has stopped on this host");
@@ -141,7 +169,7 @@ impl Watch {
             return;
         }
         let alone_since = *self.alone_since.get_or_insert_with(Instant::now);
-        if alone_since.elapsed() < inner.options.silence_max() {
+        if alone_since.elapsed() < inner.options.silence_max() + inner.lines.delays.margin() {
             return;
         }
         if !inner.lines.is_replication_paused() {

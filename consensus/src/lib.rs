@@ -16,6 +16,7 @@
 //! entries, and `store` is the durable log.
 
 mod consensus;
+mod delays;
 mod disk_hook;
 mod election;
 mod fuzz_targets;
@@ -28,6 +29,7 @@ mod raft_types;
 mod read_index;
 mod rpc;
 mod rpc_server;
+mod runtime;
 mod state_machine;
 mod status;
 mod store;
@@ -37,7 +39,7 @@ pub use crate::consensus::{Consensus, FoundError, ProposeError};
 pub use disk_hook::Disk;
 #[doc(hidden)]
 pub use fuzz_targets::MESSAGES;
-pub use log_subscription::{Feed, FeedItem};
+pub use log_subscription::{Feed, FeedItem, SharedFeedItem};
 pub use membership_change::{ChangeError, MemberChange};
 pub use node_disk::blocking::{run_blocking, run_blocking_inline};
 pub use options::Options;

@@ -5,14 +5,19 @@
 //! for a subscriber, it gets a snapshot of the ledger and continues from there.
 
 use crate::{
+    raft_types::State,
     raft_types::{LogEntry, position},
-    state_machine::State,
     store::log::Log,
+};
+use futures::{
+    FutureExt,
+    future::{BoxFuture, Shared, WeakShared},
 };
 use node_disk::blocking::run_blocking;
 use openraft::EntryPayload;
 use protocol_records::{Entry, Position};
 use protocol_types::codec;
+use std::sync::{Mutex, PoisonError};
 use std::{collections::VecDeque, sync::Arc};
 use tokio::sync::watch;
 
@@ -37,6 +42,18 @@ pub enum FeedItem {
     },
 }
 
+/// Like [`FeedItem`], but all subscribers share the bytes of a snapshot.
+#[derive(Debug, Clone)]
+pub enum SharedFeedItem {
+    Snapshot(Position, Arc<Vec<u8>>),
+    Committed(Position, Option<Box<Entry>>),
+}
+
+type Encoding = BoxFuture<'static, Option<Arc<Vec<u8>>>>;
+
+/// The newest snapshot, for as long as a subscriber uses it.
+pub(crate) type LatestEncoding = Arc<Mutex<Option<(Position, WeakShared<Encoding>)>>>;
+
 /// A subscription to the committed log. Returns every entry once, in order.
 #[derive(Debug)]
 pub struct Feed {
@@ -45,11 +62,19 @@ pub struct Feed {
     /// The index of the last entry that was returned or read ahead.
     reached: u64,
     ahead: VecDeque<LogEntry>,
+    latest: LatestEncoding,
+    /// It outlives a canceled call. Otherwise, steady writes would restart it forever.
+    encoding: Option<(Position, Shared<Encoding>)>,
 }
 
 impl Feed {
-    pub(crate) const fn new(log: Log, state: watch::Receiver<State>, after: u64) -> Self {
-        Self { log, state, reached: after, ahead: VecDeque::new() }
+    pub(crate) const fn new(
+        log: Log,
+        state: watch::Receiver<State>,
+        latest: LatestEncoding,
+        after: u64,
+    ) -> Self {
+        Self { log, state, reached: after, ahead: VecDeque::new(), latest, encoding: None }
     }
 
     /// Waits for the next item. Returns `None` if the group has stopped on this host or the log
@@ -57,6 +82,28 @@ impl Feed {
     ///
     /// This method is cancel safe.
     pub async fn next(&mut self) -> Option<FeedItem> {
+        Some(match self.next_shared().await? {
+            SharedFeedItem::Snapshot(position, ledger) => {
+                FeedItem::Snapshot { ledger: ledger.to_vec(), position }
+            }
+            SharedFeedItem::Committed(position, entry) => {
+                FeedItem::Committed { position, entry: entry.map(|entry| *entry) }
+            }
+        })
+    }
+
+    /// Whether this subscriber has all entries that are committed.
+    pub fn is_current(&self) -> bool {
+        self.ahead.is_empty()
+            && self.state.borrow().applied.is_none_or(|applied| applied.index <= self.reached)
+    }
+
+    /// Like [`Self::next`], without a copy of a snapshot.
+    pub async fn next_shared(&mut self) -> Option<SharedFeedItem> {
+        self.encoding.take_if(|(position, _)| position.index <= self.reached);
+        if self.encoding.is_some() {
+            return self.snapshot().await;
+        }
         loop {
             if let Some(entry) = self.ahead.pop_front() {
                 return Some(committed(entry));
@@ -68,6 +115,9 @@ impl Feed {
                 Err(_stopped) => return None,
             };
             let first = self.reached + 1;
+            if self.log.is_purged(first) {
+                return self.snapshot().await;
+            }
             let end = applied.min(self.reached.saturating_add(AHEAD_ENTRIES)) + 1;
             let entries = match self.log.read_kept(first..end, AHEAD_BYTES).await {
                 Ok(entries) => entries,
@@ -86,22 +136,36 @@ impl Feed {
         }
     }
 
-    async fn snapshot(&mut self) -> Option<FeedItem> {
-        let state = self.state.borrow().clone();
-        let position = position(&state.applied?);
-        let ledger = Arc::clone(&state.ledger);
-        let encoded = run_blocking(move || codec::encode(ledger.as_ref())).await;
-        let ledger = encoded.ok()?;
+    async fn snapshot(&mut self) -> Option<SharedFeedItem> {
+        self.encoding = self.encoding.take().or_else(|| self.begin_encoding());
+        let (position, encoding) = self.encoding.clone()?;
+        let ledger = encoding.await?;
         self.reached = position.index;
-        Some(FeedItem::Snapshot { ledger, position })
+        Some(SharedFeedItem::Snapshot(position, ledger))
+    }
+
+    fn begin_encoding(&self) -> Option<(Position, Shared<Encoding>)> {
+        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((position, encoding)) = &*latest
+            && position.index > self.reached
+            && let Some(encoding) = encoding.upgrade()
+        {
+            return Some((*position, encoding));
+        }
+        let State { ledger, applied, .. } = self.state.borrow().clone();
+        let encoding =
+            async { run_blocking(move || Arc::new(codec::encode(ledger.as_ref()))).await.ok() };
+        let (position, encoding) = (position(&applied?), encoding.boxed().shared());
+        *latest = Some((position, encoding.downgrade()?));
+        Some((position, encoding))
     }
 }
 
-fn committed(entry: LogEntry) -> FeedItem {
+fn committed(entry: LogEntry) -> SharedFeedItem {
     let position = position(&entry.log_id);
     let entry = match entry.payload {
         EntryPayload::Normal(entry) => Some(entry),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     };
-    FeedItem::Committed { position, entry }
+    SharedFeedItem::Committed(position, entry.map(Box::new))
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 impl Inner {
     /// Whether a majority of every effective configuration answers `question` with yes. This peer
-    /// counts as a yes. Each voter has `election_max` to answer.
+    /// counts as a yes. Each voter has `election_max` and a margin to answer.
     pub(crate) async fn majority_says_yes(
         &self,
         membership: &Membership,
@@ -39,7 +39,7 @@ impl Inner {
     }
 
     async fn says_yes(&self, id: u64, member: Member, call: Call) -> Option<u64> {
-        let timeout = self.options.election_max;
+        let timeout = self.options.election_max + self.lines.delays.margin();
         match self.lines.ask(member.peer, RaftId(id), call, timeout).await {
             Ok(Reply::Follows(true) | Reply::WouldElect(true)) => Some(id),
             Ok(

@@ -1,17 +1,18 @@
 //! The Raft network: sends openraft's calls to the other members.
 //!
-//! openraft cancels an attempt to replicate after one heartbeat (250 ms) and then repeats it. If
+//! An attempt to replicate is canceled after one heartbeat (250 ms), and openraft repeats it. If
 //! the network's round trip is longer than that, no attempt would ever succeed. So a canceled
 //! attempt continues in the background. When openraft repeats it, it gets the answer that is
 //! already on its way.
 //!
-//! An answer can therefore be older than openraft assumes, by at most `election_min`.
+//! An answer can therefore be older than openraft assumes.
 //! [`GroupStatus`](crate::GroupStatus) allows for this.
 //!
 //! After each commit, openraft sends a call that only contains the commit index, and the next entry
 //! waits for its answer. During a burst of writes, this call is postponed and gets the previous answer.
 //! Usually, the next entry then makes it unnecessary.
 
+use crate::delays::{Delays, MARGIN_MAX};
 use crate::{
     raft_types::{Group, LogId, Member, Vote},
     rpc::{Call, Envelope, Reply},
@@ -55,6 +56,7 @@ type Failure<E> = RPCError<u64, Member, RaftError<u64, E>>;
 pub(crate) struct Lines {
     pub(crate) me: RaftId,
     pub(crate) wire: Arc<dyn Wire>,
+    pub(crate) delays: Delays,
     /// How long an attempt to replicate may continue after openraft has canceled it.
     pub(crate) patience: Duration,
     /// The pause before the next attempt to reach an unreachable peer.
@@ -74,6 +76,7 @@ impl RaftNetworkFactory<Group> for Lines {
             peer: node.peer,
             attempt: None,
             confirmed: None,
+            timeouts: 0,
             postponed: None,
         }
     }
@@ -85,6 +88,8 @@ pub(crate) struct PeerConnection {
     peer: PeerId,
     attempt: Option<Attempt>,
     confirmed: Option<Confirmed>,
+    /// Each one in a row doubles the time limit, up to twice.
+    timeouts: u32,
     /// Nothing waits for its answer. If it fails, the next heartbeat carries the commit index.
     postponed: Option<Attempt>,
 }
@@ -117,6 +122,16 @@ struct Statement {
     last: Option<LogId>,
 }
 
+impl Statement {
+    /// Whether `call` repeats this attempt. During steady writes, it has more entries each time.
+    fn begins(self, call: Self) -> bool {
+        self == call
+            || (self.vote, self.after) == (call.vote, call.after)
+                && self.last.is_some()
+                && self.last < call.last
+    }
+}
+
 struct Attempt {
     text: Statement,
     answer: JoinHandle<Result<Vec<u8>, WireError>>,
@@ -147,7 +162,20 @@ impl Lines {
         timeout: Duration,
     ) -> Result<Reply, WireError> {
         let request = codec::encode(&Envelope { from: self.me, to, call });
-        read(&self.wire.call(peer, request, timeout).await?)
+        read(&self.call(peer, request, timeout).await?)
+    }
+
+    async fn call(
+        &self,
+        peer: PeerId,
+        request: Vec<u8>,
+        timeout: Duration,
+    ) -> Result<Vec<u8>, WireError> {
+        let began = Instant::now();
+        self.wire
+            .call(peer, request, timeout)
+            .await
+            .inspect(|_| self.delays.answered(peer, began.elapsed()))
     }
 }
 
@@ -188,21 +216,21 @@ impl RaftNetwork<Group> for PeerConnection {
             after: rpc.prev_log_id,
             last: rpc.entries.last().map(|entry| entry.log_id),
         };
-        if self.attempt.as_ref().is_none_or(|attempt| attempt.text != text) {
+        if self.attempt.as_ref().is_none_or(|attempt| !attempt.text.begins(text)) {
             let call = Call::Append(rpc);
             let request = codec::encode(&Envelope { from: self.lines.me, to: self.to, call });
             if request.len() > FRAME_BYTES_MAX && entries > 1 {
                 let half = u64::try_from(entries / 2).unwrap_or(1);
                 return Err(PayloadTooLarge::new_entries_hint(half).into());
             }
-            let (wire, peer) = (Arc::clone(&self.lines.wire), self.peer);
-            let patience = self.lines.patience;
+            let (lines, peer) = (self.lines.clone(), self.peer);
+            let patience = lines.patience * (1 << self.timeouts) + lines.delays.margin();
             let is_postponed = self.confirmed.is_some_and(|confirmed| confirmed.answers(text));
             let answer = tokio::spawn(async move {
                 if is_postponed {
                     tokio::time::sleep(POSTPONED_FOR).await;
                 }
-                wire.call(peer, request, patience).await
+                lines.call(peer, request, patience).await
             });
             // The new call has a commit index that is at least as high.
             drop(self.postponed.take());
@@ -212,12 +240,22 @@ impl RaftNetwork<Group> for PeerConnection {
             }
             self.attempt = Some(Attempt { text, answer });
         }
-        // openraft drops this future when it gives up. The attempt itself stays in `self`.
+        // A change of the members waits for this call, so it gives up soon. The attempt itself stays in `self`.
         let Some(attempt) = self.attempt.as_mut() else { return Err(unexpected()) };
-        let answer = (&mut attempt.answer).await;
+        let (sent, pause) = (attempt.text, self.lines.pause);
+        let answer = tokio::time::timeout(pause, &mut attempt.answer).await;
+        let answer = answer.map_err(|_elapsed| failure(&WireError::TimedOut(pause)))?;
         self.attempt = None;
         let answer = answer.unwrap_or_else(|error| Err(WireError::Unreachable(error.to_string())));
+        self.timeouts = if matches!(answer, Err(WireError::TimedOut(_))) {
+            (self.timeouts + 1).min(2)
+        } else {
+            0
+        };
         match answer.and_then(|answer| read(&answer)).map_err(|error| failure(&error))? {
+            Reply::Append(AppendEntriesResponse::Success) if sent != text => {
+                Ok(AppendEntriesResponse::PartialSuccess(sent.last))
+            }
             Reply::Append(response) => {
                 if !response.is_success() {
                     self.confirmed = None;
@@ -238,9 +276,9 @@ impl RaftNetwork<Group> for PeerConnection {
     async fn vote(
         &mut self,
         rpc: VoteRequest<u64>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<u64>, Failure<openraft::error::Infallible>> {
-        let asked = self.lines.ask(self.peer, self.to, Call::Vote(rpc), option.hard_ttl()).await;
+        let asked = self.lines.ask(self.peer, self.to, Call::Vote(rpc), MARGIN_MAX).await;
         match asked.map_err(|error| failure(&error))? {
             Reply::Vote(response) => Ok(response),
             Reply::Append(_)
@@ -298,8 +336,14 @@ mod tests {
     async fn burst_needs_one_call_per_entry_and_its_last_commit_index_arrives() {
         let (follower, second) = (Arc::new(Follower::default()), Duration::from_secs(1));
         let (wire, replication_paused) = (follower.clone(), Arc::default());
-        let mut lines =
-            Lines { me: RaftId(1), wire, patience: second, pause: second, replication_paused };
+        let mut lines = Lines {
+            me: RaftId(1),
+            wire,
+            patience: second,
+            pause: second,
+            replication_paused,
+            delays: Delays::default(),
+        };
         let mut connection = lines.new_client(2, &Member::default()).await;
         let id = |index| LogId::new(CommittedLeaderId::new(1, 1), index);
         let mut send = async |after, entries| {

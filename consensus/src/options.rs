@@ -2,7 +2,7 @@
 //!
 //! Before a voter stands for election, it waits `election_max` (the leader's lease) *plus* a random
 //! time between `election_min` and `election_max`. With the defaults, an election starts 0.9 to 1.2
-//! s after the last message from the leader.
+//! s after the last message from the leader. Slow disks and long distances add to that: see `delays`.
 
 use crate::disk_hook::Disk;
 use std::{sync::Arc, time::Duration};
@@ -10,15 +10,13 @@ use std::{sync::Arc, time::Duration};
 /// The settings of the Raft group. All peers must use the same values.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// How often an idle leader sends a heartbeat. Default: 250 ms. This is also openraft's timeout
-    /// for one attempt to replicate, but a later answer still counts.
+    /// How often an idle leader sends a heartbeat. Default: 250 ms.
     pub heartbeat: Duration,
     /// The shortest random wait before an election. Must be longer than `heartbeat`. Default: 300
     /// ms.
     pub election_min: Duration,
     /// The longest random wait before an election. Also the leader's lease, which must expire
-    /// before the random wait begins. Default: 600 ms, which tolerates two lost heartbeats (usually
-    /// three) or a round trip of 350 ms.
+    /// before the random wait begins. Default: 600 ms, which tolerates two lost heartbeats.
     pub election_max: Duration,
     /// How long [`propose`](crate::Consensus::propose) waits for the commit before it returns
     /// [`ProposeError::Unknown`](crate::ProposeError::Unknown). Default: 5 s.
@@ -70,7 +68,8 @@ impl Options {
     pub(crate) fn raft_config(&self) -> Result<openraft::Config, String> {
         openraft::Config {
             cluster_name: "hearten".to_owned(),
-            heartbeat_interval: millis(self.heartbeat),
+            // openraft looks at its timer only every 1.5 intervals.
+            heartbeat_interval: millis(self.heartbeat * 2 / 3),
             election_timeout_min: millis(self.election_min),
             election_timeout_max: millis(self.election_max),
             install_snapshot_timeout: millis(self.snapshot_timeout),

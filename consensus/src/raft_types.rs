@@ -16,7 +16,7 @@ openraft::declare_raft_types!(
         Entry = openraft::Entry<Group>,
         SnapshotData = Cursor<Vec<u8>>,
         Responder = OneshotResponder<Group>,
-        AsyncRuntime = openraft::TokioRuntime,
+        AsyncRuntime = crate::runtime::Runtime,
 );
 
 pub(crate) type Raft = openraft::Raft<Group>;
@@ -41,6 +41,14 @@ impl Default for Member {
     fn default() -> Self {
         Self { peer: PeerId::from_random(0) }
     }
+}
+
+/// The state at one log position.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct State {
+    pub(crate) ledger: std::sync::Arc<protocol_ledger::Ledger>,
+    pub(crate) applied: Option<LogId>,
+    pub(crate) membership: StoredMembership,
 }
 
 /// The result of a log entry. `None` if the entry carried no record.

@@ -4,6 +4,7 @@
 //! entries after it. Readers share the ledger through an [`Arc`]. Applying an entry copies the
 //! ledger only if a reader still holds it.
 
+use crate::raft_types::State;
 use crate::{
     raft_types::{
         Answer, Group, LogEntry, LogId, SnapshotMeta, StorageError, StorageIoError,
@@ -22,14 +23,6 @@ use protocol_ledger::Ledger;
 use protocol_types::codec;
 use std::{io::Cursor, sync::Arc};
 use tokio::sync::watch;
-
-/// The state at one log position.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct State {
-    pub(crate) ledger: Arc<Ledger>,
-    pub(crate) applied: Option<LogId>,
-    pub(crate) membership: StoredMembership,
-}
 
 /// Applies log entries, and creates and installs snapshots.
 #[derive(Debug)]

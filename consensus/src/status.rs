@@ -3,6 +3,7 @@
 //! It is computed from openraft's metrics when they change and at every heartbeat. The heartbeat is
 //! necessary because the loss of a quorum causes no event.
 
+use crate::delays::Delays;
 use crate::{
     options::{Options, millis},
     raft_types::{Group, Member, Raft, StoredMembership, learners, voters},
@@ -74,9 +75,10 @@ pub(crate) fn keep(
     raft: &Raft,
     options: Options,
     heard: Heard,
+    delays: Delays,
 ) -> (watch::Receiver<GroupStatus>, AbortHandle) {
     let mut metrics = raft.metrics();
-    let first = status(&metrics.borrow_and_update(), &options, &heard);
+    let first = status(&metrics.borrow_and_update(), &options, &heard, &delays);
     let (raft_statuses, followed) = watch::channel(first);
     let task = tokio::spawn(async move {
         loop {
@@ -86,7 +88,7 @@ pub(crate) fn keep(
                 changed = metrics.changed() => changed.is_err(),
                 () = tokio::time::sleep(options.heartbeat), if has_quorum => false,
             };
-            let mut now = status(&metrics.borrow_and_update(), &options, &heard);
+            let mut now = status(&metrics.borrow_and_update(), &options, &heard, &delays);
             if ended && now.fatal.is_none() {
                 now.fatal = Some("the group has been stopped".to_owned());
             }
@@ -105,15 +107,19 @@ pub(crate) fn keep(
     (followed, task.abort_handle())
 }
 
-fn status(metrics: &Metrics, options: &Options, heard: &Heard) -> GroupStatus {
+fn status(metrics: &Metrics, options: &Options, heard: &Heard, delays: &Delays) -> GroupStatus {
     let membership: &StoredMembership = &metrics.membership_config;
     let i_lead = metrics.state.is_leader();
     let last_log = metrics.last_log_index.unwrap_or(0);
     let fatal = metrics.running_state.as_ref().err().map(ToString::to_string);
     let quorum = if i_lead {
-        metrics.millis_since_quorum_ack.is_some_and(|ago| ago <= millis(options.election_max))
+        metrics
+            .millis_since_quorum_ack
+            .is_some_and(|ago| ago <= millis(options.election_max + delays.margin()))
     } else {
-        heard.last().is_some_and(|last| last.elapsed() <= options.silence_max())
+        heard
+            .last()
+            .is_some_and(|last| last.elapsed() <= options.silence_max() + delays.own_margin())
     };
     let lags = metrics.replication.iter().flatten().filter(|(id, _)| **id != metrics.id);
     GroupStatus {

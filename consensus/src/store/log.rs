@@ -1,6 +1,7 @@
 //! Implements openraft's log storage. Writes go to the [writer](crate::store::writer), and reads go
 //! to sled on blocking threads. The newest entries are read from memory.
 
+use crate::delays::Delays;
 use crate::{
     raft_types::{Group, LogEntry, LogId, StorageError, StorageIoError, Vote},
     store::{
@@ -32,11 +33,14 @@ pub(crate) struct Log {
     sled_log: Arc<SledLog>,
     extent: SharedExtent,
     orders: Orders,
+    pub(crate) delays: Delays,
+    /// It passes the end of a received snapshot only when that is stored.
+    pub(crate) state: Option<tokio::sync::watch::Receiver<crate::raft_types::State>>,
 }
 
 impl Log {
-    pub(crate) const fn new(sled_log: Arc<SledLog>, extent: SharedExtent, orders: Orders) -> Self {
-        Self { sled_log, extent, orders }
+    pub(crate) fn new(sled_log: Arc<SledLog>, extent: SharedExtent, orders: Orders) -> Self {
+        Self { sled_log, extent, orders, delays: Delays::default(), state: None }
     }
 
     /// Reads entries from `range` in order, and stops after about `bytes_max` bytes.
@@ -64,10 +68,14 @@ impl Log {
     ) -> Result<Vec<LogEntry>, Fault> {
         let start = range.start;
         let read = self.read(range, bytes_max).await;
-        if self.extent.lock().purged.is_some_and(|purged| start <= purged.index) {
+        if self.is_purged(start) {
             return Ok(Vec::new());
         }
         read
+    }
+
+    pub(crate) fn is_purged(&self, index: u64) -> bool {
+        self.extent.lock().purged.is_some_and(|purged| index <= purged.index)
     }
 
     /// Returns the last entry. It may not be durable yet.
@@ -82,8 +90,12 @@ impl Log {
 
     async fn write(&self, change: Change) -> Result<(), Fault> {
         let (done, result) = oneshot::channel();
+        let is_vote = matches!(change, Change::Vote(_));
         self.orders.give(Order::Write(change, done))?;
-        result.await.unwrap_or_else(|error| Err(Fault::GivenUp(error.to_string())))
+        self.delays
+            .time_write(is_vote, result)
+            .await
+            .unwrap_or_else(|error| Err(Fault::GivenUp(error.to_string())))
     }
 
     async fn meta<T>(&self, meta: Meta) -> Result<Option<T>, Fault>
@@ -201,6 +213,11 @@ impl RaftLogStorage<Group> for Log {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
+        // openraft purges while it installs a snapshot. A crash in between would leave neither.
+        if let Some(state) = &mut self.state {
+            let stored = state.wait_for(|state| state.applied >= Some(upto)).await.map(drop);
+            stored.map_err(|stopped| StorageIoError::write_logs(AnyError::new(&stopped)))?;
+        }
         let done = self.write(Change::Purge(upto)).await;
         done.map_err(|fault| StorageIoError::write_logs(any(&fault)).into())
     }

@@ -6,3 +6,4 @@ mod feed;
 mod full;
 mod group;
 mod kill;
+mod slow;

@@ -1,0 +1,91 @@
+//! Measures how slow the disk and the other voters are. The time limits of the group grow with that.
+//!
+//! openraft neither sends nor answers while it waits for the disk. With fixed limits, a group of slow disks would never
+//! keep a leader. Each voter goes by its own disk, so voters with fast disks still replace a slow leader.
+
+use protocol_types::id::PeerId;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+/// A heartbeat can wait for a checkpoint and an entry on both hosts.
+const SYNCS_PER_HEARTBEAT: u32 = 6;
+
+/// No time limit grows by more.
+pub(crate) const MARGIN_MAX: Duration = Duration::from_secs(6);
+
+/// How long a slow answer counts.
+const REMEMBERED_FOR: Duration = Duration::from_secs(20);
+
+/// Clones share the measurements.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Delays(Arc<Mutex<Measured>>);
+
+#[derive(Debug, Default)]
+struct Measured {
+    latest_writes: [Duration; 2],
+    writing_since: Option<Instant>,
+    /// What a busy processor adds. It fades with each timer that is on time.
+    load_margin: Duration,
+    /// The slowest recent answer of each member, and when it came.
+    answers: BTreeMap<PeerId, (Duration, Instant)>,
+}
+
+impl Delays {
+    fn lock(&self) -> MutexGuard<'_, Measured> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// One slow write is chance, unless it is a vote: the election can't wait for a second one.
+    pub(crate) async fn time_write<T>(&self, is_vote: bool, write: impl Future<Output = T>) -> T {
+        let began = Instant::now();
+        self.lock().writing_since = Some(began);
+        let result = write.await;
+        let (took, mut measured) = (began.elapsed(), self.lock());
+        measured.latest_writes = [if is_vote { took } else { measured.latest_writes[1] }, took];
+        measured.writing_since = None;
+        result
+    }
+
+    pub(crate) fn answered(&self, peer: PeerId, took: Duration) {
+        let answers = &mut self.lock().answers;
+        answers.retain(|other, (slowest, at)| {
+            at.elapsed() < REMEMBERED_FOR && (*other != peer || *slowest > took)
+        });
+        answers.entry(peer).or_insert((took, Instant::now()));
+    }
+
+    /// If the timers of this voter are late, so are those of the leader, which has more to do.
+    pub(crate) fn woke_up(&self, late: Duration) {
+        let margin = &mut self.lock().load_margin;
+        *margin = (*margin * 19 / 20).max(late * 20).min(MARGIN_MAX);
+    }
+
+    pub(crate) fn write_time(&self) -> Duration {
+        let measured = self.lock();
+        let [earlier, later] = measured.latest_writes;
+        earlier
+            .min(later)
+            .max(measured.writing_since.map_or(Duration::ZERO, |since| since.elapsed()))
+    }
+
+    /// What a follower adds to its wait for a heartbeat.
+    pub(crate) fn own_margin(&self) -> Duration {
+        let load_margin = self.lock().load_margin;
+        (self.write_time() * SYNCS_PER_HEARTBEAT + load_margin).min(MARGIN_MAX)
+    }
+
+    /// What a leader or candidate adds to its wait for answers.
+    pub(crate) fn margin(&self) -> Duration {
+        let slowest = self
+            .lock()
+            .answers
+            .values()
+            .filter(|(_, at)| at.elapsed() < REMEMBERED_FOR)
+            .map(|(took, _)| *took)
+            .max();
+        (slowest.unwrap_or_default() * 2).clamp(self.own_margin(), MARGIN_MAX)
+    }
+}
