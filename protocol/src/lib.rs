@@ -27,6 +27,7 @@ pub mod audit;
 pub mod drill_report;
 pub mod explain;
 pub mod history;
+pub mod uplink;
 
 pub use protocol_documents as document;
 pub use protocol_ledger as ledger;

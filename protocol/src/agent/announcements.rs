@@ -2,6 +2,7 @@
 //! health report. Facts are sent to the leader again until the log contains them.
 
 use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
+use crate::types::verdict::Verdict;
 use crate::{
     record::Record,
     types::{health_report::Report, member::MemberStatus as Running, time::Now},
@@ -11,7 +12,31 @@ use std::time::Duration;
 /// How long to wait before a fact is forwarded again.
 const FORWARD_AGAIN: Duration = Duration::from_secs(1);
 
+/// With more hosts, a report costs so much that only bad news gets one at once.
+const REPORTS_ALL_MAX: usize = 16;
+
 impl Agent {
+    /// Overloaded hosts would otherwise add to the load by reporting it.
+    pub(super) fn saves_reports(&self) -> bool {
+        self.context.expected().count > REPORTS_ALL_MAX
+    }
+
+    pub(super) fn publish_result(&mut self, now: Now, verdict: Verdict, out: &mut Vec<Output>) {
+        if verdict == Verdict::Pass && self.saves_reports() {
+            self.published.1 = true;
+        } else {
+            self.tell(now, out);
+        }
+    }
+
+    /// Passing results share one report per second.
+    pub(super) fn publish_waiting_results(&mut self, now: Now, out: &mut Vec<Output>) {
+        let (at, is_waiting) = self.published;
+        if is_waiting && now.mono >= at + Duration::from_secs(1) {
+            self.tell(now, out);
+        }
+    }
+
     /// Announces that this agent has started or is stopping, until the log contains it.
     pub(super) fn announce(&mut self, now: Now, out: &mut Vec<Output>) {
         let place = Some(self.context.ledger.position());
@@ -68,6 +93,7 @@ impl Agent {
     /// leader.
     pub(super) fn tell(&mut self, now: Now, out: &mut Vec<Output>) {
         self.sequence += 1;
+        self.published = (now.mono, false);
         let mut facts = self.facts.clone();
         if let Some(why) = self.context.self_health.why(now.mono) {
             facts.insert(self_health::FACT.to_owned(), why.to_owned());

@@ -31,6 +31,7 @@ use std::{
 #[derive(Debug, Clone)]
 pub(crate) struct Expected {
     pub(crate) count: usize,
+    gossip_cell: Option<BTreeSet<PeerId>>,
     pub(crate) cell: Vec<PeerId>,
     /// The hosts that were shut down on purpose, and may have to return.
     pub(crate) stopped: Vec<PeerId>,
@@ -65,6 +66,8 @@ pub struct AgentContext {
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,
+    /// What a round of probes takes longer, because hosts are far apart.
+    pub(crate) travel_time: std::time::Duration,
 }
 
 impl AgentContext {
@@ -78,10 +81,32 @@ impl AgentContext {
             let stopped = self.ledger.roster().members().filter(|(_, member)| is_stopped(member));
             Expected {
                 count: running().count(),
+                gossip_cell: super::gossip_cell::of(&self.ledger),
                 cell: own.map(|(peer, _)| peer).collect(),
                 stopped: stopped.map(|(peer, _)| peer).collect(),
             }
         })
+    }
+
+    /// The hosts that gossip. `None` in a small mesh, where all do.
+    pub fn gossip_cell(&self) -> Option<&BTreeSet<PeerId>> {
+        self.expected().gossip_cell.as_ref()
+    }
+
+    /// Whether both this host and that one gossip.
+    pub fn gossips_with(&self, peer: PeerId) -> bool {
+        self.gossip_cell().is_none_or(|cell| cell.contains(&self.info.id) && cell.contains(&peer))
+    }
+
+    /// Whether this host has a seat in the Raft group, or is about to get one. Uplinks then tell it of all hosts.
+    pub fn is_in_group(&self) -> bool {
+        self.raft_status.voters.contains_key(&self.info.id)
+            || self.raft_status.learners.contains_key(&self.info.id)
+    }
+
+    /// Whether this host learns the health of that one only when someone asks for it.
+    pub fn is_out_of_view(&self, peer: PeerId) -> bool {
+        peer != self.info.id && !self.gossips_with(peer) && !self.is_in_group()
     }
 
     /// This host's labels. They select its checks.

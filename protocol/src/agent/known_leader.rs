@@ -40,7 +40,8 @@ impl AgentContext {
         }
         let roster = self.ledger.roster();
         let of_my_cell = roster.member(peer).is_some_and(|m| m.info().cell == self.info.cell);
-        let missed = of_my_cell && self.view.is_alive(peer) == Some(false);
+        let missed =
+            of_my_cell && self.gossips_with(peer) && self.view.is_alive(peer) == Some(false);
         roster.is_running(peer) && !missed
     }
 }

@@ -29,6 +29,7 @@ pub mod environment;
 pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
+pub mod gossip_cell;
 mod input;
 mod job_reporters;
 mod known_leader;
@@ -97,6 +98,8 @@ pub struct Agent {
     facts: BTreeMap<String, String>,
     reported_facts: BTreeMap<String, String>,
     sequence: u64,
+    /// When the latest report was published, and whether a newer result waits for the next one.
+    published: (Duration, bool),
     /// Facts that were forwarded to the leader, and when each is sent again.
     forwarded: BTreeMap<PendingFact, Duration>,
     stopping: Option<bool>,
@@ -135,6 +138,7 @@ impl Agent {
             view: View::default(),
             self_health: SelfHealth::default(),
             watched: WatchedPeers::default(),
+            travel_time: Duration::ZERO,
             expected: OnceLock::new(),
             authorised: BTreeMap::new(),
             with_fail_after: BTreeMap::new(),
@@ -154,6 +158,7 @@ impl Agent {
             facts: BTreeMap::new(),
             reported_facts: BTreeMap::new(),
             sequence: 0,
+            published: (Duration::ZERO, false),
             forwarded: BTreeMap::new(),
             stopping: None,
             announced: None,
@@ -238,6 +243,32 @@ impl Agent {
 
     /// Handles one input and returns what the driver has to do.
     pub fn handle(&mut self, now: Now, input: Input) -> Vec<Output> {
+        let (mut out, is_newly_degraded) = self.take_in(now, input);
+        self.after_input(now, is_newly_degraded, &mut out);
+        out
+    }
+
+    /// Like [`Self::handle`], but leaves the duties to the next call of that method, which must follow at once.
+    pub fn handle_one_of_many(&mut self, now: Now, input: Input) -> Vec<Output> {
+        let (mut out, is_newly_degraded) = self.take_in(now, input);
+        self.update_self_health(now, is_newly_degraded, &mut out);
+        out
+    }
+
+    /// Gives probes time for this distance: a handshake and an answer, of the witness and of the suspect.
+    pub fn set_round_trip(&mut self, longest: Duration) {
+        self.context.travel_time = longest * 4;
+    }
+
+    /// Drops what this host knows about the hosts that are [out of view](AgentContext::is_out_of_view).
+    pub fn forget_hosts_out_of_view(&mut self) {
+        let stale: Vec<PeerId> =
+            self.view().peers().filter(|peer| self.context.is_out_of_view(*peer)).collect();
+        stale.into_iter().for_each(|peer| self.context.view.forget(peer));
+    }
+
+    /// Also returns whether this agent has begun to distrust itself.
+    fn take_in(&mut self, now: Now, input: Input) -> (Vec<Output>, bool) {
         let mut out = Vec::new();
         let mut is_newly_degraded = self.context.before_input(now);
         match input {
@@ -249,7 +280,7 @@ impl Agent {
             Input::Restored(ledger) => self.restored(now, (*ledger).into()),
             Input::CheckRan { check, verdict, summary } => {
                 if self.check_ran(now, &check, verdict, &summary) {
-                    self.tell(now, &mut out);
+                    self.publish_result(now, verdict, &mut out);
                 }
             }
             Input::CheckObserved { check, observation } => {
@@ -349,8 +380,7 @@ impl Agent {
             }
             Input::Stopping { for_good } => self.stopping = Some(for_good),
         }
-        self.after_input(now, is_newly_degraded, &mut out);
-        out
+        (out, is_newly_degraded)
     }
 
     /// Must run after each input. Performs all duties that are due.
@@ -367,7 +397,7 @@ impl Agent {
     fn update_self_health(&mut self, now: Now, is_newly_degraded: bool, out: &mut Vec<Output>) {
         let text = self.reported_facts.contains_key(failure_detector::self_health::FACT);
         let passed = self.context.self_health.pass(now.mono);
-        if (is_newly_degraded && !text) || (passed && text) {
+        if (is_newly_degraded && !text && !self.saves_reports()) || (passed && text) {
             self.tell(now, out);
         }
     }
@@ -387,6 +417,7 @@ impl Agent {
             return;
         }
         self.leader.suspicions.watch_peers(&mut self.context, now, out);
+        self.publish_waiting_results(now, out);
         self.watch_quorum(now, out);
         self.send_alarms(now, out);
         self.announce_boot(now, out);
@@ -428,6 +459,15 @@ impl Agent {
             // This host may have learned the new key before the signatures arrived.
             self.context.authorise_new_revisions();
             self.checks_of = None;
+        }
+        if matches!(
+            entry.record,
+            Record::DocumentsApplied { .. }
+                | Record::TrustChanged { .. }
+                | Record::OperatorsChanged { .. }
+        ) {
+            // The cell depends on labels and votes.
+            self.context.expected = OnceLock::new();
         }
         if applied.is_ok() && matches!(entry.record, Record::Assigned { .. }) {
             self.leader.watch_attempts(&self.context, now);

@@ -75,6 +75,16 @@ impl View {
         }
     }
 
+    pub(super) fn peers(&self) -> impl Iterator<Item = PeerId> {
+        self.peers.keys().copied()
+    }
+
+    pub(super) fn forget(&mut self, peer: PeerId) {
+        self.peers.remove(&peer);
+        self.ailing.remove(&peer);
+        self.unheard.remove(&peer);
+    }
+
     pub fn hear_own(&mut self, report: Report) {
         self.keep(Arc::new(report));
     }

@@ -57,6 +57,7 @@ mod job_deadlines;
 mod job_mail;
 mod job_metrics;
 mod job_timing;
+mod large_meshes;
 mod ledger_alerts;
 mod ledger_audit;
 mod ledger_bounds;

@@ -65,6 +65,8 @@ pub enum Feature {
     /// Operators can work from machines outside the mesh, rename and pause hosts, and read evidence in a
     /// browser. A canary rollout waits for all checks of a host.
     FleetCommands,
+    /// In a large mesh, most hosts report to a voter instead of gossiping.
+    Uplinks,
 }
 
 impl Feature {
@@ -83,7 +85,8 @@ impl Feature {
             | Self::JobRules
             | Self::HistoryBytes
             | Self::ServiceEvents
-            | Self::FleetCommands => Format(6),
+            | Self::FleetCommands
+            | Self::Uplinks => Format(6),
         }
     }
 }

@@ -9,6 +9,7 @@ pub(crate) mod minority;
 pub mod self_health;
 pub(crate) mod storm;
 pub mod storm_rounds;
+mod storm_sample;
 pub mod suspicion;
 pub mod watched_peers;
 mod watching;

@@ -3,11 +3,13 @@
 //!
 //! Silent hosts are confirmed one at a time. When a rack loses power, its first host is confirmed
 //! before gossip even suspects the last one. Before the leader acts on a silent host, it therefore
-//! probes all hosts that should respond. It continues when enough of them have answered that the
+//! probes the hosts that should respond, or a sample of them.
+//! It continues when enough of them have answered that the
 //! rest could not be a storm. In a healthy mesh, this takes one round trip. If too few answer, it
 //! probes a second time, so that a few lost packets do not engage the storm brake. Then it opens
 //! the incident that engages the brake ([`crate::ledger::storm_brake`]).
 
+use super::storm_sample::Sample;
 use crate::{
     agent::{
         Output, Proposal,
@@ -24,7 +26,6 @@ use crate::{
         id::{IncidentId, PeerId},
         incident_state::IncidentState,
         refusal::Refusal,
-        rendezvous_hash,
         time::{Now, Timestamp, format_span},
     },
 };
@@ -36,10 +37,6 @@ const ROUNDS: u32 = 2;
 /// How long the result "no storm" is valid, unless another host falls silent. Two steps in quick
 /// succession need only one round of probes.
 const CLEAR_FOR: Duration = Duration::from_secs(10);
-
-/// The maximum number of hosts to probe. Hosts that gossip does not hear come first; hashing
-/// chooses the others.
-const ASKED_MAX: usize = 256;
 
 /// A host that takes longer to answer a probe is a bad choice as a worker. It may be cut off in one
 /// direction.
@@ -143,31 +140,25 @@ impl Storms {
         }
         self.clear = None;
         if self.look.is_none() {
-            let asked = context.asked();
-            self.look_around(suspicions, context, now, 1, (asked, BTreeSet::new()), out);
+            self.look =
+                Some(Look { suspects: unheard, sample: Sample::new(context), ..Look::default() });
+            self.begin_round(context, now, 1, out);
         }
         self.conclude_the_look(suspicions, proposals, context, now, out);
     }
 
-    fn look_around(
-        &mut self,
-        suspicions: &SuspicionTracker,
-        context: &AgentContext,
-        now: Now,
-        round: u32,
-        (asked, reached): (BTreeSet<PeerId>, BTreeSet<PeerId>),
-        out: &mut Vec<Output>,
-    ) {
-        out.extend(asked.iter().map(|peer| Output::Probe { peer: *peer }));
-        for peer in &asked {
+    /// The first round probes the next wave, and a later one those that have not answered.
+    fn begin_round(&mut self, context: &AgentContext, now: Now, round: u32, out: &mut Vec<Output>) {
+        let Some(look) = &mut self.look else { return };
+        look.open.append(&mut look.refused);
+        if round == 1 {
+            look.open = look.sample.next_wave(context, &look.suspects, &look.reached);
+        }
+        (look.round, look.ends) = (round, now.mono + ANSWERS_WITHIN + context.travel_time / 2);
+        for peer in &look.open {
+            out.push(Output::Probe { peer: *peer });
             self.owing.entry(*peer).or_insert(now.mono);
         }
-        let refused = BTreeSet::new();
-        let suspects = match &self.look {
-            Some(look) if round > 1 => look.suspects.clone(),
-            Some(_) | None => suspicions.suspects(context),
-        };
-        self.look = Some(Look { began: now.mono, round, suspects, open: asked, refused, reached });
     }
 
     fn conclude_the_look(
@@ -179,10 +170,14 @@ impl Storms {
         out: &mut Vec<Output>,
     ) {
         let Some(look) = &self.look else { return };
-        let waits = now.mono < look.began + ANSWERS_WITHIN && !look.open.is_empty();
+        let waits = now.mono < look.ends && !look.open.is_empty();
         let (round, reached) = (look.round, look.reached.clone());
         let suspects = look.suspects.clone();
-        let missing: BTreeSet<PeerId> = look.open.union(&look.refused).copied().collect();
+        let is_enough = look.sample.is_enough(context, &suspects, &reached);
+        if waits && !is_enough {
+            return;
+        }
+        let missing = &look.sample.asked - &reached;
         let at = context.clock.now(now);
         // The log knows when the confirmed silent hosts fell silent. The others count as new,
         // unless an operator unfroze the mesh after they fell silent.
@@ -196,18 +191,23 @@ impl Storms {
         let fallen = with_new(context.ledger.fallen(at));
         let unheard = with_new(context.ledger.silent_since_unfreeze());
         let is_storm = context.ledger.storm_among(&fallen).is_some();
-        if !is_storm && !context.ledger.roster().hears_a_minority(&unheard) {
+        let seems_calm = !is_storm && !context.ledger.roster().hears_a_minority(&unheard);
+        if seems_calm && is_enough {
             // The hosts that have not answered yet cannot change the result, but they are not
             // confirmed silent either. The same is true for a host that answered and was suspected
             // afterwards.
             let mut known = suspicions.suspects(context);
-            known.retain(|peer| suspects.contains(peer) || !reached.contains(peer));
+            known.retain(|peer| {
+                suspects.contains(peer) || (look.sample.is_whole() && !reached.contains(peer))
+            });
             self.clear = Some(NoStorm { until: now.mono + CLEAR_FOR, known });
             self.look = None;
         } else if waits {
             // The missing answers may still show that there is no storm.
         } else if round < ROUNDS {
-            self.look_around(suspicions, context, now, round + 1, (missing, reached), out);
+            self.begin_round(context, now, round + 1, out);
+        } else if seems_calm {
+            self.begin_round(context, now, 1, out);
         } else {
             self.look = None;
             open_storm(proposals, context, now, if is_storm { fallen } else { unheard }, out);
@@ -247,22 +247,5 @@ impl AgentContext {
             None => self.view.since(peer).filter(|_| self.view.is_alive(peer) == Some(false)),
         };
         since.is_some_and(|since| since <= unfrozen_at)
-    }
-
-    /// The hosts to probe: all that should respond. Hosts that the log considers silent are
-    /// included, because they may be back.
-    fn asked(&self) -> BTreeSet<PeerId> {
-        let me = self.info.id;
-        let running = self.ledger.roster().running().map(|(peer, _)| peer);
-        let mut asked: Vec<(bool, u64, PeerId)> = running
-            .filter(|peer| *peer != me)
-            .map(|peer| {
-                let is_heard = !self.ledger.incidents.is_silent(peer)
-                    && self.view.is_alive(peer) != Some(false);
-                (is_heard, u64::MAX - rendezvous_hash::weight(me.bits(), peer), peer)
-            })
-            .collect();
-        asked.sort_unstable();
-        asked.into_iter().take(ASKED_MAX).map(|(_, _, peer)| peer).collect()
     }
 }

@@ -13,9 +13,10 @@ use std::{
 /// How long to wait for answers. A direct probe takes up to 0.6 s.
 pub(crate) const ANSWERS_WITHIN: Duration = Duration::from_millis(700);
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Look {
-    pub(crate) began: Duration,
+    pub(crate) ends: Duration,
+    pub(crate) sample: super::storm_sample::Sample,
     pub(crate) round: u32,
     /// The hosts that were suspected when the first round started.
     pub(crate) suspects: BTreeSet<PeerId>,
@@ -58,7 +59,7 @@ impl Storms {
     }
 
     pub(crate) fn next_due(&self) -> Option<Duration> {
-        self.look.as_ref().map(|look| look.began + ANSWERS_WITHIN)
+        self.look.as_ref().map(|look| look.ends)
     }
 
     pub(in crate::agent) fn probed(&mut self, peer: PeerId, seen: ProbeResult) {

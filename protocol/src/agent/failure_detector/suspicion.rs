@@ -25,7 +25,10 @@ pub(crate) enum RoundResult {
 #[derive(Debug, Clone)]
 pub(crate) struct WitnessRound {
     pub(crate) since: Timestamp,
-    pub(crate) began: Duration,
+    pub(crate) ends: Duration,
+    /// The other voters that have not answered yet. A host behind NAT is reached only over the connection that it has
+    /// opened to one of them. They become witnesses if they see a sign of life.
+    pub(crate) voters: BTreeSet<PeerId>,
     /// Otherwise, only the leader probes, to see whether a silent host is back.
     pub(crate) has_witnesses: bool,
     pub(crate) asked: BTreeSet<PeerId>,
@@ -50,7 +53,8 @@ impl WitnessRound {
         let others = text(is_refusal) - usize::from(leader_refused);
         let silent = text(ProbeResult::is_silence);
         let all_refused = silent == text(is_refusal);
-        self.asked.iter().all(|asked| self.answers.contains_key(asked))
+        (self.asked.iter().all(|asked| self.answers.contains_key(asked))
+            && (self.voters.is_empty() || text(is_refusal) > 0))
             || text(ProbeResult::is_life) > 0
             || (leader_refused && all_refused && others > 0 && others * 2 > witnesses)
     }
@@ -66,6 +70,8 @@ pub(crate) struct Suspicion {
 #[derive(Debug, Clone, Default)]
 pub struct SuspicionTracker {
     pub(crate) looks: BTreeMap<PeerId, WitnessRound>,
+    /// The first host that had to wait for its round, because too many were in progress.
+    pub(crate) next_in_line: Option<PeerId>,
     pub(crate) again_at: BTreeMap<PeerId, Duration>,
     pub(crate) suspected: BTreeMap<PeerId, Suspicion>,
     /// Silent hosts that a monitoring host hears again.
@@ -108,7 +114,7 @@ impl SuspicionTracker {
     }
 
     pub(in crate::agent) fn next_due(&self) -> Option<Duration> {
-        let looks = self.looks.values().map(|look| look.began + ANSWERS_WITHIN);
+        let looks = self.looks.values().map(|look| look.ends);
         looks.chain(self.again_at.values().copied()).min()
     }
 
@@ -119,9 +125,11 @@ impl SuspicionTracker {
         seen: Option<ProbeResult>,
         at: Timestamp,
     ) {
-        if let Some(look) = self.looks.get_mut(&peer)
-            && look.asked.contains(&witness)
-        {
+        let Some(look) = self.looks.get_mut(&peer) else { return };
+        if look.voters.remove(&witness) && seen.is_some_and(ProbeResult::is_life) {
+            look.asked.insert(witness);
+        }
+        if look.asked.contains(&witness) {
             look.answers.insert(witness, seen.map(|seen| (seen, at)));
         }
     }

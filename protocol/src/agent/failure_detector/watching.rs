@@ -91,6 +91,10 @@ impl SuspicionTracker {
                 reported.push((*peer, missed.seen));
             }
         }
+        if context.gossip_cell().is_some() {
+            // The leader knows these, and thousands of monitors would repeat them each second.
+            reported.retain(|(peer, _)| !context.ledger.incidents.is_silent(*peer));
+        }
         for (peer, seen) in reported {
             if leads {
                 self.suspect(context, now, peer, seen);

@@ -35,6 +35,9 @@ use std::{
 /// How long to wait before the same host is probed again.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
+/// How many hosts are probed at once. A probe takes a handshake, and more of them would delay the heartbeats of Raft.
+const ROUNDS_MAX: usize = 16;
+
 /// How long a report from a monitoring host is valid. It is repeated every second.
 const WORD_HOLDS: Duration = Duration::from_secs(3);
 
@@ -139,11 +142,20 @@ impl SuspicionTracker {
         let since = |peer: &PeerId| self.unconfirmed.get(peer).copied().unwrap_or(now.mono);
         self.unconfirmed =
             in_question.iter().filter(is_open).map(|peer| (*peer, since(peer))).collect();
+        let mut findings: Vec<_> = in_question
+            .extract_if(.., |peer| context.has_just_restarted(*peer, now))
+            .map(|peer| (peer, Finding::Answered))
+            .collect();
         if context.self_health.is_degraded(now.mono) || self.is_in_minority(context) {
             self.discard();
-            return Vec::new();
+            return findings;
         }
-        for peer in in_question {
+        let first = self.next_in_line.take().map(|next| in_question.split_off(&next));
+        for peer in first.into_iter().flatten().chain(in_question) {
+            if self.looks.len() >= ROUNDS_MAX {
+                self.next_in_line = Some(peer);
+                break;
+            }
             let due = !self.looks.contains_key(&peer) && !self.again_at.contains_key(&peer);
             if due && self.may_have_returned(context, peer) {
                 self.begin_look(context, now, peer, 0, out);
@@ -154,7 +166,8 @@ impl SuspicionTracker {
                 self.begin_look(context, now, peer, context.watchers(), out);
             }
         }
-        self.conclude_looks(context, now)
+        findings.extend(self.conclude_looks(context, now));
+        findings
     }
 
     /// Asks the witnesses and these workers again about a host that is known to be silent.
@@ -193,16 +206,24 @@ impl SuspicionTracker {
         let since = since.unwrap_or_else(|| context.clock.now(now));
         let counted_twice = fault_injection::is_active(InjectedBug::WitnessCountedTwice);
         let witnesses = if counted_twice { witnesses.div_ceil(2) } else { witnesses };
-        let mut asked: BTreeSet<PeerId> =
-            self.witnesses_for(context, peer).into_iter().take(witnesses).collect();
-        for witness in &asked {
+        let mut asked: BTreeSet<PeerId> = self.witnesses_for(context, peer, witnesses);
+        let mut voters: BTreeSet<PeerId> = context.raft_status.voters.keys().copied().collect();
+        voters.retain(|voter| {
+            witnesses > 0
+                && ![peer, context.info.id].contains(voter)
+                && !asked.contains(voter)
+                && context.ledger.roster().is_running(*voter)
+                && !context.ledger.incidents.is_silent(*voter)
+        });
+        for witness in asked.iter().chain(&voters) {
             out.push(Output::RequestWitnessProbe { witness: *witness, peer });
         }
         asked.insert(context.info.id);
         out.push(Output::Probe { peer });
         let look = WitnessRound {
             since,
-            began: now.mono,
+            ends: now.mono + ANSWERS_WITHIN + context.travel_time,
+            voters,
             has_witnesses: witnesses > 0,
             asked,
             answers: BTreeMap::new(),
@@ -212,12 +233,22 @@ impl SuspicionTracker {
 
     /// The possible witnesses, best first: hosts that are heard, then hosts in other zones than the
     /// suspect, then by hash.
-    fn witnesses_for(&self, context: &AgentContext, peer: PeerId) -> Vec<PeerId> {
+    fn witnesses_for(
+        &self,
+        context: &AgentContext,
+        peer: PeerId,
+        count: usize,
+    ) -> BTreeSet<PeerId> {
+        if count == 0 {
+            return BTreeSet::new();
+        }
         let roster = context.ledger.roster();
         let zone = roster.member(peer).map_or("", |member| member.zone());
         let mut able: Vec<(bool, bool, u64, PeerId)> = roster
             .running()
-            .filter(|(other, _)| *other != peer && *other != context.info.id)
+            .filter(|(other, _)| {
+                *other != peer && *other != context.info.id && !context.is_spared_as_witness(*other)
+            })
             .filter(|(other, _)| !context.ledger.incidents.is_silent(*other))
             .map(|(other, member)| {
                 let weight = rendezvous_hash::weight(peer.bits(), other);
@@ -225,16 +256,14 @@ impl SuspicionTracker {
             })
             .collect();
         able.sort_unstable();
-        able.into_iter().map(|(_, _, _, other)| other).collect()
+        able.into_iter().take(count).map(|(_, _, _, other)| other).collect()
     }
 
     fn conclude_looks(&mut self, context: &AgentContext, now: Now) -> Vec<(PeerId, Finding)> {
         let over: Vec<PeerId> = self
             .looks
             .iter()
-            .filter(|(_, look)| {
-                look.is_decided(context.info.id) || now.mono >= look.began + ANSWERS_WITHIN
-            })
+            .filter(|(_, look)| look.is_decided(context.info.id) || now.mono >= look.ends)
             .map(|(peer, _)| *peer)
             .collect();
         over.into_iter()
@@ -295,6 +324,23 @@ impl SuspicionTracker {
 }
 
 impl AgentContext {
+    /// Whether the log has a fresh start of this silent host. In a large mesh, that replaces the leader's probe, because
+    /// thousands can return at once.
+    fn has_just_restarted(&self, peer: PeerId, now: Now) -> bool {
+        let silence =
+            self.ledger.incidents.silence_of(peer).filter(|_| self.gossip_cell().is_some());
+        silence.zip(self.ledger.roster().member(peer)).is_some_and(|(silence, member)| {
+            member.since > silence.opened_at
+                && self.clock.now(now).since(member.since) < crate::uplink::HEARTBEAT_EVERY
+        })
+    }
+
+    /// Whether this is a voter, and so many other hosts run that it need not be a witness.
+    pub fn is_spared_as_witness(&self, peer: PeerId) -> bool {
+        self.expected().count > crate::agent::gossip_cell::SMALL_MESH_MAX
+            && self.raft_status.voters.contains_key(&peer)
+    }
+
     /// Whether this host is in another cell, which this agent's gossip does not cover.
     pub(in crate::agent) fn is_of_another_cell(&self, peer: PeerId) -> bool {
         let member = self.ledger.roster().member(peer);

@@ -27,6 +27,9 @@ const NOTICED_AFTER: Duration = Duration::from_secs(600);
 /// for up to 15 runs of the check.
 const FLAPS_FOR: Duration = Duration::from_secs(1_800);
 
+/// No incident is opened while so many decisions wait for the log, so that running repairs go on.
+const PENDING_MAX: usize = 128;
+
 /// Opens an incident for each check that needs one and has none. This looks at the current
 /// state, not at changes, so it also works after a change of leader.
 pub(super) fn open_failing_checks(
@@ -38,6 +41,9 @@ pub(super) fn open_failing_checks(
     let at = context.clock.now(now);
     let mut failing: Vec<(PeerId, Trigger)> = Vec::new();
     for (peer, report, checks) in context.view.failing_peers() {
+        if proposals.under_way.len() >= PENDING_MAX || failing.len() >= PENDING_MAX {
+            break;
+        }
         let Some(member) = context.ledger.roster().member(peer) else { continue };
         let heard = peer == context.info.id || context.view.is_alive(peer) != Some(false);
         let is_current = report.generation == member.info().generation;

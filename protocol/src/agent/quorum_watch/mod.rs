@@ -37,7 +37,10 @@ impl Agent {
         let is_lost = !self.context.has_quorum();
         let lasted = now.mono.saturating_sub(self.quorum.since(is_lost, now.mono));
         let was_reported = self.quorum.told.is_some_and(|told| told.is_lost);
-        if lasted < LASTS || (!is_lost && !was_reported && self.quorum.sending.is_empty()) {
+        if lasted < LASTS
+            || !self.context.gossips_with(self.context.info.id)
+            || (!is_lost && !was_reported && self.quorum.sending.is_empty())
+        {
             return;
         }
         let at = self.context.clock.now(now);
@@ -126,8 +129,10 @@ impl Agent {
 impl AgentContext {
     /// The hosts that this one hears, including itself, except those under maintenance.
     fn reachable_group(&self, at: Timestamp) -> Vec<PeerId> {
-        let is_heard =
-            |peer: PeerId| peer == self.info.id || self.view.is_alive(peer) == Some(true);
+        let is_heard = |peer: PeerId| {
+            self.gossips_with(peer)
+                && (peer == self.info.id || self.view.is_alive(peer) == Some(true))
+        };
         let works = |peer: PeerId, member: &Member| {
             repair_rules::maintenance(&self.ledger, (peer, &member.labels), at).is_none()
         };
@@ -171,7 +176,11 @@ impl AgentContext {
                 explain,
             };
         }
-        let missing = self.ledger.roster().running().filter(|(peer, _)| !group.contains(peer));
+        let missing = self
+            .ledger
+            .roster()
+            .running()
+            .filter(|(peer, _)| self.gossips_with(*peer) && !group.contains(peer));
         let missing = shortened(missing.map(|(_, member)| member.info().name.to_string()));
         let missing = if missing.is_empty() {
             String::new()
