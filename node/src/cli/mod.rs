@@ -75,6 +75,7 @@ mod track_record;
 mod upgrade;
 mod valid_documents;
 mod voters;
+mod waves;
 
 pub(crate) use format::table::wrapped;
 

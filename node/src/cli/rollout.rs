@@ -3,6 +3,7 @@
 //! No host keeps the binary before all are healthy with it. The hosts know how far they are, so the
 //! same command finishes an interrupted rollout.
 
+use super::waves;
 use super::{
     format,
     session::{Operator, Session},
@@ -33,12 +34,18 @@ pub(super) struct Rollout<'a> {
     pub(super) approval: SignedOrder,
     /// The SHA-256 of the binary.
     pub(super) name: String,
+    /// The hosts that never restart together with another one.
+    pub(super) alone: Vec<PeerId>,
     pub(super) watch: Duration,
     pub(super) timeout: Duration,
 }
 
 /// A host, and its state before the rollout.
-type Target<'a> = (&'a PeerRow, UpgradeState);
+struct Target<'a> {
+    place: usize,
+    host: &'a PeerRow,
+    before: UpgradeState,
+}
 
 pub(super) fn state_of(session: &Session, host: Option<PeerId>) -> Result<UpgradeState, Failure> {
     session.ask_for(Request::Upgrade { host, request: UpgradeRequest::State })
@@ -46,27 +53,34 @@ pub(super) fn state_of(session: &Session, host: Option<PeerId>) -> Result<Upgrad
 
 impl Rollout<'_> {
     pub(super) fn run(&self, hosts: &[&PeerRow]) -> Result<()> {
-        let mut targets = Vec::new();
-        for (place, host) in hosts.iter().enumerate() {
-            progress(place, hosts.len(), host, "downloading");
-            let before = self.prepare(host);
-            let before = before.with_context(|| {
-                format!("the upgrade has not started, because {} is not ready", host.name)
+        let places: Vec<(usize, &PeerRow)> = hosts.iter().copied().enumerate().collect();
+        let mut targets: Vec<Target> = Vec::new();
+        for wave in waves::split(&places, |(_, host)| self.alone.contains(&host.id)) {
+            let states = waves::each(wave, |(place, host)| {
+                progress(*place, hosts.len(), host, "downloading");
+                self.prepare(host).with_context(|| {
+                    format!("the upgrade has not started, because {} is not ready", host.name)
+                })
             })?;
-            if !self.runs_it(&before) {
-                targets.push((*host, before));
+            for ((_, host), before) in
+                wave.iter().zip(states).filter(|(_, before)| !self.runs_it(before))
+            {
+                targets.push(Target { place: targets.len(), host, before });
             }
         }
-        if let Err(error) = self.try_all(&targets) {
-            bail!("{error:#}; {}", self.roll_back(&targets));
+        let waves = waves::split(&targets, |target| self.alone.contains(&target.host.id));
+        if let Err(error) = self.try_all(&targets, &waves) {
+            bail!("{error:#}; {}", self.roll_back(&waves, targets.len())?);
         }
-        for (place, (host, _)) in targets.iter().enumerate() {
-            progress(place, targets.len(), host, "keeping the new version");
-            self.keep(host).with_context(|| {
-                format!(
-                    "the upgrade is incomplete (run this command again to finish it): {}",
-                    host.name
-                )
+        for wave in waves {
+            waves::each(wave, |Target { place, host, .. }| {
+                progress(*place, targets.len(), host, "keeping the new version");
+                self.keep(host).with_context(|| {
+                    format!(
+                        "the upgrade is incomplete (run this command again to finish it): {}",
+                        host.name
+                    )
+                })
             })?;
         }
         Ok(())
@@ -93,25 +107,30 @@ impl Rollout<'_> {
         Ok(state)
     }
 
-    fn try_all(&self, targets: &[Target]) -> Result<()> {
+    fn try_all(&self, targets: &[Target], waves: &[&[Target]]) -> Result<()> {
         let for_one = self.watch.saturating_add(self.timeout).saturating_add(RESTART_WITHIN);
-        let undecided_for = for_one.saturating_mul(u32::try_from(targets.len() + 1)?);
+        let turns: usize = waves.iter().map(|wave| wave.len().div_ceil(waves::AT_ONCE)).sum();
+        let undecided_for = for_one.saturating_mul(u32::try_from(turns + 1)?);
         let step = UpgradeStep::Try(TrialLimits { unhealthy_for: self.timeout, undecided_for });
-        for (place, target @ (host, _)) in targets.iter().enumerate() {
-            progress(place, targets.len(), host, "trying the new version");
-            self.restart(host, step).with_context(|| failed_on(host))?;
+        let mut tried = 0;
+        for wave in waves {
+            waves::each(wave, |Target { place, host, .. }| {
+                progress(*place, targets.len(), host, "trying the new version");
+                self.restart(host, step).with_context(|| failed_on(host))
+            })?;
             let began = Instant::now();
             while began.elapsed() < self.watch {
-                self.check(target)?;
+                waves::each(wave, |target| self.check(target))?;
                 std::thread::sleep(ASK_EVERY);
             }
-            targets[..=place].iter().try_for_each(|target| self.check(target))?;
+            tried += wave.len();
+            waves::each(&targets[..tried], |target| self.check(target))?;
         }
         Ok(())
     }
 
     /// Checks that a host still runs the binary, and is as healthy as before.
-    fn check(&self, (host, before): &Target) -> Result<()> {
+    fn check(&self, Target { host, before, .. }: &Target) -> Result<()> {
         let state = self.wait(host, |_| None).with_context(|| failed_on(host))?;
         if !self.runs_it(&state) {
             let reason = state.failed_trial.as_deref().unwrap_or("the new agent was stopped");
@@ -133,25 +152,28 @@ impl Rollout<'_> {
     }
 
     /// Ends all trials, and describes the result.
-    fn roll_back(&self, targets: &[Target]) -> String {
+    fn roll_back(&self, waves: &[&[Target]], count: usize) -> Result<String> {
         let mut unknown = Vec::new();
-        for (place, (host, _)) in targets.iter().enumerate().rev() {
-            if state_of(self.session, Some(host.id)).is_ok_and(|state| !state.is_on_trial) {
-                continue;
-            }
-            progress(place, targets.len(), host, "rolling back");
-            if let Err(error) = self.restart(host, UpgradeStep::RollBack) {
-                progress(place, targets.len(), host, &format!("{error:#}"));
-                unknown.push(host.name.as_str());
-            }
+        for wave in waves.iter().rev() {
+            let failed = waves::each(wave, |Target { place, host, .. }| {
+                if state_of(self.session, Some(host.id)).is_ok_and(|state| !state.is_on_trial) {
+                    return Ok(None);
+                }
+                progress(*place, count, host, "rolling back");
+                let error = self.restart(host, UpgradeStep::RollBack).err();
+                Ok(error
+                    .inspect(|error| progress(*place, count, host, &format!("{error:#}")))
+                    .map(|_| host.name.clone()))
+            })?;
+            unknown.extend(failed.into_iter().flatten());
         }
         if unknown.is_empty() {
-            return "all hosts run their previous version".to_owned();
+            return Ok("all hosts run their previous version".to_owned());
         }
-        format!(
+        Ok(format!(
             "these hosts have to roll back by themselves, so check them with `hearten status`: {}",
             unknown.join(", ")
-        )
+        ))
     }
 
     /// Sends a step, and waits until the next agent of this host is healthy.

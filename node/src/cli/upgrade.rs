@@ -42,14 +42,19 @@ pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> 
         binaries.add(&name, file)?;
     }
     format::message(&format!("upgrading to {binary}"));
-    Rollout { session, operator, approval, name, watch, timeout }.run(&hosts)?;
+    let alone = hosts
+        .iter()
+        .filter(|host| host.role != Role::Member || host.name == status.own)
+        .map(|host| host.id)
+        .collect();
+    Rollout { alone, session, operator, approval, name, watch, timeout }.run(&hosts)?;
 
     let version = binary.version;
     format::message(&if stopped.is_empty() {
         format!("all hosts run version {version}")
     } else {
         format!(
-            "all hosts run version {version}, except those that are stopped ({}): start them, and run this command again",
+            "all hosts run version {version}, except those that are down ({}): start them, and run this command again",
             stopped.join(", ")
         )
     });
@@ -81,31 +86,25 @@ fn describe(path: &Path, format: Format) -> Result<Binary> {
     Ok(Binary { sha256, bytes, version: release.version })
 }
 
-/// The hosts to upgrade, the least important one first, and the names of the stopped ones.
+/// The hosts to upgrade, the least important one first, and the names of those that are down.
 fn order(status: &StatusView) -> Result<(Vec<&PeerRow>, Vec<&str>), Failure> {
     let votes = |host: &PeerRow| matches!(host.role, Role::Voter | Role::Leader);
-    let (mut hosts, mut stopped) = (Vec::new(), Vec::new());
-    for host in &status.hosts {
-        match host.state {
-            PeerState::Up | PeerState::Suspect => hosts.push(host),
-            PeerState::Stopped | PeerState::Invited if !votes(host) => {
-                stopped.push(host.name.as_str())
-            }
-            PeerState::Stopped
-            | PeerState::Invited
-            | PeerState::AgentDown
-            | PeerState::Unreachable => {
-                let message = format!(
-                    "nothing was changed, because {} is not up: start or remove it first",
-                    host.name
-                );
-                return Err(Failure::new(Exit::Conflict, message));
-            }
-        }
+    let (mut hosts, down): (Vec<_>, Vec<_>) = status
+        .hosts
+        .iter()
+        .partition(|host| matches!(host.state, PeerState::Up | PeerState::Suspect));
+    let [up, missing] = [&hosts, &down].map(|some| some.iter().filter(|host| votes(host)).count());
+    // The quorum has to outlast the restart of one more voter.
+    if let Some(voter) = down.iter().find(|host| votes(host) && up <= missing + 2) {
+        let message = format!(
+            "nothing was changed, because the voter {} is not up: start or remove it first",
+            voter.name
+        );
+        return Err(Failure::new(Exit::Conflict, message));
     }
     // The agent of this host passes on a rollback, so it comes last.
     hosts.sort_by_key(|host| (host.name == status.own, votes(host), host.role == Role::Leader));
-    Ok((hosts, stopped))
+    Ok((hosts, down.iter().map(|host| host.name.as_str()).collect()))
 }
 
 /// Finds the approval of this binary in the log, or asks for it.

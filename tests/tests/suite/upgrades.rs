@@ -36,7 +36,8 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
     let upgrade = ["upgrade", &new_path.to_string_lossy(), "--watch", "1ms", "--key", &key];
 
     // The fourth host stays behind. Writes go through the two other voters in turn.
-    mesh.hosts[3].stop()?;
+    mesh.hosts[3].kill()?;
+    until("h4 is down", || mesh[0].peer("h4").filter(|row| row["state"] == "agent-down"))?;
     let mut rollout = mesh[0].command(&upgrade).stderr(Stdio::piped()).spawn()?;
     let (mut writes, mut longest) = (0, Duration::ZERO);
     while rollout.try_wait()?.is_none() {
@@ -49,7 +50,7 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
     }
     eprintln!("the slowest of {writes} writes during the upgrade took {longest:.2?}");
     let text = String::from_utf8(rollout.wait_with_output()?.stderr)?;
-    ensure!(text.contains("except those that are stopped (h4)"), "{text}");
+    ensure!(text.contains("except those that are down (h4)"), "{text}");
     mesh.hosts[3].start()?;
     mesh.settled()?;
     until("the old host has all writes", || mesh[3].revision().ok().filter(|has| *has == writes))?;
