@@ -5,7 +5,7 @@ const TASKS: [(&str, &str); 12] = [
     ("Set up hosts", "up init token join run leave host agentless"),
     ("Find services", "discover recipe import"),
     ("See the state", "status top doctor stats audit debug"),
-    ("Write documents", "apply review document test simulate schema"),
+    ("Write documents", "apply review document test drill simulate schema"),
     ("Watch services", "check job alert stream notifier"),
     ("Handle incidents", "incident explain runbook approve deny"),
     ("Hold repairs", "maintenance pause unpause freeze unfreeze"),

@@ -61,10 +61,12 @@ pub(super) fn promote(session: &Session, options: PromoteOptions) -> Result<(), 
     let PromoteOptions { name, yes, force, propose, key } = options;
     let document = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
     let old = host_choice::document(session, document.clone())?;
-    let mode = match &old.document {
-        Document::Runbook(runbook) if runbook.mode == Mode::Shadow => Mode::Ask,
-        Document::Runbook(runbook) if runbook.mode == Mode::Ask => Mode::Auto,
-        _ => {
+    let present =
+        if let Document::Runbook(runbook) = &old.document { Some(runbook.mode) } else { None };
+    let mode = match present {
+        Some(Mode::Shadow) => Mode::Ask,
+        Some(Mode::Ask) => Mode::Auto,
+        Some(Mode::Auto) | None => {
             return Err(Failure::new(
                 Exit::Conflict,
                 format!("{document} is in mode `auto` already"),
