@@ -7,6 +7,7 @@ use crate::{
 };
 use node_host::evidence::archive::BundleKind;
 use node_net::{Contacts, JoinBinding};
+use protocol::uplink::{Cursor, HealthPage};
 use protocol::{
     agent::Assignment,
     audit::{checkpoint::Checkpoint, rejections::Rejection},
@@ -103,6 +104,14 @@ pub enum PeerRequest {
     Invitation { code: String, acceptance: Acceptance },
     /// Keep the result of a drill for the web pages.
     KeepDrill(protocol::drill_report::DrillReport),
+    /// The heartbeat of a host in a large mesh, with its report if the receiver lacks it. For a voter.
+    Uplink(Option<SignedReport>),
+    /// Send what the receiver's own uplinks have brought. It waits a moment for a report.
+    OwnUplinks(Cursor),
+    /// Send what the uplinks of all voters have brought.
+    AllUplinks(Cursor),
+    /// Like `Probe`, with time for round trips of this length.
+    ProbeFar(PeerId, Duration),
 }
 
 /// The response to a [`PeerRequest`].
@@ -167,6 +176,12 @@ pub enum PeerResponse {
     History(Vec<Excerpt>),
     /// Whether the invitation was open.
     Invited(bool),
+    /// A voter that has restarted has no report of the sender.
+    Uplinked {
+        has_report: bool,
+    },
+    /// With the index up to which the sender has applied the log.
+    Health(HealthPage, u64),
 }
 
 /// The epoch of a host, and how much data it has.

@@ -1,5 +1,7 @@
 //! Opens the files, the network endpoint and the Raft store of a host, and builds its [`Daemon`].
 
+use crate::cluster::address_search;
+use crate::cluster::{health_relay::HealthRelay, uplink::Uplink};
 use crate::{
     TestHooks, anomaly_store,
     clock::Clock,
@@ -18,6 +20,7 @@ use async_trait::async_trait;
 use consensus::{Opening, Options, Wire, WireError};
 use node_host::{attempt_journal::Journal, http_client::HttpClient};
 use node_net::{Book, Net, NetConfig, StreamKind, identity::PeerKey};
+use node_setup::own_address::OwnAddress;
 use node_setup::{
     config::Config,
     data_dir, known_hosts, peer_info,
@@ -110,6 +113,12 @@ pub(super) async fn assemble(
     let mut info =
         peer_info::info(config, key.public_key(), consensus.raft_id(), generation, Some(bound));
     info.run.id = run;
+    if test_hooks.socket.is_none() {
+        let own = OwnAddress::load(data, config)?;
+        info.address.set_ip(own.current(known_at.map(|it| it.ip()), || {
+            address_search::voter_addresses(&book, &trust)
+        }));
+    }
     let launch = Launch::own()?;
     if let Some(fallback) = launch.fallback_format {
         info.run.format = info.run.format.min(fallback);
@@ -148,7 +157,17 @@ pub(super) async fn assemble(
     let passing_on = crate::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let mesh_secrets = node_host::secrets::MeshSecrets::default();
+    let applied = watch::Sender::default();
+    let uplink = Uplink {
+        agent: agent.clone(),
+        clock: clock.clone(),
+        me,
+        net: net.clone(),
+        report: watch::Sender::default(),
+        turn: 0.into(),
+    };
     let daemon = Arc::new_cyclic(|daemon| Daemon {
+        health: HealthRelay::new(uplink, applied.subscribe()),
         data: data.to_owned(),
         me,
         key,
@@ -190,7 +209,7 @@ pub(super) async fn assemble(
         log_quota: crate::cluster::log_quota::LogQuota::default(),
         raft,
         watched: watch::Sender::default(),
-        applied: watch::Sender::default(),
+        applied,
         raft_is_open,
         starts,
         outdated: watch::Sender::default(),

@@ -64,6 +64,7 @@ pub(crate) struct Daemon {
     /// Evidence never includes these files and directories.
     pub(crate) private_paths: Vec<PathBuf>,
     pub(crate) gossip: Arc<crate::cluster::gossip_queue::Gossip>,
+    pub(crate) health: Arc<crate::cluster::health_relay::HealthRelay>,
     pub(crate) test_hooks: Arc<TestHooks>,
     /// Recent elections and replication lag, for the self-checks.
     pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,

@@ -75,6 +75,12 @@ impl Service for Operators {
 
 /// The caller has checked who may make this request.
 pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<Value, Failure> {
+    if matches!(
+        request,
+        Request::Query(_) | Request::CheckHistory { .. } | Request::Discover { .. }
+    ) {
+        daemon.health.refresh().await;
+    }
     match request {
         Request::Query(query) => answer(daemon, query).await,
         Request::Apply { bundle } => apply(daemon, bundle).await,

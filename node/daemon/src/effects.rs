@@ -1,6 +1,7 @@
 //! Carries out the agent's outputs. Each one runs in its own task, and its result becomes an input
 //! of the agent.
 
+use crate::cluster::peer_client::tell_leader;
 use crate::{
     cluster::{
         confirmation, evidence_replication, leader_client,
@@ -16,10 +17,9 @@ use node_host::{
     environment::Environment,
     notifiers::{self as notify, webhook},
 };
-use node_net::StreamKind;
+
 use protocol::{
     agent::{DeliveryError, Input, Notification, Output, RetryAfter, voters::MemberChange},
-    codec,
     document::{CheckIn, CheckInMethod, Notifier},
     record::attempt_report::AttemptReport,
     types::{
@@ -32,9 +32,6 @@ use std::{
     sync::{Arc, PoisonError},
     time::Duration,
 };
-
-/// Time limit for sending a change directly to the leader. After that, it is left to gossip.
-const TELL_WITHIN: Duration = Duration::from_secs(1);
 
 /// For how long a leader that has stepped down does not stand for election.
 const STEPPED_DOWN_FOR: Duration = Duration::from_secs(10);
@@ -70,7 +67,17 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             None
         }
         Output::Suspect { peer, seen } => {
-            tell_leader(daemon, &PeerRequest::Suspect(peer, seen)).await;
+            let (request, uplink) = (PeerRequest::Suspect(peer, seen), &daemon.health.uplink);
+            // A voter passes it on, so that the leader needs no connection to each monitor.
+            let via = uplink
+                .voter()
+                .filter(|voter| *voter != peer && !daemon.trust.chain().may_vote(daemon.me));
+            if let Some(voter) = via
+                && uplink.ask(voter, &request).await.is_some()
+            {
+                return None;
+            }
+            tell_leader(daemon, &request).await;
             None
         }
         Output::StepDown { why } => {
@@ -166,24 +173,15 @@ fn members(change: MemberChange) -> consensus::MemberChange {
     }
 }
 
-/// Signs a report, publishes it through gossip and sends it to the leader.
+/// Signs a report, publishes it through gossip and sends it to the leader or over the uplink.
 async fn publish(daemon: &Daemon, report: Report) {
     let signature = daemon.key.sign(&report.signed_bytes()).to_vec();
     let signed = SignedReport { report, signature };
+    daemon.health.uplink.report.send_replace(Some(signed.clone()));
     daemon.gossip.publish(&signed).await;
     crate::cluster::gossip_queue::lock(&daemon.gossip.pace).spread_news(daemon.now().mono);
-    tell_leader(daemon, &PeerRequest::Hear(signed)).await;
-}
-
-/// Sends a message to the leader. If it is lost, a later message or gossip replaces it.
-async fn tell_leader(daemon: &Daemon, ask: &PeerRequest) {
-    let Some(leader) = daemon.raft_status().leader.filter(|leader| *leader != daemon.me) else {
-        return;
-    };
-    let ask = codec::encode(ask);
-    let reported = daemon.net().request(leader, StreamKind::Forward, &ask, TELL_WITHIN).await;
-    if let Err(error) = reported {
-        tracing::debug!(%leader, %error, "could not send a message directly to the leader");
+    if daemon.health.uplink.voter().is_none() {
+        tell_leader(daemon, &PeerRequest::Hear(signed)).await;
     }
 }
 

@@ -13,10 +13,12 @@ use node_disk::blocking::run_blocking;
 use node_host::secrets::MeshSecrets;
 use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
+use protocol::record::Record;
 use protocol::{
     agent::{Input, Output, TICK},
     types::id::PeerId,
 };
+use std::time::Duration;
 use std::{
     path::PathBuf,
     sync::{
@@ -26,6 +28,13 @@ use std::{
 };
 use tokio::sync::{mpsc, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+/// The agent performs its duties at least once for so many inputs.
+const BATCH_MAX: usize = 256;
+
+/// After duties that take longer, the other tasks get as much time. Raft shares the thread.
+const LONG_DUTIES: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// Drives the agent, and announces what it has applied.
 pub(crate) struct EventLoop {
@@ -42,6 +51,7 @@ pub(crate) struct EventLoop {
     pub(crate) unsaved: Arc<Unsaved>,
     pub(crate) trust: Arc<PinnedTrust>,
     pub(crate) book: Arc<Book>,
+    pub(crate) net: node_net::Net,
     pub(crate) applied: watch::Sender<u64>,
     pub(crate) audit: Arc<Recorder>,
     pub(crate) voter_search: Arc<VoterSearch>,
@@ -58,8 +68,11 @@ pub(super) async fn drive(
     let _ends_with_this_loop = ended.drop_guard();
     let mut unsealer = Unsealer::new(task.key.clone(), task.mesh_secrets.clone());
     unsealer.update(task.agent.lock().context().sealed_secrets());
+    let (mut batched, mut is_book_stale) = (0, false);
     loop {
-        let sleep = {
+        let sleep = if batched > 0 {
+            TICK
+        } else {
             let now = task.clock.now();
             task.agent.lock().sleep(now).min(task.clock.until_next(TICK))
         };
@@ -72,8 +85,15 @@ pub(super) async fn drive(
             () = tokio::time::sleep(sleep) => Input::Tick,
         };
         let now = task.clock.now();
+        batched = if comes_in_floods(&input) && !inputs.is_empty() {
+            (batched + 1) % BATCH_MAX
+        } else {
+            0
+        };
+        is_book_stale |= may_change_contacts(&input);
         let (outputs, changed) = {
             let mut agent = task.agent.lock();
+            agent.set_round_trip(task.net.extra_round_trip());
             let before = agent.ledger().position();
             let step_observer = task.test_hooks.step_observer().as_ref();
             let seen = step_observer.map(|step_observer| (step_observer, input.clone()));
@@ -84,7 +104,11 @@ pub(super) async fn drive(
             } else {
                 None
             };
-            let outputs = agent.handle(now, input);
+            let outputs = if batched > 0 {
+                agent.handle_one_of_many(now, input)
+            } else {
+                agent.handle(now, input)
+            };
             if let Some((step_observer, input)) = seen {
                 step_observer.stepped(&agent, &input, &outputs);
             }
@@ -109,14 +133,49 @@ pub(super) async fn drive(
         };
         let millis = u64::try_from(now.mono.as_millis()).unwrap_or(u64::MAX);
         task.last_loop_at.store(millis, Ordering::Relaxed);
-        if let Some(trust) = changed {
-            if let Some(trust) = trust {
-                voter_search::pin(&task.voter_search, trust).await;
-            }
+        let took = task.clock.now().mono.saturating_sub(now.mono);
+        if let Some(trust) = changed.flatten() {
+            voter_search::pin(&task.voter_search, trust).await;
+            is_book_stale = true;
+        }
+        if batched == 0 && std::mem::take(&mut is_book_stale) {
             update_book(&task);
         }
         outputs.into_iter().for_each(&carry_out);
+        if batched == 0 && took > LONG_DUTIES && !inputs.is_empty() {
+            tokio::time::sleep(took.min(PAUSE_MAX)).await;
+        }
     }
+}
+
+/// The duties follow from the state, so they need not run between such inputs.
+const fn comes_in_floods(input: &Input) -> bool {
+    matches!(
+        input,
+        Input::Committed { .. }
+            | Input::Proposed { .. }
+            | Input::ReportReceived(_)
+            | Input::Liveness { .. }
+            | Input::Suspected { .. }
+            | Input::Probed { .. }
+            | Input::WitnessAnswered { .. }
+    )
+}
+
+fn may_change_contacts(input: &Input) -> bool {
+    let Input::Committed { entry: Some(entry), .. } = input else {
+        return matches!(input, Input::Restored(_));
+    };
+    let record = &entry.record;
+    record.author() == protocol::record::Author::Operators
+        || matches!(
+            record,
+            Record::Founded(_)
+                | Record::PeerJoined { .. }
+                | Record::PeerReplaced { .. }
+                | Record::PeerStarted { .. }
+                | Record::PeerLeft { .. }
+        )
 }
 
 fn update_book(task: &EventLoop) {

@@ -85,6 +85,10 @@ impl Backend for Daemon {
         )
     }
 
+    async fn refresh_health(&self) {
+        self.health.refresh().await;
+    }
+
     async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String> {
         crate::web_addresses::first_up(urls).await
     }

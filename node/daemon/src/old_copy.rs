@@ -102,7 +102,12 @@ pub(super) fn mark_outdated(check: &OldCopyCheck, newest: PeerInfo, is_copied: b
 pub(super) async fn ask_others(check: &OldCopyCheck) {
     let voters = check.consensus.status().borrow().voters.clone();
     let known = check.book.entries();
-    let others = known.keys().filter(|peer| !voters.contains_key(peer));
+    // In a large mesh, all hosts that start would call the same few others. They call the voters anyway.
+    let (is_small, trust) =
+        (known.len() <= protocol::agent::gossip_cell::SMALL_MESH_MAX, check.trust.chain());
+    let others = known
+        .keys()
+        .filter(|peer| !voters.contains_key(peer) && (is_small || trust.may_vote(**peer)));
     let asked = voters.keys().chain(others).copied().filter(|peer| *peer != check.me);
     let asked: Vec<PeerId> = asked.take(ASKED_MAX).collect();
     let request = codec::encode(&PeerRequest::NewestStart);

@@ -114,7 +114,13 @@ fn clocks_to_ask(daemon: &Daemon) -> Vec<PeerId> {
         .roster()
         .running()
         .map(|(peer, _)| peer)
-        .filter(|peer| *peer != daemon.me && agent.view().is_alive(*peer) == Some(true))
+        .filter(|peer| {
+            if agent.context().is_out_of_view(*peer) {
+                agent.raft_status().voters.contains_key(peer)
+            } else {
+                *peer != daemon.me && agent.view().is_alive(*peer) == Some(true)
+            }
+        })
         .map(|peer| {
             let weight = u64::MAX - rendezvous_hash::weight(daemon.me.bits(), peer);
             (Some(peer) != leader, weight, peer)

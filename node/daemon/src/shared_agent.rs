@@ -33,6 +33,12 @@ impl SharedAgent {
         self.lock().log_now(now)
     }
 
+    /// Waits until the agent has taken all inputs.
+    pub(crate) async fn drained(&self) {
+        // It fails if the agent has stopped, which ends the wait too.
+        drop(self.inputs.reserve_many(self.inputs.max_capacity()).await);
+    }
+
     /// Sends an input to the agent. Waits while the queue is full.
     pub(crate) async fn send(&self, input: Input) {
         if self.inputs.send(input).await.is_err() {

@@ -1,5 +1,6 @@
 //! Starts the agent from the data directory, and shuts it down in order.
 
+use crate::cluster::address_search;
 use crate::{
     TestHooks, anomaly_store,
     assembly::assemble,
@@ -15,6 +16,7 @@ use anyhow::Context;
 use consensus::ProposeError;
 use node_http::{self as http, backend::Backend};
 use node_net::Contact;
+use node_setup::own_address::OwnAddress;
 use node_setup::{
     config::{Config, Http},
     data_dir::DataDir,
@@ -46,7 +48,11 @@ pub fn run(data: &Path) -> anyhow::Result<()> {
     // threads.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     match runtime.block_on(run_once(data))? {
-        Next::Exit => return Ok(()),
+        Next::Exit => {
+            // A lookup in DNS can hang.
+            runtime.shutdown_timeout(STOP_WITHIN);
+            return Ok(());
+        }
         Next::Restart => {}
         Next::Supervise(launch) => return Err(launch.restart()),
         Next::Rejoin(newest, stranger) => {
@@ -83,12 +89,14 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
         running.answer_others()?;
     }
     daemon.work.spawn(crate::service_manager::report(daemon.systemd_reporter()));
+    let own_address = OwnAddress::load(data, &running.config)?;
     let (mut ended, mut next) = (Ok(()), Next::Exit);
     tokio::select! {
         _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),
         _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
         () = async { while hangup.recv().await.is_some() { reload(&daemon).await; } } => {}
         () = full_disk::watch(daemon.disk_watcher()) => next = Next::Restart,
+        () = address_changes(&daemon, own_address) => next = Next::Restart,
         () = crate::renaming::await_order(&daemon) => next = Next::Restart,
         launch = upgrade::service::stops(&daemon) => next = launch.map_or(Next::Exit, Next::Supervise),
         by_itself = running.ended() => ended = by_itself,
@@ -108,6 +116,18 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
     ended?;
     let stranger = *daemon.stranger.lock().await;
     Ok(outdated.map_or(next, |outdated| Next::Rejoin(Box::new(outdated.newest), stranger)))
+}
+
+/// Returns when this host has another address than the one that it has announced.
+async fn address_changes(daemon: &Daemon, own: OwnAddress) {
+    let announced = daemon.agent().info().address.ip();
+    while own.current(Some(announced), || {
+        address_search::voter_addresses(&daemon.book, &daemon.trust.chain())
+    }) == announced
+    {
+        daemon.clock.tick(protocol::agent::TICK).await;
+    }
+    tracing::warn!(%announced, "the address of this host has changed: restarting");
 }
 
 pub struct Running {
@@ -145,6 +165,11 @@ impl Running {
             parts.spawn(schedule::run(daemon.backup_task(), backups));
         }
         parts.spawn(gossip::run(daemon.gossip_task()));
+        parts.spawn(Arc::clone(&daemon.health).run());
+        parts.spawn(Arc::clone(&daemon.health.uplink).run());
+        if daemon.test_hooks.socket.is_none() {
+            parts.spawn(address_search::run(daemon.voter_search()));
+        }
         parts.spawn(crate::cluster::peer_watch::run(daemon.peer_watcher()));
         parts.spawn(crate::cluster::clock_sync::run(Arc::clone(&daemon.clock_sync)));
         parts.spawn(crate::store_upkeep::run(daemon.store_upkeep()));

@@ -59,6 +59,9 @@ pub trait Backend: Send + Sync {
     /// Answers an invitation of any host. Returns whether it was open.
     async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool;
 
+    /// In a large mesh, fetches the health of the other hosts from a voter.
+    async fn refresh_health(&self);
+
     async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String>;
 
     /// The history of one check or all checks on a host. `None` if its answer takes longer.

@@ -11,8 +11,9 @@ use crate::{
     identity::peer_id,
     join_server, remote_server,
     shared::Shared,
-    stream_server, tls,
-    transport_config::HANDSHAKE_TIME,
+    stream_server,
+    timing::Timing,
+    tls,
 };
 use protocol::types::id::PeerId;
 use quinn::{Connection, Incoming};
@@ -42,6 +43,11 @@ pub(crate) async fn accept(shared: Arc<Shared>) {
 }
 
 fn admit(shared: &Arc<Shared>, incoming: Incoming) {
+    if incoming.local_ip().is_some_and(|ip| ip.to_canonical().is_multicast()) {
+        return shared
+            .beacon
+            .receive(incoming, shared.endpoint.local_addr().map_or(0, |own| own.port()));
+    }
     let under_way = HANDSHAKES_MAX - shared.handshakes.available_permits();
     let remote = incoming.remote_address();
     if let Some(peer) = shared.book.peer_at(remote) {
@@ -78,7 +84,7 @@ async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemapho
         Ok(connecting) => connecting,
         Err(error) => return shared.reject(&shared.counters.handshake_failed, remote.ip(), error),
     };
-    let connection = match timeout(HANDSHAKE_TIME, connecting).await {
+    let connection = match timeout(Timing::of(&shared.book).handshake, connecting).await {
         Ok(Ok(connection)) => connection,
         Ok(Err(error)) => {
             return shared.reject(&shared.counters.handshake_failed, remote.ip(), error);

@@ -55,6 +55,8 @@ struct State {
     shut: bool,
     retired: Option<Instant>,
     used: Instant,
+    /// The first timeout since a packet has arrived, and the number of packets then.
+    timed_out: Option<(Instant, u64)>,
 }
 
 impl PooledConnection {
@@ -65,7 +67,8 @@ impl PooledConnection {
         dialled: bool,
     ) -> Arc<Self> {
         let since = Instant::now();
-        let state = State { in_flight: 0, shut: false, retired: None, used: since };
+        let state =
+            State { in_flight: 0, shut: false, retired: None, used: since, timed_out: None };
         Arc::new(Self { peer, connection, purpose, dialled, since, state: Mutex::new(state) })
     }
 
@@ -92,6 +95,24 @@ impl PooledConnection {
     /// Prevents new requests on this connection.
     pub(crate) fn retire(&self) {
         lock(&self.state).retired.get_or_insert_with(Instant::now);
+    }
+
+    /// Retires the connection if its requests have timed out for this long, and nothing has arrived.
+    pub(crate) fn time_out(&self, patience: Duration) {
+        let (received, mut state) = (self.packets_received(), lock(&self.state));
+        state.timed_out.take_if(|(_, before)| *before != received);
+        if state.timed_out.get_or_insert((Instant::now(), received)).0.elapsed() >= patience {
+            state.retired.get_or_insert_with(Instant::now);
+        }
+    }
+
+    pub(crate) fn packets_received(&self) -> u64 {
+        self.connection.stats().udp_rx.datagrams
+    }
+
+    /// The lowest one so far. Higher ones come from load, not from distance.
+    fn round_trip(&self) -> Duration {
+        self.connection.stats().path.min_rtt
     }
 
     fn is_open(&self) -> bool {
@@ -228,6 +249,20 @@ impl Links {
             false
         });
         cut
+    }
+
+    /// The round trip to the most distant host with a connection.
+    pub(crate) fn longest_round_trip(&self) -> Duration {
+        let entries = lock(&self.entries);
+        let of_peer = |entry: &Entry| entry.links.iter().map(|link| link.round_trip()).min();
+        entries.values().filter_map(of_peer).max().unwrap_or_default()
+    }
+
+    pub(crate) fn has_address(&self, address: std::net::SocketAddr) -> bool {
+        let entries = lock(&self.entries);
+        entries.values().flat_map(|entry| &entry.links).any(|link| {
+            link.is_open() && !link.is_retired() && link.connection.remote_address() == address
+        })
     }
 
     /// The number of connections in the pool.

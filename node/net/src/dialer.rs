@@ -9,8 +9,9 @@ use crate::{
     error::NetError,
     lock,
     shared::{Dialled, Shared},
-    stream_server, tls,
-    transport_config::DIAL_TIME,
+    stream_server,
+    timing::Timing,
+    tls,
 };
 use futures::{FutureExt, future::WeakShared};
 use protocol::types::id::PeerId;
@@ -55,7 +56,8 @@ impl Shared {
     async fn dial(self: &Arc<Self>, peer: PeerId) -> Dialled {
         let contact = self.book.contact(peer).ok_or(NetError::Unknown { peer })?;
         let address = contact.address;
-        let dialled = timeout(DIAL_TIME, self.connect(contact, tls::MEMBER)).await;
+        let limit = Timing::of(&self.book).dial;
+        let dialled = timeout(limit, self.connect(contact, tls::MEMBER)).await;
         let connection = match dialled {
             Ok(Ok(connection)) => connection,
             Ok(Err(reason)) => {
@@ -63,13 +65,31 @@ impl Shared {
                 return Err(NetError::Unreachable { peer, address, reason });
             }
             Err(_elapsed) => {
-                let reason = format!("no answer within {DIAL_TIME:?}");
+                let reason = format!("no answer within {limit:?}");
                 self.counters.dial_failed.refused(peer, &reason);
                 return Err(NetError::Unreachable { peer, address, reason });
             }
         };
         let link = PooledConnection::new(peer, connection, Purpose::Everything, true);
         if stream_server::begin(self, &link) { Ok(link) } else { Err(NetError::Unknown { peer }) }
+    }
+
+    /// Returns `None` if no member answers there, or if it has a connection already.
+    pub(crate) async fn meet(self: &Arc<Self>, address: std::net::SocketAddr) -> Option<PeerId> {
+        if self.links.has_address(address) {
+            return None;
+        }
+        let config = self.identity.client(tls::MEMBER, None).ok()?;
+        let connecting = self.endpoint.connect_with(config, address, tls::SERVER_NAME).ok()?;
+        let connection = timeout(Timing::of(&self.book).dial, connecting).await.ok()?.ok()?;
+        let key = tls::public_key(&connection)?;
+        let peer = crate::identity::peer_id(&key);
+        self.book.contact(peer).filter(|known| known.public_key == key && peer != self.own)?;
+        stream_server::begin(
+            self,
+            &PooledConnection::new(peer, connection, Purpose::Everything, true),
+        )
+        .then_some(peer)
     }
 
     /// Opens a connection. Fails if another host answers.

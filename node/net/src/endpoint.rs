@@ -91,6 +91,7 @@ impl Net {
         let identity = tls::TlsIdentity::new(&key, mesh)?;
         let server = identity.server()?;
         let knocks = socket.is_none();
+        let beacon = crate::beacon::Beacon::new(&key, mesh)?;
         let socket = match socket {
             Some(socket) => socket,
             None => bound(listen).map_err(failed)?,
@@ -110,6 +111,9 @@ impl Net {
             links: Links::new(key.peer()),
             pulses: PingStats::default(),
             pongs: Notify::new(),
+            probe_pongs: Notify::new(),
+            round_trip: Mutex::default(),
+            beacon,
             dials: Mutex::new(BTreeMap::new()),
             counters: Arc::new(Counters::default()),
             identity,
@@ -175,6 +179,7 @@ impl Net {
         let mut attempt = 1;
         loop {
             let link = timeout_at(deadline, self.shared.link(peer)).await.map_err(late)??;
+            let received = link.packets_received();
             let exchange = self.shared.exchange(&link, kind, message);
             match timeout_at(deadline, exchange).await {
                 Ok(Err(Interrupted::NotBegun)) if attempt < ATTEMPTS => attempt += 1,
@@ -185,8 +190,10 @@ impl Net {
                 Ok(Err(Interrupted::Failed(error))) => return Err(error),
                 Ok(Ok(answer)) => return Ok(answer),
                 Err(elapsed) => {
-                    // The peer may have restarted, so the next request uses a new connection.
-                    link.retire();
+                    // The peer may have restarted. If it is only busy, a new handshake would make that worse.
+                    if link.packets_received() == received {
+                        link.time_out(crate::timing::Timing::of(&self.shared.book).replace_after);
+                    }
                     return Err(late(elapsed));
                 }
             }
@@ -276,6 +283,8 @@ impl Net {
                 }
                 Ok(Err(Interrupted::Failed(error))) => return Err(error),
                 Ok(Ok((reader, under_way))) => {
+                    link.connection
+                        .set_receive_window(crate::transport_config::TRANSFER_WINDOW.into());
                     return Ok(FrameSource::new(peer, reader, under_way));
                 }
                 Err(_elapsed) => {
@@ -284,6 +293,40 @@ impl Net {
                 }
             }
         }
+    }
+
+    /// The round trip to the most distant host with a connection, as of a few seconds ago.
+    pub fn longest_round_trip(&self) -> Duration {
+        *crate::lock(&self.shared.round_trip)
+    }
+
+    /// What time limits add for each round trip. They cover 50 ms anyway, and no host can add more than 500 ms.
+    pub fn extra_round_trip(&self) -> Duration {
+        self.longest_round_trip()
+            .saturating_sub(Duration::from_millis(50))
+            .min(Duration::from_millis(500))
+    }
+
+    pub fn is_connected(&self, peer: PeerId) -> bool {
+        self.shared.links.best(peer).is_some()
+    }
+
+    /// Connects to whichever member has this address now. Requests to it then use that connection.
+    pub async fn meet(&self, address: SocketAddr) -> Option<PeerId> {
+        self.shared.meet(address).await
+    }
+
+    /// Asks the members in the local network of `own` to [`meet`](Self::meet) this host.
+    ///
+    /// # Errors
+    /// If the packet can't be sent.
+    pub fn send_beacon(&self, own: SocketAddr) -> std::io::Result<()> {
+        self.shared.beacon.send(own)
+    }
+
+    /// Waits for the address of a host that has sent a beacon.
+    pub async fn next_beacon(&self) -> SocketAddr {
+        self.shared.beacon.next().await
     }
 
     /// Checks whether a peer is alive, or at least its host. See [`probe`].
@@ -324,6 +367,8 @@ fn bound(listen: SocketAddr) -> std::io::Result<Arc<dyn AsyncUdpSocket>> {
     if let Err(error) = icmp_probe::ignored_by(&socket) {
         tracing::debug!(%error, "ICMP probes from other hosts will wake this agent");
     }
+    // Many hosts can call a voter at once. The kernel uses this memory only then, and may allow less.
+    socket2::SockRef::from(&socket).set_recv_buffer_size(2 << 20)?;
     QuicRuntime.wrap_udp_socket(socket)
 }
 
@@ -348,7 +393,10 @@ async fn keep(shared: Arc<Shared>) {
                     shared.reject(&shared.counters.cut_off, peer, "it is no longer in the roster");
                 }
             }
-            _ = tidy.tick() => shared.links.tidy(Instant::now()),
+            _ = tidy.tick() => {
+                shared.links.tidy(Instant::now());
+                *crate::lock(&shared.round_trip) = shared.links.longest_round_trip();
+            }
         }
     }
 }

@@ -7,6 +7,7 @@
 //! The result is only a suspicion, which is reported to the agent. If this host itself was delayed,
 //! it reports nothing until it has caught up.
 
+use crate::timing::Timing;
 use crate::{
     icmp_probe::IcmpProbe,
     ping_stats::{self, Beat},
@@ -30,13 +31,6 @@ use tokio::{
 /// Time between two knocks, and the shortest time between an unanswered ping and the next one. A
 /// knock is cheap, because the other host's kernel handles it (see `icmp_probe::ignored_by`).
 const ROUND: Duration = Duration::from_millis(100);
-
-/// The same while all monitored peers answer. With half of it, a crash would be detected a
-/// sixteenth of a second sooner, but an idle agent would cost an eighth more.
-const CALM_ROUND: Duration = Duration::from_millis(250);
-
-/// Time between two pings to an agent that answers. Each ping costs both sides three packets.
-const PING_EVERY: Duration = Duration::from_millis(750);
 
 /// Upper limit for the time that an answer may take, even if the peer is far away.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
@@ -98,7 +92,11 @@ pub(crate) async fn watch(
     let mut last = Instant::now();
     loop {
         let waits = watched.iter().any(|(peer, watched_peer)| watched_peer.waits(&shared, *peer));
-        let due = if waits { last + ROUND } else { next_multiple(start, CALM_ROUND, last) };
+        let due = if waits {
+            last + ROUND
+        } else {
+            next_multiple(start, Timing::of(&shared.book).knock_every, last)
+        };
         let is_round = tokio::select! {
             () = shared.stop.cancelled() => return,
             () = refusals.notified() => false,
@@ -110,7 +108,7 @@ pub(crate) async fn watch(
         if is_round {
             let late = now.duration_since(due);
             // All peers are pinged in the same round, so that their answers arrive together.
-            let pings_all = now >= next_multiple(start, PING_EVERY, last);
+            let pings_all = now >= next_multiple(start, Timing::of(&shared.book).ping_every, last);
             last = now;
             if late > LATE {
                 for watched_peer in watched.values_mut() {
@@ -222,7 +220,7 @@ impl WatchedPeer {
                 Some(_) => {
                     let row =
                         ping_stats::row(shared.pulses.allowed_losses(peer), self.answer_within);
-                    PING_EVERY + row
+                    Timing::of(&shared.book).ping_every + row
                 }
                 None => FIRST_WITHIN,
             };

@@ -12,6 +12,7 @@
 //! is up, the host's kernel reports it within a millisecond. If that report is rationed or
 //! filtered, or the agent is frozen, the kernel's other answers tell this from an unreachable host.
 
+use crate::timing::Timing;
 use crate::{
     address_book::Contact,
     connection_pool::{PooledConnection, Purpose},
@@ -47,15 +48,12 @@ const CONFIRM_WITHIN: Duration = Duration::from_millis(30);
 /// How often the ICMP probe is repeated while there is no answer.
 const KNOCK_EVERY: Duration = Duration::from_millis(200);
 
-/// How long to wait for the open connection before a new one is tried as well.
-const OPEN_FIRST: Duration = Duration::from_millis(60);
+/// How long to wait for the agent before its kernel is asked as well.
+const AGENT_FIRST: Duration = Duration::from_millis(60);
 
 /// Time between two pings on the open connection. Even with high packet loss, one of many gets an
 /// answer.
 const PING_EVERY: Duration = Duration::from_millis(50);
-
-/// How often to check whether a ping was answered.
-const PONG_LOOK: Duration = Duration::from_millis(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Probed {
@@ -138,7 +136,8 @@ async fn echoes(
         }
     });
     // An open connection answers within a round trip, and saves the handshake.
-    let patience = if open.is_some() { OPEN_FIRST } else { Duration::ZERO };
+    let patience =
+        if open.is_some() { Timing::of(&shared.book).open_first } else { Duration::ZERO };
     let mut on_new = pin!(async {
         sleep(patience).await;
         on_new_connection(shared, peer, contact, refused).await
@@ -183,7 +182,7 @@ async fn echo(shared: &Shared, link: &Arc<PooledConnection>) -> Option<Duration>
 /// Records the answers of the kernel. It is asked only if the agent does not answer at once.
 async fn ask_kernel(shared: &Shared, address: SocketAddr, echoed: &AtomicBool, reset: &AtomicBool) {
     let Some(own) = shared.endpoint.local_addr().ok().filter(|_| shared.knocks) else { return };
-    sleep(OPEN_FIRST).await;
+    sleep(AGENT_FIRST).await;
     tokio::join!(
         kernel_probe::echoes(address.ip()).map(|()| echoed.store(true, Ordering::Relaxed)),
         kernel_probe::resets(own.ip(), address).map(|()| reset.store(true, Ordering::Relaxed)),
@@ -220,10 +219,13 @@ async fn pinged(shared: &Shared, peer: PeerId, started: Instant) {
         }
         let again = Instant::now() + PING_EVERY;
         while Instant::now() < again {
+            let pong = shared.probe_pongs.notified();
             if shared.pulses.has_ponged(peer, started) {
                 return;
             }
-            sleep(PONG_LOOK).await;
+            if timeout(again.saturating_duration_since(Instant::now()), pong).await.is_err() {
+                break;
+            }
         }
     }
 }

@@ -31,6 +31,10 @@ pub(crate) struct Shared {
     pub(crate) pulses: PingStats,
     /// Notified when a ping is answered.
     pub(crate) pongs: Notify,
+    /// The same for all probes in progress.
+    pub(crate) probe_pongs: Notify,
+    pub(crate) round_trip: Mutex<std::time::Duration>,
+    pub(crate) beacon: crate::beacon::Beacon,
     pub(crate) dials: Mutex<BTreeMap<PeerId, Pending>>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) identity: tls::TlsIdentity,

@@ -86,6 +86,7 @@ fn beat(shared: &Shared, link: &PooledConnection, datagram: &[u8]) {
         Some(Beat::Pong(number)) => {
             shared.pulses.pong(link.peer, number);
             shared.pongs.notify_one();
+            shared.probe_pongs.notify_waiters();
         }
         None => shared.reject(
             &shared.counters.misplaced_stream,
@@ -142,6 +143,9 @@ impl Call {
             (StreamKind::Follow, Some(send)) => {
                 // A subscription lasts long, so its request must not use up the budget.
                 drop(share);
+                self.link
+                    .connection
+                    .set_send_window(crate::transport_config::TRANSFER_WINDOW.into());
                 let sink = FrameSink::new(from, send, Arc::clone(&self.shared.counters));
                 tokio::select! {
                     () = handler.follow(from, message, sink) => {}

@@ -1,8 +1,7 @@
 //! Limits and timeouts of QUIC connections.
 //!
 //! The buffers are small, because an agent has connections to many hosts and should use at most 32
-//! MiB in total. A window of 256 KiB per stream is still enough to send a snapshot at 25 MB/s if
-//! the round trip takes 10 ms.
+//! MiB in total. Only the connection that brings the log may receive more than 1 MiB ahead.
 
 use quinn::{TransportConfig, VarInt};
 use std::{sync::Arc, time::Duration};
@@ -14,18 +13,15 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(35);
 /// Three of these fit into [`IDLE_TIMEOUT`], so two may be lost.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// Time limit for opening a connection.
-pub(crate) const DIAL_TIME: Duration = Duration::from_secs(1);
-
-/// Time limit for the handshake of a caller.
-pub(crate) const HANDSHAKE_TIME: Duration = Duration::from_secs(3);
-
 /// Time limit for receiving the message that opens a stream.
 pub(crate) const READ_TIME: Duration = Duration::from_secs(30);
 
 /// Maximum number of streams that the other side may have open on one connection, for each
 /// direction. quinn allocates memory for all of them in advance.
 const STREAMS: u32 = 64;
+
+/// In bytes: enough to send a snapshot at 10 MB/s if the round trip takes 400 ms.
+pub(crate) const TRANSFER_WINDOW: u32 = 4 << 20;
 
 /// Buffer for waiting pings, in bytes: enough for about a hundred.
 const DATAGRAMS_BYTES: usize = 4 << 10;
@@ -36,7 +32,7 @@ pub(crate) fn transport() -> Arc<TransportConfig> {
     transport
         .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS))
         .max_concurrent_uni_streams(VarInt::from_u32(STREAMS))
-        .stream_receive_window(VarInt::from_u32(256 << 10))
+        .stream_receive_window(VarInt::from_u32(TRANSFER_WINDOW))
         .receive_window(VarInt::from_u32(1 << 20))
         .send_window(1 << 20)
         .datagram_receive_buffer_size(Some(DATAGRAMS_BYTES))

@@ -5,7 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket}
 
 /// An address in a documentation network (RFC 5737). The route to it is the default route, and
 /// choosing a route sends no packet.
-const ELSEWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9);
+pub(crate) const ELSEWHERE: SocketAddr =
+    SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9);
 
 /// Resolves the `HOST:PORT` of a host to addresses.
 ///
@@ -65,7 +66,7 @@ pub const fn bound(advertise: SocketAddr, really: SocketAddr) -> SocketAddr {
     if advertise.port() == 0 { SocketAddr::new(advertise.ip(), really.port()) } else { advertise }
 }
 
-fn local_address_to(there: SocketAddr) -> Option<IpAddr> {
+pub(crate) fn local_address_to(there: SocketAddr) -> Option<IpAddr> {
     let any: IpAddr = match there {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),

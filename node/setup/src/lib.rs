@@ -24,10 +24,12 @@ pub mod join;
 pub mod join_messages;
 pub mod known_hosts;
 pub mod operator_key;
+pub mod own_address;
 pub mod peer_info;
 pub mod pinned_trust;
 pub mod release;
 pub mod renaming;
+pub mod seeds;
 
 mod spare_copy;
 

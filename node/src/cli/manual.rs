@@ -76,6 +76,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "explanation/architecture.md"
     "explanation/incidents.md"
     "explanation/storms.md"
+    "explanation/large-meshes.md"
     "explanation/learned-thresholds.md"
     "explanation/known-limits.md"
     "explanation/security.md"

@@ -46,7 +46,16 @@ pub(crate) fn settings(data: &Path, config: &Config) -> Vec<Finding> {
     let (file, mut findings) =
         (data_dir::config_path(data), vec![Area::Settings.ok("hearten.toml is valid")]);
     let advertised = config.advertise.ip();
-    if UdpSocket::bind((advertised, 0)).is_err() {
+    if let Err(error) = node_setup::seeds::load(data) {
+        findings.push(
+            Area::Settings
+                .problem("the seeds can't be used", edit(data.join("seeds")))
+                .because(error),
+        );
+    }
+    if UdpSocket::bind((advertised, 0)).is_err()
+        && !node_setup::own_address::may_move(data, config).is_ok_and(|it| it)
+    {
         let summary = format!(
             "this host advertises {advertised}, which is not its address; that only works with NAT"
         );

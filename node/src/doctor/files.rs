@@ -3,6 +3,7 @@
 use node_api::finding::{Area, Finding, word};
 use node_host::system::filesystems::{self, Space};
 use node_setup::{config::Config, data_dir};
+use std::time::{Duration, Instant};
 use std::{io::Write, os::unix::fs::MetadataExt, path::Path};
 
 /// With less free space, the next snapshot of a large mesh may not fit.
@@ -54,13 +55,34 @@ pub(crate) fn disk(data: &Path) -> Vec<Finding> {
         Ok(space) => judge_space(&space, &shown),
         Err(error) => Area::Disks.problem("the free space is unknown", &mount).because(error),
     }];
-    // More than one block, because a full file system can have room in a block that is in use.
-    let written = tempfile::tempfile_in(data)
-        .and_then(|mut file| file.write_all(&[0; 8_192]).and_then(|()| file.sync_data()));
-    findings.extend(written.err().map(|error| {
-        Area::Disks.problem(format!("cannot write to {shown}"), mount).because(error)
-    }));
+    match sync_time(data) {
+        Ok(time) if time > SLOW_SYNC => {
+            let summary = format!(
+                "a sync takes {} ms, and voters need less than 500 ms: use a faster disk",
+                time.as_millis()
+            );
+            findings.push(Area::Disks.warning(summary, mount));
+        }
+        Ok(_) => {}
+        Err(error) => findings
+            .push(Area::Disks.problem(format!("cannot write to {shown}"), mount).because(error)),
+    }
     findings
+}
+
+/// From here on, an election takes several seconds.
+const SLOW_SYNC: Duration = Duration::from_millis(150);
+
+/// The best of three, because one slow sync is chance.
+fn sync_time(data: &Path) -> std::io::Result<Duration> {
+    let mut file = tempfile::tempfile_in(data)?;
+    (0..3).try_fold(Duration::MAX, |best, _| {
+        let began = Instant::now();
+        // More than one block, because a full file system can have room in a block that is in use.
+        file.write_all(&[0; 8_192])
+            .and_then(|()| file.sync_data())
+            .map(|()| best.min(began.elapsed()))
+    })
 }
 
 fn judge_space(space: &Space, data: &str) -> Finding {

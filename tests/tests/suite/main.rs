@@ -5,6 +5,7 @@
 
 mod access;
 mod access_http;
+mod addresses;
 mod alerts;
 mod amtool;
 mod at_most_once;
@@ -48,6 +49,7 @@ mod kafka;
 mod kafka_login;
 mod lab_silence;
 mod ladder;
+mod large_mesh;
 mod leaderless;
 mod local_alerts;
 mod long_life;

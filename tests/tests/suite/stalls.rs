@@ -109,3 +109,28 @@ fn no_host_counts_as_silent_if_each_sync_takes_two_seconds() -> Result<()> {
     ensure!(silences.len() == 1 && silences[0]["host"] == "h4", "{silences:#?}");
     Ok(())
 }
+
+#[test]
+#[ignore = "needs root and strace"]
+fn leader_is_elected_if_each_sync_takes_half_a_second() -> Result<()> {
+    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    let mut mesh = Mesh::sized(3)?;
+    let delay = ["--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=500ms"];
+    let leader = mesh.leader()?;
+    let others = [(leader + 1) % 3, (leader + 2) % 3];
+    let _tracers =
+        [Tracer::attach(&mesh[others[0]], &delay)?, Tracer::attach(&mesh[others[1]], &delay)?];
+    mesh.hosts[leader].kill()?;
+    for (host, at_once) in others.into_iter().zip(2..) {
+        until("a change is stored", || {
+            mesh.apply_at(host, &format!("[limits]\nat_once = {at_once}\n")).ok()
+        })?;
+    }
+
+    let host = &mut mesh.hosts[others[0]];
+    host.through =
+        ["strace", "--follow-forks"].into_iter().chain(delay).map(str::to_owned).collect();
+    let findings = String::from_utf8(host.command_inside(&["doctor", "--json"]).output()?.stdout)?;
+    ensure!(findings.contains("use a faster disk"), "{findings}");
+    Ok(())
+}

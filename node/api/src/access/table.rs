@@ -77,8 +77,8 @@ calls! {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
-                OrderedEvidence Invitation,
-            Voter => Cause KeepDrill,
+                OrderedEvidence Invitation Uplink AllUplinks ProbeFar,
+            Voter => Cause KeepDrill OwnUplinks,
         }
     ]
     Remote {

@@ -151,6 +151,7 @@ fn state(agent: &Agent, peer: PeerId, member: &Member) -> (PeerState, Timestamp)
     let heard = agent.view().is_alive(peer).unwrap_or_else(|| {
         // Before gossip has a result, a report that arrived directly is a sign of life.
         agent.view().report(peer).is_some_and(|r| r.generation == member.info().generation)
+            || agent.context().is_out_of_view(peer)
     });
     // The monitors of a host notice its failure before gossip does, and this host may be one of
     // them.

@@ -25,6 +25,7 @@ use chitchat::{
 use data_encoding::{BASE64, HEXLOWER};
 use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
+use protocol::agent::gossip_cell::SMALL_MESH_MAX;
 use protocol::{
     agent::Input,
     types::{health_report::SignedReport, id::PeerId},
@@ -68,19 +69,58 @@ pub(crate) struct GossipTask {
     pub(crate) gossip: Arc<Gossip>,
 }
 
+/// With whom this host gossips. chitchat can't forget hosts, so it restarts when this changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Mesh,
+    Cell,
+    NoOne,
+}
+
+impl Scope {
+    fn of(task: &GossipTask) -> Self {
+        let agent = task.agent.lock();
+        let is_new = agent.ledger().roster().member(task.me).is_none();
+        match agent.context().gossip_cell() {
+            Some(cell) if cell.contains(&task.me) => Self::Cell,
+            // A new host has no log yet, so every mesh looks small to it.
+            None if !is_new || task.book.entries().len() <= SMALL_MESH_MAX => Self::Mesh,
+            Some(_) | None => Self::NoOne,
+        }
+    }
+}
+
+/// The part of the address book that gossip covers.
+pub(super) fn partners(task: &GossipTask) -> Arc<node_net::Contacts> {
+    let agent = task.agent.lock();
+    let Some(cell) = agent.context().gossip_cell() else { return task.book.entries() };
+    Arc::new(cell.iter().filter_map(|peer| Some((*peer, task.book.contact(*peer)?))).collect())
+}
+
 pub(crate) async fn run(task: Arc<GossipTask>) {
     let mut restarts = 0;
     let mut heard = Heard::default();
     while !task.stop.is_cancelled() {
-        let began = Instant::now();
+        let (began, scope) = (Instant::now(), Scope::of(&task));
+        if scope == Scope::NoOne {
+            *lock(&task.gossip.incoming) = None;
+            *lock(&task.gossip.chitchat) = None;
+            task.stop.run_until_cancelled(task.clock.tick(TICK)).await;
+            continue;
+        }
         match begin(&task, restarts).await {
-            Ok(handle) => watch(&task, handle, &mut heard).await,
+            Ok(handle) => watch(&task, handle, scope, &mut heard).await,
             Err(error) => tracing::error!(%error, "could not start gossip"),
         }
         if task.stop.is_cancelled() {
             return;
         }
         restarts += 1;
+        if Scope::of(&task) != scope {
+            tracing::info!(scope = ?Scope::of(&task), "the scope of gossip has changed");
+            (heard, *lock(&task.gossip.pace)) = Default::default();
+            continue;
+        }
         task.gossip.restarts.fetch_add(1, Ordering::Relaxed);
         tracing::error!(restarts, "the gossip task ended; restarting it");
         if began.elapsed() < INTERVAL {
@@ -126,7 +166,7 @@ async fn begin(task: &Arc<GossipTask>, restarts: u64) -> anyhow::Result<Chitchat
 }
 
 fn seeds(task: &GossipTask) -> Vec<String> {
-    let entries = task.book.entries();
+    let entries = partners(task);
     entries
         .iter()
         .filter(|(peer, _)| **peer != task.me)
@@ -144,13 +184,16 @@ struct Heard {
 }
 
 /// Passes changes in liveness and reports to the agent until the chitchat task ends.
-async fn watch(task: &Arc<GossipTask>, handle: ChitchatHandle, heard: &mut Heard) {
+async fn watch(task: &Arc<GossipTask>, handle: ChitchatHandle, scope: Scope, heard: &mut Heard) {
     let chitchat = handle.chitchat();
     let mut live = chitchat.lock().await.live_nodes_watcher();
     let ended = handle.termination_watcher();
     tokio::pin!(ended);
     let mut is_tick = true;
     loop {
+        if Scope::of(task) != scope {
+            return handle.abort();
+        }
         let inputs = news(task, &*chitchat.lock().await, heard);
         for input in inputs {
             task.agent.send(input).await;
@@ -189,7 +232,7 @@ fn start_exchanges(task: &GossipTask, handle: &ChitchatHandle, heard: &Heard) {
 
 /// The members that gossip does not know yet. chitchat received its list of seeds when it started.
 fn newcomers(task: &GossipTask, heard: &Heard) -> BTreeSet<PeerId> {
-    let (entries, agent) = (task.book.entries(), task.agent.lock());
+    let (entries, agent) = (partners(task), task.agent.lock());
     // A new host has no log yet, so every mesh looks small to it. It must not contact all hosts.
     let may_run = |peer| entries.len() <= LARGE || agent.ledger().roster().is_running(peer);
     let others = entries.keys().copied().filter(|peer| *peer != task.me);
@@ -200,7 +243,7 @@ fn news(task: &GossipTask, chitchat: &Chitchat, heard: &mut Heard) -> Vec<Input>
     let mut inputs = Vec::new();
     let since = *heard.since.get_or_insert_with(Instant::now);
     let live: BTreeSet<&ChitchatId> = chitchat.live_nodes().collect();
-    let book = task.book.entries();
+    let book = partners(task);
     let mut alive: BTreeMap<PeerId, bool> = BTreeMap::new();
     let mut beats: BTreeMap<PeerId, Beat> = BTreeMap::new();
     for (id, state) in chitchat.node_states() {
@@ -257,8 +300,9 @@ fn adapt_pace(
         let agent = task.agent.lock();
         let (ledger, cell) = (agent.ledger(), agent.info().cell);
         let others = || {
-            let in_cell =
-                ledger.roster().running().filter(|(_, member)| member.info().cell == cell);
+            let in_cell = ledger.roster().running().filter(|(peer, member)| {
+                member.info().cell == cell && agent.context().gossips_with(*peer)
+            });
             in_cell.map(|(peer, _)| peer).filter(|peer| *peer != task.me)
         };
         let is_suspect =
@@ -290,7 +334,10 @@ fn unknown_members(task: &GossipTask, known: &BTreeMap<PeerId, bool>) -> Vec<Pee
     let running = agent.ledger().roster().running();
     running
         .filter(|(peer, member)| {
-            *peer != task.me && !known.contains_key(peer) && at.since(member.since) > UNKNOWN_FOR
+            *peer != task.me
+                && !known.contains_key(peer)
+                && agent.context().gossips_with(*peer)
+                && at.since(member.since) > UNKNOWN_FOR
         })
         .map(|(peer, _)| peer)
         .collect()

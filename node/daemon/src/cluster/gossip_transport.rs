@@ -119,7 +119,7 @@ impl Socket for Port {
 
 /// The host with this address. A reinstalled machine can have two entries, and the newer one counts.
 fn peer_at(task: &GossipTask, address: SocketAddr) -> Option<PeerId> {
-    let (entries, agent) = (task.book.entries(), task.agent.lock());
+    let (entries, agent) = (super::gossip::partners(task), task.agent.lock());
     let roster = agent.ledger().roster();
     // chitchat mistakes earlier generations of this host for other hosts.
     let others = entries.iter().filter(|(peer, _)| **peer != task.me);
@@ -172,7 +172,7 @@ fn members(task: &GossipTask) -> BTreeMap<PeerId, Listed> {
     let cell = agent.info().cell;
     let members = agent.ledger().roster().members();
     members
-        .filter(|(_, member)| member.info().cell == cell)
+        .filter(|(peer, member)| member.info().cell == cell && agent.context().gossips_with(*peer))
         .map(|(peer, member)| (peer, Listed::new(member.info())))
         .collect()
 }

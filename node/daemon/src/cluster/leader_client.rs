@@ -15,7 +15,7 @@ use protocol::{
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Time limit for one attempt. After that, the leader is looked up again.
+/// Time limit for the first attempt, and what each further one adds. After it, the leader is looked up again.
 const TRY_WITHIN: Duration = Duration::from_secs(2);
 /// How long a host with a full disk waits for another voter to become the leader.
 const ELECTED_WITHIN: Duration = Duration::from_secs(3);
@@ -53,6 +53,8 @@ pub(crate) async fn to_leader(
         | PeerResponse::Text(_)
         | PeerResponse::History(_)
         | PeerResponse::Invited(_)
+        | PeerResponse::Uplinked { .. }
+        | PeerResponse::Health(..)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }
@@ -74,13 +76,14 @@ pub(crate) async fn ask_leader(
     let began = Instant::now();
     let deadline = began + within;
     let mut last = ForwardError::NoLeader;
-    let mut hint = None;
+    let (mut hint, mut failures) = (None, 0_u32);
     let bytes = codec::encode(ask);
     loop {
         let mut again = AGAIN;
         let leader = hint.take().or_else(|| daemon.raft_status().leader);
         if let Some(leader) = leader {
-            let left = deadline.saturating_duration_since(Instant::now()).min(TRY_WITHIN);
+            let left =
+                deadline.saturating_duration_since(Instant::now()).min(TRY_WITHIN * (failures + 1));
             match try_while_it_leads(daemon, leader, ask, &bytes, left).await {
                 Ok(PeerResponse::NotLeader(other)) => hint = other.filter(|other| *other != leader),
                 Ok(PeerResponse::Later { after, reason }) => {
@@ -89,7 +92,11 @@ pub(crate) async fn ask_leader(
                     last = ForwardError::Postponed(reason);
                 }
                 Ok(reply) => return Ok(reply),
-                Err(reason) => last = ForwardError::Failed(reason),
+                Err(reason) => {
+                    (last, failures) = (ForwardError::Failed(reason), failures + 1);
+                    // A longer pause would delay the first write to a new leader.
+                    again = super::backoff::pause(AGAIN, failures.min(9).into());
+                }
             }
         }
         let is_over = Instant::now() + again >= deadline;

@@ -18,6 +18,7 @@ use crate::{
     recent_elections::RecentElections,
     shared_agent::SharedAgent,
 };
+use consensus::SharedFeedItem;
 use consensus::{Consensus, FeedItem};
 use node_net::{FrameSink, FrameSource, Net};
 use node_setup::pinned_trust::PinnedTrust;
@@ -56,8 +57,16 @@ const AGAIN: Duration = Duration::from_millis(50);
 /// Each time after this many attempts, the host asks others who may vote now.
 const SEARCH_EVERY: u64 = 5;
 
-/// Bytes of a snapshot in one frame.
-const PART_BYTES: usize = 4 << 20;
+/// A search takes eight handshakes, and an election must not cause one on each host.
+const SEARCH_EVERY_IF_LARGE: u64 = 40;
+
+/// Bytes of a snapshot in one frame. A frame has to arrive within [`SILENT_AFTER`].
+const PART_BYTES: usize = 64 << 10;
+
+/// In a large mesh, a voter sends so many entries at once between two states of the group. They are enough for a repair.
+/// Further ones are collected for [`BATCH_TIME`], because each packet wakes a host.
+const UNBATCHED_MAX: u32 = 6;
+const BATCH_TIME: Duration = Duration::from_millis(250);
 
 /// The largest snapshot that a follower accepts, in bytes.
 const SNAPSHOT_BYTES_MAX: usize = 2 << 30;
@@ -201,11 +210,17 @@ async fn own_ledger(follower: &LogFollower) {
     }
 }
 
+fn is_large(follower: &LogFollower) -> bool {
+    follower.voter_search.book.entries().len() > protocol::agent::gossip_cell::SMALL_MESH_MAX
+}
+
 /// Waits before another voter is tried, and counts the attempt.
 async fn pause(follower: &LogFollower, tried: u64) -> u64 {
+    // A small mesh can afford to find its voters at once.
+    let failures = if is_large(follower) { tried + 6 } else { tried.min(3) };
     tokio::select! {
         () = follower.stop.cancelled() => {}
-        () = tokio::time::sleep(AGAIN) => {}
+        () = tokio::time::sleep(super::backoff::pause(AGAIN, failures)) => {}
     }
     tried + 1
 }
@@ -246,7 +261,11 @@ async fn restore(follower: &LogFollower, bytes: &[u8]) {
 /// Subscribes to a voter. Each attempt makes a new choice.
 async fn subscribe(follower: &Arc<LogFollower>, tried: u64) -> Option<FrameSource> {
     let votes_now = follower.raft.followed.borrow().voters.clone();
-    if (tried + 1).is_multiple_of(SEARCH_EVERY) {
+    if (tried + 1).is_multiple_of(if is_large(follower) {
+        SEARCH_EVERY_IF_LARGE
+    } else {
+        SEARCH_EVERY
+    }) {
         voter_search::search(&follower.voter_search, tried).await;
     }
     let allowed = follower.trust.chain().voters();
@@ -352,20 +371,25 @@ pub(crate) async fn serve(
     }
     let mut feed = follower.consensus.feed(after);
     let mut tick = tokio::time::interval(RAFT_STATUS_EVERY);
-    let mut reported = None;
+    let (mut reported, mut entries) = (None, 0);
     loop {
+        if entries > UNBATCHED_MAX && feed.is_current() && is_large(follower) {
+            entries = UNBATCHED_MAX;
+            tokio::time::sleep(BATCH_TIME).await;
+        }
         let sent = tokio::select! {
             () = follower.stop.cancelled() => return,
             () = sink.closed() => return,
-            item = feed.next() => match item {
-                Some(FeedItem::Committed { position, entry }) => {
-                    sink.send(&codec::encode(&Frame::Committed(position, entry.map(Box::new)))).await
+            item = feed.next_shared() => match item {
+                Some(SharedFeedItem::Committed(position, entry)) => {
+                    entries += 1;
+                    sink.send(&codec::encode(&Frame::Committed(position, entry))).await
                 }
-                Some(FeedItem::Snapshot { ledger, .. }) => send_snapshot(&mut sink, &ledger).await,
+                Some(SharedFeedItem::Snapshot(_, ledger)) => send_snapshot(&mut sink, &ledger).await,
                 None => return,
             },
             _ = tick.tick() => {
-                reported = None;
+                (reported, entries) = (None, 0);
                 send_raft_status(follower, &mut sink, &mut reported).await
             }
             changed = group.changed() => {

@@ -5,6 +5,8 @@
 //! - `propose` appends what other hosts send to the log, and `log_quota` limits how much.
 //! - `gossip` spreads health reports, and `gossip_filter` checks the messages of other hosts.
 //!   `gossip_pace` slows it down while a large mesh is healthy.
+//! - In a large mesh, `uplink` sends the reports to a voter instead, and `health_relay` passes them on.
+//! - `address_search` finds the voters when their addresses have changed.
 //! - `peer_watch` and `probe` check whether a host answers.
 //! - `log_follower` receives the committed log from a voter, and `raft_status` the leader's name.
 //!   `voter_search` finds a voter if this host knows none that answers.
@@ -13,7 +15,9 @@
 //! - `confirmation` asks the voters whether a step may start.
 //! - `evidence_replication` copies evidence to other hosts, and `evidence_reading` fetches it.
 
+pub(crate) mod address_search;
 pub(crate) mod admission;
+mod backoff;
 pub(crate) mod browser_evidence;
 pub(crate) mod clock_comparison;
 pub(crate) mod clock_sync;
@@ -23,9 +27,10 @@ pub(crate) mod evidence_replication;
 pub(crate) mod fuzz_targets;
 pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
-pub(crate) mod gossip_pace;
+pub(crate) use node_net::gossip_pace;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
+pub(crate) mod health_relay;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
@@ -37,4 +42,5 @@ pub(crate) mod raft_status;
 pub(crate) mod removal;
 pub(crate) mod rpc_server;
 pub(crate) mod stream_handler;
+pub(crate) mod uplink;
 pub(crate) mod voter_search;

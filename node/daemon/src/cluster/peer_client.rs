@@ -31,3 +31,18 @@ pub(crate) async fn ask(
 pub(crate) fn unexpected() -> Failure {
     Failure::unavailable("the host has answered another question")
 }
+
+/// Time limit for sending a change directly to the leader. After that, it is left to gossip.
+const TELL_WITHIN: Duration = Duration::from_secs(1);
+
+/// Sends a message to the leader. If it is lost, a later message or gossip replaces it.
+pub(crate) async fn tell_leader(daemon: &Daemon, ask: &PeerRequest) {
+    let Some(leader) = daemon.raft_status().leader.filter(|leader| *leader != daemon.me) else {
+        return;
+    };
+    let ask = codec::encode(ask);
+    let reported = daemon.net().request(leader, StreamKind::Forward, &ask, TELL_WITHIN).await;
+    if let Err(error) = reported {
+        tracing::debug!(%leader, %error, "could not send a message directly to the leader");
+    }
+}

@@ -27,11 +27,23 @@ pub(crate) async fn answer_ask(
             daemon.tell(Input::ReportReceived(report)).await;
             Ok(PeerResponse::Heard)
         }
+        PeerRequest::Uplink(report) => daemon.health.receive(from, report).await,
+        PeerRequest::OwnUplinks(after) => Ok(daemon.health.own_page(after).await),
+        PeerRequest::AllUplinks(after) => Ok(daemon.health.page(after)),
         PeerRequest::Suspect(peer, seen) => {
+            // Voters send theirs to the leader themselves, so none travels in a circle.
+            if daemon.health.uplink.voter().is_some() && !daemon.trust.chain().may_vote(from) {
+                super::peer_client::tell_leader(daemon, &ask).await;
+            }
             daemon.tell(Input::Suspected { peer, seen }).await;
             Ok(PeerResponse::Heard)
         }
-        PeerRequest::Probe(peer) => Ok(crate::cluster::probe::probe_for(daemon, peer).await),
+        PeerRequest::Probe(peer) => {
+            Ok(crate::cluster::probe::probe_for(daemon, peer, std::time::Duration::ZERO).await)
+        }
+        PeerRequest::ProbeFar(peer, round_trip) => {
+            Ok(crate::cluster::probe::probe_for(daemon, peer, round_trip).await)
+        }
         PeerRequest::Join { request, exporter, public_key } => {
             let binding = JoinBinding { exporter, public_key };
             admission::join_as_leader(daemon, &request, &binding).await

@@ -21,6 +21,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// With 1,000 hosts that don't answer, asking takes 48 seconds.
 const ASKED_AT_ONCE: usize = 64;
 
+const LONG_ROUND_TRIP: Duration = Duration::from_millis(250);
+
 /// Synchronized clocks differ by much less.
 const CLOCK_WARNING_MILLIS: u64 = 1_000;
 
@@ -38,6 +40,14 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
             "hearten host list",
         )
     });
+    let round_trip = daemon.net().longest_round_trip();
+    if round_trip > LONG_ROUND_TRIP {
+        let summary = format!(
+            "a round trip to another host takes {} ms, and the limit is 400 ms: keep the voters close together",
+            round_trip.as_millis()
+        );
+        findings.push(Area::Ports.warning(summary, "hearten host list"));
+    }
     if let Some(problem) = daemon.http_problem().as_ref() {
         findings.push(
             Area::Ports.problem("the HTTP server does not run", "ss -lnp --tcp").because(problem),

@@ -89,6 +89,7 @@ impl Live {
     }
 
     async fn render(&self, render: Render, uri: Uri) -> Result<Arc<Resource>, ApiError> {
+        self.backend.refresh_health().await;
         let is_first = uri.path() == "/" && super::pages::is_empty(&self.backend.agent());
         let found = FromHosts::gather(&*self.backend, &uri, is_first).await;
         self.read(move |agent, now| render(agent, now, &uri, &found)).await?.map(Arc::new)

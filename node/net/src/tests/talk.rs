@@ -118,14 +118,18 @@ async fn canceled_wait_does_not_lose_a_frame() {
 }
 
 #[tokio::test]
-async fn request_after_a_timeout_uses_a_new_connection() {
+async fn timeout_replaces_a_connection_only_if_nothing_arrives_on_it() {
     let (a, b) = two();
     a.ask(b.id, "hello").await.unwrap();
     let before = a.net.shared.links.best(b.id).unwrap();
-    let within = Duration::from_millis(100);
+    let within = Duration::from_secs(1);
     let error = a.net.request(b.id, StreamKind::Raft, b"hang", within).await.unwrap_err();
     assert_eq!(error, NetError::NoAnswer { peer: b.id, after: within });
-    a.ask(b.id, "hello").await.unwrap();
-    let after = a.net.shared.links.best(b.id).unwrap();
-    assert!(!Arc::ptr_eq(&before, &after));
+    assert!(Arc::ptr_eq(&before, &a.net.shared.links.best(b.id).unwrap()));
+
+    // On another port, the host gets none of the packets of this connection. quinn keeps one earlier socket.
+    b.net.shared.endpoint.rebind(std::net::UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap();
+    b.net.shared.endpoint.rebind(std::net::UdpSocket::bind("127.0.0.1:0").unwrap()).unwrap();
+    a.net.request(b.id, StreamKind::Raft, b"hang", within).await.unwrap_err();
+    assert!(a.net.shared.links.best(b.id).is_none());
 }

@@ -16,10 +16,10 @@ use std::{
 };
 
 /// How often [`Pace::plan`] is called.
-pub(super) const TICK: Duration = Duration::from_secs(1);
+pub const TICK: Duration = Duration::from_secs(1);
 
 /// With fewer other hosts, chitchat decides by itself.
-pub(super) const LARGE: usize = 8;
+pub const LARGE: usize = 8;
 
 /// A random graph with three edges from each host is almost certainly connected.
 const PARTNERS: usize = 3;
@@ -29,7 +29,7 @@ const QUIET_TICKS: usize = 4;
 
 /// The time that a quiet host needs to contact all its partners once.
 #[expect(clippy::as_conversions, reason = "`try_from` is not const")]
-pub(super) const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
+pub const QUIET_CYCLE: Duration = Duration::from_secs((PARTNERS * QUIET_TICKS) as u64);
 
 /// For how long gossip is fast after a health report has changed, or a host has returned.
 const NEWS_LAST: Duration = Duration::from_secs(5);
@@ -59,23 +59,23 @@ const SEARCHED: usize = 4;
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// The sum of the heartbeats of all generations of a host. It is 0 for an unknown host.
-pub(super) type Beat = u64;
+pub type Beat = u64;
 
 /// The state of the mesh, as this host sees it.
 #[derive(Debug, Default)]
-pub(super) struct Situation {
+pub struct Situation {
     /// The newest heartbeats of the other running hosts.
-    pub(super) beats: BTreeMap<PeerId, Beat>,
+    pub beats: BTreeMap<PeerId, Beat>,
     /// The hosts that are silent or suspected.
-    pub(super) suspects: BTreeSet<PeerId>,
+    pub suspects: BTreeSet<PeerId>,
     /// Whether the quorum is lost or the storm brake is engaged.
-    pub(super) is_emergency: bool,
-    pub(super) leads: bool,
+    pub is_emergency: bool,
+    pub leads: bool,
 }
 
 /// All times are monotonic.
 #[derive(Debug, Default)]
-pub(crate) struct Pace {
+pub struct Pace {
     /// Empty in a small mesh.
     hosts: BTreeMap<PeerId, Host>,
     /// Since when each host is silent or suspected.
@@ -110,7 +110,7 @@ impl Host {
 }
 
 impl Pace {
-    pub(super) fn observe(&mut self, situation: Situation, now: Duration) {
+    pub fn observe(&mut self, situation: Situation, now: Duration) {
         let Situation { beats, suspects, is_emergency, leads } = situation;
         if beats.len() < LARGE {
             *self = Self::default();
@@ -148,24 +148,24 @@ impl Pace {
     }
 
     /// Whether this module is in charge.
-    pub(super) fn is_large(&self) -> bool {
+    pub fn is_large(&self) -> bool {
         !self.hosts.is_empty()
     }
 
     /// Whether each host is alive. It is `None` for a new host that still has time.
-    pub(super) fn verdicts(&self, now: Duration) -> impl Iterator<Item = (PeerId, Option<bool>)> {
+    pub fn verdicts(&self, now: Duration) -> impl Iterator<Item = (PeerId, Option<bool>)> {
         self.hosts.iter().map(move |(peer, host)| {
             (*peer, if host.is_silent(now) { Some(false) } else { host.has_risen.then_some(true) })
         })
     }
 
     /// Records that a health report has changed.
-    pub(crate) fn spread_news(&mut self, now: Duration) {
+    pub fn spread_news(&mut self, now: Duration) {
         self.news_until = self.news_until.max(now + NEWS_LAST);
     }
 
     /// The hosts to contact in this tick.
-    pub(super) fn plan(&mut self, me: PeerId, now: Duration) -> BTreeSet<PeerId> {
+    pub fn plan(&mut self, me: PeerId, now: Duration) -> BTreeSet<PeerId> {
         self.ticks += 1;
         self.planned = self.contact_overdue(me, now);
         let is_fast = now < self.news_until || self.trouble.contains(&now);
@@ -177,7 +177,7 @@ impl Pace {
     }
 
     /// Whether chitchat may start an exchange with this host.
-    pub(super) fn allows(&mut self, peer: PeerId) -> bool {
+    pub fn allows(&mut self, peer: PeerId) -> bool {
         !self.is_large() || self.planned.remove(&peer)
     }
 

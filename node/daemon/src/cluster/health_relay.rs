@@ -1,0 +1,252 @@
+//! Collects what uplinks bring, and passes it on: to the other voters all the time, and to a member while someone reads
+//! its pages or runs a command there. See [`protocol::uplink`].
+
+use super::{
+    gossip_queue::lock,
+    uplink::{ANSWER_WITHIN, Uplink},
+};
+use node_api::peer_messages::{PeerRequest, PeerResponse};
+use protocol::{
+    agent::{Input, TICK},
+    types::{health_report::SignedReport, id::PeerId},
+    uplink::{Cursor, HealthTable, SUSPECT_AFTER},
+};
+use std::{
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    time::Duration,
+};
+use tokio::{
+    sync::{Notify, watch},
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+
+/// Reports that arrive within this time share a message.
+const BATCH_TIME: Duration = Duration::from_millis(20);
+
+/// How long a member keeps what it has fetched for a reader.
+const KEPT_FOR: Duration = Duration::from_secs(30);
+
+pub(crate) struct HealthRelay {
+    pub(crate) uplink: Arc<Uplink>,
+    applied: watch::Receiver<u64>,
+    /// Only this is passed to other voters, so that a heartbeat can't travel in a circle.
+    own: Mutex<HealthTable>,
+    all: Mutex<HealthTable>,
+    new_report: Notify,
+    /// On a member: how far it has read, and when.
+    fetched: tokio::sync::Mutex<(Cursor, Option<Duration>)>,
+}
+
+impl HealthRelay {
+    pub(crate) fn new(uplink: Uplink, applied: watch::Receiver<u64>) -> Arc<Self> {
+        let [own, all] = rand::random::<[u64; 2]>().map(|id| Mutex::new(HealthTable::new(id)));
+        Arc::new(Self {
+            uplink: Arc::new(uplink),
+            applied,
+            own,
+            all,
+            new_report: Notify::new(),
+            fetched: Default::default(),
+        })
+    }
+
+    fn now(&self) -> Duration {
+        self.uplink.clock.now().mono
+    }
+
+    /// A voter without a quorum may reach no other one, so it sends the host on.
+    pub(crate) async fn receive(
+        &self,
+        from: PeerId,
+        report: Option<SignedReport>,
+    ) -> Result<PeerResponse, String> {
+        // Decoding checks the size.
+        let report = report
+            .map(|it| SignedReport::decode(&it.encode()))
+            .transpose()
+            .map_err(|error| error.to_string())?;
+        let report = report.filter(|signed| signed.report.peer == from).map(Arc::new);
+        for table in [&self.own, &self.all] {
+            lock(table).hear(from, Duration::ZERO, self.now());
+            report.iter().for_each(|report| lock(table).add_report(Arc::clone(report)));
+        }
+        if let Some(report) = report {
+            self.new_report.notify_waiters();
+            self.uplink.agent.send(Input::ReportReceived(Arc::unwrap_or_clone(report))).await;
+        }
+        let (has_report, agent) = ({ lock(&self.own).has_report(from) }, self.uplink.agent.lock());
+        let is_useful = agent.context().is_in_group() && agent.context().has_quorum();
+        is_useful
+            .then_some(PeerResponse::Uplinked { has_report })
+            .ok_or_else(|| "it is no voter with a quorum".to_owned())
+    }
+
+    pub(crate) async fn own_page(&self, after: Cursor) -> PeerResponse {
+        let (news, page) = (self.new_report.notified(), || lock(&self.own).page(after, self.now()));
+        if page().reports.is_empty() {
+            // Without a report, the answer has only heartbeats.
+            drop(timeout(TICK, news).await);
+        }
+        PeerResponse::Health(page(), *self.applied.borrow())
+    }
+
+    pub(crate) fn page(&self, after: Cursor) -> PeerResponse {
+        // The only voter has no one to send its own report to.
+        let mut all = lock(&self.all);
+        all.hear(self.uplink.me, Duration::ZERO, self.now());
+        self.uplink.report.borrow().iter().for_each(|own| all.add_report(Arc::new(own.clone())));
+        PeerResponse::Health(all.page(after, self.now()), *self.applied.borrow())
+    }
+
+    /// Reads up to the end of a voter's table.
+    async fn fetch(
+        &self,
+        voter: PeerId,
+        request: fn(Cursor) -> PeerRequest,
+        cursor: &mut Cursor,
+    ) -> Option<()> {
+        loop {
+            let PeerResponse::Health(page, index) =
+                self.uplink.ask(voter, &request(*cursor)).await?
+            else {
+                return None;
+            };
+            // The agent needs the keys of the newest hosts.
+            if page.reports.iter().any(|it| {
+                self.uplink
+                    .agent
+                    .lock()
+                    .ledger()
+                    .roster()
+                    .current_or_former(it.report.peer)
+                    .is_none()
+            }) {
+                timeout(ANSWER_WITHIN, self.applied.clone().wait_for(|applied| *applied >= index))
+                    .await
+                    .ok()?
+                    .ok()?;
+            }
+            for (peer, ago) in page.heard {
+                lock(&self.all).hear(peer, Duration::from_millis(ago.into()), self.now());
+            }
+            for report in page.reports {
+                lock(&self.all).add_report(Arc::clone(&report));
+                self.uplink.agent.send(Input::ReportReceived(Arc::unwrap_or_clone(report))).await;
+            }
+            *cursor = page.next;
+            if !page.has_more {
+                return Some(());
+            }
+        }
+    }
+
+    /// Tells the agent what has changed about the hosts that its gossip doesn't cover.
+    async fn judge(&self, may_suspect: bool) {
+        let changes: Vec<Input> = {
+            let (agent, now) = (self.uplink.agent.lock(), self.now());
+            let (all, running) = (lock(&self.all), agent.ledger().roster().running());
+            let others = running.filter(|(peer, _)| {
+                *peer != self.uplink.me && !agent.context().gossips_with(*peer)
+            });
+            others
+                .filter_map(|(peer, member)| {
+                    let known = agent.view().is_alive(peer);
+                    // Gossip may have heard it, before the mesh became large.
+                    let alive = all.is_alive(peer, now).or(known.map(|_| false))?;
+                    let is_due = || {
+                        may_suspect
+                            && agent.log_now(self.uplink.clock.now()).since(member.since)
+                                > SUSPECT_AFTER
+                    };
+                    (known != Some(alive) && (alive || is_due()))
+                        .then_some(Input::Liveness { peer, alive })
+                })
+                .collect()
+        };
+        for change in changes {
+            self.uplink.agent.send(change).await;
+        }
+    }
+
+    /// On a member of a large mesh, fetches the health of all hosts. If no voter answers, their health is unknown.
+    pub(crate) async fn refresh(&self) {
+        if self.uplink.voter().is_none() || self.uplink.agent.lock().context().is_in_group() {
+            return;
+        }
+        let mut fetched = self.fetched.lock().await;
+        let is_due = fetched.1.is_none_or(|at| self.now() >= at + TICK / 2);
+        let Some(voter) = self.uplink.voter().filter(|_| is_due) else { return };
+        if timeout(ANSWER_WITHIN * 3, self.fetch(voter, PeerRequest::AllUplinks, &mut fetched.0))
+            .await
+            == Ok(None)
+        {
+            self.uplink.turn.fetch_add(1, Relaxed);
+            self.forget(&mut fetched.0);
+        }
+        self.judge(true).await;
+        self.uplink.agent.drained().await;
+        fetched.1 = Some(self.now());
+    }
+
+    fn forget(&self, cursor: &mut Cursor) {
+        *cursor = Cursor::default();
+        self.uplink.agent.lock().forget_hosts_out_of_view();
+        [&self.own, &self.all].into_iter().for_each(|table| lock(table).retain(|_| false));
+    }
+
+    async fn follow(self: Arc<Self>, voter: PeerId) {
+        let mut cursor = Cursor::default();
+        loop {
+            let fetched = self.fetch(voter, PeerRequest::OwnUplinks, &mut cursor).await;
+            sleep(fetched.map_or(TICK, |()| BATCH_TIME)).await;
+        }
+    }
+
+    /// Never returns.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let (mut followed, mut readers, mut listens_since) =
+            (Vec::new(), JoinSet::new(), self.now());
+        loop {
+            let before = self.now();
+            self.uplink.clock.tick(TICK).await;
+            let (now, mut voters) = (self.now(), Vec::new());
+            let collects = {
+                let agent = self.uplink.agent.lock();
+                let collects =
+                    agent.context().gossip_cell().is_some() && agent.context().is_in_group();
+                voters.extend(
+                    agent
+                        .raft_status()
+                        .voters
+                        .keys()
+                        .copied()
+                        .filter(|voter| collects && *voter != self.uplink.me),
+                );
+                if now.as_secs().is_multiple_of(60) {
+                    let is_member = |peer| agent.ledger().roster().member(peer).is_some();
+                    [&self.own, &self.all]
+                        .into_iter()
+                        .for_each(|table| lock(table).retain(is_member));
+                }
+                collects
+            };
+            if voters != followed {
+                readers.shutdown().await;
+                readers.extend(voters.iter().map(|voter| Arc::clone(&self).follow(*voter)));
+                followed = voters;
+            }
+            // Silence proves nothing if this host was not listening.
+            if !collects || now > before + TICK * 3 {
+                listens_since = now;
+            }
+            if collects {
+                self.judge(now >= listens_since + SUSPECT_AFTER).await;
+            } else if let Ok(mut fetched) = self.fetched.try_lock()
+                && fetched.1.is_none_or(|at| now > at + KEPT_FOR)
+            {
+                self.forget(&mut fetched.0);
+            }
+        }
+    }
+}
