@@ -27,7 +27,7 @@ pub(crate) struct Delays(Arc<Mutex<Measured>>);
 struct Measured {
     latest_writes: [Duration; 2],
     writing_since: Option<Instant>,
-    /// What a busy processor adds. It fades with each timer that is on time.
+    /// The extra time for a busy processor. It fades with each timer that is on time.
     load_margin: Duration,
     /// The slowest recent answer of each member, and when it came.
     answers: BTreeMap<PeerId, (Duration, Instant)>,
@@ -71,13 +71,13 @@ impl Delays {
             .max(measured.writing_since.map_or(Duration::ZERO, |since| since.elapsed()))
     }
 
-    /// What a follower adds to its wait for a heartbeat.
+    /// A follower adds this to its wait for a heartbeat.
     pub(crate) fn own_margin(&self) -> Duration {
         let load_margin = self.lock().load_margin;
         (self.write_time() * SYNCS_PER_HEARTBEAT + load_margin).min(MARGIN_MAX)
     }
 
-    /// What a leader or candidate adds to its wait for answers.
+    /// A leader or candidate adds this to its wait for answers.
     pub(crate) fn margin(&self) -> Duration {
         let slowest = self
             .lock()

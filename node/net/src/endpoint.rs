@@ -300,7 +300,7 @@ impl Net {
         *crate::lock(&self.shared.round_trip)
     }
 
-    /// What time limits add for each round trip. They cover 50 ms anyway, and no host can add more than 500 ms.
+    /// Time limits add this for each round trip. They cover 50 ms anyway, and no host can add more than 500 ms.
     pub fn extra_round_trip(&self) -> Duration {
         self.longest_round_trip()
             .saturating_sub(Duration::from_millis(50))

@@ -7,7 +7,7 @@ use quinn::{TransportConfig, VarInt};
 use std::{sync::Arc, time::Duration};
 
 /// A connection is lost if nothing arrives for this long. Requests do not wait for it: they have
-/// their own time limits, and after a timeout the next request uses a new connection.
+/// their own time limits, and a connection on which nothing arrives is replaced sooner.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// Three of these fit into [`IDLE_TIMEOUT`], so two may be lost.

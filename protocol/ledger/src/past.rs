@@ -112,7 +112,7 @@ pub struct Handling {
     pub steps: Vec<String>,
 }
 
-/// What a step does. A step with another name is the same one; a step with another command is not.
+/// A hash of the action of a step. A step with another name is the same one; a step with another command is not.
 pub fn fingerprint(step: &Step) -> String {
     let hash =
         Sha256::digest(codec::encode(&(&step.action, step.by, &step.privileges, step.reboot)));

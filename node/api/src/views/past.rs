@@ -1,4 +1,4 @@
-//! What drills and rehearsals read from the mesh.
+//! The documents and incidents that drills and rehearsals read.
 
 use protocol::{
     document::bundle::Source,

@@ -69,7 +69,7 @@ pub(crate) struct GossipTask {
     pub(crate) gossip: Arc<Gossip>,
 }
 
-/// With whom this host gossips. chitchat can't forget hosts, so it restarts when this changes.
+/// The hosts that this one gossips with. chitchat can't forget hosts, so it restarts when this changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Mesh,
