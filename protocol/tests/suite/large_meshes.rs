@@ -102,7 +102,7 @@ fn storm_check(is_lost: impl Fn(u64) -> bool) -> (bool, usize) {
 
 #[test]
 fn storm_in_a_large_mesh_is_found_before_the_first_step() {
-    assert!(storm_check(|n| n > 640).0, "a little more than a third");
+    assert!(storm_check(|n| (630..990).contains(&n) || n == 1_000).0, "a third, but no whole zone");
     assert!(storm_check(|n| n > 990).0, "a small zone");
     assert!(!storm_check(|n| n % 4 == 0).0, "a quarter");
 }
