@@ -4,16 +4,34 @@
 //! leader has all reports already. Like gossip, a table holds observations, and authorizes nothing.
 
 use crate::types::{health_report::SignedReport, id::PeerId};
+use crate::{agent::context::AgentContext, ledger::topology::site, types::rendezvous_hash};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 
-/// A host is a suspect after this long without a heartbeat. It is enough to try two dead voters first.
+/// A host is a suspect after this long without a heartbeat. It is enough to give up a dead voter first.
 pub const SUSPECT_AFTER: Duration = Duration::from_secs(15);
 
 /// So many of the largest reports fit into one message.
 const REPORTS_PER_PAGE: usize = 256;
+
+/// The hosts that may take this host's uplink, best first: those that vote and are up, then those in its own site.
+pub fn preferred_voters(context: &AgentContext) -> Vec<PeerId> {
+    let (ledger, me) = (context.ledger(), context.info().id);
+    let site_of = |peer| ledger.roster().member(peer).map(site);
+    let mut voters: Vec<PeerId> =
+        context.may_vote.iter().flatten().copied().filter(|voter| *voter != me).collect();
+    voters.sort_by_key(|voter| {
+        (
+            !context.raft_status().voters.contains_key(voter),
+            ledger.incidents.is_silent(*voter) || !ledger.roster().is_running(*voter),
+            site_of(*voter) != site_of(me),
+            !rendezvous_hash::weight(me.bits(), *voter),
+        )
+    });
+    voters
+}
 
 /// How far a reader has come. The default is the beginning.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,7 +1,9 @@
-"""Real agents on loopback, each with its own address."""
+"""Hosts on loopback, each with its own address. Their files are in the current directory."""
 
+import contextlib
 import json
 import os
+import socket
 import subprocess
 import time
 from pathlib import Path
@@ -10,28 +12,14 @@ from pathlib import Path
 ENVIRONMENT = {"MALLOC_ARENA_MAX": "1", "MALLOC_MMAP_THRESHOLD_": "131072"}
 
 
-class Agent:
-    def __init__(self, binary, folder, number):
-        self.name, self.ip = f"h{number}", f"127.1.{number // 250}.{number % 250 + 1}"
-        self.data, self.process = Path(folder, self.name), None
-        self.command = [binary, "--data-dir", str(self.data)]
-        self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": f"{folder}/operator.key"}
-        self.options = ["--name", self.name, "--listen", f"{self.ip}:4327", "--http", "off",
-                        "--label", f"site=s{number % 3}", "--label", f"zone=z{number % 9}"]
+class Process:
+    """Runs the hosts in `names`."""
 
-    def run(self, *words):
-        done = subprocess.run([*self.command, *words], env=self.environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True)
-        if done.returncode:
-            raise OSError(f"hearten {words[0]} on {self.name}: {done.stderr}")
-        return done.stdout.strip()
+    process = None
 
-    def json(self, *words):
-        return json.loads(self.run(*words, "--json"))
-
-    def start(self):
-        with open(f"{self.data}.log", "a") as log:
-            self.process = subprocess.Popen([*self.command, "run"], env=self.environment, stdout=log, stderr=log)
+    def spawn(self, words, environment):
+        with open(f"{self.names[0]}.log", "a") as log:
+            self.process = subprocess.Popen(words, env=environment, stdout=log, stderr=log)
 
     def kill(self):
         if self.process:
@@ -46,11 +34,61 @@ class Agent:
         return int(Path(f"/proc/{self.process.pid}/status").read_text().split(f"{kind}:")[1].split()[0]) / 1024
 
 
-def loopback_bytes():
-    return int(Path("/proc/net/dev").read_text().split("lo:")[1].split()[0])
+class Group(Process):
+    """Many members in one process."""
+
+    def __init__(self, binary, kind, names):
+        self.binary, self.kind, self.names = binary, kind, names
+
+    def start(self, pause_millis=0):
+        members = [name.removeprefix("m") for name in self.names]
+        self.spawn([self.binary, self.kind, str(pause_millis), *members], os.environ)
 
 
-def seconds_until(holds, limit):
+class Agent(Process):
+    def __init__(self, binary, number, site, zone, network=1):
+        self.name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
+        self.names, self.command = [self.name], [binary, "--data-dir", os.path.abspath(self.name)]
+        self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
+        self.options = ["--name", self.name, "--listen", f"{self.ip}:4327", "--http", "off",
+                        "--label", f"site={site}", "--label", f"zone={zone}", "--label", "kind=whole"]
+
+    def run(self, *words):
+        done = subprocess.run([*self.command, *words], env=self.environment, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
+        if done.returncode:
+            raise OSError(f"hearten {words[0]} on {self.name}: {done.stderr}")
+        return done.stdout.strip()
+
+    def ask(self, request):
+        """Uses the control socket, because the command line would take the agents' processor time."""
+        with socket.socket(socket.AF_UNIX) as control:
+            control.settimeout(60)
+            control.connect(f"{self.name}/control.sock")
+            control.sendall(json.dumps(request).encode())
+            control.shutdown(socket.SHUT_WR)
+            answer = json.loads(control.makefile("rb").read() or "{}")
+        if "Ok" not in answer:
+            raise OSError(f"{self.name}: {answer}")
+        return answer["Ok"]
+
+    def start(self):
+        self.spawn([*self.command, "run"], self.environment)
+
+
+@contextlib.contextmanager
+def firewall(*rules):
+    """Gives a function that reads the counter in these rules."""
+    def counted():
+        return int(subprocess.check_output(["nft", "list table ip swarm"], text=True).split("bytes ")[1].split()[0])
+
+    chain = f"type filter hook input priority 0; {'; '.join(rules)};"
+    subprocess.run(["nft", f"table ip swarm {{ chain input {{ {chain} }}; }}"], check=True)
+    yield counted
+    subprocess.run(["nft", "delete table ip swarm"], check=True)
+
+
+def seconds_until(holds, limit, pause=0.5):
     """Raises TimeoutError with the latest error of a command, if there was one."""
     began, problem = time.monotonic(), ""
     while time.monotonic() < began + limit:
@@ -59,5 +97,5 @@ def seconds_until(holds, limit):
                 return time.monotonic() - began
         except OSError as error:
             problem = f": {error}"
-        time.sleep(0.5)
+        time.sleep(pause)
     raise TimeoutError(f"not within {limit} s{problem}")

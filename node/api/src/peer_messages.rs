@@ -112,6 +112,23 @@ pub enum PeerRequest {
     AllUplinks(Cursor),
     /// Like `Probe`, with time for round trips of this length.
     ProbeFar(PeerId, Duration),
+    /// From a host with a slice, for its voter.
+    LookUp(Lookup),
+}
+
+/// A question that needs the whole ledger. Add new variants only at the end.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Lookup {
+    /// The query of a command, as JSON.
+    Query(String),
+    /// The address and the key of a member.
+    Contact(PeerId),
+    /// The ID of the job with this name.
+    Job(String),
+    /// Whether the order with this nonce was carried out.
+    Order(u64),
+    /// This event with its times, if it changes anything. Fails if the host is unknown.
+    Alert { event: protocol::types::alert::AlertEvent, host: Option<String> },
 }
 
 /// The response to a [`PeerRequest`].
@@ -182,6 +199,8 @@ pub enum PeerResponse {
     },
     /// With the index up to which the sender has applied the log.
     Health(HealthPage, u64),
+    /// As JSON.
+    LookedUp(Result<String, Failure>),
 }
 
 /// The epoch of a host, and how much data it has.

@@ -58,7 +58,11 @@ pub(super) async fn assemble(
     let me = key.peer();
     let answerer = Arc::new(PeerRequestHandler(OnceLock::new()));
     let replica = replica_cache::load(data);
-    let known_at = replica.roster().member(me).map(|own| own.info().address);
+    let slice = replica_cache::load_slice(data);
+    let sliced =
+        Some(slice.to_ledger()).filter(|it| it.position().index > replica.position().index);
+    let cached = sliced.as_ref().unwrap_or(&replica);
+    let known_at = cached.roster().member(me).map(|own| own.info().address);
     if let Some(address) = known_at.filter(|_| test_hooks.socket.is_none()) {
         crate::old_copy::yield_to_original(data, address, &key, trust.mesh_id()).await?;
     }
@@ -67,7 +71,7 @@ pub(super) async fn assemble(
         known.extend(crate::cluster::voter_search::contacts(ledger, &trust, &known));
         known
     };
-    let book = Arc::new(Book::new(contacts(&replica)));
+    let book = Arc::new(Book::new(contacts(cached)));
     let answering: Arc<dyn node_net::Handler> = Arc::<PeerRequestHandler>::clone(&answerer);
     let net = NetConfig {
         key: key.clone(),
@@ -91,10 +95,11 @@ pub(super) async fn assemble(
             "the Raft store was damaged and set aside; this host comes back as a learner"
         ),
     }
-    let of_group = consensus.ledger();
+    let (of_group, replica) = (consensus.ledger(), sliced.unwrap_or(replica));
     let ledger =
         if of_group.position() >= replica.position() { (*of_group).clone() } else { replica };
     drop(of_group);
+    book.set_partial(ledger.is_slice());
     book.set(contacts(&ledger));
     if known_hosts::load(data).is_empty() {
         known_hosts::store(data, &book.entries())?;
@@ -141,7 +146,9 @@ pub(super) async fn assemble(
     let agent = SharedAgent::new(agent, clock.clone(), inputs);
     let problems = Problems::new(consensus.clone());
     let raft = RaftView { me, consensus: consensus.clone(), followed: watch::Sender::new(known) };
+    let uplink = Uplink::new(agent.clone(), clock.clone(), net.clone(), slice);
     let clock_sync = Arc::new(ClockSync {
+        uplink: Arc::clone(&uplink),
         agent: agent.clone(),
         clock: clock.clone(),
         stop: stop.clone(),
@@ -158,14 +165,9 @@ pub(super) async fn assemble(
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let mesh_secrets = node_host::secrets::MeshSecrets::default();
     let applied = watch::Sender::default();
-    let uplink = Uplink {
-        agent: agent.clone(),
-        clock: clock.clone(),
-        me,
-        net: net.clone(),
-        report: watch::Sender::default(),
-        turn: 0.into(),
-    };
+    if config.backup.is_some() || config.intake.iter().any(|mapping| !mapping.run.is_empty()) {
+        uplink.demand.keep_always();
+    }
     let daemon = Arc::new_cyclic(|daemon| Daemon {
         health: HealthRelay::new(uplink, applied.subscribe()),
         data: data.to_owned(),
@@ -196,6 +198,7 @@ pub(super) async fn assemble(
         )),
         private_paths: config.private_paths(data),
         gossip: Arc::default(),
+        next_query_at: tokio::time::Instant::now().into(),
         test_hooks: Arc::new(test_hooks),
         recent_elections: Arc::default(),
         own: Arc::new(self_checks::SelfChecks(daemon.clone())),

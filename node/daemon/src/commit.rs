@@ -1,6 +1,7 @@
 //! Commits the records of commands, and waits until this host has applied them.
 
 use crate::{cluster::leader_client, context::Daemon, shared_agent::SharedAgent};
+use node_api::peer_messages::Lookup;
 use node_api::{
     Failure,
     forward_error::{COMMAND_WITHIN, ForwardError},
@@ -31,7 +32,7 @@ pub(crate) async fn commit(
 
 pub(crate) async fn give_order(daemon: &Daemon, order: SignedOrder) -> Result<Value, Failure> {
     let nonce = order.order.nonce;
-    let is_repeated = daemon.agent().ledger().has_carried_out(nonce);
+    let is_repeated: bool = crate::lookups::ask(daemon, Lookup::Order(nonce)).await?;
     let (position, outcome) = commit(daemon, Record::Ordered { order }).await?;
     wait_applied(daemon, position).await;
     match outcome {
@@ -54,7 +55,18 @@ pub(crate) async fn catch_up(daemon: &Daemon, within: Duration) -> Result<(), Fo
 /// Waits until this host has applied a committed entry, so that the next query shows its effect.
 pub(crate) async fn wait_applied(daemon: &Daemon, position: Option<Position>) {
     if let Some(position) = position {
-        wait_until(&daemon.agent, daemon.applied.subscribe(), position).await;
+        // A slice learns of most entries only with a heartbeat.
+        let hurrying = async {
+            while daemon.agent.has_slice() {
+                daemon.health.uplink.hurry();
+                tokio::time::sleep(SEEN_WITHIN / 30).await;
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+        () = wait_until(&daemon.agent, daemon.applied.subscribe(), position) => {}
+        () = hurrying => {}
+        }
     }
 }
 

@@ -65,6 +65,8 @@ pub(crate) struct Daemon {
     pub(crate) private_paths: Vec<PathBuf>,
     pub(crate) gossip: Arc<crate::cluster::gossip_queue::Gossip>,
     pub(crate) health: Arc<crate::cluster::health_relay::HealthRelay>,
+    /// When the next query of a member may begin.
+    pub(crate) next_query_at: tokio::sync::Mutex<tokio::time::Instant>,
     pub(crate) test_hooks: Arc<TestHooks>,
     /// Recent elections and replication lag, for the self-checks.
     pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,
@@ -163,6 +165,11 @@ impl Daemon {
             host,
             own: Some(self.own.clone()),
         }
+    }
+
+    /// If this host has only a slice, fetches the whole ledger and keeps it for a while.
+    pub(crate) async fn need_whole_ledger(&self) -> Result<(), node_api::Failure> {
+        self.health.uplink.demand.fetch(&self.agent).await
     }
 
     pub(crate) fn raft_status(&self) -> RaftStatus {

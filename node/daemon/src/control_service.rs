@@ -12,6 +12,8 @@ use crate::{
     recovery::new_epoch,
 };
 use async_trait::async_trait;
+use node_api::peer_messages::Lookup;
+use node_api::views::full_status::FullStatus;
 use node_api::{
     self as control, Exit, Failure, Query, Request, Service,
     forward_error::COMMAND_WITHIN,
@@ -75,9 +77,15 @@ impl Service for Operators {
 
 /// The caller has checked who may make this request.
 pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<Value, Failure> {
+    if needs_whole_ledger(&request) {
+        daemon.need_whole_ledger().await?;
+    }
     if matches!(
         request,
-        Request::Query(_) | Request::CheckHistory { .. } | Request::Discover { .. }
+        Request::Query(_)
+            | Request::Audit { .. }
+            | Request::CheckHistory { .. }
+            | Request::Discover { .. }
     ) {
         daemon.health.refresh().await;
     }
@@ -147,12 +155,53 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
     }
 }
 
+/// The other requests work with a slice, or ask a voter.
+const fn needs_whole_ledger(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Audit { .. }
+            | Request::VerifyAudit
+            | Request::RepairAudit
+            | Request::Ledger
+            | Request::Evidence { .. }
+            | Request::PauseJob { .. }
+            | Request::Streams
+            | Request::Discover { .. }
+            | Request::RunCheckOn { .. }
+            | Request::StepOutput { .. }
+            | Request::CheckHistory { .. }
+    )
+}
+
+/// Adds what only this host knows.
+fn own_status(
+    daemon: &Daemon,
+    mut status: FullStatus,
+    missing_secrets: Vec<MissingSecret>,
+) -> Result<Value, Failure> {
+    status.mesh.own = daemon.agent().info().name.to_string();
+    status.mesh.http_problem = daemon.http_problem().clone();
+    status.mesh.audit_problem = daemon.audit.problem();
+    status.missing_secrets = missing_secrets;
+    queries::json(&status)
+}
+
 async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
     // Every signed change begins with this query, and builds on what this host knows.
     if query == Query::Mesh {
         catch_up(daemon).await;
     }
     let missing_secrets = missing_secrets(daemon, &query).await;
+    if daemon.agent.has_slice() && !matches!(query, Query::Mesh | Query::Counters) {
+        let lookup = Lookup::Query(json!(query).to_string());
+        if query != Query::Status {
+            return crate::lookups::ask(daemon, lookup).await;
+        }
+        // Without a voter, the slice shows at least that there is no quorum.
+        if let Ok(status) = crate::lookups::ask(daemon, lookup).await {
+            return own_status(daemon, status, missing_secrets);
+        }
+    }
     let asked = Arc::clone(daemon);
     // Listing a large mesh takes a tenth of a second, which must not block the network tasks.
     let looking = tokio::task::spawn_blocking(move || {
@@ -164,12 +213,8 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
             return queries::json(&preview);
         }
         if query == Query::Status {
-            let mut status = views::full_status::FullStatus::of(&asked.agent(), asked.now());
-            // These problems are local to the host, and the agent does not know them.
-            status.mesh.http_problem = asked.http_problem().clone();
-            status.mesh.audit_problem = asked.audit.problem();
-            status.missing_secrets = missing_secrets;
-            return queries::json(&status);
+            let status = FullStatus::of(&asked.agent(), asked.now());
+            return own_status(&asked, status, missing_secrets);
         }
         let (now, counters) = (asked.now(), asked.counters());
         queries::answer(&asked.agent(), now, &counters, &query)

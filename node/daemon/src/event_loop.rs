@@ -32,9 +32,9 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 /// The agent performs its duties at least once for so many inputs.
 const BATCH_MAX: usize = 256;
 
-/// After duties that take longer, the other tasks get as much time. Raft shares the thread.
+/// After duties that take longer, they rest for a multiple of that time. Raft and the uplinks share the thread.
 const LONG_DUTIES: Duration = Duration::from_millis(2);
-const PAUSE_MAX: Duration = Duration::from_millis(50);
+const REST_FACTOR: u32 = 3;
 
 /// Drives the agent, and announces what it has applied.
 pub(crate) struct EventLoop {
@@ -68,13 +68,14 @@ pub(super) async fn drive(
     let _ends_with_this_loop = ended.drop_guard();
     let mut unsealer = Unsealer::new(task.key.clone(), task.mesh_secrets.clone());
     unsealer.update(task.agent.lock().context().sealed_secrets());
-    let (mut batched, mut is_book_stale) = (0, false);
+    let (mut batched, mut is_book_stale, mut rests_until) = (0, false, Duration::ZERO);
     loop {
+        let now = task.clock.now();
+        let rest = rests_until.saturating_sub(now.mono);
         let sleep = if batched > 0 {
-            TICK
+            rest
         } else {
-            let now = task.clock.now();
-            task.agent.lock().sleep(now).min(task.clock.until_next(TICK))
+            task.agent.lock().sleep(now).min(task.clock.until_next(TICK)).max(rest)
         };
         let input = tokio::select! {
             () = task.stop.cancelled() => return,
@@ -85,12 +86,14 @@ pub(super) async fn drive(
             () = tokio::time::sleep(sleep) => Input::Tick,
         };
         let now = task.clock.now();
-        batched = if comes_in_floods(&input) && !inputs.is_empty() {
+        batched = if comes_in_floods(&input) && now.mono < rests_until {
+            BATCH_MAX - 1
+        } else if comes_in_floods(&input) && !inputs.is_empty() {
             (batched + 1) % BATCH_MAX
         } else {
             0
         };
-        is_book_stale |= may_change_contacts(&input);
+        is_book_stale |= may_change_contacts(&task.book, &input);
         let (outputs, changed) = {
             let mut agent = task.agent.lock();
             agent.set_round_trip(task.net.extra_round_trip());
@@ -120,11 +123,11 @@ pub(super) async fn drive(
             if position != before || is_restored || is_tick {
                 unsealer.update(agent.context().sealed_secrets());
             }
-            if position != before {
+            if position != before || is_restored {
                 task.applied.send_replace(position.index);
                 task.audit.observe(agent.ledger().changes());
             }
-            let changed = (position != before).then(|| {
+            let changed = (position != before || is_restored).then(|| {
                 let trust = agent.ledger().mesh().map(|mesh| &mesh.trust);
                 let pinned = task.trust.chain();
                 trust.filter(|trust| **trust != *pinned).cloned()
@@ -142,8 +145,11 @@ pub(super) async fn drive(
             update_book(&task);
         }
         outputs.into_iter().for_each(&carry_out);
-        if batched == 0 && took > LONG_DUTIES && !inputs.is_empty() {
-            tokio::time::sleep(took.min(PAUSE_MAX)).await;
+        if batched == 0 && took > LONG_DUTIES && task.book.is_large() {
+            rests_until = task.clock.now().mono + (took * REST_FACTOR).min(TICK / 2);
+        }
+        if took > LONG_DUTIES {
+            tokio::task::yield_now().await;
         }
     }
 }
@@ -162,11 +168,23 @@ const fn comes_in_floods(input: &Input) -> bool {
     )
 }
 
-fn may_change_contacts(input: &Input) -> bool {
+fn may_change_contacts(book: &Book, input: &Input) -> bool {
     let Input::Committed { entry: Some(entry), .. } = input else {
         return matches!(input, Input::Restored(_));
     };
     let record = &entry.record;
+    // These two are frequent, and a new book takes long in a large mesh.
+    if let Record::PeerStarted { peer } = record
+        && book.is_large()
+    {
+        return book.contact(peer.id) != Some(peer.into());
+    }
+    if let Record::Ordered { order } = record {
+        return matches!(
+            order.order.action,
+            protocol::record::operator_command::Action::RemovePeer { .. }
+        );
+    }
     record.author() == protocol::record::Author::Operators
         || matches!(
             record,
@@ -186,6 +204,7 @@ fn update_book(task: &EventLoop) {
     }
     let book = voter_search::contacts(agent.ledger(), &trust, &known);
     if !book.is_empty() {
+        task.book.set_partial(agent.ledger().is_slice());
         task.book.set(book);
     }
 }

@@ -134,6 +134,10 @@ async fn bring(backend: &dyn Backend, words: Vec<AlertEvent>) {
     // Commit one at a time, because an event can depend on an earlier one about the same alert.
     for word in words {
         loop {
+            if let Err(failure) = backend.need_whole_ledger().await {
+                tracing::warn!(%failure, "an event has to wait");
+                continue;
+            }
             let new = news(backend, dated(backend, vec![word.clone()]));
             if new.is_empty() {
                 break;

@@ -85,7 +85,15 @@ impl Backend for Daemon {
         )
     }
 
+    async fn need_whole_ledger(&self) -> Result<(), Failure> {
+        self.need_whole_ledger().await
+    }
+
     async fn refresh_health(&self) {
+        // An open page keeps the ledger. A slice fetches no reports.
+        if let Err(failure) = self.need_whole_ledger().await {
+            tracing::warn!(%failure, "a page shows only a part of the mesh");
+        }
         self.health.refresh().await;
     }
 

@@ -1,6 +1,7 @@
 //! Records what `hearten job run` reports.
 
 use crate::{commit, context::Daemon};
+use node_api::peer_messages::Lookup;
 use node_api::{
     Exit, Failure,
     job_socket::{self, JobReport},
@@ -47,7 +48,7 @@ async fn record(daemon: Arc<Daemon>, user: u32, report: JobReport) -> Result<(),
             return Err(Failure::new(Exit::NotAllowed, message));
         }
     }
-    let id = daemon.agent().ledger().job_store().named(&job).map(|job| job.id);
+    let id: Option<_> = crate::lookups::ask(&daemon, Lookup::Job(job.to_string())).await?;
     let id =
         id.ok_or_else(|| Failure::not_found("no check declares it: see `hearten help jobs`"))?;
     // Every host stores the log.

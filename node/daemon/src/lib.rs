@@ -15,6 +15,7 @@
 //! - `control_service` answers the commands of operators, and `local_alerts` those of programs.
 //! - `remote_access` answers operators outside the mesh. `manual_checks`, `step_output` and `renaming`
 //!   serve single commands, and `history` keeps the results of checks.
+//! - `lookups` answers what a host with a slice can't know itself.
 //! - `causes` and `web_addresses` complete a notification.
 //! - `local_pause` keeps the pauses of this host, and `replacement_token` lets a new machine join.
 //! - `service_manager` reports to systemd.
@@ -27,7 +28,7 @@ mod assembly;
 pub mod audit;
 mod causes;
 mod check_runner;
-pub mod clock;
+
 pub(crate) mod cluster;
 pub(crate) mod commit;
 pub(crate) mod context;
@@ -48,6 +49,7 @@ mod latest_drill;
 pub(crate) mod local_alerts;
 pub mod local_pause;
 pub mod logging;
+mod lookups;
 mod manual_checks;
 pub(crate) mod mesh_memory;
 pub(crate) mod mesh_secrets;
@@ -67,7 +69,7 @@ pub(crate) mod saved_state;
 pub(crate) mod self_checks;
 pub(crate) mod service_manager;
 pub(crate) mod service_socket;
-mod shared_agent;
+
 pub(crate) mod start_counter;
 pub(crate) mod startup;
 mod state_saver;
@@ -85,5 +87,7 @@ pub use crate::cluster::fuzz_targets::{MESSAGES, filter_gossip};
 #[doc(hidden)]
 pub use node_api::peer_messages::{PeerRequest, PeerResponse};
 
+pub use node_uplinks::clock;
+use node_uplinks::shared_agent;
 pub use startup::{Running, run};
 pub use test_hooks::{EffectRunner, StepObserver, TestHooks};

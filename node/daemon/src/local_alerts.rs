@@ -1,6 +1,7 @@
 //! Alerts that programs on this host raise and clear with `hearten alert`.
 
 use crate::context::Daemon;
+use node_api::peer_messages::Lookup;
 use node_api::{
     Exit, Failure,
     requests::LocalAlert,
@@ -20,13 +21,7 @@ pub(super) async fn report(daemon: &Daemon, alert: LocalAlert) -> Result<Value, 
     if name.trim().is_empty() {
         return Err(usage("an alert needs a name".to_owned()));
     }
-    if let Some(host) = host.as_ref().filter(|_| !is_over) {
-        let agent = daemon.agent();
-        let ledger = agent.ledger();
-        if let Some(hint) = ledger.unknown_host(ledger.documents().documents(), host) {
-            return Err(Failure::not_found(format!("there is no host {host:?}; {hint}")));
-        }
-    }
+    let required = host.clone().filter(|_| !is_over);
     labels.insert("alertname".to_owned(), name);
     let own_name = || daemon.agent().info().name.to_string();
     labels.insert("host".to_owned(), host.unwrap_or_else(own_name));
@@ -39,11 +34,8 @@ pub(super) async fn report(daemon: &Daemon, alert: LocalAlert) -> Result<Value, 
     } else {
         AlertEvent::Fires(alert)
     };
-    let event = {
-        let agent = daemon.agent();
-        let alerts = agent.ledger().alerts();
-        alerts.dated(event, now).filter(|event| alerts.is_news(event, now))
-    };
+    let event: Option<AlertEvent> =
+        crate::lookups::ask(daemon, Lookup::Alert { event, host: required }).await?;
     let changed = event.is_some();
     if let Some(event) = event {
         let record = Record::AlertEventsReceived { words: vec![event] };

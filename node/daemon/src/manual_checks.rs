@@ -55,6 +55,16 @@ fn mask_texts(mask: &node_host::secrets::Mask, answer: &mut serde_json::Value) {
 }
 
 pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
+    if daemon
+        .agent()
+        .ledger()
+        .documents()
+        .check(name)
+        .is_some_and(|check| matches!(check.probe, protocol::document::Probe::Aggregate(_)))
+    {
+        daemon.need_whole_ledger().await?;
+        daemon.health.refresh().await;
+    }
     let (tried, count, peer) = {
         let agent = daemon.agent();
         let tried = agent.trial(name);

@@ -103,13 +103,13 @@ pub(super) async fn ask_others(check: &OldCopyCheck) {
     let voters = check.consensus.status().borrow().voters.clone();
     let known = check.book.entries();
     // In a large mesh, all hosts that start would call the same few others. They call the voters anyway.
-    let (is_small, trust) =
-        (known.len() <= protocol::agent::gossip_cell::SMALL_MESH_MAX, check.trust.chain());
+    let (is_small, trust) = (!check.book.is_large(), check.trust.chain());
     let others = known
         .keys()
         .filter(|peer| !voters.contains_key(peer) && (is_small || trust.may_vote(**peer)));
     let asked = voters.keys().chain(others).copied().filter(|peer| *peer != check.me);
-    let asked: Vec<PeerId> = asked.take(ASKED_MAX).collect();
+    let own = clock_sync::own_voter(&check.clock_sync).filter(|_| voters.is_empty());
+    let asked: Vec<PeerId> = own.map_or_else(|| asked.take(ASKED_MAX).collect(), |own| vec![own]);
     let request = codec::encode(&PeerRequest::NewestStart);
     let asking = asked.iter().map(|peer| async {
         let answer = check.net.request(*peer, StreamKind::Forward, &request, ASK_WITHIN).await;
@@ -269,10 +269,8 @@ pub(super) fn rejoin(
     stranger: Option<Contact>,
 ) -> anyhow::Result<()> {
     let moved_to = consensus::quarantine(&data_dir::store_path(data))?;
-    let replica = data.join(replica_cache::LEDGER);
-    if replica.exists() {
-        std::fs::remove_file(&replica).with_context(|| replica.display().to_string())?;
-    }
+    replica_cache::remove(data, [replica_cache::LEDGER, replica_cache::SLICE])
+        .with_context(|| format!("removing the old ledger in {}", data.display()))?;
     init::founded(data)?;
     if let Some(stranger) = stranger {
         let mut hosts = known_hosts::load(data);

@@ -61,6 +61,8 @@ pub(crate) async fn answer(daemon: &Arc<Daemon>, key: [u8; 32], request: &[u8]) 
     let mut request: Request = serde_json::from_slice(request).map_err(|error| {
         Failure::new(Exit::Failed, format!("the agent doesn't understand this request: this command may be of another version ({error})"))
     })?;
+    // The rights of an operator depend on the labels of any host.
+    daemon.need_whole_ledger().await?;
     let allowed = caller.authorize(&daemon.agent(), &mut request);
     allowed.inspect_err(reject)?;
     let answer = Box::pin(control_service::carry_out(daemon, request.clone())).await?;

@@ -10,7 +10,9 @@ use crate::{
     unsaved_entries::{Entries, Unsaved},
 };
 use node_disk::{blocking::run_blocking, durable_file};
+use node_uplinks::uplink::Uplink;
 use protocol::ledger::Ledger;
+use protocol::ledger::slice::Slice;
 use std::{
     fs::{self, File},
     io::{self, Read, Write},
@@ -25,6 +27,9 @@ use tokio_util::sync::CancellationToken;
 pub(crate) const LEDGER: &str = "replica";
 
 const JOURNAL: &str = "replica-journal";
+
+/// A member of a large mesh has this file instead of the other two.
+pub(crate) const SLICE: &str = "slice";
 
 /// How often new entries are saved.
 const EVERY: Duration = Duration::from_secs(30);
@@ -42,6 +47,7 @@ pub(crate) struct ReplicaSaver {
     pub(crate) stop: CancellationToken,
     pub(crate) data: PathBuf,
     pub(crate) unsaved: Arc<Unsaved>,
+    pub(crate) uplink: Arc<Uplink>,
 }
 
 /// Loads the ledger. The end of the journal may be missing after a power failure.
@@ -73,13 +79,29 @@ pub(crate) fn load(data: &Path) -> Ledger {
     ledger
 }
 
+pub(crate) fn load_slice(data: &Path) -> Slice {
+    crate::saved_state::load(data, SLICE)
+}
+
+fn save_slice(data: &Path, slice: &Slice) -> io::Result<Saved> {
+    crate::saved_state::save(data, SLICE, slice)?;
+    remove(data, [JOURNAL, LEDGER])?;
+    Ok(Saved { checksum: Checksum::default(), room_bytes: 0 })
+}
+
+pub(crate) fn remove(data: &Path, names: [&str; 2]) -> io::Result<()> {
+    names
+        .map(|name| data.join(name))
+        .iter()
+        .filter(|path| path.exists())
+        .try_for_each(fs::remove_file)
+}
+
 /// Replaces the ledger and its journal.
 pub(crate) fn save(data: &Path, ledger: &Ledger) -> io::Result<Saved> {
     let sealed = durable_file::seal(ledger);
     durable_file::write_durably(&data.join(LEDGER), &sealed, durable_file::PRIVATE)?;
-    if data.join(JOURNAL).exists() {
-        fs::remove_file(data.join(JOURNAL))?;
-    }
+    remove(data, [JOURNAL, SLICE])?;
     let checksum = sealed.first_chunk().copied().unwrap_or_default();
     Ok(Saved { checksum, room_bytes: sealed.len().min(JOURNAL_BYTES_MAX) })
 }
@@ -115,6 +137,7 @@ pub(super) async fn keep_replica(task: ReplicaSaver) {
             (entries, Arc::clone(agent.context().shared_ledger()))
         };
         let (data, base) = (task.data.clone(), saved.filter(|_| !stopping));
+        let slice = task.uplink.slice();
         let written = run_blocking(move || match (base, entries) {
             (Some(base), Some(entries)) if entries.is_empty() => Ok(base),
             (Some(base), Some(entries)) if base.room_bytes > 0 => {
@@ -122,6 +145,7 @@ pub(super) async fn keep_replica(task: ReplicaSaver) {
                 drop(ledger);
                 base.append(&data, &entries)
             }
+            _ if ledger.is_slice() => save_slice(&data, &slice),
             _ => save(&data, &ledger),
         });
         let written = written.await.map_err(io::Error::other).flatten();

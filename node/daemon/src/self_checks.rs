@@ -107,6 +107,9 @@ async fn clock(daemon: &Daemon) -> Measured {
 
 /// The leader first, then live hosts in an order that differs for each host.
 fn clocks_to_ask(daemon: &Daemon) -> Vec<PeerId> {
+    if daemon.agent.has_slice() {
+        return Vec::from_iter(daemon.health.uplink.voter());
+    }
     let leader = daemon.raft_status().leader;
     let agent = daemon.agent();
     let mut others: Vec<(bool, u64, PeerId)> = agent
@@ -160,6 +163,9 @@ async fn follower(daemon: &Arc<Daemon>) -> Measured {
     if leader == daemon.me {
         return Measured::Follower { entries: 0, behind: Duration::ZERO };
     }
+    // The leader has no time for each member of a large mesh.
+    let leader =
+        daemon.health.uplink.voter().filter(|_| daemon.agent.has_slice()).unwrap_or(leader);
     let ask = codec::encode(&PeerRequest::Time);
     let answer = daemon.net().request(leader, StreamKind::Forward, &ask, TIME_WITHIN).await;
     let applied = match answer.map(|bytes| codec::decode::<PeerResponse>(&bytes)) {
@@ -167,6 +173,12 @@ async fn follower(daemon: &Arc<Daemon>) -> Measured {
         Ok(_) => return Measured::Nothing("the leader sent an unexpected answer".to_owned()),
         Err(error) => return Measured::Nothing(format!("the leader did not answer: {error}")),
     };
+    if daemon.agent.has_slice() {
+        // A slice advances only with a heartbeat. If that takes too long, the result shows it.
+        daemon.health.uplink.hurry();
+        let mut own = daemon.applied.subscribe();
+        drop(tokio::time::timeout(TIME_WITHIN, own.wait_for(|index| *index >= applied)).await);
+    }
     let own = daemon.agent().ledger().position().index;
     let mut recent_elections =
         daemon.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);

@@ -166,6 +166,7 @@ impl Running {
         }
         parts.spawn(gossip::run(daemon.gossip_task()));
         parts.spawn(Arc::clone(&daemon.health).run());
+        parts.spawn(Arc::clone(&daemon.health.slices).run(daemon.applied.subscribe()));
         parts.spawn(Arc::clone(&daemon.health.uplink).run());
         if daemon.test_hooks.socket.is_none() {
             parts.spawn(address_search::run(daemon.voter_search()));

@@ -48,6 +48,7 @@ impl Daemon {
             stop: self.stop.clone(),
             data: self.data.clone(),
             unsaved: self.unsaved.clone(),
+            uplink: self.health.uplink.clone(),
         }
     }
 
@@ -155,6 +156,8 @@ impl Daemon {
             net: self.net.clone(),
             trust: self.trust.clone(),
             recent_elections: self.recent_elections.clone(),
+            health: self.health.clone(),
+            applied: self.applied.clone(),
             voter_search: self.voter_search(),
         })
     }

@@ -59,6 +59,9 @@ pub trait Backend: Send + Sync {
     /// Answers an invitation of any host. Returns whether it was open.
     async fn accept_invitation(&self, code: &str, acceptance: Acceptance) -> bool;
 
+    /// In a large mesh, fetches the whole ledger if this host has only a slice.
+    async fn need_whole_ledger(&self) -> Result<(), Failure>;
+
     /// In a large mesh, fetches the health of the other hosts from a voter.
     async fn refresh_health(&self);
 

@@ -26,7 +26,15 @@ pub(super) async fn check(
     next: Next,
 ) -> Response {
     let name = name_in_table(route.as_str(), &request);
-    let response = match authorize(&shared, &name, &caller) {
+    let mut allowed = authorize(&shared, &name, &caller);
+    if allowed.is_ok() && !works_with_slice(&name) {
+        allowed = shared
+            .backend
+            .need_whole_ledger()
+            .await
+            .map_err(|failure| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, failure.message));
+    }
+    let response = match allowed {
         Ok(()) => next.run(request).await,
         Err(error) if wants_page(&caller.headers) => error_page(&error, &caller.headers),
         Err(error) => error.into_response(),
@@ -36,6 +44,12 @@ pub(super) async fn check(
         shared.backend.reject(&caller.sender().to_string(), &format!("{name}: {status}"));
     }
     response
+}
+
+/// Programs call these on every host, all the time.
+fn works_with_slice(name: &str) -> bool {
+    matches!(name, "GET /metrics" | "GET /counters")
+        || table::of(Interface::Http).any(|call| call.who == Who::Anyone && call.name == name)
 }
 
 /// Whether the client asks for a web page, or for its updates.

@@ -4,15 +4,27 @@
 //! The agent updates it from the ledger whenever a member changes. A host that is removed from it
 //! is disconnected at once. Before an agent has its first ledger, the book has the hosts that it
 //! knew when it stopped, or received when it joined.
+//!
+//! A member of a large mesh has a partial book. It asks its voter about other hosts, and keeps them as guests.
 
+use crate::lock;
+use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
 use protocol::types::{id::PeerId, peer_info::PeerInfo};
 use serde::{Deserialize, Serialize};
+use std::sync::{
+    Mutex,
+    atomic::{AtomicBool, Ordering::Relaxed},
+};
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
     sync::Arc,
 };
 use tokio::sync::watch;
+use tokio::time::{Duration, Instant};
+
+/// A guest that was removed from the mesh is disconnected within this time.
+const GUEST_FOR: Duration = Duration::from_secs(30);
 
 /// How to reach a host, and how to recognize it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,22 +44,52 @@ pub type Contacts = BTreeMap<PeerId, Contact>;
 #[derive(Debug)]
 pub struct Book {
     entries: watch::Sender<Arc<Contacts>>,
+    by_address: Mutex<Option<BTreeMap<(IpAddr, u16), PeerId>>>,
+    is_partial: AtomicBool,
+    /// With the time until which each one counts.
+    guests: Mutex<BTreeMap<PeerId, (Contact, Instant)>>,
 }
 
 impl Book {
     pub fn new(entries: Contacts) -> Self {
-        Self { entries: watch::Sender::new(Arc::new(entries)) }
+        Self {
+            entries: watch::Sender::new(Arc::new(entries)),
+            by_address: Mutex::default(),
+            is_partial: false.into(),
+            guests: Mutex::default(),
+        }
+    }
+
+    pub fn set_partial(&self, is_partial: bool) {
+        self.is_partial.store(is_partial, Relaxed);
+    }
+
+    pub(crate) fn is_partial(&self) -> bool {
+        self.is_partial.load(Relaxed)
+    }
+
+    pub fn is_large(&self) -> bool {
+        self.is_partial() || self.entries.borrow().len() > SMALL_MESH_MAX
+    }
+
+    pub(crate) fn add_guest(&self, peer: PeerId, contact: Contact) {
+        let (mut guests, now) = (lock(&self.guests), Instant::now());
+        guests.retain(|_, (_, until)| now < *until);
+        guests.insert(peer, (contact, now + GUEST_FOR));
     }
 
     /// Replaces all entries. The endpoint then disconnects the hosts that are no longer listed.
     pub fn set(&self, entries: Contacts) {
-        self.entries.send_if_modified(|current| {
+        let differs = self.entries.send_if_modified(|current| {
             let differs = **current != entries;
             if differs {
                 *current = Arc::new(entries);
             }
             differs
         });
+        if differs {
+            *lock(&self.by_address) = None;
+        }
     }
 
     pub fn entries(&self) -> Arc<Contacts> {
@@ -55,11 +97,17 @@ impl Book {
     }
 
     pub fn contains(&self, peer: PeerId) -> bool {
-        self.entries.borrow().contains_key(&peer)
+        self.contact(peer).is_some()
     }
 
     pub fn contact(&self, peer: PeerId) -> Option<Contact> {
-        self.entries.borrow().get(&peer).copied()
+        let guest = || {
+            lock(&self.guests)
+                .get(&peer)
+                .filter(|(_, until)| self.is_partial() && Instant::now() < *until)
+                .map(|(contact, _)| *contact)
+        };
+        self.entries.borrow().get(&peer).copied().or_else(guest)
     }
 
     pub fn address(&self, peer: PeerId) -> Option<SocketAddr> {
@@ -68,17 +116,24 @@ impl Book {
 
     /// The member with exactly this address and port.
     pub(crate) fn peer_at(&self, address: SocketAddr) -> Option<PeerId> {
-        let canonical = |address: SocketAddr| (address.ip().to_canonical(), address.port());
-        let entries = self.entries.borrow();
-        let mut there =
-            entries.iter().filter(|(_, at)| canonical(at.address) == canonical(address));
-        there.next().map(|(peer, _)| *peer)
+        self.find(address.ip(), address.port(), address.port())
     }
 
     /// Whether any member has this IP address, on any port.
     pub(crate) fn knows_host(&self, ip: IpAddr) -> bool {
-        let ip = ip.to_canonical();
-        self.entries.borrow().values().any(|host| host.address.ip().to_canonical() == ip)
+        self.find(ip, 0, u16::MAX).is_some()
+    }
+
+    fn find(&self, ip: IpAddr, first_port: u16, last_port: u16) -> Option<PeerId> {
+        let (ip, mut index) = (ip.to_canonical(), lock(&self.by_address));
+        let index = index.get_or_insert_with(|| {
+            self.entries()
+                .iter()
+                .rev()
+                .map(|(peer, at)| ((at.address.ip().to_canonical(), at.address.port()), *peer))
+                .collect()
+        });
+        index.range((ip, first_port)..=(ip, last_port)).next().map(|(_, peer)| *peer)
     }
 
     pub fn watch(&self) -> watch::Receiver<Arc<Contacts>> {

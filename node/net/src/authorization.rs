@@ -98,7 +98,7 @@ async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemapho
         }
     };
     drop(permit);
-    match caller(&shared, &connection) {
+    match caller(&shared, &connection).await {
         Some(Caller::Member(peer, purpose)) => {
             shared.pulses.hear(peer);
             let link = PooledConnection::new(peer, connection, purpose, false);
@@ -125,7 +125,7 @@ enum Caller {
 }
 
 /// Identifies a caller, or closes its connection.
-fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
+async fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
     // The handshake has verified this key, and accepts only our protocols.
     let public_key = tls::public_key(connection)?;
     let protocol = tls::protocol(connection);
@@ -141,7 +141,9 @@ fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
         Close::OwnName.close(connection);
         return None;
     }
-    if shared.book.contact(peer).is_none_or(|known| known.public_key != public_key) {
+    if !shared.knows(peer).await
+        || shared.book.contact(peer).is_none_or(|known| known.public_key != public_key)
+    {
         shared.reject(
             &shared.counters.not_in_roster,
             remote.ip(),

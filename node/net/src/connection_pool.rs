@@ -9,6 +9,7 @@
 
 use crate::{error::Close, framing, lock, ping_stats::Beat};
 use protocol::types::id::PeerId;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -24,10 +25,6 @@ const SAME_MOMENT: Duration = Duration::from_secs(2);
 
 /// How long a replaced connection stays open for messages that are still on their way.
 const LINGER: Duration = Duration::from_secs(3);
-
-/// How long an unused connection stays open. Keeping it open costs a packet every ten seconds, and
-/// opening a new one costs a handshake.
-const UNUSED: Duration = Duration::from_secs(120);
 
 /// How long the connection of a probe may stay open.
 const PROBE_TIME: Duration = Duration::from_secs(30);
@@ -124,7 +121,7 @@ impl PooledConnection {
     }
 
     /// Closes the connection if its time is over and nothing is in progress on it.
-    fn close_if_done(&self, now: Instant) {
+    fn close_if_done(&self, now: Instant, unused: Duration) {
         let mut state = lock(&self.state);
         if state.in_flight > 0 || state.shut {
             return;
@@ -135,7 +132,7 @@ impl PooledConnection {
             Purpose::Everything if state.retired.is_some_and(|since| past(since, LINGER)) => {
                 Some(Close::Superseded)
             }
-            Purpose::Everything => past(state.used, UNUSED).then_some(Close::Idle),
+            Purpose::Everything => past(state.used, unused).then_some(Close::Idle),
         };
         if let Some(close) = close {
             state.shut = true;
@@ -173,13 +170,14 @@ impl Default for Entry {
 /// All open connections to members.
 #[derive(Debug)]
 pub(crate) struct Links {
+    count: AtomicUsize,
     own: PeerId,
     entries: Mutex<BTreeMap<PeerId, Entry>>,
 }
 
 impl Links {
     pub(crate) const fn new(own: PeerId) -> Self {
-        Self { own, entries: Mutex::new(BTreeMap::new()) }
+        Self { count: AtomicUsize::new(0), own, entries: Mutex::new(BTreeMap::new()) }
     }
 
     /// The connection to use for a new request to `peer`.
@@ -204,6 +202,7 @@ impl Links {
             }
         }
         entry.links.push(Arc::clone(link));
+        self.count.fetch_add(1, Relaxed);
         let mut closed = 0;
         let alike = entry.links.iter().filter(|other| other.purpose == link.purpose);
         let surplus = alike.clone().count().saturating_sub(LINKS_MAX);
@@ -230,7 +229,10 @@ impl Links {
 
     pub(crate) fn remove(&self, link: &Arc<PooledConnection>) {
         if let Some(entry) = lock(&self.entries).get_mut(&link.peer) {
-            entry.links.retain(|other| !Arc::ptr_eq(other, link));
+            self.count.fetch_sub(
+                entry.links.extract_if(.., |other| Arc::ptr_eq(other, link)).count(),
+                Relaxed,
+            );
         }
     }
 
@@ -246,6 +248,7 @@ impl Links {
                 Close::NotInRoster.close(&link.connection);
                 cut.push(*peer);
             }
+            self.count.fetch_sub(entry.links.len(), Relaxed);
             false
         });
         cut
@@ -265,15 +268,19 @@ impl Links {
         })
     }
 
-    /// The number of connections in the pool.
-    pub(crate) fn count(&self) -> usize {
-        lock(&self.entries).values().map(|entry| entry.links.len()).sum()
+    pub(crate) fn peers(&self) -> Vec<PeerId> {
+        lock(&self.entries).keys().copied().collect()
     }
 
-    pub(crate) fn tidy(&self, now: Instant) {
+    /// The number of connections in the pool.
+    pub(crate) fn count(&self) -> usize {
+        self.count.load(Relaxed)
+    }
+
+    pub(crate) fn tidy(&self, now: Instant, unused: Duration) {
         let entries = lock(&self.entries);
         for link in entries.values().flat_map(|entry| &entry.links) {
-            link.close_if_done(now);
+            link.close_if_done(now, unused);
         }
     }
 

@@ -24,7 +24,7 @@ impl Shared {
         if self.stop.is_cancelled() {
             return Err(NetError::Closed);
         }
-        if !self.book.contains(peer) {
+        if !self.knows(peer).await {
             return Err(NetError::Unknown { peer });
         }
         if let Some(link) = self.links.best(peer) {

@@ -32,12 +32,9 @@ use std::{
 };
 use tokio::{
     sync::{Notify, Semaphore},
-    time::{MissedTickBehavior, interval, timeout, timeout_at},
+    time::{timeout, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
-
-/// How often unused connections are closed.
-const TIDY_EVERY: Duration = Duration::from_secs(2);
 
 /// Time limit for passing a one-way message to the network.
 const SEND_TIME: Duration = Duration::from_secs(3);
@@ -120,11 +117,12 @@ impl Net {
             handshakes: Arc::new(Semaphore::new(authorization::HANDSHAKES_MAX)),
             joins: Arc::new(Semaphore::new(crate::join_server::JOINS_MAX)),
             operators: Semaphore::new(crate::remote_server::OPERATORS_MAX),
+            lookups: Semaphore::new(crate::shared::LOOKUPS_MAX),
             knocks,
             stop: CancellationToken::new(),
         });
         drop(tokio::spawn(authorization::accept(Arc::clone(&shared))));
-        drop(tokio::spawn(keep(Arc::clone(&shared))));
+        drop(tokio::spawn(crate::upkeep::run(Arc::clone(&shared))));
         Ok(Self { shared, epoch: EpochId::FIRST })
     }
 
@@ -307,6 +305,15 @@ impl Net {
             .min(Duration::from_millis(500))
     }
 
+    pub fn book(&self) -> &Book {
+        &self.shared.book
+    }
+
+    /// Whether this is a member. If the book is partial, a voter is asked.
+    pub async fn knows(&self, peer: PeerId) -> bool {
+        self.shared.knows(peer).await
+    }
+
     pub fn is_connected(&self, peer: PeerId) -> bool {
         self.shared.links.best(peer).is_some()
     }
@@ -374,29 +381,4 @@ fn bound(listen: SocketAddr) -> std::io::Result<Arc<dyn AsyncUdpSocket>> {
 
 fn fits(kind: StreamKind, bytes: usize, limit: usize) -> Result<(), NetError> {
     if bytes <= limit { Ok(()) } else { Err(NetError::TooLarge { kind, bytes, limit }) }
-}
-
-/// Disconnects hosts that leave the address book, and closes unused connections, until the endpoint
-/// is closed.
-async fn keep(shared: Arc<Shared>) {
-    let mut book = shared.book.watch();
-    let mut tidy = interval(TIDY_EVERY);
-    tidy.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut book_lives = true;
-    loop {
-        tokio::select! {
-            () = shared.stop.cancelled() => return,
-            changed = book.changed(), if book_lives => {
-                book_lives = changed.is_ok();
-                shared.pulses.retain(|peer| shared.book.contains(peer));
-                for peer in shared.links.cut_off(|peer| shared.book.contains(peer)) {
-                    shared.reject(&shared.counters.cut_off, peer, "it is no longer in the roster");
-                }
-            }
-            _ = tidy.tick() => {
-                shared.links.tidy(Instant::now());
-                *crate::lock(&shared.round_trip) = shared.links.longest_round_trip();
-            }
-        }
-    }
 }

@@ -75,6 +75,11 @@ pub trait Handler: Send + Sync + 'static {
     /// Whether to answer a probe. `false` if the agent knows that it cannot do its work.
     fn probe_answer(&self, from: PeerId) -> bool;
 
+    /// Finds a member that a partial address book lacks.
+    async fn look_up(&self, _peer: PeerId) -> Option<Contact> {
+        None
+    }
+
     /// A host has called that is not in the address book. Its connection was refused.
     fn refused(&self, _stranger: Contact) {}
 

@@ -55,6 +55,7 @@ mod timing;
 mod tls;
 mod transport_config;
 pub mod twin;
+mod upkeep;
 
 #[cfg(test)]
 mod tests;

@@ -22,6 +22,10 @@ use std::{
 use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 
+/// So many hosts are looked up at once. A stranger takes its place for the whole time, which protects the voter.
+pub(crate) const LOOKUPS_MAX: usize = 8;
+const LOOKUP_TIME: std::time::Duration = std::time::Duration::from_secs(2);
+
 pub(crate) struct Shared {
     pub(crate) own: PeerId,
     pub(crate) endpoint: Endpoint,
@@ -41,6 +45,7 @@ pub(crate) struct Shared {
     pub(crate) handshakes: Arc<Semaphore>,
     pub(crate) joins: Arc<Semaphore>,
     pub(crate) operators: Semaphore,
+    pub(crate) lookups: Semaphore,
     /// Whether ICMP probes can be sent. A simulated network has no kernels that answer them.
     pub(crate) knocks: bool,
     pub(crate) stop: CancellationToken,
@@ -55,6 +60,27 @@ pub(crate) enum Interrupted {
 }
 
 impl Shared {
+    /// Whether this is a member. If the book is partial, a voter may have to say so.
+    pub(crate) async fn knows(&self, peer: PeerId) -> bool {
+        if self.book.is_partial() && !self.book.contains(peer) {
+            let looking = async {
+                let _turn = self.lookups.acquire().await;
+                match self
+                    .handler
+                    .look_up(peer)
+                    .await
+                    .filter(|it| crate::identity::peer_id(&it.public_key) == peer)
+                {
+                    Some(contact) => self.book.add_guest(peer, contact),
+                    None => std::future::pending().await,
+                }
+            };
+            // The book shows the result.
+            drop(tokio::time::timeout(LOOKUP_TIME, looking).await);
+        }
+        self.book.contains(peer)
+    }
+
     /// Counts a rejected caller, and reports it for the audit log.
     pub(crate) fn reject(&self, counter: &Counter, caller: impl Display, reason: impl Display) {
         counter.refused(&caller, &reason);

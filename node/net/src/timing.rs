@@ -4,7 +4,7 @@
 //! their handshakes would keep a busy voter from ever catching up.
 
 use crate::address_book::Book;
-use protocol::agent::gossip_cell::SMALL_MESH_MAX;
+
 use std::time::Duration;
 
 #[derive(Debug, Clone, Copy)]
@@ -44,6 +44,6 @@ const LARGE: Timing = Timing {
 
 impl Timing {
     pub(crate) fn of(book: &Book) -> Self {
-        if book.entries().len() > SMALL_MESH_MAX { LARGE } else { SMALL }
+        if book.is_large() { LARGE } else { SMALL }
     }
 }

@@ -3,7 +3,7 @@
 //! Senders have several labels for that, and write names with and without a domain. The first label
 //! that names a known host decides. A later one may name the host that only probed it.
 
-use crate::Ledger;
+use crate::{Ledger, host_table::Mark};
 use protocol_documents::{AlertProbe, HostLabel, Probe};
 use protocol_types::{
     alert::{self, Alert},
@@ -31,16 +31,25 @@ fn bare(text: &str) -> &str {
 
 /// The hosts with this name or address. A short name counts only if one host has it.
 fn hosts_named<'a>(ledger: &'a Ledger, text: &str) -> Vec<&'a Member> {
-    let hosts = || ledger.roster.hosts().map(|(_, member)| member);
-    let named: Vec<&Member> = hosts().filter(|member| alert::names(text, member)).collect();
+    let hosts = |mark| ledger.roster.0.marked(mark).map(|(_, member)| member);
+    let host = alert::without_port(text);
+    let named: Vec<&Member> =
+        hosts(host.parse().map_or_else(|_name| Mark::of_name(host), Mark::Address))
+            .filter(|member| alert::names(text, member))
+            .collect();
     if !named.is_empty() {
         return named;
     }
-    let short: Vec<&Member> = hosts().filter(|member| is_short_name(text, member)).collect();
+    let short: Vec<&Member> =
+        hosts(Mark::of_name(text)).filter(|member| is_short_name(text, member)).collect();
     if short.len() == 1 { short } else { Vec::new() }
 }
 
-fn hosts_of<'a>(ledger: &'a Ledger, probe: &AlertProbe, alert: &Alert) -> Vec<&'a Member> {
+pub(crate) fn hosts_of<'a>(
+    ledger: &'a Ledger,
+    probe: &AlertProbe,
+    alert: &Alert,
+) -> Vec<&'a Member> {
     let mut found = probe.host_texts(alert).into_iter().map(|text| hosts_named(ledger, bare(text)));
     found.find(|hosts| !hosts.is_empty()).unwrap_or_default()
 }
@@ -53,6 +62,10 @@ pub(crate) fn alert_fits(
 ) -> bool {
     if !ledger.has(Feature::NoHiddenFailure) || probe.host == HostLabel::Any {
         return probe.fits(alert, member);
+    }
+    if let Some(outline) = &ledger.outline {
+        // Another label may name a host that the slice lacks.
+        return outline.alerts.get(&alert.id()).is_some_and(|probes| probes.contains(probe));
     }
     // Most alerts are about other hosts, and need no search.
     let may_name =

@@ -14,7 +14,6 @@ use protocol_documents::{Bounds, GROUP_MIN, Probe, Rollout, Runbook, Selector};
 use protocol_records::Trigger;
 use protocol_types::{
     id::{Name, PeerId},
-    member::MemberStatus,
     refusal::Refusal,
     time::Timestamp,
     verdict::Verdict,
@@ -230,16 +229,11 @@ fn well_enough(
         return Ok(());
     }
     let ill = ledger.open_incidents().flat_map(|incident| ill_peers(ledger, incident));
-    let ill: BTreeSet<PeerId> = ill.chain(counted.reserved.iter().map(|one| one.peer)).collect();
-    let runs = |peer: &PeerId| {
-        let member = ledger.roster().member(*peer);
-        member.is_some_and(|m| {
-            matches!(m.status(), MemberStatus::Running | MemberStatus::AgentlessHost)
-        })
-    };
+    let mut ill: BTreeSet<PeerId> =
+        ill.chain(counted.reserved.iter().map(|one| one.peer)).collect();
+    ill.extend(ledger.roster().topology().stopped.iter().chain([&target]));
     let peers = (counted.peers)();
-    let healthy =
-        peers.iter().filter(|peer| **peer != target && !ill.contains(peer) && runs(peer)).count();
+    let healthy = peers.len() - peers.intersection(&ill).count();
     let (healthy, of) = (number(healthy), number(peers.len()));
     if u64::from(healthy) * 100 < u64::from(of) * u64::from(min_percent) {
         let scope = counted.peers_in_words.clone();

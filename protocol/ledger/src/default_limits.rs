@@ -7,8 +7,7 @@ use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::chec
 use protocol_documents::Bounds;
 use protocol_records::Trigger;
 use protocol_types::{
-    id::PeerId, incident_state::IncidentState, member::MemberStatus, refusal::Refusal,
-    time::Timestamp, verdict::Verdict,
+    id::PeerId, incident_state::IncidentState, refusal::Refusal, time::Timestamp, verdict::Verdict,
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -48,11 +47,8 @@ pub(crate) fn unhealthy(
     let mut ill: BTreeSet<PeerId> =
         ledger.open_incidents().filter(is_related).map(|other| other.peer).collect();
     ill.insert(incident.peer);
-    let runs = |peer: PeerId| {
-        let status = ledger.roster().member(peer).map(|member| member.status());
-        matches!(status, Some(MemberStatus::Running | MemberStatus::AgentlessHost))
-    };
-    group.iter().copied().filter(|peer| ill.contains(peer) || !runs(*peer)).collect()
+    ill.extend(&ledger.roster().topology().stopped);
+    &ill & group
 }
 
 /// Checks whether the first step may start although hosts of its group are not healthy. `others`

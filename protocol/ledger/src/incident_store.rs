@@ -33,6 +33,9 @@ pub struct IncidentStore {
     pub(crate) memory: recent_repairs::Memory,
     /// The latest batch of each runbook with a canary rollout and open incidents.
     pub(super) batches: BTreeMap<Name, Batch>,
+    /// A slice lacks the incidents of other hosts.
+    #[serde(skip)]
+    pub(crate) silent_in_slice: BTreeSet<PeerId>,
 }
 
 impl IncidentStore {

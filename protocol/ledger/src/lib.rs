@@ -18,6 +18,7 @@
 //! - [`alert_silences`]: which incidents a silence covers.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
+//! - [`topology`], [`gossip_cell`], [`mod@slice`]: how a large mesh is divided, and what its members know.
 //! - `snapshot`: how the ledger is stored in each format.
 //! - [`apply`]: passes each record to its feature, and applies those about incidents.
 //!
@@ -38,8 +39,10 @@ pub mod changes;
 pub mod clock_correction;
 pub(crate) mod default_limits;
 pub mod documents;
+pub mod gossip_cell;
 pub mod history_size;
 mod host_names;
+mod host_table;
 pub mod incident;
 pub mod incident_store;
 pub mod jobs;
@@ -47,6 +50,7 @@ mod later_state;
 mod locks;
 pub mod members;
 pub mod outcome;
+mod outline;
 pub mod past;
 pub mod pauses;
 mod permissions;
@@ -63,12 +67,15 @@ pub mod rollback_proof;
 mod rollout;
 mod service_hours;
 pub mod shared_check;
+pub mod slice;
 mod snapshot;
 pub mod statistics;
 pub mod step_facts;
 pub mod storm_brake;
 pub mod stream_offsets;
+pub mod topology;
 pub mod track_record;
+pub mod viewpoints;
 mod voting;
 
 use crate::incident_store::IncidentStore;
@@ -88,6 +95,7 @@ use protocol_types::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+pub use outline::Outline;
 pub use permissions::Mesh;
 pub use record_limits::may_forward;
 
@@ -153,6 +161,8 @@ pub struct Ledger {
     /// By host and check.
     budgets: BTreeMap<(PeerId, Name), budgets::Budget>,
     later: later_state::LaterState,
+    /// Only a slice has one.
+    outline: Option<Box<Outline>>,
 }
 
 impl Ledger {
@@ -164,6 +174,16 @@ impl Ledger {
     /// The ledger's own time: the latest timestamp of any record.
     pub const fn last_at(&self) -> Timestamp {
         self.last_at
+    }
+
+    /// `None` for a whole ledger.
+    pub fn outline(&self) -> Option<&Outline> {
+        self.outline.as_deref()
+    }
+
+    /// A slice can't apply records, and must never be stored or sent in place of a ledger.
+    pub const fn is_slice(&self) -> bool {
+        self.outline.is_some()
     }
 
     pub const fn mesh(&self) -> Option<&Mesh> {

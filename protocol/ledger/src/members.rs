@@ -2,8 +2,10 @@
 
 use crate::{
     documents::DocumentStore,
+    host_table::{HostTable, Mark},
     outcome::{Context, Effect, Outcome},
     record_limits,
+    topology::Topology,
 };
 use protocol_documents::{AgentlessHost, Document, Selector};
 use protocol_types::{
@@ -22,25 +24,23 @@ use std::{
 };
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Roster(BTreeMap<PeerId, Member>);
+pub struct Roster(pub(crate) HostTable);
 
 impl Roster {
     /// The current members, without agentless hosts.
     pub fn members(&self) -> impl Iterator<Item = (PeerId, &Member)> {
-        self.0
-            .iter()
-            .filter(|(_, member)| {
-                !matches!(member.status(), MemberStatus::Left | MemberStatus::AgentlessHost)
-            })
-            .map(|(peer, member)| (*peer, member))
+        self.0.iter().filter(|(_, member)| {
+            !matches!(member.status(), MemberStatus::Left | MemberStatus::AgentlessHost)
+        })
     }
 
     /// The hosts without an agent, which documents declare.
     pub fn agentless_hosts(&self) -> impl Iterator<Item = (PeerId, &Member)> {
-        self.0
-            .iter()
-            .filter(|(_, member)| member.status() == MemberStatus::AgentlessHost)
-            .map(|(peer, member)| (*peer, member))
+        self.0.marked(Mark::Agentless)
+    }
+
+    pub fn topology(&self) -> &Topology {
+        self.0.topology()
     }
 
     /// Every host that can be repaired: members and agentless hosts.
@@ -49,7 +49,7 @@ impl Roster {
     }
 
     pub fn is_agentless(&self, peer: PeerId) -> bool {
-        self.0.get(&peer).is_some_and(|member| member.status() == MemberStatus::AgentlessHost)
+        self.0.get(peer).is_some_and(|member| member.status() == MemberStatus::AgentlessHost)
     }
 
     /// The members that are expected to answer.
@@ -58,7 +58,7 @@ impl Roster {
     }
 
     pub fn is_running(&self, peer: PeerId) -> bool {
-        self.0.get(&peer).is_some_and(|member| member.status() == MemberStatus::Running)
+        self.0.get(peer).is_some_and(|member| member.status() == MemberStatus::Running)
     }
 
     pub fn selected<'a>(
@@ -70,7 +70,7 @@ impl Roster {
 
     /// A member or an agentless host, unless it has left.
     pub fn member(&self, peer: PeerId) -> Option<&Member> {
-        self.0.get(&peer).filter(|member| member.status() != MemberStatus::Left)
+        self.0.get(peer).filter(|member| member.status() != MemberStatus::Left)
     }
 
     pub(super) fn known(&self, peer: PeerId) -> Result<&Member, Refusal> {
@@ -79,12 +79,12 @@ impl Roster {
 
     /// Any peer that is or was a member or an agentless host.
     pub fn current_or_former(&self, peer: PeerId) -> Option<&Member> {
-        self.0.get(&peer)
+        self.0.get(peer)
     }
 
     /// The member or agentless host with this name, unless it has left.
     pub fn by_name(&self, name: &str) -> Option<(PeerId, &Member)> {
-        self.hosts().find(|(_, member)| member.info().name.as_str() == name)
+        self.0.marked(Mark::of_name(name)).find(|(_, member)| member.info().name.as_str() == name)
     }
 
     /// The peer's name for messages, or its id if the roster does not know the peer.
@@ -106,7 +106,7 @@ impl Roster {
         at: Timestamp,
         info: &PeerInfo,
     ) -> Outcome {
-        if self.0.contains_key(&info.id) {
+        if self.0.get(info.id).is_some() {
             return Err(Refusal::IdTaken { id: info.id });
         }
         self.name_is_free(&info.name, info.id)?;
@@ -120,7 +120,7 @@ impl Roster {
             boot_id: None,
             stores_lost: 0,
         };
-        self.0.insert(info.id, member);
+        self.0.insert(info.id, member.into());
         Ok(Effect::Done)
     }
 
@@ -133,13 +133,13 @@ impl Roster {
         old: PeerId,
         info: &PeerInfo,
     ) -> Outcome {
-        if self.0.contains_key(&info.id) {
+        if self.0.get(info.id).is_some() {
             return Err(Refusal::IdTaken { id: info.id });
         }
         let boot_id = self.known(old)?.boot_id.clone();
         self.remove(at, old)?;
         self.admit(documents, at, info)?;
-        self.0.entry(info.id).and_modify(|member| member.boot_id = boot_id);
+        self.0.change(info.id, |member| member.boot_id = boot_id);
         Ok(Effect::Done)
     }
 
@@ -163,17 +163,15 @@ impl Roster {
             return Err(not_allowed(why.to_owned()));
         }
         self.name_is_free(&info.name, info.id)?;
-        let others = self.members().filter(|(other, _)| *other != info.id);
-        if others
-            .into_iter()
-            .any(|(_, other)| other.info().raft_id == info.raft_id && info.raft_id.0 != 0)
+        if info.raft_id.0 != 0
+            && self.0.marked(Mark::Store(info.raft_id)).any(|(other, _)| other != info.id)
         {
             return Err(Refusal::NotAllowed {
                 by: context.by,
                 why: format!("store {} belongs to another host", info.raft_id),
             });
         }
-        let member = self.own_entry(context, info.id)?;
+        let mut member = self.own_entry(context, info.id)?.clone();
         if info.public_key != member.info().public_key {
             return Err(Refusal::NotAllowed { by: context.by, why: "a host keeps its key".into() });
         }
@@ -195,30 +193,34 @@ impl Roster {
         member.labels = documents.labels_of(info);
         member.set_status(MemberStatus::Running);
         member.since = context.at;
+        self.0.insert(info.id, member.into());
         Ok(Effect::Done)
     }
 
     /// Begins a new epoch. Each member counts as stopped until it returns with a new store, so no
     /// neighbor acts on it.
     pub(super) fn await_return(&mut self, at: Timestamp) {
-        for member in self.0.values_mut() {
+        self.0.change_all(|member| {
             member.info_mut().raft_id = RaftId::default();
             if member.status() == MemberStatus::Running {
                 member.set_status(MemberStatus::Stopped);
                 member.since = at;
             }
-        }
+        });
     }
 
     pub(super) fn boot(&mut self, context: &Context, peer: PeerId, boot_id: &str) -> Outcome {
-        self.own_entry(context, peer)?.boot_id = Some(boot_id.to_owned());
+        self.own_entry(context, peer)?;
+        self.0.change(peer, |member| member.boot_id = Some(boot_id.to_owned()));
         Ok(Effect::Done)
     }
 
     pub(super) fn stop(&mut self, context: &Context, peer: PeerId) -> Outcome {
-        let member = self.own_entry(context, peer)?;
-        member.set_status(MemberStatus::Stopped);
-        member.since = context.at;
+        self.own_entry(context, peer)?;
+        self.0.change(peer, |member| {
+            member.set_status(MemberStatus::Stopped);
+            member.since = context.at;
+        });
         Ok(Effect::Done)
     }
 
@@ -228,15 +230,14 @@ impl Roster {
     }
 
     pub(super) fn remove(&mut self, at: Timestamp, peer: PeerId) -> Outcome {
-        let Some(member) = self.0.get_mut(&peer).filter(|m| m.status() != MemberStatus::Left)
-        else {
-            return Err(Refusal::UnknownPeer { peer: peer.to_string() });
-        };
+        let member = self.known(peer)?;
         if member.status() == MemberStatus::AgentlessHost {
             return Err(Refusal::IsAgentless { name: member.info().name.clone() });
         }
-        member.set_status(MemberStatus::Left);
-        member.since = at;
+        self.0.change(peer, |member| {
+            member.set_status(MemberStatus::Left);
+            member.since = at;
+        });
         Ok(Effect::Done)
     }
 
@@ -262,20 +263,20 @@ impl Roster {
                 .agentless_hosts()
                 .all(|agentless_host| agentless_host.name != member.info().name)
         };
-        for member in self.0.values_mut() {
+        self.0.change_all(|member| {
             member.labels = documents.labels_of(member.info());
             if member.status() == MemberStatus::AgentlessHost && gone(member) {
                 member.set_status(MemberStatus::Left);
                 member.since = at;
             }
-        }
+        });
         for agentless_host in documents.agentless_hosts() {
             let known = self
                 .agentless_hosts()
                 .find(|(_, member)| member.info().name == agentless_host.name);
             let id = known.map_or_else(|| self.new_id(agentless_host, revision), |(id, _)| id);
             let info = info_of(agentless_host, id);
-            let member = self.0.entry(id).or_insert_with(|| Member {
+            let mut member = self.0.get(id).cloned().unwrap_or_else(|| Member {
                 card: info.clone(),
                 labels: Labels::new(),
                 standing: MemberStatus::AgentlessHost,
@@ -286,6 +287,7 @@ impl Roster {
             });
             member.labels.clone_from(&info.labels);
             *member.info_mut() = info;
+            self.0.insert(id, member.into());
         }
     }
 
@@ -303,11 +305,11 @@ impl Roster {
             PeerId::from_random(u64::from_be_bytes(bits))
         };
         let mut ids = (0..).map(drawn);
-        ids.find(|id| !self.0.contains_key(id)).unwrap_or_else(|| drawn(0))
+        ids.find(|id| self.0.get(*id).is_none()).unwrap_or_else(|| drawn(0))
     }
 
     /// Returns the author's own entry. A peer cannot change the entry of another one.
-    fn own_entry(&mut self, context: &Context, peer: PeerId) -> Result<&mut Member, Refusal> {
+    fn own_entry(&self, context: &Context, peer: PeerId) -> Result<&Member, Refusal> {
         if context.by != peer {
             return Err(Refusal::NotAllowed {
                 by: context.by,
@@ -315,7 +317,7 @@ impl Roster {
             });
         }
         self.0
-            .get_mut(&peer)
+            .get(peer)
             .filter(|member| {
                 !matches!(member.status(), MemberStatus::Left | MemberStatus::AgentlessHost)
             })

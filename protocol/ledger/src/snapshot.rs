@@ -36,6 +36,7 @@ macro_rules! stored {
             let has_later = format.has(Feature::LaterState);
             Ok(Ledger {
                 format,
+                outline: None,
                 $($field: next(fields)?,)+
                 later: if has_later { next(fields)? } else { LaterState::default() },
             })

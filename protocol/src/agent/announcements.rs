@@ -125,7 +125,9 @@ impl Agent {
         if self.forwarded.get(&forwarding).is_some_and(|due| *due > now.mono) {
             return;
         }
-        self.forwarded.insert(forwarding.clone(), now.mono + FORWARD_AGAIN);
+        // Thousands of members would bury a busy leader in copies. A failure is still repeated at once.
+        let wait = if self.context.ledger.is_slice() { FORWARD_AGAIN * 6 } else { FORWARD_AGAIN };
+        self.forwarded.insert(forwarding.clone(), now.mono + wait);
         let entry = self.context.entry(now, record);
         out.push(Output::Forward { forwarding, entry });
     }

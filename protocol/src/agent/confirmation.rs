@@ -148,7 +148,7 @@ impl AgentContext {
     /// The reason why this host does not agree.
     pub fn confirm(&self, now: Now, worker: PeerId, asked: &Assignment) -> Result<(), Refusal> {
         let id = asked.incident;
-        let incident = self.ledger.incidents().get(&id);
+        let incident = self.ledger.incidents().get(&id).filter(|_| !self.ledger.is_slice());
         let incident = incident.ok_or(Refusal::UnknownIncident { incident: id })?;
         let in_flight = incident.in_flight().filter(|attempt| attempt.number == asked.attempt);
         let attempt = in_flight.ok_or_else(|| {

@@ -16,7 +16,6 @@ use crate::{
     record::{Entry, ProbeResult, Record},
     types::{
         id::{IncidentId, Labels, Name, PeerId},
-        member::{Member, MemberStatus},
         operators::Trust,
         peer_info::PeerInfo,
         refusal::Refusal,
@@ -32,7 +31,7 @@ use std::{
 pub(crate) struct Expected {
     pub(crate) count: usize,
     gossip_cell: Option<BTreeSet<PeerId>>,
-    pub(crate) cell: Vec<PeerId>,
+    cell: OnceLock<Vec<PeerId>>,
     /// The hosts that were shut down on purpose, and may have to return.
     pub(crate) stopped: Vec<PeerId>,
 }
@@ -73,19 +72,37 @@ pub struct AgentContext {
 impl AgentContext {
     pub(crate) fn expected(&self) -> &Expected {
         self.expected.get_or_init(|| {
-            let running = || self.ledger.roster().running();
-            let own = running().filter(|(_, member)| member.info().cell == self.info.cell);
-            let is_stopped = |member: &Member| {
-                member.status() == MemberStatus::Stopped && !member.has_not_started()
-            };
-            let stopped = self.ledger.roster().members().filter(|(_, member)| is_stopped(member));
+            let (roster, topology) = (self.ledger.roster(), self.ledger.roster().topology());
+            let has_started =
+                |peer: &PeerId| roster.member(*peer).is_some_and(|it| !it.has_not_started());
             Expected {
-                count: running().count(),
-                gossip_cell: super::gossip_cell::of(&self.ledger),
-                cell: own.map(|(peer, _)| peer).collect(),
-                stopped: stopped.map(|(peer, _)| peer).collect(),
+                count: self.ledger.outline().map_or(topology.running, |outline| outline.members),
+                gossip_cell: crate::ledger::gossip_cell::of(&self.ledger),
+                cell: OnceLock::new(),
+                stopped: topology.stopped.iter().copied().filter(has_started).collect(),
             }
         })
+    }
+
+    /// The running hosts of which gossip or uplinks tell a voter.
+    pub(crate) fn reporting_hosts(&self) -> &[PeerId] {
+        self.expected().cell.get_or_init(|| {
+            let own = self
+                .ledger
+                .roster()
+                .running()
+                .filter(|(_, member)| member.info().cell == self.info.cell);
+            own.map(|(peer, _)| peer).collect()
+        })
+    }
+
+    /// The running hosts that monitor each other, including this one.
+    pub(crate) fn own_cell(&self) -> &[PeerId] {
+        match (self.ledger.outline(), self.gossip_cell()) {
+            (Some(outline), _) => &outline.cell,
+            (None, Some(_)) => self.ledger.roster().topology().cell_of(self.info.id),
+            (None, None) => self.reporting_hosts(),
+        }
     }
 
     /// The hosts that gossip. `None` in a small mesh, where all do.

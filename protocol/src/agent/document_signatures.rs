@@ -77,6 +77,8 @@ impl AgentContext {
     pub(crate) fn may_finish(&self, incident: &Incident) -> bool {
         incident.revision == self.ledger.revision_for(incident.peer)
             || self.finishing.contains(&incident.id)
+// A neighbor with a slice learns of an incident only with its step. The voters check this for it.
+|| (self.ledger.is_slice() && incident.in_flight().is_some())
     }
 
     /// The newest revision whose signatures this host has ever verified.

@@ -29,7 +29,7 @@ pub mod environment;
 pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
-pub mod gossip_cell;
+
 mod input;
 mod job_reporters;
 mod known_leader;
@@ -42,6 +42,7 @@ mod mesh_secrets;
 pub mod output;
 pub mod peer_view;
 pub mod quorum_watch;
+mod replica;
 mod report_size;
 pub mod shared_replica;
 pub mod simulation;
@@ -59,7 +60,7 @@ pub use output::{
 
 use crate::{
     ledger::{Ledger, clock_correction::Correction},
-    record::{Entry, Position, Record},
+    record::Position,
     types::{
         id::PeerId,
         peer_info::PeerInfo,
@@ -248,10 +249,11 @@ impl Agent {
         out
     }
 
-    /// Like [`Self::handle`], but leaves the duties to the next call of that method, which must follow at once.
+    /// Like [`Self::handle`], but leaves the duties to the next call of that method, which must follow within a [`TICK`].
     pub fn handle_one_of_many(&mut self, now: Now, input: Input) -> Vec<Output> {
         let (mut out, is_newly_degraded) = self.take_in(now, input);
         self.update_self_health(now, is_newly_degraded, &mut out);
+        self.context.self_health.sleeps(now.mono + TICK);
         out
     }
 
@@ -426,84 +428,11 @@ impl Agent {
         self.outlive_incidents(now, out);
         self.work(now, out);
         self.leader.storms.watch(self.context.ledger.brake(), now.mono);
-        if self.context.raft_status.leads {
+        if self.context.raft_status.leads && !self.context.ledger.is_slice() {
             self.lead(now, out);
         } else {
             self.leader.reset();
         }
-    }
-
-    fn commit(&mut self, now: Now, position: Position, entry: Option<&Entry>) {
-        if position.index <= self.context.ledger.position().index {
-            return;
-        }
-        let applied =
-            shared_replica::apply(Arc::make_mut(&mut self.context.ledger), position, entry);
-        if let Some(entry) = entry {
-            self.on_applied(now, entry, &applied);
-        }
-    }
-
-    /// Updates this agent's own state after the ledger has applied an entry.
-    fn on_applied(&mut self, now: Now, entry: &Entry, applied: &crate::ledger::outcome::Outcome) {
-        self.context.clock.observe(now, self.context.ledger.last_at());
-        if applied.is_ok() && failure_detector::watched_peers::is_touched_by(&entry.record) {
-            self.context.watched.changed();
-            self.context.expected = OnceLock::new();
-        }
-        if applied.is_ok() && matches!(entry.record, Record::DocumentsApplied { .. }) {
-            self.context.let_incidents_finish();
-            self.context.authorise_new_revisions();
-        }
-        if applied.is_ok() && matches!(entry.record, Record::OperatorsChanged { .. }) {
-            // This host may have learned the new key before the signatures arrived.
-            self.context.authorise_new_revisions();
-            self.checks_of = None;
-        }
-        if matches!(
-            entry.record,
-            Record::DocumentsApplied { .. }
-                | Record::TrustChanged { .. }
-                | Record::OperatorsChanged { .. }
-        ) {
-            // The cell depends on labels and votes.
-            self.context.expected = OnceLock::new();
-        }
-        if applied.is_ok() && matches!(entry.record, Record::Assigned { .. }) {
-            self.leader.watch_attempts(&self.context, now);
-        }
-        if applied.is_ok() && matches!(entry.record, Record::BudgetRequested { .. }) {
-            self.leader.budget_timers.watch_budgets(&self.context, now);
-        }
-        if applied.is_ok() {
-            self.look_at_alerts(&entry.record, now);
-        }
-    }
-
-    fn restored(&mut self, now: Now, ledger: Arc<Ledger>) {
-        if ledger.position().index > self.context.ledger.position().index {
-            self.restore(ledger);
-            self.context.clock.observe(now, self.context.ledger.last_at());
-        }
-    }
-
-    fn restore(&mut self, ledger: Arc<Ledger>) {
-        // The snapshot may contain a new revision. Incidents that this host knows can still finish.
-        let known = self.context.ledger.open_incidents().filter(|one| self.context.may_finish(one));
-        self.context.finishing = known.map(|incident| incident.id).collect();
-        self.context.ledger = ledger;
-        #[cfg(feature = "mistakes")]
-        if crate::fault_injection::is_active(
-            crate::fault_injection::InjectedBug::SnapshotWithoutLimits,
-        ) {
-            Arc::make_mut(&mut self.context.ledger).documents.forget_limits();
-        }
-        self.context.watched.changed();
-        self.context.expected = OnceLock::new();
-        (self.announced, self.announced_boot) = (None, None);
-        self.checks_of = None;
-        self.context.authorised.clear();
-        self.context.authorise_new_revisions();
     }
 }
 

@@ -80,6 +80,7 @@ mod rollback;
 mod rollouts;
 mod server_checks;
 mod service_hours;
+mod slices;
 mod statistics;
 mod step_privileges;
 mod time_to_start;

@@ -65,5 +65,29 @@ fn hosts_without_gossip_are_shown_and_repaired_although_the_leader_dies() -> Res
     mesh.hosts[7].start()?;
     sees(&mesh, 6, "h8", "health", "passing")?;
     ensure!(mesh[6].status().context("a status")?["quorum"] == true);
+
+    // A slice survives a restart, and takes alerts through its voter.
+    mesh.hosts[6].stop()?;
+    ensure!(mesh[6].data.join("slice").exists() && !mesh[6].data.join("replica").exists());
+    mesh.hosts[6].start()?;
+    sees(&mesh, 6, "h7", "state", "up")?;
+    let alert = br#"{"report_alert": {"alert": {"name": "load", "host": "h100", "labels": {}, "summary": "", "is_over": false}}}"#;
+    for is_news in [true, false] {
+        assert_eq!(
+            mesh[6].control(alert)?.map(|answer| answer["changed"].clone()),
+            Ok(is_news.into())
+        );
+    }
+
+    // The audit log needs the whole ledger, and so does a vote.
+    ensure!(mesh[6].ok(&["audit"])?.contains("unfreeze"));
+    mesh[0].ok(&["host", "promote", "h8"])?;
+    until("h8 stores the whole ledger when it stops", || {
+        mesh.hosts[7].stop().ok()?;
+        let is_whole =
+            mesh[7].data.join("replica").exists() && !mesh[7].data.join("slice").exists();
+        mesh.hosts[7].start().ok()?;
+        sees(&mesh, 7, "h8", "state", "up").ok().filter(|()| is_whole)
+    })?;
     Ok(())
 }

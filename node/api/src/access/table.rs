@@ -77,7 +77,7 @@ calls! {
             Member => Propose Hear Probe Join KeepEvidence Evidence Suspect Time ReadIndex Troubles Trust
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
-                OrderedEvidence Invitation Uplink AllUplinks ProbeFar,
+                OrderedEvidence Invitation Uplink AllUplinks ProbeFar LookUp,
             Voter => Cause KeepDrill OwnUplinks,
         }
     ]

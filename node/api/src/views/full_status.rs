@@ -36,6 +36,10 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub missing_secrets: Vec<MissingSecret>,
+    /// Whether a member of a large mesh has answered from its slice, because no voter has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    partial: bool,
 }
 
 impl PauseRow {
@@ -65,6 +69,7 @@ impl FullStatus {
             unmatched_alerts: agent.ledger().unmatched_alerts(at),
             unwatched_jobs: agent.context().unwatched_jobs().count(),
             missing_secrets: Vec::new(),
+            partial: agent.ledger().is_slice(),
         }
     }
 
@@ -78,6 +83,14 @@ impl FullStatus {
             let counted = protocol::text::counted(count, what);
             format!("no check handles {counted}: see `hearten {what} list`")
         });
-        paused.chain(counts).chain(self.missing_secrets.iter().map(ToString::to_string)).collect()
+        let partial = self
+            .partial
+            .then(|| "no voter answers, so most hosts and incidents are missing here".to_owned());
+        partial
+            .into_iter()
+            .chain(paused)
+            .chain(counts)
+            .chain(self.missing_secrets.iter().map(ToString::to_string))
+            .collect()
     }
 }

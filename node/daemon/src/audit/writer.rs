@@ -41,6 +41,9 @@ pub(crate) async fn run(log: Arc<AuditLog>) {
 
 async fn run_round(log: &AuditLog, is_full: bool) -> Result<(), Failure> {
     write_rejections(log).await?;
+    if log.agent.has_slice() {
+        return Ok(());
+    }
     if is_full || log.trust.chain().may_vote(log.me) {
         checkpoints::collect(log).await?;
     }
@@ -72,6 +75,10 @@ pub(super) async fn write_actions(log: &AuditLog) -> Result<(), Failure> {
     let (queued, changes, index) = {
         let agent = log.agent.lock();
         let ledger = agent.ledger();
+        // A slice has no actions. The gap is filled when a command needs them.
+        if ledger.is_slice() {
+            return Ok(());
+        }
         let index = if agent.is_start_in_ledger() { u64::MAX } else { ledger.position().index };
         (log.audit.take_actions(), ledger.changes().clone(), index)
     };

@@ -145,7 +145,12 @@ async fn admit(
     let ledger = daemon.consensus.ledger();
     let mesh = ledger.mesh().ok_or(Turned::Away(Refusal::NotFounded))?;
     // The others follow from the log.
-    let members = ledger.roster().members().take(HOSTS_MAX);
+    let voters = mesh
+        .trust
+        .voters()
+        .into_keys()
+        .filter_map(|peer| Some((peer, ledger.roster().member(peer)?)));
+    let members = voters.chain(ledger.roster().members()).take(HOSTS_MAX);
     let hosts = members.map(|(peer, member)| (peer, Contact::from(member.info()))).collect();
     Ok(if replaces {
         JoinAnswer::replace(binding, mesh.trust.clone(), hosts, labels, &daemon.key)

@@ -49,6 +49,7 @@ pub(crate) struct ClockSync {
     pub(crate) problems: Problems,
     pub(crate) consensus: Consensus,
     pub(crate) net: Net,
+    pub(crate) uplink: Arc<super::uplink::Uplink>,
     pub(crate) trust: Arc<PinnedTrust>,
     pub(crate) last: tokio::sync::Mutex<Option<Comparison>>,
 }
@@ -72,8 +73,7 @@ pub(crate) async fn compare(sync: &ClockSync) -> bool {
     // Held until the end, so that no correction is made twice.
     let mut last = sync.last.lock().await;
     let (voters, gap_millis) = (voters(sync), gap_millis(sync));
-    let asking = voters.iter().filter(|peer| **peer != sync.me).map(|peer| ask(sync, *peer));
-    let answers = futures::future::join_all(asking).await;
+    let answers = ask_voters(sync, &voters).await;
     let has_answer = answers.iter().any(Option::is_some);
     let own = voters.contains(&sync.me).then_some((0, 0));
     let offsets: (Vec<i64>, Vec<i64>) = answers.into_iter().flatten().chain(own).unzip();
@@ -119,6 +119,32 @@ pub(crate) async fn compare(sync: &ClockSync) -> bool {
     *last =
         Some(Comparison { system, agent, voters, gap_millis, gap_since, has_followed, again_at });
     has_answer
+}
+
+/// The one voter that a member of a large mesh usually talks to.
+pub(crate) fn own_voter(sync: &ClockSync) -> Option<PeerId> {
+    if !sync.net.book().is_large() || sync.trust.chain().may_vote(sync.me) {
+        return None;
+    }
+    sync.uplink.voter().or_else(|| {
+        protocol::uplink::preferred_voters(sync.agent.lock().context()).first().copied()
+    })
+}
+
+/// In a large mesh, a member asks the other voters only if its own one has another time.
+async fn ask_voters(sync: &ClockSync, voters: &BTreeSet<PeerId>) -> Vec<Option<(i64, i64)>> {
+    if let Some(own) = own_voter(sync) {
+        let answer = ask(sync, own).await;
+        if answer.is_none_or(|(system, agent)| {
+            system.unsigned_abs().max(agent.unsigned_abs()) <= STEP_MILLIS
+        }) {
+            return vec![answer; voters.len()];
+        }
+    }
+    futures::future::join_all(
+        voters.iter().filter(|peer| **peer != sync.me).map(|peer| ask(sync, *peer)),
+    )
+    .await
 }
 
 fn describe(wrong: ClockVerdict) -> String {

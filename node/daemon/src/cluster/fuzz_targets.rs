@@ -1,11 +1,9 @@
 //! Exposes the messages between hosts to the fuzz tests, which feed them arbitrary bytes.
 
-use super::{
-    gossip_filter::{Filter, Listed, generation_id, highest},
-    log_follower::{Frame, Subscription},
-};
+use super::gossip_filter::{Filter, Listed, generation_id, highest};
 use chitchat::{ChitchatId, NodeState, Serializable};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
+use node_uplinks::frames::{Frame, Subscription};
 use protocol::{
     codec,
     types::{id::PeerId, time::Timestamp},

@@ -25,7 +25,7 @@ use chitchat::{
 use data_encoding::{BASE64, HEXLOWER};
 use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
-use protocol::agent::gossip_cell::SMALL_MESH_MAX;
+use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
 use protocol::{
     agent::Input,
     types::{health_report::SignedReport, id::PeerId},

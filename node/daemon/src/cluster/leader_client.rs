@@ -55,6 +55,7 @@ pub(crate) async fn to_leader(
         | PeerResponse::Invited(_)
         | PeerResponse::Uplinked { .. }
         | PeerResponse::Health(..)
+        | PeerResponse::LookedUp(_)
         | PeerResponse::Clocks { .. }
         | PeerResponse::Troubles(_)
         | PeerResponse::Trust { .. }

@@ -18,21 +18,24 @@ use crate::{
     recent_elections::RecentElections,
     shared_agent::SharedAgent,
 };
-use consensus::SharedFeedItem;
+
 use consensus::{Consensus, FeedItem};
-use node_net::{FrameSink, FrameSource, Net};
+use node_net::Net;
 use node_setup::pinned_trust::PinnedTrust;
+use node_uplinks::{
+    health_relay::HealthRelay,
+    receiver::{End, Receiver},
+};
 use protocol::{
     agent::{Input, RaftStatus},
     codec,
     ledger::Ledger,
-    record::{Entry, Position},
     types::{
         id::{PeerId, RaftId},
         rendezvous_hash,
     },
 };
-use serde::{Deserialize, Serialize};
+
 use std::{
     collections::BTreeMap,
     path::PathBuf,
@@ -41,15 +44,9 @@ use std::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// How often a voter sends the state of the group when nothing changes.
-const RAFT_STATUS_EVERY: Duration = Duration::from_millis(1_400);
-
 /// A follower forgets a leader that no voter has confirmed for this long. It takes a few seconds to
 /// leave a silent voter and find another.
 const BELIEVED_FOR: Duration = Duration::from_secs(5);
-
-/// A follower leaves a voter that has sent nothing for this long.
-const SILENT_AFTER: Duration = Duration::from_secs(3);
 
 /// Wait before the next voter is tried.
 const AGAIN: Duration = Duration::from_millis(50);
@@ -59,17 +56,6 @@ const SEARCH_EVERY: u64 = 5;
 
 /// A search takes eight handshakes, and an election must not cause one on each host.
 const SEARCH_EVERY_IF_LARGE: u64 = 40;
-
-/// Bytes of a snapshot in one frame. A frame has to arrive within [`SILENT_AFTER`].
-const PART_BYTES: usize = 64 << 10;
-
-/// In a large mesh, a voter sends so many entries at once between two states of the group. They are enough for a repair.
-/// Further ones are collected for [`BATCH_TIME`], because each packet wakes a host.
-const UNBATCHED_MAX: u32 = 6;
-const BATCH_TIME: Duration = Duration::from_millis(250);
-
-/// The largest snapshot that a follower accepts, in bytes.
-const SNAPSHOT_BYTES_MAX: usize = 2 << 30;
 
 /// Reads the committed log, and serves it to other hosts.
 pub(crate) struct LogFollower {
@@ -83,29 +69,8 @@ pub(crate) struct LogFollower {
     pub(crate) trust: Arc<PinnedTrust>,
     pub(crate) recent_elections: Arc<Mutex<RecentElections>>,
     pub(crate) voter_search: Arc<VoterSearch>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Subscription {
-    after: u64,
-}
-
-/// One frame of a follow stream. Sent over the network: add new variants only at the end.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Frame {
-    Committed(Position, Option<Box<Entry>>),
-    /// Part of a ledger that replaces the follower's ledger.
-    Snapshot {
-        part: Vec<u8>,
-        /// Whether this is the last part.
-        last: bool,
-    },
-    RaftStatus {
-        term: u64,
-        leader: Option<PeerId>,
-        voters: BTreeMap<PeerId, RaftId>,
-        learners: BTreeMap<PeerId, RaftId>,
-    },
+    pub(crate) health: Arc<HealthRelay>,
+    pub(crate) applied: tokio::sync::watch::Sender<u64>,
 }
 
 /// Reports the state of the Raft group to the agent whenever it changes.
@@ -153,25 +118,39 @@ pub(crate) async fn bring(follower: Arc<LogFollower>) {
     while !follower.stop.is_cancelled() {
         own_ledger(&follower).await;
         let group = follower.consensus.status().borrow().clone();
-        if follower.raft.takes_part(&group) {
+        if reads_own_log(&follower, &group) {
             remember_group(&follower, &group);
             own_log(&follower).await;
             continue;
         }
-        if reported.elapsed() > BELIEVED_FOR {
+        if reported.elapsed()
+            > if follower.agent.has_slice() {
+                protocol::uplink::SUSPECT_AFTER
+            } else {
+                BELIEVED_FOR
+            }
+        {
             forget_leader(&follower);
         }
-        let Some(source) = subscribe(&follower, tried).await else {
+        let Some(mut source) = subscribe(&follower, tried).await else {
             tried = pause(&follower, tried).await;
             continue;
         };
-        let from = source.peer();
+        let from = source.voter();
         let before = follower.raft.followed.borrow().clone();
         let why = tokio::select! {
-            why = follow(&follower, source, &mut reported) => why,
+            why = follow(&follower, &mut source, &mut reported) => why,
             () = voter_search::compare_regularly(&follower.voter_search, from) => continue,
         };
-        tracing::debug!(%from, why, "the follow stream ended");
+        tracing::debug!(%from, ?why, "the follow stream ended");
+        if why != End::Replaced {
+            follower.health.uplink.give_up(from);
+        }
+        if is_large(&follower) && source.has_frames() {
+            tried = 0;
+            tokio::time::sleep(AGAIN).await;
+            continue;
+        }
         // A host that is not a voter ends the stream at once, without sending anything.
         if *follower.raft.followed.borrow() == before {
             tried = pause(&follower, tried).await;
@@ -211,7 +190,12 @@ async fn own_ledger(follower: &LogFollower) {
 }
 
 fn is_large(follower: &LogFollower) -> bool {
-    follower.voter_search.book.entries().len() > protocol::agent::gossip_cell::SMALL_MESH_MAX
+    follower.net.book().is_large()
+}
+
+/// A new voter first replaces its slice.
+fn reads_own_log(follower: &LogFollower, group: &consensus::GroupStatus) -> bool {
+    follower.raft.takes_part(group) && !follower.agent.has_slice()
 }
 
 /// Waits before another voter is tried, and counts the attempt.
@@ -259,7 +243,7 @@ async fn restore(follower: &LogFollower, bytes: &[u8]) {
 }
 
 /// Subscribes to a voter. Each attempt makes a new choice.
-async fn subscribe(follower: &Arc<LogFollower>, tried: u64) -> Option<FrameSource> {
+async fn subscribe(follower: &Arc<LogFollower>, tried: u64) -> Option<Receiver<'_>> {
     let votes_now = follower.raft.followed.borrow().voters.clone();
     if (tried + 1).is_multiple_of(if is_large(follower) {
         SEARCH_EVERY_IF_LARGE
@@ -269,9 +253,10 @@ async fn subscribe(follower: &Arc<LogFollower>, tried: u64) -> Option<FrameSourc
         voter_search::search(&follower.voter_search, tried).await;
     }
     let allowed = follower.trust.chain().voters();
-    let voter = choose(follower.me, allowed.into_keys(), &votes_now, tried)?;
-    let after = follower.agent.lock().ledger().position().index;
-    match follower.net.follow(voter, &codec::encode(&Subscription { after })).await {
+    let (uplink, may_vote) = (&follower.health.uplink, allowed.contains_key(&follower.me));
+    let own = uplink.voter().filter(|_| !may_vote);
+    let voter = own.or_else(|| choose(follower.me, allowed.into_keys(), &votes_now, tried))?;
+    match Receiver::subscribe(uplink, voter, may_vote).await {
         Ok(source) => Some(source),
         Err(error) => {
             tracing::debug!(%voter, %error, "a voter could not be followed");
@@ -295,143 +280,46 @@ fn choose(
 
 /// Follows a voter until it falls silent or this host joins the Raft group. Records when the voter
 /// last sent the state of the group.
-async fn follow(
-    follower: &LogFollower,
-    mut source: FrameSource,
-    reported: &mut Instant,
-) -> &'static str {
+async fn follow(follower: &LogFollower, source: &mut Receiver<'_>, reported: &mut Instant) -> End {
     let mut group = follower.consensus.status();
-    let mut snapshot: Vec<u8> = Vec::new();
+    let may_vote = follower.trust.chain().may_vote(follower.me);
     loop {
         let frame = tokio::select! {
-            () = follower.stop.cancelled() => return "the agent stops",
-            frame = tokio::time::timeout(SILENT_AFTER, source.next()) => frame,
+            () = follower.stop.cancelled() => return End::Replaced,
+            frame = source.next() => frame,
             // The channel closes when a full disk stops the store. This host then keeps following.
             Ok(()) = group.changed() => {
                 let now = group.borrow_and_update().clone();
-                if follower.raft.takes_part(&now) {
-                    return "this host has become a member of the group";
+                if reads_own_log(follower, &now) {
+                    return End::Replaced;
                 }
                 continue;
             }
         };
-        let frame = match frame {
-            Err(_elapsed) => return "it fell silent",
-            Ok(Err(_)) => return "the connection was lost",
-            Ok(Ok(None)) => return "it ended the stream",
-            Ok(Ok(Some(bytes))) => codec::decode::<Frame>(&bytes),
+        let trust = follower.trust.chain();
+        let taken = match frame {
+            Ok(_) if !trust.may_vote(source.voter()) => Err(End::Failed("it may no longer vote")),
+            Ok(_) if trust.may_vote(follower.me) != may_vote && is_large(follower) => {
+                Err(End::Replaced)
+            }
+            Ok(frame) => source.take(frame).await,
+            Err(end) => Err(end),
         };
-        if !follower.trust.chain().may_vote(source.peer()) {
-            return "it may no longer vote";
-        }
-        match frame {
-            Ok(Frame::Committed(position, entry)) => {
-                let entry = entry.map(|entry| *entry);
-                follower.agent.send(Input::Committed { position, entry }).await;
-            }
-            Ok(Frame::Snapshot { part, last }) => {
-                if snapshot.len() + part.len() > SNAPSHOT_BYTES_MAX {
-                    return "its snapshot is too large";
-                }
-                snapshot.extend_from_slice(&part);
-                if last {
-                    restore(follower, &std::mem::take(&mut snapshot)).await;
-                }
-            }
-            Ok(Frame::RaftStatus { term, leader, voters, learners }) => {
+        match taken {
+            Ok(Some(status)) => {
                 *reported = Instant::now();
-                let raft_status = RaftStatus { term, leader, leads: false, voters, learners };
-                follower.raft.followed.send_if_modified(|known| {
-                    let differs = *known != raft_status;
-                    if differs {
-                        *known = raft_status;
-                    }
-                    differs
-                });
+                follower
+                    .raft
+                    .followed
+                    .send_if_modified(|known| std::mem::replace(known, status) != *known);
             }
-            Err(_malformed) => return "it sent an invalid frame",
+            Ok(None) if follower.agent.has_slice() => {
+                follower.applied.send_replace(follower.agent.lock().ledger().position().index);
+            }
+            Ok(None) => {}
+            Err(end) => return end,
         }
     }
-}
-
-/// Sends the committed log to a follower while this host takes part in the Raft group.
-pub(crate) async fn serve(
-    follower: &LogFollower,
-    from: PeerId,
-    request: &[u8],
-    mut sink: FrameSink,
-) {
-    let Ok(Subscription { after }) = codec::decode(request) else {
-        tracing::debug!(%from, "a subscription was malformed");
-        return;
-    };
-    let mut group = follower.consensus.status();
-    if !follower.raft.takes_part(&group.borrow().clone()) {
-        return;
-    }
-    let mut feed = follower.consensus.feed(after);
-    let mut tick = tokio::time::interval(RAFT_STATUS_EVERY);
-    let (mut reported, mut entries) = (None, 0);
-    loop {
-        if entries > UNBATCHED_MAX && feed.is_current() && is_large(follower) {
-            entries = UNBATCHED_MAX;
-            tokio::time::sleep(BATCH_TIME).await;
-        }
-        let sent = tokio::select! {
-            () = follower.stop.cancelled() => return,
-            () = sink.closed() => return,
-            item = feed.next_shared() => match item {
-                Some(SharedFeedItem::Committed(position, entry)) => {
-                    entries += 1;
-                    sink.send(&codec::encode(&Frame::Committed(position, entry))).await
-                }
-                Some(SharedFeedItem::Snapshot(_, ledger)) => send_snapshot(&mut sink, &ledger).await,
-                None => return,
-            },
-            _ = tick.tick() => {
-                (reported, entries) = (None, 0);
-                send_raft_status(follower, &mut sink, &mut reported).await
-            }
-            changed = group.changed() => {
-                if changed.is_err() { return; }
-                send_raft_status(follower, &mut sink, &mut reported).await
-            }
-        };
-        if sent.is_err() {
-            return;
-        }
-    }
-}
-
-/// Sends the state of the group, unless it equals the frame in `reported`. Most log entries don't change it.
-async fn send_raft_status(
-    follower: &LogFollower,
-    sink: &mut FrameSink,
-    reported: &mut Option<Vec<u8>>,
-) -> Result<(), node_net::NetError> {
-    let group = follower.consensus.status().borrow().clone();
-    if !follower.raft.takes_part(&group) {
-        // This host may be outdated, so the follower has to find another voter.
-        return Ok(());
-    }
-    let raft_status = of_member(&group);
-    let RaftStatus { term, leader, voters, learners, .. } = raft_status;
-    // A leader without a quorum is not reported to other hosts.
-    let leader = leader.filter(|_| group.quorum);
-    let frame = codec::encode(&Frame::RaftStatus { term, leader, voters, learners });
-    if reported.as_ref() == Some(&frame) {
-        return Ok(());
-    }
-    sink.send(reported.insert(frame)).await
-}
-
-async fn send_snapshot(sink: &mut FrameSink, ledger: &[u8]) -> Result<(), node_net::NetError> {
-    let mut parts = ledger.chunks(PART_BYTES).peekable();
-    while let Some(part) = parts.next() {
-        let frame = Frame::Snapshot { part: part.to_vec(), last: parts.peek().is_none() };
-        sink.send(&codec::encode(&frame)).await?;
-    }
-    Ok(())
 }
 
 #[cfg(test)]
@@ -465,7 +353,8 @@ mod tests {
 
     #[test]
     fn follow_frames_keep_the_bytes_that_older_releases_know() {
-        use protocol::types::id::RaftId;
+        use node_uplinks::frames::Frame;
+        use protocol::record::Position;
         let bytes = |frame| codec::encode(&frame).split_off(1);
         assert_eq!(bytes(Frame::Committed(Position { index: 9, term: 3 }, None)), [0, 9, 3, 0]);
         assert_eq!(bytes(Frame::Snapshot { part: vec![8], last: false }), [1, 1, 8, 0]);

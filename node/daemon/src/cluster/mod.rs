@@ -8,7 +8,7 @@
 //! - In a large mesh, `uplink` sends the reports to a voter instead, and `health_relay` passes them on.
 //! - `address_search` finds the voters when their addresses have changed.
 //! - `peer_watch` and `probe` check whether a host answers.
-//! - `log_follower` receives the committed log from a voter, and `raft_status` the leader's name.
+//! - `log_follower` receives the committed log from the `log_server` of a voter, and `raft_status` the leader's name.
 //!   `voter_search` finds a voter if this host knows none that answers.
 //! - `admission` lets hosts join; `removal` handles leaving the mesh.
 //! - `clock_sync` compares the clocks of this host with those of the voters.
@@ -17,7 +17,7 @@
 
 pub(crate) mod address_search;
 pub(crate) mod admission;
-mod backoff;
+pub(crate) use node_uplinks::{backoff, health_relay, uplink};
 pub(crate) mod browser_evidence;
 pub(crate) mod clock_comparison;
 pub(crate) mod clock_sync;
@@ -30,10 +30,11 @@ pub(crate) mod gossip_filter;
 pub(crate) use node_net::gossip_pace;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
-pub(crate) mod health_relay;
+
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
+mod log_server;
 pub(crate) mod peer_client;
 pub(crate) mod peer_watch;
 pub(crate) mod probe;
@@ -42,5 +43,5 @@ pub(crate) mod raft_status;
 pub(crate) mod removal;
 pub(crate) mod rpc_server;
 pub(crate) mod stream_handler;
-pub(crate) mod uplink;
+
 pub(crate) mod voter_search;

@@ -43,6 +43,10 @@ pub(crate) async fn probe(daemon: &Daemon, peer: PeerId) -> ProbeResult {
 }
 
 async fn probe_within(daemon: &Daemon, peer: PeerId, within: Duration) -> ProbeResult {
+    // A host that is missing in the slice must not count as silent.
+    if daemon.agent.has_slice() && !daemon.net().knows(peer).await {
+        return ProbeResult::SelfDegraded;
+    }
     match daemon.net().probe(peer, within).await {
         Probed::Reached { .. } => ProbeResult::Reached,
         Probed::Refused => ProbeResult::Refused,

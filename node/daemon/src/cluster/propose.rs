@@ -28,6 +28,16 @@ pub(crate) async fn propose_for(
         reject(&refusal);
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
+    // Hosts with a slice can't tell whether a budget is free. Their vain requests stay out of the log.
+    if let Record::BudgetRequested { request } = &entry.record
+        && daemon.health.slices.has_slice_for(from)
+    {
+        let (at, agent) = (daemon.log_now(), daemon.agent());
+        let id = protocol::types::id::IncidentId(agent.ledger().position().index + 1);
+        if let Err(refusal) = agent.ledger().grantable(id, from, request, at) {
+            return Ok(PeerResponse::Proposed(None, Err(refusal)));
+        }
+    }
     // The leader sets the time, so that no other host's clock affects the log.
     let entry = Entry { at: daemon.log_now(), ..entry };
     match daemon.consensus.propose(entry).await {

@@ -91,7 +91,10 @@ pub(crate) async fn put_out(watcher: &RemovalWatcher) -> Option<Timestamp> {
             tokio::time::sleep(ASK_EVERY).await;
         }
         let raft_status = watcher.raft.status();
-        if raft_status.leader.is_some() {
+        // During an election, thousands of members would call all voters. A removed host has no connection.
+        let is_connected = watcher.agent.has_slice()
+            && raft_status.voters.keys().any(|voter| watcher.net.is_connected(*voter));
+        if raft_status.leader.is_some() || is_connected {
             removed.clear();
             (unproven_times, refused_times, first) = (0, 0, 0);
             continue;

@@ -27,6 +27,9 @@ pub(crate) async fn answer_ask(
             daemon.tell(Input::ReportReceived(report)).await;
             Ok(PeerResponse::Heard)
         }
+        PeerRequest::LookUp(lookup) => {
+            Ok(PeerResponse::LookedUp(crate::lookups::for_member(daemon, lookup).await))
+        }
         PeerRequest::Uplink(report) => daemon.health.receive(from, report).await,
         PeerRequest::OwnUplinks(after) => Ok(daemon.health.own_page(after).await),
         PeerRequest::AllUplinks(after) => Ok(daemon.health.page(after)),

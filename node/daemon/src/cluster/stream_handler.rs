@@ -1,9 +1,10 @@
 //! Takes the streams of other agents, applicants and operators, and checks who may open them. `from` is always the peer
 //! that TLS has authenticated.
 
-use super::{admission, log_follower, rpc_server::answer_ask};
+use super::{admission, log_server, rpc_server::answer_ask};
 use crate::{context::Daemon, old_copy, remote_access};
 use async_trait::async_trait;
+use node_api::peer_messages::Lookup;
 use node_api::{
     access::{Listed, Who},
     peer_messages::PeerRequest,
@@ -86,7 +87,7 @@ impl Handler for PeerRequestHandler {
         if epoch != daemon.net().epoch() {
             daemon.epochs.suspect(from);
         } else if authorize(&daemon, from, &StreamKind::Follow).is_ok() {
-            log_follower::serve(&daemon.log_follower(), from, request, sink).await;
+            log_server::serve(&daemon.log_follower(), from, request, sink).await;
         }
     }
 
@@ -108,6 +109,15 @@ impl Handler for PeerRequestHandler {
         let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
         serde_json::to_vec(&remote_access::answer(&daemon, key, &request).await)
             .map_err(|error| error.to_string())
+    }
+
+    async fn look_up(&self, peer: PeerId) -> Option<Contact> {
+        // The keys of voters come only from the trust document.
+        let daemon = self.daemon().filter(|daemon| !daemon.trust.chain().may_vote(peer))?;
+        crate::lookups::ask(&daemon, Lookup::Contact(peer))
+            .await
+            .inspect_err(|failure| tracing::debug!(%peer, %failure, "a host was not looked up"))
+            .ok()?
     }
 
     fn refused(&self, stranger: Contact) {

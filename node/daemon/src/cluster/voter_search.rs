@@ -26,6 +26,9 @@ const ASK_WITHIN: Duration = Duration::from_secs(1);
 /// How often a host without a vote compares its trust document with that of another voter.
 const COMPARE_EVERY: Duration = Duration::from_secs(60);
 
+/// A host with a slice asks a voter only in one of so many turns, and otherwise its cell.
+const VOTER_TURNS: u32 = 32;
+
 /// Keeps the trust document and the addresses of the voters current.
 pub(crate) struct VoterSearch {
     pub(crate) agent: SharedAgent,
@@ -62,7 +65,15 @@ pub(crate) async fn compare_regularly(search: &Arc<VoterSearch>, followed: PeerI
         tokio::time::sleep(COMPARE_EVERY).await;
         let voters = search.trust.chain().voters();
         let others = voters.keys().filter(|peer| ![followed, search.me].contains(peer));
-        let other = others.cycle().nth(turn % voters.len().max(1)).copied();
+        // The hosts of a cell are connected anyway, and pass on what any of them learns.
+        let mut near =
+            search.agent.lock().ledger().outline().map(|it| it.cell.clone()).unwrap_or_default();
+        near.retain(|peer| search.net.is_connected(*peer));
+        let other = if near.is_empty() || rand::random_ratio(1, VOTER_TURNS) {
+            others.cycle().nth(turn % voters.len().max(1)).copied()
+        } else {
+            Some(near[turn % near.len()])
+        };
         if let Some(other) = other
             && let Some((trust, _)) = ask(search, other).await
         {

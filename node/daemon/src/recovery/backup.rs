@@ -42,7 +42,10 @@ pub struct Backup {
 impl Backup {
     /// Adds the files of the data directory to a ledger. This call blocks.
     pub fn take(data: &Path, ledger: Ledger, taken_at: Timestamp) -> anyhow::Result<Self> {
-        ensure!(ledger.mesh().is_some(), "this host has not received the log yet: try again later");
+        ensure!(
+            ledger.mesh().is_some() && !ledger.is_slice(),
+            "this host has not received the log yet: try again later"
+        );
         let text = |path: PathBuf| {
             simulator::user_files::read_text(&path).map_err(SetupError::file(&path))
         };

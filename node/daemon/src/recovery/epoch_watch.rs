@@ -154,7 +154,8 @@ pub(crate) fn report(watcher: &EpochWatcher) -> EpochReport {
     let ledger = agent.ledger();
     let contact = |peer| Some((peer, watcher.book.contact(peer)?));
     let voters = trust.voters().into_keys().filter_map(contact);
-    let mut position = ledger.position();
+    // No mesh can be recovered from a slice, however new it is.
+    let mut position = if ledger.is_slice() { Default::default() } else { ledger.position() };
     position.index = position.index.max(watcher.consensus.last_index());
     // An election must not decide a conflict.
     let has_quorum = agent.context().has_quorum() || !watcher.epochs.conflicts().is_empty();

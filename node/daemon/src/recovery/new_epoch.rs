@@ -56,6 +56,9 @@ pub(crate) async fn survey(watcher: &EpochWatcher) -> Result<(Survey, Ledger), F
     let stored = watcher.consensus.ledger_with_pending().await;
     let stored = stored.map_err(|error| Failure::unavailable(error.to_string()))?;
     let followed = watcher.agent.lock().ledger().clone();
+    if followed.is_slice() {
+        return Err(node_uplinks::demand::only_a_slice(&watcher.agent));
+    }
     let mut ledger = std::cmp::max_by_key(stored, followed, |ledger| {
         (ledger.position().term, ledger.position().index)
     });

@@ -38,7 +38,7 @@ pub(crate) struct BackupTask {
 pub(crate) async fn run(task: Arc<BackupTask>, schedule: BackupSchedule) {
     loop {
         // Without a quorum, the ledger may be old. It must not push newer backups out.
-        if !task.agent.lock().context().has_quorum() {
+        if task.agent.has_slice() || !task.agent.lock().context().has_quorum() {
             tokio::time::sleep(QUORUM_EVERY).await;
             continue;
         }

@@ -1,4 +1,5 @@
-//! Metrics for Prometheus. Every host reports the whole mesh from its own replica.
+//! Metrics for Prometheus. Every host reports the whole mesh from its own replica. A host with a slice leaves
+//! out what it can't count.
 //!
 //! No label contains the name of a host, so the number of series does not grow with the mesh.
 
@@ -112,7 +113,9 @@ impl Metrics {
                     .inc_by(0);
             }
         }
-        self.update(agent);
+        if !agent.ledger().is_slice() {
+            self.update(agent);
+        }
         let events = Family::<Labels, Counter>::default();
         for (event, count) in network {
             events.get_or_create(&labels!(event = event)).inc_by(count);
@@ -208,10 +211,8 @@ fn counted(all: impl IntoIterator<Item = Labels>) -> Family<Labels, Gauge> {
     family
 }
 
-fn gauges(registry: &mut Registry, agent: &Agent, at: Timestamp) {
-    let (ledger, status) = (agent.ledger(), StatusView::of(agent, at));
-    let build = labels!(version = env!("CARGO_PKG_VERSION"), mesh = status.mesh);
-    registry.register("build_info", "Always 1", counted([build]));
+fn count_mesh(registry: &mut Registry, agent: &Agent, status: &StatusView, at: Timestamp) {
+    let ledger = agent.ledger();
     let hosts = status.hosts.iter().map(|host| labels!(state = host.state));
     registry.register("hosts", "Hosts by state", counted(hosts));
     let up = status.hosts.iter().filter(|host| host.state == PeerState::Up);
@@ -237,6 +238,15 @@ fn gauges(registry: &mut Registry, agent: &Agent, at: Timestamp) {
     );
     let jobs = ledger.job_store().jobs().map(|job| labels!(state = views::state_of_job(job, at)));
     registry.register("jobs", "Jobs by state", counted(jobs));
+}
+
+fn gauges(registry: &mut Registry, agent: &Agent, at: Timestamp) {
+    let (ledger, status) = (agent.ledger(), StatusView::of(agent, at));
+    let build = labels!(version = env!("CARGO_PKG_VERSION"), mesh = status.mesh);
+    registry.register("build_info", "Always 1", counted([build]));
+    if !ledger.is_slice() {
+        count_mesh(registry, agent, &status, at);
+    }
     let size = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
     let heard = status.hosts.iter().filter(|host| agent.view().is_alive(host.id) == Some(true));
     for (name, help, value) in [
@@ -261,6 +271,14 @@ fn gauges(registry: &mut Registry, agent: &Agent, at: Timestamp) {
         ("raft_applied_index", "The last applied log entry", ledger.position().index),
         ("gossip_peers", "Hosts that gossip hears", size(heard.count())),
     ] {
-        registry.register(name, help, ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)));
+        if !ledger.is_slice()
+            || !matches!(name, "storm_brake" | "notifications_pending" | "notifications_failing")
+        {
+            registry.register(
+                name,
+                help,
+                ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)),
+            );
+        }
     }
 }

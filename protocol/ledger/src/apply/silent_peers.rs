@@ -24,16 +24,23 @@ pub(crate) fn attested(
     leader: PeerId,
     witnesses: &[record::WitnessReport],
 ) -> Result<(), Refusal> {
-    let able: BTreeSet<PeerId> = ledger
+    let is_able = |other: PeerId| {
+        other != peer
+            && other != leader
+            && ledger.roster.is_running(other)
+            && !ledger.incidents.is_silent(other)
+    };
+    // More of them change nothing.
+    let able = ledger
         .roster
         .running()
-        .map(|(other, _)| other)
-        .filter(|other| *other != peer && *other != leader && !ledger.incidents.is_silent(*other))
-        .collect();
+        .filter(|(other, _)| is_able(*other))
+        .take(witnesses.len() + WITNESSES_MIN)
+        .count();
     let of_able = |wanted: fn(ProbeResult) -> bool| -> BTreeSet<PeerId> {
         witnesses
             .iter()
-            .filter(|text| able.contains(&text.witness) && wanted(text.seen))
+            .filter(|text| is_able(text.witness) && wanted(text.seen))
             .map(|text| text.witness)
             .collect()
     };
@@ -42,12 +49,12 @@ pub(crate) fn attested(
     let leader_saw = witnesses.iter().any(|text| text.witness == leader && text.seen.is_silence());
     let alive = witnesses.iter().filter(|text| text.seen.is_life()).count();
 
-    let to_be_asked = able.len().min(WITNESSES_MIN);
+    let to_be_asked = able.min(WITNESSES_MIN);
     let counts = if fault_injection::is_active(InjectedBug::WitnessCountedTwice) { 2 } else { 1 };
     let asked_enough = asked.len() * counts >= to_be_asked;
     let answering = of_able(|seen| seen != ProbeResult::Unreachable).len();
     let enough = if ledger.has(Feature::CertainSilence) { answering / 2 + 1 } else { 1 };
-    let needed = if asked_enough { able.len().min(enough) } else { to_be_asked };
+    let needed = if asked_enough { able.min(enough) } else { to_be_asked };
     if leader_saw && asked_enough && agreeing.len() >= needed && alive == 0 {
         return Ok(());
     }
@@ -62,7 +69,7 @@ pub(crate) fn attested(
 impl IncidentStore {
     /// Whether an open incident says that this peer is silent.
     pub fn is_silent(&self, peer: PeerId) -> bool {
-        self.silence_of(peer).is_some()
+        self.silence_of(peer).is_some() || self.silent_in_slice.contains(&peer)
     }
 
     pub fn silence_of(&self, peer: PeerId) -> Option<&Incident> {

@@ -14,6 +14,7 @@ use protocol_records::{StormCause, Trigger};
 use protocol_types::{
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
+    member::MemberStatus,
     refusal::Refusal,
     time::Timestamp,
 };
@@ -40,14 +41,17 @@ pub(crate) fn fallen(ledger: &Ledger, at: Timestamp) -> BTreeSet<PeerId> {
 
 pub(crate) fn storm_among(ledger: &Ledger, silent: &BTreeSet<PeerId>) -> Option<Extent> {
     let settings = ledger.documents.settings();
-    let mut running = 0_u64;
+    let topology = ledger.roster.topology();
+    let running = u64::try_from(topology.running).unwrap_or(u64::MAX);
     // Per zone: the number of peers, and how many of them are silent.
-    let mut zones: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for (peer, member) in ledger.roster.running() {
-        running += 1;
-        let (all, gone) = zones.entry(member.zone()).or_default();
-        *all += 1;
-        *gone += usize::from(silent.contains(&peer));
+    let mut zones: BTreeMap<&str, (usize, usize)> =
+        topology.zones.iter().map(|(zone, all)| (zone.as_str(), (*all, 0))).collect();
+    for member in silent
+        .iter()
+        .filter_map(|peer| ledger.roster.member(*peer))
+        .filter(|member| member.status() == MemberStatus::Running)
+    {
+        zones.entry(member.zone()).or_default().1 += 1;
     }
     let gone: usize = zones.values().map(|(_, gone)| gone).sum();
     // Hosts without a zone label do not form a zone, because nothing says what they have in

@@ -74,7 +74,7 @@ impl Roster {
     /// Returns how many of the peers that should answer are still heard, and how many should
     /// answer.
     pub(crate) fn heard(&self, unheard: &BTreeSet<PeerId>) -> (usize, usize) {
-        let running = || self.running().map(|(peer, _)| peer);
-        (running().filter(|peer| !unheard.contains(peer)).count(), running().count())
+        let running = self.topology().running;
+        (running - unheard.iter().filter(|peer| self.is_running(**peer)).count(), running)
     }
 }

@@ -4,10 +4,7 @@
 //! Each wave also has hosts from the zones of the suspects, because one zone can be a small part of the mesh.
 
 use crate::types::rendezvous_hash;
-use crate::{
-    agent::{context::AgentContext, gossip_cell::SMALL_MESH_MAX},
-    types::id::PeerId,
-};
+use crate::{agent::context::AgentContext, ledger::gossip_cell::SMALL_MESH_MAX, types::id::PeerId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With the default share, six silent hosts among these still rule out a storm.

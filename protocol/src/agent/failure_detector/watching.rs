@@ -29,13 +29,8 @@ impl AgentContext {
     /// their best monitors.
     fn choose_watched_peers(&self) -> BTreeSet<PeerId> {
         let me = self.info.id;
-        let mine: Vec<(PeerId, &str)> = self
-            .ledger
-            .roster()
-            .running()
-            .filter(|(_, member)| member.info().cell == self.info.cell)
-            .map(|(peer, member)| (peer, member.zone()))
-            .collect();
+        let zone_of = |peer: &PeerId| Some((*peer, self.ledger.roster().member(*peer)?.zone()));
+        let mine: Vec<(PeerId, &str)> = self.own_cell().iter().filter_map(zone_of).collect();
         let able: Vec<(PeerId, &str)> = mine
             .iter()
             .copied()

@@ -143,7 +143,7 @@ impl SuspicionTracker {
         self.unconfirmed =
             in_question.iter().filter(is_open).map(|peer| (*peer, since(peer))).collect();
         let mut findings: Vec<_> = in_question
-            .extract_if(.., |peer| context.has_just_restarted(*peer, now))
+            .extract_if(.., |peer| context.has_just_returned(*peer, now))
             .map(|peer| (peer, Finding::Answered))
             .collect();
         if context.self_health.is_degraded(now.mono) || self.is_in_minority(context) {
@@ -244,15 +244,36 @@ impl SuspicionTracker {
         }
         let roster = context.ledger.roster();
         let zone = roster.member(peer).map_or("", |member| member.zone());
-        let mut able: Vec<(bool, bool, u64, PeerId)> = roster
-            .running()
+        // The gossip cell spans all sites, so it stands in if the suspect's cell is lost as a whole.
+        let (cell, candidates): (&[PeerId], BTreeSet<PeerId>) = match context.gossip_cell() {
+            Some(others) => {
+                let cell = roster.topology().cell_of(peer);
+                (
+                    cell,
+                    cell.iter()
+                        .chain(others)
+                        .copied()
+                        .filter(|other| roster.is_running(*other))
+                        .collect(),
+                )
+            }
+            None => (&[], roster.running().map(|(other, _)| other).collect()),
+        };
+        let mut able: Vec<_> = candidates
+            .into_iter()
+            .filter_map(|other| Some((other, roster.member(other)?)))
             .filter(|(other, _)| {
                 *other != peer && *other != context.info.id && !context.is_spared_as_witness(*other)
             })
             .filter(|(other, _)| !context.ledger.incidents.is_silent(*other))
             .map(|(other, member)| {
                 let weight = rendezvous_hash::weight(peer.bits(), other);
-                (self.is_suspected(context, other), member.zone() == zone, u64::MAX - weight, other)
+                (
+                    self.is_suspected(context, other),
+                    (member.zone() == zone, !cell.contains(&other)),
+                    u64::MAX - weight,
+                    other,
+                )
             })
             .collect();
         able.sort_unstable();
@@ -324,20 +345,22 @@ impl SuspicionTracker {
 }
 
 impl AgentContext {
-    /// Whether the log has a fresh start of this silent host. In a large mesh, that replaces the leader's probe, because
-    /// thousands can return at once.
-    fn has_just_restarted(&self, peer: PeerId, now: Now) -> bool {
+    /// Whether the log has a fresh start of this silent host, or its uplink is back. In a large mesh, that replaces the
+    /// leader's probe, because thousands can return at once.
+    fn has_just_returned(&self, peer: PeerId, now: Now) -> bool {
         let silence =
             self.ledger.incidents.silence_of(peer).filter(|_| self.gossip_cell().is_some());
         silence.zip(self.ledger.roster().member(peer)).is_some_and(|(silence, member)| {
-            member.since > silence.opened_at
-                && self.clock.now(now).since(member.since) < crate::uplink::HEARTBEAT_EVERY
+            let is_heard = self.view.is_alive(peer) == Some(true) && !self.gossips_with(peer);
+            let is_fresh = self.clock.now(now).since(member.since) < crate::uplink::HEARTBEAT_EVERY;
+            (is_fresh && member.since > silence.opened_at)
+                || (is_heard && self.view.changed(peer) > Some(silence.opened_at))
         })
     }
 
     /// Whether this is a voter, and so many other hosts run that it need not be a witness.
     pub fn is_spared_as_witness(&self, peer: PeerId) -> bool {
-        self.expected().count > crate::agent::gossip_cell::SMALL_MESH_MAX
+        self.expected().count > crate::ledger::gossip_cell::SMALL_MESH_MAX
             && self.raft_status.voters.contains_key(&peer)
     }
 

@@ -120,15 +120,18 @@ impl Leader {
     /// only hosts of the same cell, because gossip does not cover others.
     fn suspect_unreported_hosts(&mut self, context: &mut AgentContext, now: Now) {
         let since = *self.leader_since.get_or_insert(now.mono);
-        if now.mono < since + REPORTED_WITHIN {
+        if now.mono < self.unreported_due.max(since + REPORTED_WITHIN) {
             return;
+        }
+        if context.gossip_cell().is_some() {
+            self.unreported_due = now.mono + crate::uplink::HEARTBEAT_EVERY;
         }
         let at = context.clock.now(now);
         let has_had_time = |peer: &PeerId| {
             let member = context.ledger.roster().member(*peer);
             member.is_some_and(|member| at.since(member.since) >= REPORTED_WITHIN)
         };
-        let expected = context.expected().cell.iter().copied();
+        let expected = context.reporting_hosts().iter().copied();
         let undelivered: Vec<PeerId> = expected
             .filter(|peer| *peer != context.info.id && context.view.is_alive(*peer).is_none())
             .filter(has_had_time)

@@ -43,9 +43,10 @@ impl Leader {
         out: &mut Vec<Output>,
     ) {
         let at = context.clock.now(now);
+        let mut turns = std::mem::take(&mut self.turns);
         for incident in context.ledger.open_incidents() {
             self.voter_changes.make_way(context, incident, now, out);
-            let record = self.next_step(context, incident, now, at);
+            let record = self.next_step(context, incident, now, at, &mut turns);
             let record = record.and_then(|record| {
                 match self.suspicions.before_fencing(context, incident, &record, now, out) {
                     Fencing::Allowed => Some(record),
@@ -58,6 +59,8 @@ impl Leader {
                 self.proposals.propose(context, now, Proposal::Step(incident.id), record, out);
             }
         }
+        turns.end_round();
+        self.turns = turns;
     }
 
     /// The next log record for an incident; `None` while it only has to wait.
@@ -67,6 +70,7 @@ impl Leader {
         incident: &Incident,
         now: Now,
         at: Timestamp,
+        turns: &mut super::turns::Turns,
     ) -> Option<Record> {
         let id = incident.id;
         if incident.trigger.is_storm() {
@@ -123,7 +127,12 @@ impl Leader {
             IncidentState::Open
             | IncidentState::Acting
             | IncidentState::Verifying
-            | IncidentState::Waiting => self.next_step_record(context, incident, at),
+            | IncidentState::Waiting => {
+                let is_pending = || self.proposals.under_way.contains_key(&Proposal::Step(id));
+                let is_due =
+                    context.gossip_cell().is_none() || (!is_pending() && turns.take(incident));
+                is_due.then(|| self.next_step_record(context, incident, at))?
+            }
         }
     }
 

@@ -35,6 +35,7 @@ mod side_effects;
 #[deprecated = "this module has no public items"]
 pub mod state;
 mod test_message;
+mod turns;
 mod unhandled;
 mod verification;
 mod worker_choice;
@@ -77,6 +78,8 @@ pub struct Leader {
     failing_ladders: FailingLadders,
     unhandled_timer: UnhandledTimer,
     leader_since: Option<Duration>,
+    unreported_due: Duration,
+    turns: turns::Turns,
 }
 
 impl Leader {

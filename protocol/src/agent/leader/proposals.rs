@@ -13,6 +13,9 @@ pub(super) const PROPOSE_AGAIN: Duration = Duration::from_secs(5);
 /// How long to wait after a refused or lost decision before the next one about the same subject.
 const AFTER_REFUSAL: Duration = Duration::from_millis(200);
 
+/// In a large mesh, thousands of incidents can end at once. They must leave room for new ones.
+const UNHURRIED_MAX: usize = 96;
+
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PendingProposal {
     /// When the decision may be proposed again.
@@ -49,7 +52,11 @@ impl PendingProposals {
         record: Record,
         out: &mut Vec<Output>,
     ) {
-        if self.under_way.contains_key(&proposal) {
+        let can_wait = context.gossip_cell().is_some()
+            && matches!(record, Record::Resolved { .. } | Record::Held { .. });
+        if self.under_way.contains_key(&proposal)
+            || (can_wait && self.under_way.len() >= UNHURRIED_MAX)
+        {
             return;
         }
         let way = PendingProposal { until: now.mono + PROPOSE_AGAIN, at: None };

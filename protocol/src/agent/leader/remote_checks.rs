@@ -8,7 +8,7 @@ use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
     document::{Check, Probe},
     record::Record,
-    types::{health_report::CheckState, id::PeerId, rendezvous_hash, time::Now, verdict::Verdict},
+    types::{health_report::CheckState, id::PeerId, time::Now, verdict::Verdict},
 };
 use std::collections::BTreeMap;
 
@@ -21,33 +21,9 @@ pub(crate) struct Opinion {
 }
 
 impl AgentContext {
-    /// The hosts that run a check with `from`: one from each zone first, and the checked host last.
+    /// The hosts that run a check with `from`.
     pub(crate) fn viewpoints(&self, check: &Check) -> Vec<PeerId> {
-        let Probe::Remote(_, from) = &check.probe else { return Vec::new() };
-        let seed = check
-            .name
-            .as_str()
-            .bytes()
-            .fold(0_u64, |hash, byte| hash.wrapping_mul(257).wrapping_add(byte.into()));
-        let ledger = &self.ledger;
-        let is_up = |peer: PeerId| {
-            ledger.roster().is_running(peer) && ledger.incidents.silence_of(peer).is_none()
-        };
-        let mut hosts: Vec<_> =
-            ledger.roster().selected(&check.selector).filter(|(peer, _)| is_up(*peer)).collect();
-        hosts.sort_by_key(|(peer, _)| rendezvous_hash::weight(seed, *peer));
-        let mut in_zone: BTreeMap<&str, u32> = BTreeMap::new();
-        let ranked = hosts.into_iter().map(|(peer, member)| {
-            if from.host.as_ref() == Some(&member.info().name) {
-                return (u32::MAX, peer);
-            }
-            let count = in_zone.entry(member.zone()).or_default();
-            *count += 1;
-            (*count, peer)
-        });
-        let mut ranked: Vec<(u32, PeerId)> = ranked.collect();
-        ranked.sort_by_key(|(rank, _)| *rank);
-        ranked.into_iter().zip(0..from.hosts).map(|((_, peer), _)| peer).collect()
+        crate::ledger::viewpoints::of(&self.ledger, check)
     }
 
     /// `None` for a check without `from`.

@@ -1,8 +1,9 @@
 //! Collects what uplinks bring, and passes it on: to the other voters all the time, and to a member while someone reads
 //! its pages or runs a command there. See [`protocol::uplink`].
 
-use super::{
-    gossip_queue::lock,
+use crate::{
+    lock,
+    slice_server::SliceServer,
     uplink::{ANSWER_WITHIN, Uplink},
 };
 use node_api::peer_messages::{PeerRequest, PeerResponse};
@@ -12,7 +13,7 @@ use protocol::{
     uplink::{Cursor, HealthTable, SUSPECT_AFTER},
 };
 use std::{
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 use tokio::{
@@ -27,8 +28,9 @@ const BATCH_TIME: Duration = Duration::from_millis(20);
 /// How long a member keeps what it has fetched for a reader.
 const KEPT_FOR: Duration = Duration::from_secs(30);
 
-pub(crate) struct HealthRelay {
-    pub(crate) uplink: Arc<Uplink>,
+pub struct HealthRelay {
+    pub uplink: Arc<Uplink>,
+    pub slices: Arc<SliceServer>,
     applied: watch::Receiver<u64>,
     /// Only this is passed to other voters, so that a heartbeat can't travel in a circle.
     own: Mutex<HealthTable>,
@@ -39,10 +41,11 @@ pub(crate) struct HealthRelay {
 }
 
 impl HealthRelay {
-    pub(crate) fn new(uplink: Uplink, applied: watch::Receiver<u64>) -> Arc<Self> {
+    pub fn new(uplink: Arc<Uplink>, applied: watch::Receiver<u64>) -> Arc<Self> {
         let [own, all] = rand::random::<[u64; 2]>().map(|id| Mutex::new(HealthTable::new(id)));
         Arc::new(Self {
-            uplink: Arc::new(uplink),
+            slices: SliceServer::new(uplink.agent.clone()),
+            uplink,
             applied,
             own,
             all,
@@ -56,7 +59,7 @@ impl HealthRelay {
     }
 
     /// A voter without a quorum may reach no other one, so it sends the host on.
-    pub(crate) async fn receive(
+    pub async fn receive(
         &self,
         from: PeerId,
         report: Option<SignedReport>,
@@ -75,14 +78,15 @@ impl HealthRelay {
             self.new_report.notify_waiters();
             self.uplink.agent.send(Input::ReportReceived(Arc::unwrap_or_clone(report))).await;
         }
-        let (has_report, agent) = ({ lock(&self.own).has_report(from) }, self.uplink.agent.lock());
-        let is_useful = agent.context().is_in_group() && agent.context().has_quorum();
-        is_useful
+        self.slices.wake(from);
+        let has_report = lock(&self.own).has_report(from);
+        self.slices
+            .is_useful()
             .then_some(PeerResponse::Uplinked { has_report })
             .ok_or_else(|| "it is no voter with a quorum".to_owned())
     }
 
-    pub(crate) async fn own_page(&self, after: Cursor) -> PeerResponse {
+    pub async fn own_page(&self, after: Cursor) -> PeerResponse {
         let (news, page) = (self.new_report.notified(), || lock(&self.own).page(after, self.now()));
         if page().reports.is_empty() {
             // Without a report, the answer has only heartbeats.
@@ -91,7 +95,7 @@ impl HealthRelay {
         PeerResponse::Health(page(), *self.applied.borrow())
     }
 
-    pub(crate) fn page(&self, after: Cursor) -> PeerResponse {
+    pub fn page(&self, after: Cursor) -> PeerResponse {
         // The only voter has no one to send its own report to.
         let mut all = lock(&self.all);
         all.hear(self.uplink.me, Duration::ZERO, self.now());
@@ -170,8 +174,11 @@ impl HealthRelay {
     }
 
     /// On a member of a large mesh, fetches the health of all hosts. If no voter answers, their health is unknown.
-    pub(crate) async fn refresh(&self) {
-        if self.uplink.voter().is_none() || self.uplink.agent.lock().context().is_in_group() {
+    pub async fn refresh(&self) {
+        if self.uplink.voter().is_none()
+            || self.uplink.agent.has_slice()
+            || self.uplink.agent.lock().context().is_in_group()
+        {
             return;
         }
         let mut fetched = self.fetched.lock().await;
@@ -181,7 +188,7 @@ impl HealthRelay {
             .await
             == Ok(None)
         {
-            self.uplink.turn.fetch_add(1, Relaxed);
+            self.uplink.give_up(voter);
             self.forget(&mut fetched.0);
         }
         self.judge(true).await;
@@ -204,7 +211,7 @@ impl HealthRelay {
     }
 
     /// Never returns.
-    pub(crate) async fn run(self: Arc<Self>) {
+    pub async fn run(self: Arc<Self>) {
         let (mut followed, mut readers, mut listens_since) =
             (Vec::new(), JoinSet::new(), self.now());
         loop {

@@ -33,23 +33,23 @@ impl Clock {
         Now { wall: start.plus(mono), mono }
     }
 
-    pub(crate) const fn started(&self) -> Instant {
+    pub const fn started(&self) -> Instant {
         self.start
     }
 
     /// The time until the next multiple of `period`. Regular tasks that sleep for this long wake up
     /// together. That matters, because waking up is most of the work of an idle agent.
-    pub(crate) fn until_next(&self, period: Duration) -> Duration {
+    pub fn until_next(&self, period: Duration) -> Duration {
         period - Duration::from_nanos_u128(self.start.elapsed().as_nanos() % period.as_nanos())
     }
 
     /// Sleeps [until the next multiple](Self::until_next) of `period`.
-    pub(crate) fn tick(&self, period: Duration) -> tokio::time::Sleep {
+    pub fn tick(&self, period: Duration) -> tokio::time::Sleep {
         tokio::time::sleep(self.until_next(period))
     }
 
     /// Corrects the time of the agent. The system time does not change.
-    pub(crate) fn adjust(&self, millis: i64) {
+    pub fn adjust(&self, millis: i64) {
         let start = self.start_millis.load(Ordering::Relaxed);
         self.start_millis.store(start.saturating_add_signed(millis), Ordering::Relaxed);
     }

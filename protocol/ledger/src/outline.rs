@@ -1,0 +1,20 @@
+//! Facts that a slice can't derive from its few hosts.
+
+use protocol_documents::AlertProbe;
+use protocol_types::{
+    alert::AlertId,
+    id::{Name, PeerId},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Outline {
+    /// The number of members, rounded up to a power of two. Each change is sent to all hosts.
+    pub members: usize,
+    /// The running hosts in the cell of the slice's host.
+    pub cell: Vec<PeerId>,
+    pub(crate) gossip_cell: BTreeSet<PeerId>,
+    pub(crate) viewpoints: BTreeMap<Name, Vec<PeerId>>,
+    /// The probes for which each alert is about the slice's host.
+    pub(crate) alerts: BTreeMap<AlertId, Vec<AlertProbe>>,
+}

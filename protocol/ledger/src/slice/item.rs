@@ -1,0 +1,213 @@
+//! The pieces of a slice. They are sent and stored: add new variants only at the end.
+
+use crate::{
+    Freeze, Ledger, Mesh, Outline, alerts::Firing, clock_correction::Correction,
+    documents::Revision, incident::Incident, pauses::HostPauses,
+};
+use protocol_documents::{AlertProbe, Document, valid_documents::ValidDocuments};
+use protocol_records::{operator_command::SignedOrder, trigger::Subject};
+use protocol_types::{
+    alert::AlertId,
+    codec,
+    document_key::DocumentKey,
+    format::Format,
+    id::{IncidentId, Name, PeerId},
+    member::Member,
+};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Key {
+    Trust,
+    State,
+    GossipCell,
+    Cell,
+    Host(PeerId),
+    Document(DocumentKey),
+    StableDocument(DocumentKey),
+    Revision(u64),
+    Valid(u64),
+    Incident(IncidentId),
+    Alert(AlertId),
+    Pauses(PeerId),
+    Rename(PeerId),
+    Viewpoints(Name),
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) enum Item {
+    Trust(Box<Mesh>),
+    State(Box<MeshState>),
+    GossipCell(BTreeSet<PeerId>),
+    Cell(Vec<PeerId>),
+    Host {
+        member: Arc<Member>,
+        is_silent: bool,
+    },
+    Document {
+        document: Box<Document>,
+        origin: Option<u64>,
+    },
+    StableDocument(Box<Document>),
+    Revision(Box<Revision>),
+    Valid(u64, Box<ValidDocuments>),
+    Incident(Box<Incident>),
+    /// With the probes for which it is about this host.
+    Alert(Box<Firing>, Vec<AlertProbe>),
+    Pauses(PeerId, Box<HostPauses>),
+    Rename(PeerId, Box<SignedOrder>),
+    Viewpoints(Name, Vec<PeerId>),
+}
+
+/// The storm brake, maintenance and silences are missing. They change often, and the voters enforce them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct MeshState {
+    format: Format,
+    members: usize,
+    has_canary: bool,
+    frozen: Option<Freeze>,
+    approved_upgrade: Option<SignedOrder>,
+    correction: Option<Correction>,
+    remote_operators: BTreeSet<Name>,
+}
+
+impl Item {
+    pub(super) fn state(ledger: &Ledger) -> Self {
+        let topology = ledger.roster.topology();
+        Self::State(Box::new(MeshState {
+            format: ledger.format,
+            members: (topology.running + topology.stopped.len()).next_power_of_two(),
+            has_canary: ledger.stable.is_some(),
+            frozen: ledger.frozen.clone(),
+            approved_upgrade: ledger.approved_upgrade.clone(),
+            correction: ledger.later.correction,
+            remote_operators: ledger.later.remote_operators.clone(),
+        }))
+    }
+
+    pub(super) fn key(&self) -> Key {
+        match self {
+            Self::Trust(_) => Key::Trust,
+            Self::State(_) => Key::State,
+            Self::GossipCell(_) => Key::GossipCell,
+            Self::Cell(_) => Key::Cell,
+            Self::Host { member, .. } => Key::Host(member.info().id),
+            Self::Document { document, .. } => Key::Document(document.key()),
+            Self::StableDocument(document) => Key::StableDocument(document.key()),
+            Self::Revision(revision) => Key::Revision(revision.number),
+            Self::Valid(number, _) => Key::Valid(*number),
+            Self::Incident(incident) => Key::Incident(incident.id),
+            Self::Alert(firing, _) => Key::Alert(firing.alert.id()),
+            Self::Pauses(peer, _) => Key::Pauses(*peer),
+            Self::Rename(peer, _) => Key::Rename(*peer),
+            Self::Viewpoints(check, _) => Key::Viewpoints(check.clone()),
+        }
+    }
+
+    pub(super) fn incident(&self) -> Option<&Incident> {
+        if let Self::Incident(incident) = self { Some(incident) } else { None }
+    }
+
+    pub(super) fn add_to(&self, ledger: &mut Ledger, outline: &mut Outline) {
+        match self.clone() {
+            Self::Trust(mesh) => ledger.mesh = Some(*mesh),
+            Self::State(state) => {
+                outline.members = state.members;
+                ledger.format = state.format;
+                ledger.stable = state.has_canary.then(Default::default);
+                ledger.frozen = state.frozen;
+                ledger.approved_upgrade = state.approved_upgrade;
+                ledger.later.correction = state.correction;
+                ledger.later.remote_operators = state.remote_operators;
+            }
+            Self::GossipCell(hosts) => outline.gossip_cell = hosts,
+            Self::Cell(hosts) => outline.cell = hosts,
+            Self::Host { member, is_silent } => {
+                ledger.incidents.silent_in_slice.extend(is_silent.then_some(member.info().id));
+                ledger.roster.0.insert(member.info().id, member);
+            }
+            Self::Document { document, origin } => {
+                ledger.documents.origin.extend(origin.map(|number| (document.key(), number)));
+                ledger.documents.documents.insert(document.key(), *document);
+            }
+            Self::StableDocument(document) => {
+                ledger.stable.get_or_insert_default().documents.insert(document.key(), *document);
+            }
+            Self::Revision(revision) => ledger.documents.revisions.push(*revision),
+            Self::Valid(number, valid) => drop(ledger.documents.checkpoints.insert(number, *valid)),
+            Self::Incident(incident) => {
+                let (store, id) = (&mut ledger.incidents, incident.id);
+                store.open.extend((!incident.state.is_over()).then_some(id));
+                store.latest.insert((incident.peer, Subject::of(&incident.trigger)), id);
+                store.all.insert(id, *incident);
+                store.index_incident(id);
+            }
+            Self::Alert(firing, probes) => {
+                outline.alerts.insert(firing.alert.id(), probes);
+                ledger.alerts.firing.insert(firing.alert.id(), *firing);
+            }
+            Self::Pauses(peer, pauses) => drop(ledger.later.pauses.insert(peer, *pauses)),
+            Self::Rename(peer, order) => drop(ledger.later.renames.insert(peer, *order)),
+            Self::Viewpoints(check, hosts) => drop(outline.viewpoints.insert(check, hosts)),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Part {
+    items: BTreeMap<Key, Arc<Item>>,
+    #[serde(skip)]
+    digest: OnceLock<[u8; 32]>,
+}
+
+impl Part {
+    pub(super) fn of(items: impl Iterator<Item = Arc<Item>>) -> Arc<Self> {
+        Arc::new(Self {
+            items: items.map(|item| (item.key(), item)).collect(),
+            digest: OnceLock::new(),
+        })
+    }
+
+    /// Keeps what is equal, so that each follower compares only pointers. Returns whether anything has changed.
+    pub(super) fn replace(self: &mut Arc<Self>, items: impl Iterator<Item = Item>) -> bool {
+        let changes = Self::of(items.map(Arc::new)).changes_since(self);
+        let differs = !changes.is_empty();
+        changes.into_iter().for_each(|(key, item)| Arc::make_mut(self).set(key, item));
+        differs
+    }
+
+    pub(super) fn items(&self) -> impl Iterator<Item = &Arc<Item>> {
+        self.items.values()
+    }
+
+    pub(super) fn set(&mut self, key: Key, item: Option<Arc<Item>>) {
+        self.digest = OnceLock::new();
+        match item {
+            Some(item) => self.items.insert(key, item),
+            None => self.items.remove(&key),
+        };
+    }
+
+    pub(super) fn digest(&self) -> [u8; 32] {
+        *self.digest.get_or_init(|| Sha256::digest(codec::encode(&self.items)).into())
+    }
+
+    pub(super) fn changes_since(&self, old: &Self) -> Vec<(Key, Option<Arc<Item>>)> {
+        if std::ptr::eq(self, old) {
+            return Vec::new();
+        }
+        let is_known = |key, item| {
+            old.items.get(key).is_some_and(|known| Arc::ptr_eq(known, item) || known == item)
+        };
+        let new = self.items.iter().filter(|(key, item)| !is_known(*key, *item));
+        let gone = old.items.keys().filter(|key| !self.items.contains_key(key));
+        new.map(|(key, item)| (key.clone(), Some(Arc::clone(item))))
+            .chain(gone.map(|key| (key.clone(), None)))
+            .collect()
+    }
+}

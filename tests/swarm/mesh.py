@@ -1,0 +1,134 @@
+"""Forms a large mesh with a full history, and keeps writing to its log."""
+
+import collections
+import itertools
+import os
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+from agents import Agent, Group, seconds_until
+
+AT_ONCE = 5
+DOCUMENTS = """
+[limits]
+at_once = {at_once}
+
+[[notifier]]
+name = "ops"
+kind = "command"
+run  = "echo >>{folder}/notifications"
+
+[[check]]
+name    = "service"
+command = "test ! -e {folder}/$HEARTEN_HOST.broken || exit 2"
+
+[[runbook]]
+name = "repair"
+on   = {{ check = "service" }}
+
+[[runbook.step]]
+name = "repair"
+run  = "cd {folder}; echo 1 $HEARTEN_HOST >>steps; sleep 1; echo -1 $HEARTEN_HOST >>steps; rm $HEARTEN_HOST.broken"
+
+[[runbook]]
+name = "rescue"
+on   = {{ host = "silent" }}
+step = [{{ name = "rescue", by = "neighbor", run = "echo $HEARTEN_HOST $HEARTEN_INCIDENT >>{folder}/rescues" }}]
+"""
+CHECK = """
+[[check]]
+name  = "file-{number}"
+where = {{ kind = "whole" }}
+file  = {{ path = "/etc/passwd" }}
+"""
+
+
+def lines(file):
+    return Path(file).read_text().splitlines() if os.path.exists(file) else []
+
+
+class Mesh:
+    def __init__(self, options):
+        def agent(number, site):
+            return Agent(options.binary, number, site, f"z{number % 9}")
+
+        self.options, numbers = options, itertools.count(options.hosts + 1)
+        self.agents = [agent(number, "real" if options.light else f"s{number % 3}") for number in range(1, options.hosts + 1)]
+        # The oldest host of a site gossips, which a light member can't.
+        self.firsts = [Agent(options.binary, next(numbers), f"l{site}", f"l{site}", 10 + site) for site in range(3) if options.light]
+        self.complete = [agent(number, f"s{number % 3}") for number in itertools.islice(numbers, options.complete)]
+        self.groups = [Group(options.swarm, "complete", [agent.name for agent in self.complete[part::4]])
+                       for part in range(4) if options.complete]
+        self.groups += [Group(options.swarm, "light", [f"m{number}" for number in range(site, options.light, 3)])
+                        for site in range(3) if options.light]
+        self.voters, self.processes = self.agents[:5], self.agents + self.firsts + self.groups
+        self.admin, self.size = self.voters[1], sum(len(process.names) for process in self.processes)
+        self.status, self.writes, self.is_over = {}, collections.Counter(), threading.Event()
+
+    def shows(self, down=(), health=None, states=("agent-down", "unreachable")):
+        self.status, names = self.admin.ask("status"), {name for process in down for name in process.names}
+        Path("progress").write_text(self.summary())
+        return self.status["quorum"] and all(
+            row["state"] in states if row["name"] in names else row["state"] == "up" and health in (None, row["health"])
+            for row in self.status["hosts"])
+
+    def summary(self):
+        states = collections.Counter(f"{row['state']}, {row['health']}" for row in self.status.get("hosts", []))
+        return f"term {self.status.get('term')}, {dict(states)}, writes {dict(self.writes)}\n"
+
+    def measure(self, what, holds, pause=None):
+        print(f"{what:<44}", end="", flush=True)
+        seconds = seconds_until(holds, self.options.patience, pause or max(0.5, self.size / 3_000))
+        print(f"{seconds:6.1f} s   term {self.status['term']}", flush=True)
+
+    def form(self):
+        first = self.agents[0]
+        first.run("init", *first.options)
+        first.start()
+        seconds_until(lambda: first.ask("status")["quorum"], 30)
+        token = first.run("token", "create", "--member", "--uses", str(self.size - self.options.light))
+        for agent in self.agents[1:] + self.firsts + self.complete:
+            seconds_until(lambda: [agent.run("join", token, *agent.options)], 60)
+        checks = "".join(CHECK.format(number=number) for number in range(9))
+        Path("all.toml").write_text(DOCUMENTS.format(at_once=AT_ONCE, folder=os.getcwd()) + checks)
+        first.run("apply", "all.toml")
+        first.process.terminate()
+        first.process.wait()
+        subprocess.run([self.options.swarm, "prepare", str(self.options.history), str(self.options.light)], check=True)
+        for voter in self.voters:
+            voter.start()
+        for voter in self.voters[1:]:
+            seconds_until(lambda: [first.run("host", "promote", voter.name)], self.options.patience)
+        seconds_until(lambda: sum(row["role"] in ("voter", "leader") for row in first.ask("status")["hosts"]) == 5,
+                      self.options.patience, 2)
+        threading.Thread(target=self.write, daemon=True).start()
+        for agent in self.firsts + self.agents[5:]:
+            agent.start()
+            time.sleep(0.1)
+        for group in self.groups:
+            group.start(pause_millis=20 if group.kind == "light" else 200)
+        self.measure(f"{self.size:,} hosts start, and their checks pass", lambda: self.shows(health="passing"))
+
+    def write(self):
+        """Ten log entries per second."""
+        for number in itertools.count():
+            if self.is_over.wait(0.1 - time.time() % 0.1):
+                return
+            try:
+                self.admin.ask({"report_alert": {"alert": {"name": "load", "labels": {}, "summary": "", "is_over": number % 2 == 1}}})
+                self.writes["done"] += 1
+            except OSError:
+                self.writes["failed"] += 1
+
+    def verify(self):
+        running, started = 0, set()
+        for change, host in map(str.split, lines("steps")):
+            running += int(change)
+            if running > AT_ONCE or (change == "1" and host in started):
+                raise OSError(f"the step on {host} ran twice, or exceeded the limit")
+            started.add(host)
+        if len(set(lines("rescues"))) < len(lines("rescues")):
+            raise OSError("a neighbor's step ran twice")
+        return len(started) + len(lines("rescues"))
