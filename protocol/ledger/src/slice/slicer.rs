@@ -52,7 +52,7 @@ pub struct Slicer {
     outages: BTreeMap<PeerId, Vec<Arc<Item>>>,
 }
 
-/// Who should get an update at once. A change in a cell can wait for the next heartbeat.
+/// The hosts that need an update at once. A change in a cell can wait for the next heartbeat.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Affected {
     All,

@@ -54,7 +54,7 @@ impl Agent {
     fn request_budgets(&mut self, now: Now, out: &mut Vec<Output>) {
         let (ledger, me) = (Arc::clone(&self.context.ledger), self.context.info.id);
         let hosts = u64::try_from(self.context.expected().count).unwrap_or_default().max(1);
-        // A slice doesn't show whether a budget is free, so most of its requests are in vain.
+        // A slice doesn't show whether a budget is free, so most of its requests are refused.
         let spread = weight(now.wall.millis(), me)
             % (hosts * SPREAD_MILLIS * if ledger.is_slice() { 10 } else { 1 });
         self.local.next_request = now.mono + TICK + Duration::from_millis(spread);
