@@ -36,8 +36,8 @@ use tokio::{sync::watch, task::AbortHandle, time::Instant};
 /// Half a frame. This leaves room for the envelope and for other entries in the same call.
 const ENTRY_BYTES_MAX: usize = FRAME_BYTES_MAX / 2;
 
-/// openraft sends no heartbeat while it syncs its queue of proposals. So it gets only as many as take this long.
-const QUEUE_MILLIS: u8 = 100;
+/// So many proposals share a sync. The only voter syncs them one by one, and takes only as many as need so many milliseconds.
+const QUEUE_MAX: u8 = 250;
 
 /// A handle to this peer's Raft instance. Clones share the instance.
 #[derive(Clone)]
@@ -58,7 +58,7 @@ pub(crate) struct Inner {
     pub(crate) steps_down: Mutex<Option<Instant>>,
     may_lead: AtomicBool,
     watcher: AbortHandle,
-    /// One permit for each millisecond of [`QUEUE_MILLIS`].
+
     queue: Semaphore,
     encoding: crate::log_subscription::LatestEncoding,
 }
@@ -119,6 +119,7 @@ impl Consensus {
         let mut store =
             opened.map_err(|error| OpenError::Raft(format!("opening the store: {error}")))??;
         store.log.state = Some(store.machine.follow());
+        store.log.me = Some(store.raft_id.0);
         let lines = Lines {
             delays: store.log.delays.clone(),
             me: store.raft_id,
@@ -146,7 +147,7 @@ impl Consensus {
             state,
             steps_down: Mutex::default(),
             may_lead: AtomicBool::new(true),
-            queue: Semaphore::new(QUEUE_MILLIS.into()),
+            queue: Semaphore::new(QUEUE_MAX.into()),
             encoding: Arc::default(),
             watcher,
         });
@@ -211,9 +212,10 @@ impl Consensus {
             Instant::now(),
             u8::try_from(inner.log.delays.write_time().as_millis()).unwrap_or(u8::MAX),
         );
+        let is_alone = inner.status.borrow().voters.len() == 1;
         let turn = tokio::time::timeout(
             after,
-            inner.queue.acquire_many(millis.clamp(3, QUEUE_MILLIS).into()),
+            inner.queue.acquire_many(if is_alone { millis.clamp(3, QUEUE_MAX).into() } else { 1 }),
         )
         .await;
         // A proposal that times out frees its turn, but stays in openraft's queue. So each needs enough time left.
@@ -270,7 +272,7 @@ impl Consensus {
     }
 
     /// Returns the current ledger without copying it. Drop it soon: while a reader holds it,
-    /// applying the next entry copies the whole ledger.
+    /// the next entry waits, or copies the whole ledger.
     pub fn ledger(&self) -> Arc<Ledger> {
         Arc::clone(&self.inner.state.borrow().ledger)
     }

@@ -20,6 +20,7 @@ mod delays;
 mod disk_hook;
 mod election;
 mod fuzz_targets;
+mod ledger_readers;
 mod log_subscription;
 mod majority;
 mod membership_change;
@@ -39,6 +40,7 @@ pub use crate::consensus::{Consensus, FoundError, ProposeError};
 pub use disk_hook::Disk;
 #[doc(hidden)]
 pub use fuzz_targets::MESSAGES;
+pub use ledger_readers::wait_for_readers;
 pub use log_subscription::{Feed, FeedItem, SharedFeedItem};
 pub use membership_change::{ChangeError, MemberChange};
 pub use node_disk::blocking::{run_blocking, run_blocking_inline};

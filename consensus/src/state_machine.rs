@@ -101,6 +101,7 @@ impl RaftStateMachine<Group> for Machine {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<_> = entries.into_iter().collect();
+        crate::wait_for_readers(|| Arc::clone(&self.state.borrow().ledger)).await;
         let mut answers = Vec::with_capacity(entries.len());
         self.state.send_modify(|state| {
             answers.extend(entries.into_iter().map(|entry| apply(state, entry)));
@@ -159,7 +160,8 @@ pub(crate) struct Builder {
 
 impl RaftSnapshotBuilder<Group> for Builder {
     async fn build_snapshot(&mut self) -> Result<Snapshot<Group>, StorageError> {
-        let state = self.state.clone();
+        // openraft uses a builder once. The next entry waits while it holds the ledger.
+        let state = std::mem::take(&mut self.state);
         let id = state.applied.map_or_else(|| "0-0".to_owned(), |id| format!("{id}"));
         let meta = SnapshotMeta {
             last_log_id: state.applied,
@@ -173,6 +175,7 @@ impl RaftSnapshotBuilder<Group> for Builder {
         let kept = meta.clone();
         let data = blocking("building a snapshot", move || {
             let data = codec::encode(ledger.as_ref());
+            drop(ledger);
             snapshots.keep(&kept, &data)?;
             Ok(data)
         })

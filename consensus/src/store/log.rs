@@ -1,6 +1,7 @@
 //! Implements openraft's log storage. Writes go to the [writer](crate::store::writer), and reads go
 //! to sled on blocking threads. The newest entries are read from memory.
 
+use super::group_commit::GroupCommit;
 use crate::delays::Delays;
 use crate::{
     raft_types::{Group, LogEntry, LogId, StorageError, StorageIoError, Vote},
@@ -34,13 +35,27 @@ pub(crate) struct Log {
     extent: SharedExtent,
     orders: Orders,
     pub(crate) delays: Delays,
+    proposals: GroupCommit,
+    /// The ID of this store. Without it, no entry counts as a proposal.
+    pub(crate) me: Option<u64>,
+    /// Whether the latest vote has made this store the leader.
+    leads: bool,
     /// It passes the end of a received snapshot only when that is stored.
     pub(crate) state: Option<tokio::sync::watch::Receiver<crate::raft_types::State>>,
 }
 
 impl Log {
     pub(crate) fn new(sled_log: Arc<SledLog>, extent: SharedExtent, orders: Orders) -> Self {
-        Self { sled_log, extent, orders, delays: Delays::default(), state: None }
+        Self {
+            sled_log,
+            extent,
+            orders,
+            delays: Delays::default(),
+            proposals: GroupCommit::default(),
+            me: None,
+            leads: false,
+            state: None,
+        }
     }
 
     /// Reads entries from `range` in order, and stops after about `bytes_max` bytes.
@@ -85,10 +100,20 @@ impl Log {
 
     /// Makes everything durable and stops the writer.
     pub(crate) async fn stop(&self) -> Result<(), Fault> {
-        self.write(Change::Stop).await
+        let synced = self.proposals.synced(u64::MAX).await;
+        synced.and(self.write_now(Change::Stop).await)
+    }
+
+    fn note_vote(&mut self, vote: &Vote) {
+        self.leads = vote.committed && self.me == Some(vote.leader_id.node_id);
     }
 
     async fn write(&self, change: Change) -> Result<(), Fault> {
+        self.proposals.synced(u64::MAX).await?;
+        self.write_now(change).await
+    }
+
+    async fn write_now(&self, change: Change) -> Result<(), Fault> {
         let (done, result) = oneshot::channel();
         let is_vote = matches!(change, Change::Vote(_));
         self.orders.give(Order::Write(change, done))?;
@@ -139,6 +164,10 @@ impl RaftLogReader<Group> for Log {
         if start >= end {
             return Ok(Vec::new());
         }
+        self.proposals
+            .synced(end)
+            .await
+            .map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
         let read = self.read(start..end, usize::MAX).await;
         read.map_err(|fault| StorageIoError::read_logs(any(&fault)).into())
     }
@@ -151,7 +180,12 @@ impl RaftLogReader<Group> for Log {
         if start >= end {
             return Ok(Vec::new());
         }
-        let read = self.read(start..end, BATCH_BYTES).await;
+        let synced = self
+            .proposals
+            .synced(start + 1)
+            .await
+            .map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
+        let read = self.read(start..end.min(synced), BATCH_BYTES).await;
         read.map_err(|fault| StorageIoError::read_logs(any(&fault)).into())
     }
 }
@@ -169,16 +203,21 @@ impl RaftLogStorage<Group> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+        self.note_vote(vote);
         let saved = self.write(Change::Vote(*vote)).await;
         saved.map_err(|fault| StorageIoError::write_vote(any(&fault)).into())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let read = self.meta(Meta::Vote).await;
+        read.iter().flatten().for_each(|vote| self.note_vote(vote));
         read.map_err(|fault| StorageIoError::read_vote(any(&fault)).into())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
+        // The only voter commits without sending anything.
+        let synced = self.proposals.synced(committed.map_or(0, |id| id.index + 1)).await;
+        synced.map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
         let mut extent = self.extent.lock();
         extent.committed = committed;
         if std::mem::replace(&mut extent.is_checkpoint_due, true) {
@@ -201,8 +240,21 @@ impl RaftLogStorage<Group> for Log {
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let written = self.write(Change::Append(entries.into_iter().collect())).await;
-        written.map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
+        let entries: Vec<_> = entries.into_iter().collect();
+        // A membership takes effect at once.
+        if !self.leads
+            || entries
+                .iter()
+                .any(|entry| !matches!(entry.payload, openraft::EntryPayload::Normal(_)))
+        {
+            let written = self.write(Change::Append(entries)).await;
+            written.map_err(|fault| StorageIoError::write_logs(any(&fault)))?;
+        } else if self.proposals.push(entries) {
+            let log = self.clone();
+            tokio::spawn(async move {
+                log.proposals.drain(|batch| log.write_now(Change::Append(batch))).await
+            });
+        }
         flushed.log_io_completed(Ok(()));
         Ok(())
     }

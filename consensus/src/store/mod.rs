@@ -24,6 +24,7 @@ pub(crate) mod error;
 pub(crate) mod extent;
 pub(crate) mod files;
 pub(crate) mod format;
+mod group_commit;
 pub(crate) mod log;
 pub(crate) mod salvage;
 pub(crate) mod sled_log;

@@ -1,9 +1,6 @@
 //! The log writer: a thread that executes write orders in sequence. sled and `fdatasync` block, so
 //! they must not run on the runtime's threads.
 //!
-//! openraft waits for each order before it gives the next one. So callers that have many changes must
-//! put them into one entry (group commit).
-//!
 //! After a failure, nothing more is written, because the kernel may have dropped any of the
 //! unsynced pages.
 

@@ -37,7 +37,8 @@ async fn flood_of_proposals_causes_no_election() {
     let before = propose_somewhere(&members, record("before")).await;
     let results =
         futures::future::join_all((0..500).map(|_| members[0].propose(record("flood")))).await;
-    assert!(results.iter().any(Result::is_ok));
+    // One sync for each would take twice as long as a proposal waits.
+    assert!(results.iter().all(Result::is_ok));
     assert_eq!(propose_somewhere(&members, record("after")).await.term, before.term);
 }
 
@@ -58,4 +59,50 @@ async fn subscribers_share_a_snapshot_although_their_calls_are_canceled() {
         panic!("no snapshot")
     };
     assert!(Arc::ptr_eq(&encoded, &second));
+}
+
+/// Its syncs wait while someone has locked it.
+#[derive(Debug, Default)]
+struct HeldDisk {
+    lock: tokio::sync::RwLock<()>,
+    syncs: tokio::sync::watch::Sender<u64>,
+}
+
+#[async_trait::async_trait]
+impl Disk for HeldDisk {
+    async fn barrier(&self) -> std::io::Result<()> {
+        self.syncs.send_modify(|count| *count += 1);
+        drop(self.lock.read().await);
+        Ok(())
+    }
+
+    fn passed(&self) {}
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn proposal_is_neither_sent_nor_committed_before_the_leader_has_synced_it() {
+    for voters in [1, 3] {
+        let disk = Arc::new(HeldDisk::default());
+        let (propose_timeout, election_max) = (Duration::from_secs(1), Duration::from_secs(30));
+        let group = Group::new(Options {
+            disk: Some(disk.clone()),
+            propose_timeout,
+            election_max,
+            ..Options::default()
+        });
+        let members = group.founded(voters).await;
+        let before = propose_somewhere(&members, record("before")).await;
+        let all_apply = async |index| {
+            for member in &members {
+                member.status().wait_for(|status| status.applied.index == index).await.unwrap();
+            }
+        };
+        all_apply(before.index).await;
+        let (held, syncs) = (disk.lock.write().await, *disk.syncs.borrow());
+        let result = members[0].propose(record("held")).await;
+        assert!(matches!(result, Err(consensus::ProposeError::Unknown { .. })), "{result:?}");
+        assert_eq!(*disk.syncs.borrow(), syncs + 1, "a follower has got the entry");
+        drop(held);
+        all_apply(before.index + 1).await;
+    }
 }
