@@ -3,18 +3,33 @@
 //! Each host sends one voter a heartbeat, and its report when that changes. Voters read each other's tables, so a new
 //! leader has all reports already. Like gossip, a table holds observations, and authorizes nothing.
 
+use crate::ledger::Ledger;
 use crate::types::{health_report::SignedReport, id::PeerId};
 use crate::{agent::context::AgentContext, ledger::topology::site, types::rendezvous_hash};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+/// The shortest interval: see [`heartbeat_every`].
 pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
-
-/// A host is a suspect after this long without a heartbeat. It is enough to give up a dead voter first.
-pub const SUSPECT_AFTER: Duration = Duration::from_secs(15);
-
+const HOSTS_PER_INTERVAL: usize = 4_096;
+/// A table remembers the time of a heartbeat for this long. It is more than any [`suspect_after`].
+const REMEMBERED_FOR: Duration = Duration::from_secs(60);
+/// How long a host with a slice waits while its voter passes an entry to the leader.
+pub const RELAYED_WITHIN: Duration = Duration::from_secs(20);
 /// So many of the largest reports fit into one message.
 const REPORTS_PER_PAGE: usize = 256;
+
+/// It grows with the mesh, so that the voters get at most 820 heartbeats per second. Monitors find a single failure
+/// anyway. It stays below the 30 s after which NAT gateways forget a connection.
+pub fn heartbeat_every(ledger: &Ledger) -> Duration {
+    HEARTBEAT_EVERY
+        * u32::try_from(ledger.rough_size() / HOSTS_PER_INTERVAL).unwrap_or(u32::MAX).clamp(1, 4)
+}
+
+/// A host is a suspect after this long without a heartbeat. It is enough to give up a dead voter first.
+pub fn suspect_after(ledger: &Ledger) -> Duration {
+    heartbeat_every(ledger) * 2 + HEARTBEAT_EVERY
+}
 
 /// The hosts that may take this host's uplink, best first: those that vote and are up, then those in its own site.
 pub fn preferred_voters(context: &AgentContext) -> Vec<PeerId> {
@@ -50,11 +65,11 @@ pub struct HealthPage {
 }
 
 /// The latest heartbeat and report of each host, in the order of their changes. All times are monotonic.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct HealthTable {
     latest: Cursor,
     changes: BTreeMap<u64, Change>,
-    /// The number of the change, and until when the host counts as alive.
+    /// The number of the change, and until when the heartbeat is remembered.
     heartbeats: BTreeMap<PeerId, (u64, Duration)>,
     reports: BTreeMap<PeerId, (u64, Arc<SignedReport>)>,
 }
@@ -85,7 +100,7 @@ impl HealthTable {
 
     pub fn hear(&mut self, peer: PeerId, ago: Duration, now: Duration) {
         let (old, until) =
-            (self.heartbeats.get(&peer).copied(), (now + SUSPECT_AFTER).saturating_sub(ago));
+            (self.heartbeats.get(&peer).copied(), (now + REMEMBERED_FOR).saturating_sub(ago));
         if old.is_none_or(|(_, known)| known < until) {
             let number = self.replace(old.map(|old| old.0), Change::Heartbeat(peer));
             self.heartbeats.insert(peer, (number, until));
@@ -107,8 +122,8 @@ impl HealthTable {
     }
 
     /// `None` if it was never heard.
-    pub fn is_alive(&self, peer: PeerId, now: Duration) -> Option<bool> {
-        self.heartbeats.get(&peer).map(|(_, until)| now < *until)
+    pub fn is_alive(&self, peer: PeerId, now: Duration, suspect_after: Duration) -> Option<bool> {
+        self.heartbeats.get(&peer).map(|(_, until)| now + REMEMBERED_FOR < *until + suspect_after)
     }
 
     pub fn retain(&mut self, is_member: impl Fn(PeerId) -> bool) {
@@ -124,7 +139,7 @@ impl HealthTable {
         for (number, change) in self.changes.range(first..) {
             match change {
                 Change::Heartbeat(peer) => {
-                    let ago = (now + SUSPECT_AFTER).saturating_sub(self.heartbeats[peer].1);
+                    let ago = (now + REMEMBERED_FOR).saturating_sub(self.heartbeats[peer].1);
                     page.heard.push((*peer, u32::try_from(ago.as_millis()).unwrap_or(u32::MAX)));
                 }
                 Change::Report(peer) => page.reports.push(Arc::clone(&self.reports[peer].1)),

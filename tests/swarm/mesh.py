@@ -108,7 +108,7 @@ class Mesh:
             agent.start()
             time.sleep(0.1)
         for group in self.groups:
-            group.start(pause_millis=20 if group.kind == "light" else 200)
+            group.start(pause_millis=40 if group.kind == "light" else 200)
         self.measure(f"{self.size:,} hosts start, and their checks pass", lambda: self.shows(health="passing"))
 
     def write(self):

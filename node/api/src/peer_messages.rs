@@ -114,6 +114,10 @@ pub enum PeerRequest {
     ProbeFar(PeerId, Duration),
     /// From a host with a slice, for its voter.
     LookUp(Lookup),
+    /// From a voter, for the leader: the entry of a host with a slice.
+    ProposeFor(PeerId, Entry),
+    /// From the leader of a large mesh: the entry with this index has a step for the receiver.
+    ExpectEntry(u64),
 }
 
 /// A question that needs the whole ledger. Add new variants only at the end.

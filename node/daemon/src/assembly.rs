@@ -198,6 +198,7 @@ pub(super) async fn assemble(
         )),
         private_paths: config.private_paths(data),
         gossip: Arc::default(),
+        relays: tokio::sync::Semaphore::new(crate::cluster::leader_client::RELAYS_MAX),
         next_query_at: tokio::time::Instant::now().into(),
         test_hooks: Arc::new(test_hooks),
         recent_elections: Arc::default(),

@@ -67,6 +67,7 @@ pub(crate) struct Daemon {
     pub(crate) health: Arc<crate::cluster::health_relay::HealthRelay>,
     /// When the next query of a member may begin.
     pub(crate) next_query_at: tokio::sync::Mutex<tokio::time::Instant>,
+    pub(crate) relays: tokio::sync::Semaphore,
     pub(crate) test_hooks: Arc<TestHooks>,
     /// Recent elections and replication lag, for the self-checks.
     pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,

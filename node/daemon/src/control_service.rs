@@ -229,8 +229,7 @@ async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
     let is_up = |peer| peer == daemon.me || daemon.agent().view().is_alive(peer) != Some(false);
     let ledger = || Arc::clone(daemon.agent().context().shared_ledger());
     if *query == Query::Status {
-        let ledger = ledger();
-        return survey.missing(&ledger, ledger.documents().documents(), is_up).await;
+        return survey.missing(ledger(), None, is_up).await;
     }
     let Query::Preview { sources } = query else { return Vec::new() };
     // Reading large documents twice would take long.
@@ -241,7 +240,7 @@ async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
     let bundle = Bundle::new([0; 32], ledger.documents().revision() + 1, sources.clone());
     let reading = Arc::clone(&ledger);
     match tokio::task::spawn_blocking(move || reading.read_documents(&bundle)).await {
-        Ok(Ok(after)) => survey.missing(&ledger, &after, is_up).await,
+        Ok(Ok(after)) => survey.missing(ledger, Some(&after), is_up).await,
         // The preview reports why.
         Ok(Err(_)) | Err(_) => Vec::new(),
     }

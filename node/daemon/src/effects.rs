@@ -98,7 +98,12 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             Some(Input::Proposed { proposal, result: result.map_err(|error| error.to_string()) })
         }
         Output::Forward { forwarding, entry } => {
-            let result = leader_client::to_leader(daemon, entry, FORWARD_WITHIN).await;
+            let within = if daemon.agent.has_slice() {
+                protocol::uplink::RELAYED_WITHIN
+            } else {
+                FORWARD_WITHIN
+            };
+            let result = leader_client::to_leader(daemon, entry, within).await;
             if let Ok((_, Err(refusal))) = &result {
                 tracing::warn!(?forwarding, %refusal, "the log refused a record from this host");
             }

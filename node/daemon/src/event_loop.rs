@@ -34,7 +34,8 @@ const BATCH_MAX: usize = 256;
 
 /// After duties that take longer, they rest for a multiple of that time. Raft and the uplinks share the thread.
 const LONG_DUTIES: Duration = Duration::from_millis(2);
-const REST_FACTOR: u32 = 3;
+const REST_FACTOR: u32 = 20;
+const REST_FACTOR_OF_LEADER: u32 = 3;
 
 /// Drives the agent, and announces what it has applied.
 pub(crate) struct EventLoop {
@@ -51,7 +52,7 @@ pub(crate) struct EventLoop {
     pub(crate) unsaved: Arc<Unsaved>,
     pub(crate) trust: Arc<PinnedTrust>,
     pub(crate) book: Arc<Book>,
-    pub(crate) net: node_net::Net,
+    pub(crate) uplink: Arc<node_uplinks::uplink::Uplink>,
     pub(crate) applied: watch::Sender<u64>,
     pub(crate) audit: Arc<Recorder>,
     pub(crate) voter_search: Arc<VoterSearch>,
@@ -85,6 +86,11 @@ pub(super) async fn drive(
             },
             () = tokio::time::sleep(sleep) => Input::Tick,
         };
+        if let Input::Committed { position, entry } = &input {
+            entry.iter().for_each(|entry| task.uplink.call_worker(position.index, &entry.record));
+            consensus::wait_for_readers(|| Arc::clone(task.agent.lock().context().shared_ledger()))
+                .await;
+        }
         let now = task.clock.now();
         batched = if comes_in_floods(&input) && now.mono < rests_until {
             BATCH_MAX - 1
@@ -96,7 +102,7 @@ pub(super) async fn drive(
         is_book_stale |= may_change_contacts(&task.book, &input);
         let (outputs, changed) = {
             let mut agent = task.agent.lock();
-            agent.set_round_trip(task.net.extra_round_trip());
+            agent.set_round_trip(task.uplink.net.extra_round_trip());
             let before = agent.ledger().position();
             let step_observer = task.test_hooks.step_observer().as_ref();
             let seen = step_observer.map(|step_observer| (step_observer, input.clone()));
@@ -146,7 +152,12 @@ pub(super) async fn drive(
         }
         outputs.into_iter().for_each(&carry_out);
         if batched == 0 && took > LONG_DUTIES && task.book.is_large() {
-            rests_until = task.clock.now().mono + (took * REST_FACTOR).min(TICK / 2);
+            let factor = if task.agent.lock().raft_status().leads {
+                REST_FACTOR_OF_LEADER
+            } else {
+                REST_FACTOR
+            };
+            rests_until = task.clock.now().mono + (took * factor).min(TICK / 2);
         }
         if took > LONG_DUTIES {
             tokio::task::yield_now().await;

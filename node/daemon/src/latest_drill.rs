@@ -32,18 +32,19 @@ pub(crate) async fn store(daemon: &Daemon, report: &DrillReport) -> Result<(), F
     written.map_err(io::Error::other).flatten().map_err(|error| failed(error.to_string()))
 }
 
-/// Answers with the number of hosts that have it.
+/// Answers with the number of hosts that have it. In a large mesh, only the gossip cell gets it.
 pub(crate) async fn share(daemon: &Daemon, report: DrillReport) -> Answer {
     store(daemon, &report).await?;
     let may_send = daemon.trust.chain().may_vote(daemon.me);
-    let others: Vec<PeerId> = daemon
-        .agent()
-        .ledger()
-        .roster()
-        .running()
-        .map(|(peer, _)| peer)
-        .filter(|peer| may_send && *peer != daemon.me)
-        .collect();
+    let others: Vec<PeerId> = {
+        let agent = daemon.agent();
+        let members = agent.context().gossiping_members().into_iter().map(|(peer, _)| peer);
+        members
+            .filter(|peer| {
+                may_send && *peer != daemon.me && agent.ledger().roster().is_running(*peer)
+            })
+            .collect()
+    };
     let request = &PeerRequest::KeepDrill(report);
     let sent = futures::stream::iter(others).map(|peer| async move {
         peer_client::ask(daemon, peer, request, SENT_WITHIN).await.is_ok()

@@ -69,14 +69,17 @@ pub(crate) struct SecretSurvey {
 }
 
 impl SecretSurvey {
-    /// A host that is down or slow is left out.
+    /// For other `documents` than those of the ledger, if there are any. A host that is down or slow is left out.
     pub(crate) async fn missing(
         &self,
-        ledger: &Ledger,
-        documents: &BTreeMap<DocumentKey, Document>,
+        ledger: std::sync::Arc<Ledger>,
+        documents: Option<&BTreeMap<DocumentKey, Document>>,
         is_up: impl Fn(PeerId) -> bool,
     ) -> Vec<MissingSecret> {
-        let mut needs = unsealed_needs(ledger, documents);
+        let mut needs =
+            unsealed_needs(&ledger, documents.unwrap_or(ledger.documents().documents()));
+        let roster = ledger.roster().clone();
+        drop(ledger);
         needs.retain(|peer, _| is_up(*peer));
         let answers = stream::iter(needs).map(async |(peer, mut needs)| {
             let lacking = self.ask(peer, needs.keys().cloned().collect()).await;
@@ -92,7 +95,7 @@ impl SecretSurvey {
                 let new =
                     MissingSecret { secret, hosts: Vec::new(), needed_by: document.to_string() };
                 let hosts = &mut all.entry(new.secret.clone()).or_insert(new).hosts;
-                let host = ledger.roster().name(peer);
+                let host = roster.name(peer);
                 hosts.insert(hosts.partition_point(|other| *other < host), host);
             }
         }

@@ -20,7 +20,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 const LOOK_EVERY: Duration = Duration::from_secs(4);
 
-/// Measuring a large ledger takes a tenth of a second.
+/// Measuring a large ledger takes a tenth of a second, and the next entry waits. So that is done less often.
 const MEASURE_EVERY: Duration = Duration::from_secs(60);
 
 /// A clone ends by itself, so nothing tells this host when it is gone for good.
@@ -56,8 +56,13 @@ fn raise(task: &ProblemWatcher, alarm: Alarm, fact: &'static str, text: Option<S
 }
 
 pub(super) async fn watch_ledger(task: Arc<ProblemWatcher>) {
+    let mut due = Duration::ZERO;
     while task.stop.run_until_cancelled(task.clock.tick(MEASURE_EVERY)).await.is_some() {
         let leads = task.raft.status().leads;
+        let began = task.clock.now().mono;
+        if leads && began < due {
+            continue;
+        }
         let ledger = leads.then(|| Arc::clone(task.agent.lock().context().shared_ledger()));
         match node_disk::blocking::run_blocking(move || size_problem(&*ledger?)).await {
             Ok(_) if !leads => {
@@ -67,6 +72,7 @@ pub(super) async fn watch_ledger(task: Arc<ProblemWatcher>) {
             Ok(text) => raise(&task, Alarm::LedgerLarge, LEDGER_PROBLEM, text),
             Err(error) => tracing::warn!(%error, "could not measure the ledger"),
         }
+        due = began + ((task.clock.now().mono - began) * 2_000).min(MEASURE_EVERY * 10);
     }
 }
 

@@ -34,7 +34,7 @@ pub(crate) const SLICE: &str = "slice";
 /// How often new entries are saved.
 const EVERY: Duration = Duration::from_secs(30);
 
-/// A start applies the journal, so it stays below this size, and below that of its ledger.
+/// A start applies the journal. So it stays below the size of its ledger, and below this or a quarter of that size.
 const JOURNAL_BYTES_MAX: usize = 2 << 20;
 
 /// The first bytes of a sealed file.
@@ -98,12 +98,17 @@ pub(crate) fn remove(data: &Path, names: [&str; 2]) -> io::Result<()> {
 }
 
 /// Replaces the ledger and its journal.
-pub(crate) fn save(data: &Path, ledger: &Ledger) -> io::Result<Saved> {
-    let sealed = durable_file::seal(ledger);
+pub(crate) fn save(
+    data: &Path,
+    ledger: impl std::ops::Deref<Target = Ledger>,
+) -> io::Result<Saved> {
+    let sealed = durable_file::seal(&*ledger);
+    // The agent must not wait for the disk.
+    drop(ledger);
     durable_file::write_durably(&data.join(LEDGER), &sealed, durable_file::PRIVATE)?;
     remove(data, [JOURNAL, SLICE])?;
     let checksum = sealed.first_chunk().copied().unwrap_or_default();
-    Ok(Saved { checksum, room_bytes: sealed.len().min(JOURNAL_BYTES_MAX) })
+    Ok(Saved { checksum, room_bytes: sealed.len().min(JOURNAL_BYTES_MAX).max(sealed.len() / 4) })
 }
 
 /// A ledger on disk, and how much its journal may still grow.
@@ -146,7 +151,7 @@ pub(super) async fn keep_replica(task: ReplicaSaver) {
                 base.append(&data, &entries)
             }
             _ if ledger.is_slice() => save_slice(&data, &slice),
-            _ => save(&data, &ledger),
+            _ => save(&data, ledger),
         });
         let written = written.await.map_err(io::Error::other).flatten();
         let warn =

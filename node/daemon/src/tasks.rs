@@ -241,7 +241,7 @@ impl Daemon {
 
     pub(crate) fn event_loop(&self) -> Arc<EventLoop> {
         Arc::new(EventLoop {
-            net: self.net.clone(),
+            uplink: Arc::clone(&self.health.uplink),
             key: self.key.clone(),
             mesh_secrets: self.mesh_secrets.clone(),
             agent: self.agent.clone(),

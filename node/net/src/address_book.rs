@@ -23,7 +23,7 @@ use std::{
 use tokio::sync::watch;
 use tokio::time::{Duration, Instant};
 
-/// A guest that was removed from the mesh is disconnected within this time.
+/// A guest that was removed from the mesh is disconnected soon after this time.
 const GUEST_FOR: Duration = Duration::from_secs(30);
 
 /// How to reach a host, and how to recognize it.

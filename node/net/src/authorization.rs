@@ -62,7 +62,9 @@ fn admit(shared: &Arc<Shared>, incoming: Incoming) {
     let member_host = shared.book.knows_host(remote.ip());
     let limit = if member_host { HANDSHAKES_MAX } else { STRANGERS_MAX };
     let unpooled = shared.endpoint.open_connections().saturating_sub(shared.links.count());
-    let has_room = under_way < limit && unpooled < limit * CONNECTIONS_PER_HANDSHAKE;
+    // Members that change their voter leave closed connections behind. Thousands of those must not lock all of them out.
+    let of_members = if member_host { shared.book.entries().len() / 4 } else { 0 };
+    let has_room = under_way < limit && unpooled < limit * CONNECTIONS_PER_HANDSHAKE + of_members;
     let permit = Arc::clone(&shared.handshakes).try_acquire_owned().ok();
     match permit.filter(|_| has_room) {
         Some(permit) => drop(tokio::spawn(handshake(Arc::clone(shared), incoming, permit))),

@@ -10,8 +10,8 @@ use std::{sync::Arc, time::Duration};
 /// their own time limits, and a connection on which nothing arrives is replaced sooner.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(35);
 
-/// Three of these fit into [`IDLE_TIMEOUT`], so two may be lost.
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
+/// QUIC repeats a lost one. It is longer than the interval of any uplink, and shorter than the memory of a NAT gateway.
+const KEEP_ALIVE: Duration = Duration::from_secs(23);
 
 /// Time limit for receiving the message that opens a stream.
 pub(crate) const READ_TIME: Duration = Duration::from_secs(30);

@@ -9,7 +9,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 const TIDY_EVERY: Duration = Duration::from_secs(2);
 
-/// How long an unused connection stays open. Keeping it open costs a packet every ten seconds, and
+/// How long an unused connection stays open. Keeping it open costs a packet now and then, and
 /// opening a new one costs a handshake.
 const UNUSED: Duration = Duration::from_secs(120);
 
@@ -31,6 +31,9 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         if !has_changed {
             shared.links.tidy(Instant::now(), if is_partial { UNUSED_IF_PARTIAL } else { UNUSED });
             *crate::lock(&shared.round_trip) = shared.links.longest_round_trip();
+        }
+        if !has_changed && is_partial {
+            tidy.reset_after(UNUSED_IF_PARTIAL);
         }
         if has_changed || is_partial {
             disconnect_strangers(&shared).await;

@@ -10,7 +10,7 @@ use node_api::peer_messages::{PeerRequest, PeerResponse};
 use protocol::{
     agent::{Input, TICK},
     types::{health_report::SignedReport, id::PeerId},
-    uplink::{Cursor, HealthTable, SUSPECT_AFTER},
+    uplink::{Cursor, HealthTable, suspect_after},
 };
 use std::{
     sync::{Arc, Mutex},
@@ -149,6 +149,7 @@ impl HealthRelay {
     async fn judge(&self, may_suspect: bool) {
         let changes: Vec<Input> = {
             let (agent, now) = (self.uplink.agent.lock(), self.now());
+            let patience = suspect_after(agent.ledger());
             let (all, running) = (lock(&self.all), agent.ledger().roster().running());
             let others = running.filter(|(peer, _)| {
                 *peer != self.uplink.me && !agent.context().gossips_with(*peer)
@@ -157,11 +158,10 @@ impl HealthRelay {
                 .filter_map(|(peer, member)| {
                     let known = agent.view().is_alive(peer);
                     // Gossip may have heard it, before the mesh became large.
-                    let alive = all.is_alive(peer, now).or(known.map(|_| false))?;
+                    let alive = all.is_alive(peer, now, patience).or(known.map(|_| false))?;
                     let is_due = || {
                         may_suspect
-                            && agent.log_now(self.uplink.clock.now()).since(member.since)
-                                > SUSPECT_AFTER
+                            && agent.log_now(self.uplink.clock.now()).since(member.since) > patience
                     };
                     (known != Some(alive) && (alive || is_due()))
                         .then_some(Input::Liveness { peer, alive })
@@ -214,6 +214,7 @@ impl HealthRelay {
     pub async fn run(self: Arc<Self>) {
         let (mut followed, mut readers, mut listens_since) =
             (Vec::new(), JoinSet::new(), self.now());
+        let mut judges_at = Duration::ZERO;
         loop {
             let before = self.now();
             self.uplink.clock.tick(TICK).await;
@@ -248,7 +249,12 @@ impl HealthRelay {
                 listens_since = now;
             }
             if collects {
-                self.judge(now >= listens_since + SUSPECT_AFTER).await;
+                // It visits all hosts, so thousands of them make it rarer.
+                if now >= judges_at {
+                    let patience = suspect_after(self.uplink.agent.lock().ledger());
+                    self.judge(now >= listens_since + patience).await;
+                    judges_at = now + ((self.now() - now) * 100).min(TICK * 2);
+                }
             } else if let Ok(mut fetched) = self.fetched.try_lock()
                 && fetched.1.is_none_or(|at| now > at + KEPT_FOR)
             {

@@ -49,6 +49,9 @@ impl<'a> Receiver<'a> {
         voter: PeerId,
         may_vote: bool,
     ) -> Result<Self, NetError> {
+        if !may_vote {
+            uplink.rested().await;
+        }
         uplink.agent.drained().await;
         let (after, has_slice, is_large) = {
             let agent = uplink.agent.lock();
@@ -134,10 +137,7 @@ impl<'a> Receiver<'a> {
             },
             Frame::Snapshot { part, last } => {
                 let Some(bytes) = self.collect(&part, last)? else { return Ok(None) };
-                let ledger = codec::decode(&bytes).inspect_err(
-                    |error| tracing::error!(%error, "a snapshot of the ledger is unreadable"),
-                );
-                self.next_ledger = Some(ledger.map_err(|_logged| INVALID)?);
+                self.next_ledger = Some(decode_snapshot(bytes).await.ok_or(INVALID)?);
             }
             Frame::Slice { .. } if self.asked_for_whole => return Err(INVALID),
             Frame::Slice { part, last } => {
@@ -176,6 +176,19 @@ impl<'a> Receiver<'a> {
             agent.drained().await;
         }
     }
+}
+
+/// Takes another thread, because a full history needs a second. Logs a failure.
+pub async fn decode_snapshot(bytes: Vec<u8>) -> Option<Box<Ledger>> {
+    let decoded = node_disk::blocking::run_blocking(move || {
+        codec::decode(&bytes).map_err(std::io::Error::other)
+    })
+    .await;
+    decoded
+        .map_err(std::io::Error::other)
+        .flatten()
+        .inspect_err(|error| tracing::error!(%error, "a snapshot of the ledger is unreadable"))
+        .ok()
 }
 
 const INVALID: End = End::Failed("it sent an invalid frame");

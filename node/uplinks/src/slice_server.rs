@@ -11,7 +11,7 @@ use protocol::{
     codec,
     ledger::slice::{Affected, Slice, Slicer},
     types::id::PeerId,
-    uplink::HEARTBEAT_EVERY,
+    uplink::heartbeat_every,
 };
 use std::{
     collections::BTreeMap,
@@ -97,7 +97,7 @@ impl SliceServer {
         }
     }
 
-    /// Follows the ledger, with at most a fifth of the time. Never returns.
+    /// Follows the ledger, with at most a twentieth of the time. Never returns.
     pub async fn run(self: Arc<Self>, mut applied: watch::Receiver<u64>) {
         let mut leader = None;
         loop {
@@ -108,7 +108,7 @@ impl SliceServer {
             if std::mem::replace(&mut leader, now) != now {
                 self.wake_all();
             }
-            sleep(if is_active { (began.elapsed() * 4).min(TICK) } else { TICK }).await;
+            sleep(if is_active { (began.elapsed() * 20).min(TICK) } else { TICK }).await;
             tokio::select! {
             Ok(()) = applied.changed() => {}
             () = sleep(TICK), if is_active => {}
@@ -154,9 +154,10 @@ impl SliceServer {
                 .map_err(|_elapsed| NetError::NoAnswer { peer, after: SEND_WITHIN })??;
                 sent = Some(slice);
             }
+            let interval = heartbeat_every(self.agent.lock().ledger());
             tokio::select! {
             () = &mut closed => break,
-            _ = timeout(if sent.is_some() { HEARTBEAT_EVERY * 2 } else { TICK / 4 }, wake.notified()) => {}
+            _ = timeout(if sent.is_some() { interval * 2 } else { TICK / 4 }, wake.notified()) => {}
             }
         }
         Ok(())

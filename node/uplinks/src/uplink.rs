@@ -12,6 +12,8 @@ use node_api::{
     peer_messages::{Lookup, PeerRequest, PeerResponse},
 };
 use node_net::{Net, StreamKind};
+use protocol::record::Record;
+use protocol::uplink::heartbeat_every;
 use protocol::{
     codec,
     ledger::slice::Slice,
@@ -29,6 +31,10 @@ pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 /// A host goes back to its first choice after about so many heartbeats. Chance keeps all from doing it at once.
 const RETURNS_AFTER: u32 = 120;
 
+/// Hosts that retry must not call the voters more often than this together.
+const RETRIES_PER_SECOND: usize = 1_000;
+const PAUSE_MAX_SECONDS: usize = 10;
+
 pub struct Uplink {
     pub agent: SharedAgent,
     pub clock: Clock,
@@ -39,6 +45,8 @@ pub struct Uplink {
     pub(crate) slice: Mutex<Slice>,
     voter: watch::Sender<Option<PeerId>>,
     hurry: Notify,
+    /// After a failure, no task of this host calls a voter until then.
+    rests_until: Mutex<Duration>,
 }
 
 impl Uplink {
@@ -55,6 +63,7 @@ impl Uplink {
             slice: Mutex::new(slice),
             voter: watch::Sender::default(),
             hurry: Notify::new(),
+            rests_until: Mutex::default(),
         })
     }
 
@@ -93,6 +102,45 @@ impl Uplink {
         drop(self.voter.subscribe().wait_for(|current| *current != Some(voter)).await);
     }
 
+    /// How long to wait before the next call to a voter. A new host doesn't know the size of its mesh, and assumes the worst.
+    pub fn pause(&self, failures: u64) -> Duration {
+        let agent = self.agent.lock();
+        let hosts = agent.ledger().mesh().map_or(usize::MAX, |_| agent.ledger().rough_size());
+        let seconds =
+            u64::try_from((hosts / RETRIES_PER_SECOND).clamp(1, PAUSE_MAX_SECONDS)).unwrap_or(1);
+        backoff::pause(Duration::from_millis(200), failures * 3)
+            * u32::try_from(seconds.min(1 << failures.min(4))).unwrap_or(1)
+    }
+
+    pub(crate) async fn rested(&self) {
+        let left = lock(&self.rests_until).saturating_sub(self.clock.now().mono);
+        if !left.is_zero() {
+            tokio::time::sleep(left).await;
+        }
+    }
+
+    /// On the leader of a large mesh, tells a worker to [expect](Self::expect_entry) its step. It needs that connection anyway.
+    pub fn call_worker(self: &Arc<Self>, index: u64, record: &Record) {
+        let Record::Assigned { worker, .. } = *record else { return };
+        let agent = self.agent.lock();
+        if agent.raft_status().leads
+            && agent.context().gossip_cell().is_some()
+            && !agent.ledger().may_vote(worker)
+        {
+            let uplink = Arc::clone(self);
+            tokio::spawn(async move { uplink.ask(worker, &PeerRequest::ExpectEntry(index)).await });
+        }
+    }
+
+    /// The leader has assigned a step to this host. If its voter is dead, the next heartbeat would show that too late.
+    pub async fn expect_entry(&self, leader: PeerId, index: u64) {
+        tokio::time::sleep(ANSWER_WITHIN / 4).await;
+        if self.agent.lock().ledger().position().index < index {
+            self.turn_to(leader);
+            self.hurry();
+        }
+    }
+
     /// Sends a heartbeat now, which makes the voter update the slice.
     pub fn hurry(&self) {
         self.hurry.notify_one();
@@ -102,7 +150,7 @@ impl Uplink {
         self.ask_within(voter, request, ANSWER_WITHIN).await
     }
 
-    async fn ask_within(
+    pub async fn ask_within(
         &self,
         voter: PeerId,
         request: &PeerRequest,
@@ -139,17 +187,27 @@ impl Uplink {
     /// Repeats a report until a voter has acknowledged it. Never returns.
     pub async fn run(self: Arc<Self>) {
         let (mut reports, mut acknowledged_by, mut failures) = (self.report.subscribe(), None, 0);
+        let mut took = Duration::ZERO;
         loop {
             if let Some(voter) = self.voter() {
                 let report = (acknowledged_by != Some(voter))
                     .then(|| reports.borrow_and_update().clone())
                     .flatten();
-                let Some(PeerResponse::Uplinked { has_report }) =
-                    self.ask(voter, &PeerRequest::Uplink(report)).await
-                else {
+                // If all voters are busy, a change would only add handshakes.
+                let (began, within) =
+                    (self.clock.now().mono, ANSWER_WITHIN + (took * 2).min(ANSWER_WITHIN * 2));
+                let answer = self.ask_within(voter, &PeerRequest::Uplink(report), within).await;
+                took = self.clock.now().mono - began;
+                // This host was too busy to read the answer. That excuse counts once.
+                if answer.is_none() && took > within + ANSWER_WITHIN / 16 && failures == 0 {
+                    (acknowledged_by, failures) = (None, 1);
+                    continue;
+                }
+                let Some(PeerResponse::Uplinked { has_report }) = answer else {
                     (acknowledged_by, failures) = (None, failures + 1);
-                    tokio::time::sleep(backoff::pause(Duration::from_millis(400), failures)).await;
+                    *lock(&self.rests_until) = self.clock.now().mono + self.pause(failures);
                     self.give_up(voter);
+                    self.rested().await;
                     continue;
                 };
                 (acknowledged_by, failures) = (has_report.then_some(voter), 0);
@@ -157,9 +215,10 @@ impl Uplink {
                     self.turn_to(self.choices().first().copied().unwrap_or(voter));
                 }
             }
+            let interval = heartbeat_every(self.agent.lock().ledger());
             let is_starting = acknowledged_by.is_none() && self.clock.now().mono < HEARTBEAT_EVERY;
             tokio::select! {
-            () = self.clock.tick(if is_starting { HEARTBEAT_EVERY / 5 } else { HEARTBEAT_EVERY }) => {}
+            () = self.clock.tick(if is_starting { HEARTBEAT_EVERY / 5 } else { interval }) => {}
             () = self.hurry.notified() => {}
             Ok(()) = reports.changed() => acknowledged_by = None,
             }

@@ -5,12 +5,14 @@
 
 use crate::Ledger;
 use protocol_types::{format::Feature, id::PeerId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// With more members, a mesh is large.
+/// With more members, a mesh is large. It must be a power of two.
 pub const SMALL_MESH_MAX: usize = 128;
 
 const PER_SITE: usize = 3;
+/// Per zone. While a zone fails, not all of its hosts must become the oldest one in turn.
+const CANDIDATES_MAX: usize = 8;
 
 /// Besides the hosts that may vote. Hosts choose their own labels, so sites can be many.
 const OTHERS_MAX: usize = 24;
@@ -20,25 +22,19 @@ pub fn of(ledger: &Ledger) -> Option<BTreeSet<PeerId>> {
     if let Some(outline) = &ledger.outline {
         return Some(outline.gossip_cell.clone());
     }
-    ledger.roster().members().nth(SMALL_MESH_MAX).filter(|_| ledger.has(Feature::Uplinks))?;
+    (ledger.rough_size() > SMALL_MESH_MAX && ledger.has(Feature::Uplinks)).then_some(())?;
     let mut cell: BTreeSet<PeerId> = ledger.mesh()?.trust.voters().into_keys().collect();
-    let mut ranked = BTreeSet::new();
-    for hosts in &ledger.roster.topology().sites {
-        let mut zones = Vec::new();
-        for (joined_at, peer, zone) in hosts {
-            // A host without a zone is a zone of its own.
-            if (zone.is_none() || !zones.contains(zone))
-                && !cell.contains(peer)
-                && !ledger.incidents.is_silent(*peer)
-            {
-                ranked.insert((zones.len(), *joined_at, *peer));
-                zones.push(*zone);
-            }
-            if zones.len() == PER_SITE {
-                break;
-            }
-        }
+    let mut sites: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for ((site, zone), hosts) in &ledger.roster.topology().zones {
+        let oldest = hosts.iter().filter(|(_, peer)| !cell.contains(peer)).take(CANDIDATES_MAX);
+        let up = oldest.filter(|(_, peer)| !ledger.incidents.is_silent(*peer));
+        sites
+            .entry(site)
+            .or_default()
+            .extend(up.take(if zone.is_empty() { PER_SITE } else { 1 }).copied());
     }
-    cell.extend(ranked.into_iter().take(OTHERS_MAX).map(|(.., peer)| peer));
+    let ranked: BTreeSet<_> =
+        sites.values().flat_map(|hosts| hosts.iter().take(PER_SITE).enumerate()).collect();
+    cell.extend(ranked.into_iter().take(OTHERS_MAX).map(|(_, (_, peer))| peer));
     Some(cell)
 }

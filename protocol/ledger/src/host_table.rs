@@ -10,7 +10,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     net::IpAddr,
-    sync::{Arc, OnceLock},
+    sync::Arc,
 };
 
 /// Copies share everything until one of them changes.
@@ -18,7 +18,7 @@ use std::{
 pub(crate) struct HostTable {
     entries: Arc<BTreeMap<PeerId, Arc<Member>>>,
     index: Arc<BTreeSet<(Mark, PeerId)>>,
-    topology: OnceLock<Arc<Topology>>,
+    topology: Arc<Topology>,
 }
 
 /// Finds a few candidates. The caller compares them exactly.
@@ -74,8 +74,8 @@ impl HostTable {
         all.filter(|(_, member)| member.status() != MemberStatus::Left)
     }
 
-    pub(crate) fn topology(&self) -> &Arc<Topology> {
-        self.topology.get_or_init(|| Arc::new(Topology::of(self.iter())))
+    pub(crate) const fn topology(&self) -> &Arc<Topology> {
+        &self.topology
     }
 
     pub(crate) fn insert(&mut self, peer: PeerId, member: Arc<Member>) {
@@ -89,11 +89,14 @@ impl HostTable {
             }
             index.extend(after.into_iter().flatten().map(|mark| (mark, peer)));
         }
-        if old.is_none_or(|old| {
-            (old.status(), &old.labels, old.joined_at)
-                != (member.status(), &member.labels, member.joined_at)
-        }) {
-            self.topology = OnceLock::new();
+        let state = |one: &Member| (one.status(), one.joined_at, one.has_not_started());
+        if old
+            .as_ref()
+            .is_none_or(|old| state(old) != state(&member) || old.labels != member.labels)
+        {
+            let topology = Arc::make_mut(&mut self.topology);
+            old.inspect(|old| topology.set(peer, old, false));
+            topology.set(peer, &member, true);
         }
     }
 

@@ -49,7 +49,15 @@ impl IncidentStore {
 
     /// Oldest first.
     pub fn open_incidents(&self) -> impl Iterator<Item = &Incident> {
-        self.open.iter().filter_map(|id| self.all.get(id))
+        // If thousands are open, most follow each other, and need no search.
+        let mut rest = std::collections::btree_map::Range::default();
+        self.open.iter().filter_map(move |id| {
+            let next = rest.next().filter(|(other, _)| *other == id).or_else(|| {
+                rest = self.all.range(id..);
+                rest.next().filter(|(other, _)| *other == id)
+            });
+            Some(next?.1)
+        })
     }
 
     /// The notifications that are due, oldest incident first.

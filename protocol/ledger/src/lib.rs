@@ -181,6 +181,13 @@ impl Ledger {
         self.outline.as_deref()
     }
 
+    /// The number of members, rounded up to a power of two. So it rarely changes in a slice.
+    pub fn rough_size(&self) -> usize {
+        let hosts = self.roster.topology();
+        self.outline()
+            .map_or((hosts.running + hosts.stopped.len()).next_power_of_two(), |it| it.members)
+    }
+
     /// A slice can't apply records, and must never be stored or sent in place of a ledger.
     pub const fn is_slice(&self) -> bool {
         self.outline.is_some()

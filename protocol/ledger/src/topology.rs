@@ -8,22 +8,24 @@ use protocol_types::{
     member::{Member, MemberStatus},
     time::Timestamp,
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::OnceLock};
 
 pub const CELL_MAX: usize = 32;
 /// A host needs three monitors. Smaller sites share their cells.
 const CELL_MIN: usize = 4;
 
-#[derive(Debug, Default)]
+/// All lists are sorted.
+#[derive(Debug, Clone, Default)]
 pub struct Topology {
     pub running: usize,
     pub stopped: Vec<PeerId>,
-    /// The number of running hosts in each zone.
-    pub(crate) zones: BTreeMap<String, usize>,
-    /// The hosts of each site, oldest first, each with a number for its zone.
-    pub(crate) sites: Vec<Vec<(Timestamp, PeerId, Option<usize>)>>,
-    /// For each group of sites, its cells. Both the cells and their hosts are ordered by ID.
-    cells: Vec<Vec<Vec<PeerId>>>,
+    /// The stopped hosts that have run before.
+    pub shut_down: Vec<PeerId>,
+    /// The running hosts of each site and zone, with the times at which they joined.
+    pub(crate) zones: BTreeMap<(String, String), Vec<(Timestamp, PeerId)>>,
+    sites: BTreeMap<String, Vec<PeerId>>,
+    /// For each group of sites, its cells.
+    cells: OnceLock<Vec<Vec<Vec<PeerId>>>>,
 }
 
 /// Empty without the label `site`.
@@ -32,48 +34,53 @@ pub fn site(member: &Member) -> &str {
 }
 
 impl Topology {
-    pub(crate) fn of<'a>(hosts: impl Iterator<Item = (PeerId, &'a Member)>) -> Self {
-        let (mut topology, mut zones) = (Self::default(), BTreeMap::new());
-        let mut sites: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-        for (peer, member) in hosts {
-            if member.status() == MemberStatus::Running {
-                let (zone, next) = (member.zone(), zones.len());
-                let (number, count) = zones.entry(zone).or_insert((next, 0));
-                *count += 1;
-                topology.running += 1;
-                sites.entry(site(member)).or_default().push((
-                    member.joined_at,
-                    peer,
-                    (!zone.is_empty()).then_some(*number),
-                ));
-            } else if member.status() == MemberStatus::Stopped {
-                topology.stopped.push(peer);
-            }
+    /// Adds a host, or removes it. Thousands can start at once, so this visits no other host.
+    pub(crate) fn set(&mut self, peer: PeerId, member: &Member, is_listed: bool) {
+        if member.status() == MemberStatus::Running {
+            self.running = if is_listed { self.running + 1 } else { self.running - 1 };
+            let place = (site(member).to_owned(), member.zone().to_owned());
+            set_in(&mut self.sites, place.0.clone(), peer, is_listed);
+            set_in(&mut self.zones, place, (member.joined_at, peer), is_listed);
+            self.cells = OnceLock::new();
+        } else if member.status() == MemberStatus::Stopped {
+            set(&mut self.stopped, peer, is_listed);
+            set(&mut self.shut_down, peer, is_listed && !member.has_not_started());
         }
-        let groups = sites.values().map(|hosts| hosts.iter().map(|(_, peer, _)| *peer).collect());
-        let (mut groups, small): (Vec<Vec<PeerId>>, _) =
-            groups.partition(|hosts: &Vec<_>| hosts.len() >= CELL_MIN);
+    }
+
+    fn cut_cells(&self) -> Vec<Vec<Vec<PeerId>>> {
+        let (mut groups, small): (Vec<_>, _) =
+            self.sites.values().cloned().partition(|hosts| hosts.len() >= CELL_MIN);
         let mut rest = small.concat();
         if (1..CELL_MIN).contains(&rest.len()) {
             rest.extend(groups.pop().unwrap_or_default());
         }
         rest.sort_unstable();
-        topology.cells = groups.iter().chain([&rest]).map(|hosts| halved(hosts)).collect();
-        topology.zones =
-            zones.into_iter().map(|(zone, (_, count))| (zone.to_owned(), count)).collect();
-        topology.sites = sites.into_values().collect();
-        topology.sites.iter_mut().for_each(|hosts| hosts.sort_unstable());
-        topology
+        groups.iter().chain([&rest]).map(|hosts| halved(hosts)).collect()
     }
 
     /// The hosts that monitor each other in a large mesh, including this one. Empty if it doesn't run.
     pub fn cell_of(&self, peer: PeerId) -> &[PeerId] {
-        let mut candidates = self
-            .cells
-            .iter()
-            .filter_map(|cells| cells.get(cells.partition_point(|cell| cell.last() < Some(&peer))));
+        let mut candidates =
+            self.cells.get_or_init(|| self.cut_cells()).iter().filter_map(|cells| {
+                cells.get(cells.partition_point(|cell| cell.last() < Some(&peer)))
+            });
         candidates.find(|cell| cell.binary_search(&peer).is_ok()).map_or(&[], Vec::as_slice)
     }
+}
+
+fn set<T: Ord>(list: &mut Vec<T>, item: T, is_listed: bool) {
+    match list.binary_search(&item) {
+        Err(place) if is_listed => list.insert(place, item),
+        Ok(place) if !is_listed => drop(list.remove(place)),
+        Ok(_) | Err(_) => {}
+    }
+}
+
+fn set_in<K: Ord, T: Ord>(lists: &mut BTreeMap<K, Vec<T>>, key: K, item: T, is_listed: bool) {
+    let mut list = lists.remove(&key).unwrap_or_default();
+    set(&mut list, item, is_listed);
+    lists.extend((!list.is_empty()).then_some((key, list)));
 }
 
 fn halved(hosts: &[PeerId]) -> Vec<Vec<PeerId>> {

@@ -126,7 +126,11 @@ impl Agent {
             return;
         }
         // Thousands of members would bury a busy leader in copies. A failure is still repeated at once.
-        let wait = if self.context.ledger.is_slice() { FORWARD_AGAIN * 6 } else { FORWARD_AGAIN };
+        let wait = if self.context.ledger.is_slice() {
+            crate::uplink::RELAYED_WITHIN
+        } else {
+            FORWARD_AGAIN
+        };
         self.forwarded.insert(forwarding.clone(), now.mono + wait);
         let entry = self.context.entry(now, record);
         out.push(Output::Forward { forwarding, entry });

@@ -32,8 +32,6 @@ pub(crate) struct Expected {
     pub(crate) count: usize,
     gossip_cell: Option<BTreeSet<PeerId>>,
     cell: OnceLock<Vec<PeerId>>,
-    /// The hosts that were shut down on purpose, and may have to return.
-    pub(crate) stopped: Vec<PeerId>,
 }
 
 #[derive(Debug, Clone)]
@@ -50,7 +48,7 @@ pub struct AgentContext {
     pub(crate) clock: LogClock,
     pub(crate) raft_status: RaftStatus,
     pub(crate) view: View,
-    /// The hosts that should respond or return. Cached until a host joins, leaves, starts or stops.
+    /// The hosts that should respond. Cached until a host joins, leaves, starts or stops.
     pub(crate) expected: OnceLock<Expected>,
     /// The documents that are valid after a revision, as operators signed it: for the newest revision,
     /// and those of open incidents.
@@ -72,14 +70,11 @@ pub struct AgentContext {
 impl AgentContext {
     pub(crate) fn expected(&self) -> &Expected {
         self.expected.get_or_init(|| {
-            let (roster, topology) = (self.ledger.roster(), self.ledger.roster().topology());
-            let has_started =
-                |peer: &PeerId| roster.member(*peer).is_some_and(|it| !it.has_not_started());
+            let topology = self.ledger.roster().topology();
             Expected {
                 count: self.ledger.outline().map_or(topology.running, |outline| outline.members),
                 gossip_cell: crate::ledger::gossip_cell::of(&self.ledger),
                 cell: OnceLock::new(),
-                stopped: topology.stopped.iter().copied().filter(has_started).collect(),
             }
         })
     }
@@ -113,6 +108,16 @@ impl AgentContext {
     /// Whether both this host and that one gossip.
     pub fn gossips_with(&self, peer: PeerId) -> bool {
         self.gossip_cell().is_none_or(|cell| cell.contains(&self.info.id) && cell.contains(&peer))
+    }
+
+    /// The members that [gossip with](Self::gossips_with) this host. In a large mesh, it visits no others.
+    pub fn gossiping_members(&self) -> Vec<(PeerId, &crate::types::member::Member)> {
+        let roster = self.ledger.roster();
+        let Some(cell) = self.gossip_cell() else { return roster.members().collect() };
+        cell.iter()
+            .filter(|peer| self.gossips_with(**peer))
+            .filter_map(|peer| Some((*peer, roster.member(*peer)?)))
+            .collect()
     }
 
     /// Whether this host has a seat in the Raft group, or is about to get one. Uplinks then tell it of all hosts.

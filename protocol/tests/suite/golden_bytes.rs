@@ -417,3 +417,15 @@ fn refusals_and_outcomes_keep_their_numbers() {
     assert_eq!(number(codec::encode(&Refusal::PeerNotRunning)), 37);
     assert_eq!(number(codec::encode(&Outcome::Unknown)), 4);
 }
+
+#[test]
+fn slice_keeps_its_format() {
+    let (mut mesh, mut slicer) =
+        (Mesh::newest(4, DOCUMENTS), protocol::ledger::slice::Slicer::default());
+    mesh.open(2);
+    slicer.follow(&mesh.ledger);
+    let stored = codec::encode(&slicer.slice_for(id(2)));
+    holds("slice", &stored);
+    let read: protocol::ledger::slice::Slice = codec::decode(&stored).expect("a slice");
+    assert_eq!(read.to_ledger().incidents(), mesh.ledger.incidents());
+}

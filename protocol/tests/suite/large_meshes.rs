@@ -6,7 +6,7 @@ use protocol::{
     record::{Position, ProbeResult, Record},
     types::health_report::{Report, SignedReport},
     types::time::Now,
-    uplink::{Cursor, HealthTable, SUSPECT_AFTER},
+    uplink::{Cursor, HealthTable, heartbeat_every, preferred_voters, suspect_after},
 };
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -162,11 +162,39 @@ fn reader_of_a_table_gets_each_report_once_and_begins_again_after_a_restart() {
 #[test]
 fn heartbeat_keeps_its_age_when_it_is_passed_on() {
     let (mut table, second) = (HealthTable::new(1), Duration::from_secs(1));
-    table.hear(id(1), SUSPECT_AFTER - second, Duration::ZERO);
-    table.hear(id(1), SUSPECT_AFTER, Duration::ZERO);
+    table.hear(id(1), second * 14, Duration::ZERO);
+    table.hear(id(1), second * 15, Duration::ZERO);
     assert_eq!(table.page(Cursor::default(), second / 2).heard, [(id(1), 14_500)]);
     assert_eq!(
-        [second / 2, second].map(|now| table.is_alive(id(1), now)),
+        [second / 2, second].map(|now| table.is_alive(id(1), now, second * 15)),
         [Some(true), Some(false)]
     );
+}
+
+#[test]
+fn heartbeats_become_rarer_as_the_mesh_grows() {
+    for (size, expected) in
+        [(129, (5, 15)), (4_096, (5, 15)), (4_097, (10, 25)), (15_000, (20, 45))]
+    {
+        let ledger = Mesh::of(size).ledger;
+        assert_eq!(
+            (heartbeat_every(&ledger).as_secs(), suspect_after(&ledger).as_secs()),
+            expected
+        );
+    }
+}
+
+#[test]
+fn uplink_prefers_a_running_voter_of_its_own_site() {
+    let mut mesh = Mesh::of(9);
+    for n in [1, 6, 7] {
+        let mut peer = info(n);
+        peer.labels.insert("site".to_owned(), "paris".to_owned());
+        mesh.done(n, Record::PeerStarted { peer });
+    }
+    mesh.done(6, Record::PeerStopped { peer: id(6) });
+    let mut agent = first_agent(&mesh);
+    agent.pin_trust(&mesh.ledger.mesh().unwrap().trust);
+    let voters = preferred_voters(agent.context());
+    assert_eq!((voters.len(), voters[0], voters[7]), (8, id(7), id(6)));
 }

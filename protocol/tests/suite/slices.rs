@@ -1,9 +1,10 @@
 //! The cells and slices of large meshes.
 
-use crate::common::{DOCUMENTS, Mesh, id, without_evidence};
+use crate::common::{DOCUMENTS, Mesh, id, newest_info, without_evidence};
 use protocol::{
     codec,
     ledger::{
+        Ledger,
         slice::{Affected, Slice, Slicer},
         topology::CELL_MAX,
     },
@@ -58,4 +59,37 @@ fn member_gets_its_own_incident_and_no_other() {
     assert_eq!(pass_on(&mesh), [mesh.incident(own).clone()]);
     mesh.resolve(own);
     assert_eq!(pass_on(&mesh), []);
+}
+
+#[test]
+fn cells_after_many_changes_equal_those_of_a_snapshot() {
+    let (mut mesh, mut slicer) = (Mesh::newest(200, DOCUMENTS), Slicer::default());
+    for turn in 0..300_u64 {
+        let (n, watched) = (10 + turn * 37 % 190, id(10 + turn % 7 * 25));
+        let mut peer = newest_info(n);
+        peer.labels.insert("site".to_owned(), format!("s{}", turn % 4));
+        mesh.wait(1);
+        mesh.done(
+            n,
+            if turn % 3 == 0 {
+                Record::PeerStopped { peer: peer.id }
+            } else {
+                Record::PeerStarted { peer }
+            },
+        );
+        let (restored, mut fresh): (Ledger, _) =
+            (codec::decode(&codec::encode(&mesh.ledger)).unwrap(), Slicer::default());
+        slicer.follow(&mesh.ledger);
+        fresh.follow(&restored);
+        assert_eq!(
+            slicer.slice_for(watched).digests(),
+            fresh.slice_for(watched).digests(),
+            "turn {turn}"
+        );
+        let topology = mesh.ledger.roster().topology();
+        assert_eq!(
+            (topology.running, &topology.shut_down),
+            (restored.roster().running().count(), &restored.roster().topology().stopped)
+        );
+    }
 }

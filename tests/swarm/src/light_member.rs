@@ -11,12 +11,12 @@ use node_net::{
 };
 use node_setup::{known_hosts, peer_info::VERSION, pinned_trust, release::Release};
 use node_uplinks::{
-    backoff,
     clock::Clock,
     receiver::{End, Receiver},
     shared_agent::SharedAgent,
     uplink::Uplink,
 };
+use protocol::uplink::RELAYED_WITHIN;
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, TICK, failure_detector::self_health},
     codec,
@@ -27,7 +27,7 @@ use protocol::{
         peer_info::{PeerInfo, Run},
         time::Timestamp,
     },
-    uplink::{HEARTBEAT_EVERY, preferred_voters},
+    uplink::{heartbeat_every, preferred_voters},
 };
 use std::{
     net::SocketAddr,
@@ -122,15 +122,18 @@ pub(crate) async fn run(mesh: Arc<KnownMesh>, number: u16) -> Result<()> {
 }
 
 async fn follow(uplink: Arc<Uplink>) {
+    let mut failures = 0;
     for tried in 0.. {
         let voters = preferred_voters(uplink.agent.lock().context());
         let voter = uplink.voter().unwrap_or(voters[tried % voters.len()]);
-        if let Ok(mut stream) = Receiver::subscribe(&uplink, voter, false).await
-            && read(&uplink, &mut stream).await != Err(End::Replaced)
-        {
-            uplink.give_up(voter);
+        failures += 1;
+        if let Ok(mut stream) = Receiver::subscribe(&uplink, voter, false).await {
+            if read(&uplink, &mut stream).await != Err(End::Replaced) {
+                uplink.give_up(voter);
+            }
+            failures = if stream.has_frames() { 0 } else { failures };
         }
-        sleep(backoff::pause(TICK, 0)).await;
+        sleep(uplink.pause(failures)).await;
     }
 }
 
@@ -177,7 +180,11 @@ async fn decide(member: Arc<Member>, mut queue: mpsc::Receiver<Input>) {
             );
         }
         let is_idle = agent.is_start_in_ledger() && agent.has_reported();
-        pause = if is_idle { uplink.clock.until_next(HEARTBEAT_EVERY) } else { agent.sleep(now) };
+        pause = if is_idle {
+            uplink.clock.until_next(heartbeat_every(agent.ledger()))
+        } else {
+            agent.sleep(now)
+        };
     }
 }
 
@@ -191,11 +198,13 @@ impl Member {
             uplink.report.send_replace(Some(SignedReport { report, signature }));
             None
         } else if let Output::Forward { forwarding, entry } = output {
-            let leader = uplink.agent.lock().raft_status().leader?;
-            let answer = uplink.ask(leader, &PeerRequest::Propose(entry)).await;
+            let answer = uplink
+                .ask_within(uplink.voter()?, &PeerRequest::Propose(entry), RELAYED_WITHIN)
+                .await;
             let result = if let Some(PeerResponse::Proposed(_, outcome)) = answer {
                 Ok(outcome)
             } else {
+                sleep(RELAYED_WITHIN / 10).await;
                 Err(no_answer())
             };
             Some(Input::Forwarded { forwarding, result })
@@ -218,7 +227,16 @@ impl Member {
 
 #[async_trait]
 impl Handler for Member {
-    async fn answer(&self, _: PeerId, _: StreamKind, request: Vec<u8>) -> Result<Vec<u8>, String> {
+    async fn answer(
+        &self,
+        from: PeerId,
+        _: StreamKind,
+        request: Vec<u8>,
+    ) -> Result<Vec<u8>, String> {
+        if let Ok(PeerRequest::ExpectEntry(index)) = codec::decode(&request) {
+            self.uplink.wait().expect_entry(from, index).await;
+            return Ok(codec::encode(&PeerResponse::Heard));
+        }
         let Ok(PeerRequest::Probe(peer) | PeerRequest::ProbeFar(peer, _)) = codec::decode(&request)
         else {
             return Err("a light member is only a witness".to_owned());

@@ -43,19 +43,24 @@ async fn run(command: Command) -> Result<()> {
                     };
                     Running::begin(Path::new(&name), hooks).await?.ended().await
                 });
-                sleep(Duration::from_millis(pause_millis)).await;
+                pause(pause_millis).await?;
             }
         }
         Command::Light { pause_millis, numbers } => {
             let mesh = Arc::new(light_member::KnownMesh::load()?);
             for number in numbers {
                 members.spawn(light_member::run(Arc::clone(&mesh), number));
-                sleep(Duration::from_millis(pause_millis)).await;
+                pause(pause_millis).await?;
             }
         }
     }
     members.spawn(report_delays());
     members.join_next().await.transpose()?.unwrap_or(Ok(()))
+}
+
+/// Real hosts start on their own processors. Here, the next member waits until the others have had their turn.
+async fn pause(millis: u64) -> Result<()> {
+    Ok(tokio::spawn(sleep(Duration::from_millis(millis))).await?)
 }
 
 /// Late timers show that this process, and not the mesh, limits a run.

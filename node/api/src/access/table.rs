@@ -78,7 +78,7 @@ calls! {
                 Confirm NewestStart AuditCheckpoint AuditActions AuditRejections Epoch Clocks
                 Upgrade BinaryPart MissingSecrets Inventory RunCheck StepOutput History
                 OrderedEvidence Invitation Uplink AllUplinks ProbeFar LookUp,
-            Voter => Cause KeepDrill OwnUplinks,
+            Voter => Cause KeepDrill OwnUplinks ProposeFor ExpectEntry,
         }
     ]
     Remote {

@@ -300,9 +300,10 @@ fn adapt_pace(
         let agent = task.agent.lock();
         let (ledger, cell) = (agent.ledger(), agent.info().cell);
         let others = || {
-            let in_cell = ledger.roster().running().filter(|(peer, member)| {
-                member.info().cell == cell && agent.context().gossips_with(*peer)
-            });
+            let in_cell =
+                agent.context().gossiping_members().into_iter().filter(|(peer, member)| {
+                    member.info().cell == cell && ledger.roster().is_running(*peer)
+                });
             in_cell.map(|(peer, _)| peer).filter(|peer| *peer != task.me)
         };
         let is_suspect =
@@ -331,12 +332,14 @@ fn adapt_pace(
 fn unknown_members(task: &GossipTask, known: &BTreeMap<PeerId, bool>) -> Vec<PeerId> {
     let at = task.agent.log_now();
     let agent = task.agent.lock();
-    let running = agent.ledger().roster().running();
-    running
+    agent
+        .context()
+        .gossiping_members()
+        .into_iter()
         .filter(|(peer, member)| {
             *peer != task.me
                 && !known.contains_key(peer)
-                && agent.context().gossips_with(*peer)
+                && agent.ledger().roster().is_running(*peer)
                 && at.since(member.since) > UNKNOWN_FOR
         })
         .map(|(peer, _)| peer)

@@ -170,9 +170,9 @@ fn accept(
 fn members(task: &GossipTask) -> BTreeMap<PeerId, Listed> {
     let agent = task.agent.lock();
     let cell = agent.info().cell;
-    let members = agent.ledger().roster().members();
+    let members = agent.context().gossiping_members().into_iter();
     members
-        .filter(|(peer, member)| member.info().cell == cell && agent.context().gossips_with(*peer))
+        .filter(|(_, member)| member.info().cell == cell)
         .map(|(peer, member)| (peer, Listed::new(member.info())))
         .collect()
 }

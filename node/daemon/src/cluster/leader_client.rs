@@ -6,6 +6,7 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::StreamKind;
+use protocol::uplink::RELAYED_WITHIN;
 use protocol::{
     codec,
     ledger::outcome::Outcome,
@@ -21,6 +22,8 @@ const TRY_WITHIN: Duration = Duration::from_secs(2);
 const ELECTED_WITHIN: Duration = Duration::from_secs(3);
 /// Wait between attempts, unless the leader asks for a longer one.
 const AGAIN: Duration = Duration::from_millis(40);
+/// A voter passes on so many entries at once. Raft needs the other streams of its connection.
+pub(crate) const RELAYS_MAX: usize = 32;
 
 /// Sends an entry to the leader and returns the outcome from the log.
 ///
@@ -67,6 +70,28 @@ pub(crate) async fn to_leader(
     }
 }
 
+/// Passes on the entry of a host with a slice. Thousands of them then wait in line here, and need no handshake with the leader.
+pub(crate) async fn relay(daemon: &Daemon, from: PeerId, entry: Entry) -> PeerResponse {
+    let later = |reason| PeerResponse::Later { after: RELAYED_WITHIN / 10, reason };
+    let Ok(_turn) = tokio::time::timeout(RELAYED_WITHIN / 2, daemon.relays.acquire()).await else {
+        return later("many hosts wait for the log".to_owned());
+    };
+    let answer =
+        Box::pin(ask_leader(daemon, &PeerRequest::ProposeFor(from, entry), RELAYED_WITHIN / 3))
+            .await;
+    answer.unwrap_or_else(|error| later(error.to_string()))
+}
+
+/// The voter that takes this request in place of the leader.
+fn relay_for(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
+    (matches!(ask, PeerRequest::Propose(_)) && daemon.agent.has_slice())
+        .then(|| daemon.health.uplink.voter())?
+}
+
+fn addressee(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
+    daemon.raft_status().leader.map(|leader| relay_for(daemon, ask).unwrap_or(leader))
+}
+
 /// Sends a request to the leader. Tries again when the leader changes, does not answer or postpones
 /// the request.
 pub(crate) async fn ask_leader(
@@ -81,13 +106,17 @@ pub(crate) async fn ask_leader(
     let bytes = codec::encode(ask);
     loop {
         let mut again = AGAIN;
-        let leader = hint.take().or_else(|| daemon.raft_status().leader);
+        let leader = hint.take().or_else(|| addressee(daemon, ask));
         if let Some(leader) = leader {
-            let left =
-                deadline.saturating_duration_since(Instant::now()).min(TRY_WITHIN * (failures + 1));
+            let left = deadline.saturating_duration_since(Instant::now()).min(
+                relay_for(daemon, ask).map_or(TRY_WITHIN * (failures + 1), |_| RELAYED_WITHIN),
+            );
             match try_while_it_leads(daemon, leader, ask, &bytes, left).await {
                 Ok(PeerResponse::NotLeader(other)) => hint = other.filter(|other| *other != leader),
-                Ok(PeerResponse::Later { after, reason }) => {
+                // A host that has used up its quota must wait itself.
+                Ok(PeerResponse::Later { after, reason })
+                    if !matches!(ask, PeerRequest::ProposeFor(..)) =>
+                {
                     // The limit keeps the addition below from overflowing.
                     again = after.min(within).max(AGAIN);
                     last = ForwardError::Postponed(reason);
@@ -130,7 +159,7 @@ async fn try_while_it_leads(
         tokio::select! {
             answer = &mut trying => return answer,
             () = tokio::time::sleep(AGAIN) => {
-                if daemon.raft_status().leader.is_some_and(|now| now != leader) {
+                if addressee(daemon, ask).is_some_and(|now| now != leader) {
                     return Err("another host is the leader now".to_owned());
                 }
             }

@@ -28,8 +28,6 @@ use node_uplinks::{
 };
 use protocol::{
     agent::{Input, RaftStatus},
-    codec,
-    ledger::Ledger,
     types::{
         id::{PeerId, RaftId},
         rendezvous_hash,
@@ -125,7 +123,7 @@ pub(crate) async fn bring(follower: Arc<LogFollower>) {
         }
         if reported.elapsed()
             > if follower.agent.has_slice() {
-                protocol::uplink::SUSPECT_AFTER
+                protocol::uplink::suspect_after(follower.agent.lock().ledger())
             } else {
                 BELIEVED_FOR
             }
@@ -182,10 +180,13 @@ fn remember_group(follower: &LogFollower, group: &consensus::GroupStatus) {
 /// Passes the ledger in this host's own store to the agent if it is newer than the agent's copy.
 async fn own_ledger(follower: &LogFollower) {
     let own = follower.consensus.ledger();
-    if own.position().index > follower.agent.lock().ledger().position().index {
-        let ledger = Box::new((*own).clone());
-        drop(own);
-        follower.agent.send(Input::Restored(ledger)).await;
+    // A member of the group catches up with its log, which needs no copy.
+    let has_log = reads_own_log(follower, &follower.consensus.status().borrow().clone());
+    if !has_log && own.position().index > follower.agent.lock().ledger().position().index {
+        match consensus::run_blocking(|| Box::new(Arc::unwrap_or_clone(own))).await {
+            Ok(ledger) => follower.agent.send(Input::Restored(ledger)).await,
+            Err(error) => tracing::error!(%error, "could not copy the ledger"),
+        }
     }
 }
 
@@ -201,10 +202,14 @@ fn reads_own_log(follower: &LogFollower, group: &consensus::GroupStatus) -> bool
 /// Waits before another voter is tried, and counts the attempt.
 async fn pause(follower: &LogFollower, tried: u64) -> u64 {
     // A small mesh can afford to find its voters at once.
-    let failures = if is_large(follower) { tried + 6 } else { tried.min(3) };
+    let pause = if is_large(follower) {
+        follower.health.uplink.pause(tried)
+    } else {
+        super::backoff::pause(AGAIN, tried.min(3))
+    };
     tokio::select! {
         () = follower.stop.cancelled() => {}
-        () = tokio::time::sleep(super::backoff::pause(AGAIN, failures)) => {}
+        () = tokio::time::sleep(pause) => {}
     }
     tried + 1
 }
@@ -221,7 +226,7 @@ async fn own_log(follower: &LogFollower) {
                 Some(FeedItem::Committed { position, entry }) => {
                     follower.agent.send(Input::Committed { position, entry }).await;
                 }
-                Some(FeedItem::Snapshot { ledger, .. }) => restore(follower, &ledger).await,
+                Some(FeedItem::Snapshot { ledger, .. }) => restore(follower, ledger).await,
                 None => return,
             },
             changed = group.changed() => {
@@ -235,10 +240,9 @@ async fn own_log(follower: &LogFollower) {
     }
 }
 
-async fn restore(follower: &LogFollower, bytes: &[u8]) {
-    match codec::decode::<Ledger>(bytes) {
-        Ok(ledger) => follower.agent.send(Input::Restored(Box::new(ledger))).await,
-        Err(error) => tracing::error!(%error, "a snapshot of the ledger is unreadable"),
+async fn restore(follower: &LogFollower, bytes: Vec<u8>) {
+    if let Some(ledger) = node_uplinks::receiver::decode_snapshot(bytes).await {
+        follower.agent.send(Input::Restored(ledger)).await;
     }
 }
 
@@ -355,7 +359,7 @@ mod tests {
     fn follow_frames_keep_the_bytes_that_older_releases_know() {
         use node_uplinks::frames::Frame;
         use protocol::record::Position;
-        let bytes = |frame| codec::encode(&frame).split_off(1);
+        let bytes = |frame| protocol::codec::encode(&frame).split_off(1);
         assert_eq!(bytes(Frame::Committed(Position { index: 9, term: 3 }, None)), [0, 9, 3, 0]);
         assert_eq!(bytes(Frame::Snapshot { part: vec![8], last: false }), [1, 1, 8, 0]);
         let leader = PeerId::from_random(5);

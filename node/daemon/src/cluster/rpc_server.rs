@@ -17,6 +17,12 @@ pub(crate) async fn answer_ask(
     ask: PeerRequest,
 ) -> Result<PeerResponse, String> {
     match ask {
+        PeerRequest::Propose(entry) if daemon.health.slices.has_slice_for(from) => {
+            Ok(super::leader_client::relay(daemon, from, entry).await)
+        }
+        PeerRequest::ProposeFor(member, entry) => {
+            crate::cluster::propose::propose_for(daemon, member, entry).await
+        }
         PeerRequest::Propose(entry) => {
             crate::cluster::propose::propose_for(daemon, from, entry).await
         }
@@ -29,6 +35,10 @@ pub(crate) async fn answer_ask(
         }
         PeerRequest::LookUp(lookup) => {
             Ok(PeerResponse::LookedUp(crate::lookups::for_member(daemon, lookup).await))
+        }
+        PeerRequest::ExpectEntry(index) => {
+            daemon.health.uplink.expect_entry(from, index).await;
+            Ok(PeerResponse::Heard)
         }
         PeerRequest::Uplink(report) => daemon.health.receive(from, report).await,
         PeerRequest::OwnUplinks(after) => Ok(daemon.health.own_page(after).await),

@@ -73,7 +73,8 @@ fn back_up_if_due(task: &BackupTask, schedule: &BackupSchedule) -> anyhow::Resul
     }
     let time = now.to_string().replace([':', '-'], "");
     let file = directory.join(format!("{prefix}{time}{ENDING}"));
-    let ledger = task.agent.lock().ledger().clone();
+    let shared = Arc::clone(task.agent.lock().context().shared_ledger());
+    let ledger = Arc::unwrap_or_clone(shared);
     Backup::take(&task.data, ledger, now)?.write(&file, &Passphrase::read(passphrase_file)?)?;
     tracing::info!(file = %file.display(), "wrote a backup");
     for old in earlier.values().rev().skip(keep.get() - 1) {

@@ -51,8 +51,9 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
     );
     let infos = || ledger.roster.members().map(|(_, member)| member.info());
     if may_change_hosts
+            // Usually, the first host ends this search.
+            && infos().all(|info| info.run.format > ledger.format)
             && let Some(common) = infos().map(|info| info.run.format).min()
-            && common > ledger.format
             // Otherwise, a leader could lock all hosts out with a format that does not exist.
             && infos().all(|info| info.has_signed(info))
     {

@@ -63,7 +63,9 @@ pub(crate) fn calls_to_come(
     incident: &Incident,
     now: Timestamp,
 ) -> Vec<(Name, Timestamp)> {
-    if incident.state.is_over() || incident.is_acknowledged() || ledger.unbraked(incident).is_err()
+    if incident.state.is_over()
+        || incident.is_acknowledged()
+        || (ledger.brake.is_some() && incident.trigger.is_silence())
     {
         return Vec::new();
     }

@@ -78,10 +78,9 @@ pub(super) struct MeshState {
 
 impl Item {
     pub(super) fn state(ledger: &Ledger) -> Self {
-        let topology = ledger.roster.topology();
         Self::State(Box::new(MeshState {
             format: ledger.format,
-            members: (topology.running + topology.stopped.len()).next_power_of_two(),
+            members: ledger.rough_size(),
             has_canary: ledger.stable.is_some(),
             frozen: ledger.frozen.clone(),
             approved_upgrade: ledger.approved_upgrade.clone(),

@@ -92,7 +92,8 @@ impl Slicer {
         let has_new_hosts = !affected.is_empty();
         affected.extend(&silent ^ &self.silent);
         if !Arc::ptr_eq(ledger.roster.0.topology(), self.hosts.topology()) {
-            self.cells.clear();
+            let (old, new) = (self.hosts.topology(), ledger.roster.topology());
+            self.cells.retain(|first, _| old.cell_of(*first) == new.cell_of(*first));
         }
         (self.hosts, self.silent) = (ledger.roster.0.clone(), silent);
         for first in affected.iter().filter_map(|peer| self.hosts.topology().cell_of(*peer).first())

@@ -44,8 +44,10 @@ pub(crate) fn storm_among(ledger: &Ledger, silent: &BTreeSet<PeerId>) -> Option<
     let topology = ledger.roster.topology();
     let running = u64::try_from(topology.running).unwrap_or(u64::MAX);
     // Per zone: the number of peers, and how many of them are silent.
-    let mut zones: BTreeMap<&str, (usize, usize)> =
-        topology.zones.iter().map(|(zone, all)| (zone.as_str(), (*all, 0))).collect();
+    let mut zones: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    for ((_, zone), hosts) in &topology.zones {
+        zones.entry(zone).or_default().0 += hosts.len();
+    }
     for member in silent
         .iter()
         .filter_map(|peer| ledger.roster.member(*peer))

@@ -38,6 +38,9 @@ const ROUNDS: u32 = 2;
 /// succession need only one round of probes.
 const CLEAR_FOR: Duration = Duration::from_secs(10);
 
+/// In a large mesh, suspects that appear within this time share a check. Each would take dozens of probes.
+const CHECKS_APART: Duration = Duration::from_millis(500);
+
 /// A host that takes longer to answer a probe is a bad choice as a worker. It may be cut off in one
 /// direction.
 const ANSWERS_SOON: Duration = Duration::from_millis(200);
@@ -89,9 +92,8 @@ impl Storms {
         if let Err(refusal) = context.ledger.unbraked(incident) {
             return HoldReason::For(refusal);
         }
-        let unheard = suspicions.suspects(context);
         match &self.clear {
-            Some(clear) if unheard.is_subset(&clear.known) => HoldReason::Not,
+            Some(clear) if suspicions.suspects(context).is_subset(&clear.known) => HoldReason::Not,
             Some(_) | None => HoldReason::ProbesPending,
         }
     }
@@ -106,6 +108,7 @@ impl Storms {
         now: Now,
         out: &mut Vec<Output>,
     ) {
+        self.rests_until.take_if(|until| *until <= now.mono);
         let is_late = |since: &Duration| now.mono >= *since + ANSWERS_SOON;
         let late = self.owing.iter().filter(|(_, since)| is_late(since));
         self.late = late.map(|(peer, _)| *peer).collect();
@@ -139,7 +142,8 @@ impl Storms {
             return;
         }
         self.clear = None;
-        if self.look.is_none() {
+        if self.look.is_none() && self.rests_until.is_none() {
+            self.rests_until = context.gossip_cell().map(|_| now.mono + CHECKS_APART);
             self.look =
                 Some(Look { suspects: unheard, sample: Sample::new(context), ..Look::default() });
             self.begin_round(context, now, 1, out);

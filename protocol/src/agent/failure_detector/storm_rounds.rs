@@ -40,6 +40,7 @@ pub(crate) struct NoStorm {
 pub(in crate::agent) struct Storms {
     pub(crate) look: Option<Look>,
     pub(crate) clear: Option<NoStorm>,
+    pub(crate) rests_until: Option<Duration>,
     /// The hosts that were probed and have not answered yet, and when they were first probed.
     pub(crate) owing: BTreeMap<PeerId, Duration>,
     /// The hosts in `owing` that are too late.
@@ -54,12 +55,13 @@ impl Storms {
     pub(crate) fn forget(&mut self) {
         self.look = None;
         self.clear = None;
+        self.rests_until = None;
         self.owing.clear();
         self.late.clear();
     }
 
     pub(crate) fn next_due(&self) -> Option<Duration> {
-        self.look.as_ref().map(|look| look.ends)
+        self.look.as_ref().map(|look| look.ends).or(self.rests_until)
     }
 
     pub(in crate::agent) fn probed(&mut self, peer: PeerId, seen: ProbeResult) {

@@ -187,7 +187,7 @@ fn miss_stopped_hosts(
         return;
     }
     let at = context.clock.now(now);
-    for peer in context.expected().stopped.iter().copied() {
+    for peer in context.ledger.roster().topology().shut_down.iter().copied() {
         let member = context.ledger.roster().member(peer);
         let Some(member) = member.filter(|member| member.is_overdue(at)) else { continue };
         let (kind, since) = (Silence::Silent, member.since);

@@ -129,14 +129,12 @@ impl Agent {
 impl AgentContext {
     /// The hosts that this one hears, including itself, except those under maintenance.
     fn reachable_group(&self, at: Timestamp) -> Vec<PeerId> {
-        let is_heard = |peer: PeerId| {
-            self.gossips_with(peer)
-                && (peer == self.info.id || self.view.is_alive(peer) == Some(true))
-        };
+        let is_heard =
+            |peer: PeerId| peer == self.info.id || self.view.is_alive(peer) == Some(true);
         let works = |peer: PeerId, member: &Member| {
             repair_rules::maintenance(&self.ledger, (peer, &member.labels), at).is_none()
         };
-        let members = self.ledger.roster().members();
+        let members = self.gossiping_members().into_iter();
         let group = members.filter(|(peer, member)| is_heard(*peer) && works(*peer, member));
         group.map(|(peer, _)| peer).collect()
     }
@@ -152,7 +150,7 @@ impl AgentContext {
             let at = Timestamp::from_millis(at.parse().ok()?);
             Some(Told { is_lost: word == LOST, at, by: peer })
         };
-        let peers = self.ledger.roster().members().map(|(peer, _)| peer);
+        let peers = self.gossiping_members().into_iter().map(|(peer, _)| peer);
         let others = peers.filter(|peer| *peer != self.info.id).filter_map(told);
         let fresh = others.filter(|told| told.is_lost == is_lost && told.at >= began);
         fresh.max_by_key(|told| told.at)
