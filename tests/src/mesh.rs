@@ -83,7 +83,27 @@ impl Mesh {
         self.join(host, "", &["--member"])
     }
 
-    fn join(&mut self, mut host: Host, labels: &str, token_options: &[&str]) -> Result<usize> {
+    /// Lets hosts join, but not start, until the mesh is large.
+    pub fn make_large(&self) -> Result<()> {
+        let token = self[0].ok(&["token", "create", "--member", "--uses", "200"])?;
+        for number in self.hosts.len() + 1..=protocol::ledger::gossip_cell::SMALL_MESH_MAX + 1 {
+            let mut host = Host::new(&self.folder(), &format!("h{number}"))?;
+            host.through.clone_from(&self[0].through);
+            host.address.set_ip(self[0].address.ip());
+            host.ok_inside(&[
+                "join",
+                token.trim(),
+                "--name",
+                &host.name,
+                "--listen",
+                &host.address.to_string(),
+            ])?;
+        }
+        Ok(())
+    }
+
+    /// Adds a host with a token that has these options.
+    pub fn join(&mut self, mut host: Host, labels: &str, token_options: &[&str]) -> Result<usize> {
         let address = host.address.to_string();
         let mut arguments =
             vec!["--name", &host.name, "--listen", &address, "--advertise", &address];

@@ -50,7 +50,7 @@ class Agent(Process):
         self.name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
         self.names, self.command = [self.name], [binary, "--data-dir", os.path.abspath(self.name)]
         self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
-        self.options = ["--name", self.name, "--listen", f"{self.ip}:4327", "--http", "off",
+        self.options = ["--name", self.name, "--listen", f"{self.ip}:{4327 + number}", "--http", "off",
                         "--label", f"site={site}", "--label", f"zone={zone}", "--label", "kind=whole"]
 
     def run(self, *words):
@@ -95,7 +95,7 @@ def seconds_until(holds, limit, pause=0.5):
         try:
             if holds():
                 return time.monotonic() - began
-        except OSError as error:
+        except (OSError, json.JSONDecodeError) as error:
             problem = f": {error}"
         time.sleep(pause)
     raise TimeoutError(f"not within {limit} s{problem}")

@@ -52,7 +52,7 @@ impl KnownMesh {
     }
 }
 
-/// Each of three sites has its own range of addresses.
+/// Each of three sites has its own range of addresses. The ports differ, because the kernel is slow if thousands share one.
 pub(crate) fn identity(number: u16) -> Result<(PeerKey, PeerInfo)> {
     let (site, [high, low], mut seed) = (u8::try_from(number % 3)?, number.to_be_bytes(), [7; 32]);
     (seed[0], seed[1]) = (high, low);
@@ -67,7 +67,7 @@ pub(crate) fn identity(number: u16) -> Result<(PeerKey, PeerInfo)> {
         ]
         .map(|(label, value)| (label.to_owned(), value))
         .into(),
-        address: ([127, 10 + site, high, low], 4327).into(),
+        address: ([127, 10 + site, high, low], 10_000 + number).into(),
         public_key: key.public_key(),
         raft_id: RaftId(u64::from(number) + 1),
         generation: 0,

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use std::{fs, time::Duration};
 use tests::{
     Host, Mesh,
-    lab::{Lab, Manners, Wire, ready},
+    lab::{Lab, Manners, Wire, bed, ready},
     parts::free_port,
     until,
 };
@@ -98,5 +98,50 @@ fn distant_voter_helps_to_elect_a_leader_and_to_confirm_a_silence() -> Result<()
         one["host"] == lab[leader].name
     })?;
     ensure!(incident["trigger"]["kind"] == "silent", "{incident:#}");
+    Ok(())
+}
+
+fn nft(lab: &Lab, host: usize, command: &str) -> Result<String> {
+    bed::run("ip", &["netns", "exec", &lab.bed.host(host), "nft", command])
+}
+
+/// The kernel gives each connection a random port, and lets no call in.
+const NAT: &str = "table ip gateway {
+    chain out { type nat hook postrouting priority 100; oif eth0 meta l4proto udp masquerade to :40000-50000 random; }
+    chain in { type filter hook input priority 0; iif eth0 ct state != { established, related } counter drop; }
+}";
+
+#[test]
+#[ignore = "needs root"]
+fn host_behind_nat_is_silent_only_when_it_loses_its_voter() -> Result<()> {
+    if !ready(&[]) {
+        return Ok(());
+    }
+    let mut lab = Lab::of(&["zone=a"; 8])?;
+    lab.mesh.hosts[7].stop()?;
+    nft(&lab, 7, NAT)?;
+    lab.mesh.hosts[7].start()?;
+    let dropped = || {
+        nft(&lab, 7, "list table ip gateway")
+            .ok()?
+            .split_once("packets ")?
+            .1
+            .split(' ')
+            .next()?
+            .parse::<u32>()
+            .ok()
+    };
+    let calls_fail = || {
+        let before = until("the gateway counts", dropped)?;
+        until("the others keep calling in vain", || dropped().filter(|count| *count > before + 120))
+    };
+    calls_fail()?;
+    lab.make_large()?;
+    until("it stops gossiping", || (lab[7].logged("NoOne") > 0).then_some(()))?;
+    calls_fail()?;
+    let is_about_it = |one: &serde_json::Value| one["host"] == "h8";
+    ensure!(!lab.incidents(0)?.iter().any(is_about_it), "{:#?}", lab.incidents(0));
+    lab.unplug(7)?;
+    assert_eq!(lab.incident(0, "it is missed", is_about_it)?["trigger"]["kind"], "silent");
     Ok(())
 }

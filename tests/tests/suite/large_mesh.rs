@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use std::fs;
-use tests::{Host, Mesh, until};
+use tests::{Mesh, until};
 
 const DOCUMENTS: &str = r#"
 [[check]]
@@ -27,18 +27,7 @@ fn sees(mesh: &Mesh, reader: usize, name: &str, key: &str, value: &str) -> Resul
 fn hosts_without_gossip_are_shown_and_repaired_although_the_leader_dies() -> Result<()> {
     // Of one zone, only the oldest member keeps gossiping.
     let mut mesh = Mesh::of(&["zone=a"; 8])?;
-    let token = mesh[0].ok(&["token", "create", "--member", "--uses", "200"])?;
-    for number in 9..=129 {
-        let host = Host::new(&mesh.folder(), &format!("h{number}"))?;
-        host.ok(&[
-            "join",
-            token.trim(),
-            "--name",
-            &host.name,
-            "--listen",
-            &host.address.to_string(),
-        ])?;
-    }
+    mesh.make_large()?;
     until("two hosts stop gossiping", || {
         (6..8).all(|host| mesh[host].logged("NoOne") > 0).then_some(())
     })?;
