@@ -96,7 +96,7 @@ fn model(test: &Test) -> Model {
     Model {
         epoch: setup.starts.map_or(EPOCH, before),
         voters: Some(voters).filter(|(count, _)| *count > 0),
-        is_fast: false,
+        ..Model::default()
     }
 }
 

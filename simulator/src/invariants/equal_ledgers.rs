@@ -45,7 +45,7 @@ fn is_looked_at(world: &dyn Observed, peer: PeerId, index: u64) -> bool {
 }
 
 fn compare(world: &dyn Observed, peer: PeerId) -> Result<(), String> {
-    let Some(ledger) = world.replica(peer) else { return Ok(()) };
+    let Some(ledger) = world.replica(peer).filter(|it| !it.is_slice()) else { return Ok(()) };
     let position = ledger.position();
     let Some(logged) = world.logged(position.index) else {
         let who = world.name(peer);

@@ -10,8 +10,11 @@ use protocol::{
 };
 use std::collections::BTreeSet;
 
-#[derive(Debug)]
-pub(super) struct Limits;
+#[derive(Debug, Default)]
+pub(super) struct Limits {
+    /// The log index and the executions at the latest count, which visits all hosts.
+    counted: (u64, Vec<(super::AttemptKey, PeerId)>),
+}
 
 impl Invariant for Limits {
     fn name(&self) -> &'static str {
@@ -19,6 +22,10 @@ impl Invariant for Limits {
     }
 
     fn after(&mut self, world: &dyn Observed, _step: &AgentStep<'_>) -> Result<(), String> {
+        let state = (world.truth().position().index, world.executions().collect());
+        if std::mem::replace(&mut self.counted, state) == self.counted {
+            return Ok(());
+        }
         let ledger = world.truth();
         let limits = ledger.documents().limits();
         let assigned = ledger.open_incidents().filter(|incident| incident.in_flight().is_some());

@@ -46,7 +46,13 @@ impl Invariant for Liveness {
         for peer in world.peers() {
             let Some(replica) = world.replica(*peer) else { continue };
             let behind = world.committed().saturating_sub(replica.position().index);
-            if behind > BEHIND_MAX {
+            // A slice moves on with the next heartbeat.
+            let next = world.logged(replica.position().index + 1).and_then(|it| it.entry.as_ref());
+            let may_lag = replica.is_slice()
+                && next.is_none_or(|it| {
+                    it.at.plus(protocol::uplink::suspect_after(replica)) > now(world)
+                });
+            if behind > BEHIND_MAX && !may_lag {
                 return Err(format!("{} is {behind} entries behind", world.name(*peer)));
             }
         }

@@ -13,6 +13,7 @@ mod confirmed;
 mod cooldown;
 mod default_limits;
 mod equal_ledgers;
+mod equal_slices;
 mod evidence_first;
 mod freeze;
 mod helpful_step_is_last;
@@ -54,7 +55,7 @@ pub struct Broken {
 pub fn all() -> Vec<Box<dyn Invariant>> {
     vec![
         Box::new(at_most_once::Once::default()),
-        Box::new(limits::Limits),
+        Box::new(limits::Limits::default()),
         Box::new(budgets::Budgets::default()),
         Box::new(confirmed::Confirmed),
         Box::new(evidence_first::EvidenceFirst),
@@ -79,6 +80,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(live_host_not_fenced::LiveHostNotFenced::default()),
         Box::new(helpful_step_is_last::HelpfulStepIsLast::default()),
         Box::new(default_limits::DefaultLimits),
+        Box::new(equal_slices::EqualSlices),
     ]
 }
 

@@ -51,6 +51,9 @@ pub(crate) struct Hosts {
     /// Whether the mesh is already running when the scenario begins.
     #[serde(default)]
     pub(super) running: bool,
+    /// Whether members have uplinks and slices, as in a real mesh of this size.
+    #[serde(default)]
+    pub(super) uplinks: bool,
 }
 
 const fn one() -> usize {

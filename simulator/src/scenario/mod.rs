@@ -64,11 +64,13 @@ pub(crate) struct Model {
     pub(crate) voters: Option<(usize, usize)>,
     /// It checks no invariants, and takes the shortcuts of large meshes.
     pub(crate) is_fast: bool,
+    /// Members have uplinks and slices, and only the voters gossip.
+    pub(crate) has_uplinks: bool,
 }
 
 impl Default for Model {
     fn default() -> Self {
-        Self { epoch: EPOCH, voters: None, is_fast: false }
+        Self { epoch: EPOCH, voters: None, is_fast: false, has_uplinks: false }
     }
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn hosts(scenario: &Scenario, random: &mut Random) -> Vec<Host> {
             run: Run::default(),
             // A constant, so that a release does not change the digests.
             version: "0.1.0".to_owned(),
-            cell: peer.cell,
+            cell: if scenario.model.has_uplinks { 0 } else { peer.cell },
         };
         let mut host = Host {
             info,

@@ -59,6 +59,9 @@ impl World<'_> {
                 host.disk.started.clone()
             },
         });
+        if let Some(mesh) = self.raft.truth.mesh().filter(|_| self.scenario.model.has_uplinks) {
+            agent.pin_trust(&mesh.trust);
+        }
         agent.begin_at(Arc::clone(&host.disk.ledger));
         host.process = Some(Process {
             agent,
@@ -75,6 +78,7 @@ impl World<'_> {
             rounds: 0,
             watched: BTreeMap::new(),
             stopping: false,
+            uplink: Box::default(),
         });
         let daemon = host.daemon();
         let facts = BTreeMap::from([(BOOT_ID.to_owned(), host.boot_id())]);

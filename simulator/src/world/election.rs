@@ -64,7 +64,7 @@ impl World<'_> {
         let committed = self.raft.committed();
         let member = self.is_in_group(peer);
         self.network.both_ways(leader, peer)
-            && process.agent.ledger().position().index >= committed
+            && !process.lacks_entry(committed)
             && (!member || host.disk.logged >= committed)
             && process.degraded_since.is_none()
             && self.is_informed(process, Some(leader))

@@ -47,6 +47,7 @@ pub(crate) enum Event {
     /// A worker asks a voter to confirm an attempt.
     ConfirmAsked(Daemon, PeerId, Box<Assignment>),
     ExecutionEnds(AttemptKey),
+    SliceArrives(Daemon),
     EvidenceReady(Daemon, IncidentId),
     ProbeArrives {
         from: Daemon,
@@ -135,6 +136,7 @@ impl Event {
             | Self::ForwardArrives { .. }
             | Self::Proposed(..)
             | Self::RaftTick
+            | Self::SliceArrives(_)
             | Self::GossipRound(_)
             | Self::GossipArrives(..)
             | Self::ReportArrives(..)

@@ -47,6 +47,9 @@ impl World<'_> {
         if !gossips {
             return;
         }
+        if self.scenario.model.has_uplinks {
+            self.uplink_round(daemon);
+        }
         let Some(host) = self.hosts.get_mut(&daemon.peer) else { return };
         let Some(process) = host.process.as_mut() else { return };
         process.rumours.count += 1;
@@ -167,6 +170,10 @@ impl World<'_> {
         let place = host.place_in_cell;
         let Some(process) = &mut host.process else { return };
         Rc::make_mut(&mut process.rumours.reports)[place] = Some(Rc::clone(&reported));
+        if self.scenario.model.has_uplinks && !self.raft.truth.may_vote(daemon.peer) {
+            process.uplink.heartbeat_at = self.time;
+            return;
+        }
         let leader = process.raft_status.leader;
         if let Some(leader) = leader.filter(|leader| *leader != daemon.peer)
             && self.network.open(daemon.peer, leader)

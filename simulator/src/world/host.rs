@@ -14,6 +14,10 @@ use protocol::{
         time::{Now, Timestamp},
     },
 };
+use protocol::{
+    ledger::slice::{Slice, Slicer},
+    uplink::HealthTable,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -126,6 +130,26 @@ pub(crate) struct Process {
     /// reported result.
     pub(crate) watched: BTreeMap<PeerId, (u32, ProbeResult)>,
     pub(crate) stopping: bool,
+    pub(crate) uplink: Box<UplinkState>,
+}
+
+/// Both ends of an uplink. The last three fields are those of a voter.
+#[derive(Debug, Default)]
+pub(crate) struct UplinkState {
+    /// On a member, the next heartbeat. On a voter, its latest look at them.
+    pub(crate) heartbeat_at: Duration,
+    pub(crate) voter: Option<PeerId>,
+    pub(crate) slice: Slice,
+    pub(crate) slicer: Slicer,
+    pub(crate) heartbeats: HealthTable,
+    pub(crate) suspects_from: Duration,
+}
+
+impl Process {
+    /// A slice needs no entries.
+    pub(crate) fn lacks_entry(&self, index: u64) -> bool {
+        !self.agent.ledger().is_slice() && self.agent.ledger().position().index < index
+    }
 }
 
 /// The gossip state of an agent. The vectors have one element for each host of its cell.

@@ -18,8 +18,8 @@ impl World<'_> {
         for place in 0..self.order.len() {
             let peer = self.order[place];
             let host = &self.hosts[&peer];
-            let applied = host.process.as_ref().map(|one| one.agent.ledger().position().index);
-            if host.disk.logged >= committed && applied.is_none_or(|index| index >= committed) {
+            let is_behind = host.process.as_ref().is_some_and(|one| one.lacks_entry(committed));
+            if !is_behind && (host.disk.logged >= committed || !self.is_in_group(peer)) {
                 continue;
             }
             let member = self.is_in_group(peer);
@@ -42,7 +42,7 @@ impl World<'_> {
         let Some(host) = self.hosts.get_mut(&peer) else { return };
         let daemon = host.daemon();
         let Some(process) = host.process.as_mut().filter(|_| !host.paused) else { return };
-        if process.feeding || process.agent.ledger().position().index >= committed {
+        if process.feeding || !process.lacks_entry(committed) {
             return;
         }
         process.feeding = true;
@@ -63,6 +63,9 @@ impl World<'_> {
         let paused = host.paused;
         let Some(process) = &mut host.process else { return };
         process.feeding = false;
+        if process.agent.ledger().is_slice() {
+            return;
+        }
         let applied = process.agent.ledger().position().index;
         let available = self.available_to(daemon.peer);
         if paused || available <= applied {

@@ -33,6 +33,7 @@ mod random_faults;
 mod services;
 pub(crate) mod state;
 mod steps;
+mod uplinks;
 
 use crate::{invariants, rng::Random, scenario::Scenario, trace::Trace};
 use agentless_hosts::surgeons::Surgeons;
@@ -91,7 +92,7 @@ impl<'s> World<'s> {
             summary_lines: Vec::new(),
             hosts: hosts.into_iter().map(|host| (host.id(), host)).collect(),
             cells: Cell::all(&scenario.peers),
-            cells_may_rest: is_large,
+            cells_may_rest: is_large && !scenario.model.has_uplinks,
             order,
             raft,
             broken: BTreeMap::new(),
@@ -225,6 +226,7 @@ impl<'s> World<'s> {
             Event::Proposed(daemon, what) => self.proposed(daemon, *what),
             Event::Commit => self.try_to_commit(),
             Event::Feed(daemon) => self.feed(daemon),
+            Event::SliceArrives(daemon) => drop(self.slice_arrives(daemon)),
             Event::RaftTick => self.raft_tick(),
             Event::GossipRound(daemon) => self.gossip_round(daemon),
             Event::GossipArrives(from, to, gossip) => self.gossip_arrives(from, to, &gossip),

@@ -57,6 +57,9 @@ impl World<'_> {
         self.set_alarm(daemon);
         if after.index != before.index {
             self.keep_snapshot(daemon.peer, after.index.is_multiple_of(8));
+            if self.scenario.model.has_uplinks && self.raft.truth.may_vote(daemon.peer) {
+                self.cut_slices(daemon.peer);
+            }
         }
         for output in &outputs {
             self.carry(daemon, output);

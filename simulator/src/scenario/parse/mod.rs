@@ -7,6 +7,7 @@ use super::{
     file::{self, File},
 };
 use names::Names;
+use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
 use protocol::{
     document::{
         Document,
@@ -27,6 +28,8 @@ use std::{
 const SETTLE: Duration = Duration::from_secs(120);
 
 const PEERS_MAX: usize = 20_000;
+/// With uplinks, so many of the first hosts vote.
+const VOTERS: usize = 5;
 
 /// The default duration of a step.
 const TAKES: Duration = Duration::from_millis(300);
@@ -122,7 +125,11 @@ pub(crate) fn parse(name: String, path: String, text: &str) -> Result<Scenario, 
         events,
         chaos: file.chaos,
         without: BTreeSet::new(),
-        model: super::Model::default(),
+        model: super::Model {
+            has_uplinks: file.hosts.uplinks,
+            voters: file.hosts.uplinks.then_some((VOTERS, VOTERS)),
+            ..super::Model::default()
+        },
         conditions,
         expectations,
         agentless_hosts,
@@ -167,6 +174,12 @@ fn peers(place: &Place<'_>, file: &File) -> Result<Vec<Peer>, ScenarioError> {
             format!("\"cells\" must be 1 to {count}, because each cell needs a host, not {cells}");
         return Err(place.error(file.hosts.count.span(), message));
     }
+    if file.hosts.uplinks && (cells > 1 || count <= SMALL_MESH_MAX) {
+        let message = format!(
+            "\"uplinks\" needs more than {SMALL_MESH_MAX} hosts and no \"cells\": change these, or remove it"
+        );
+        return Err(place.error(file.hosts.count.span(), message));
+    }
     let mut peers = Vec::new();
     for number in 1..=count {
         let name = Name::parse(&format!("p{number}"))
@@ -177,7 +190,12 @@ fn peers(place: &Place<'_>, file: &File) -> Result<Vec<Peer>, ScenarioError> {
             labels.insert("zone".to_owned(), zone.clone());
         }
         // Consecutive hosts share a cell, so that each cell has hosts of every zone.
-        let cell = u32::try_from((number - 1) * cells / count).unwrap_or(u32::MAX);
+        let cell = if file.hosts.uplinks {
+            number.saturating_sub(VOTERS)
+        } else {
+            (number - 1) * cells / count
+        };
+        let cell = u32::try_from(cell).unwrap_or(u32::MAX);
         peers.push(Peer { name, labels, cell, starts: true });
     }
     for special in &file.host {
@@ -306,6 +324,7 @@ mod tests {
             ("hosts = { count = 1000000 }", 4, "1 to 20000"),
             ("hosts = { count = 3, cells = 4 }", 4, "cells"),
             ("hosts = { count = 3, cells = 0 }", 4, "cells"),
+            ("hosts = { count = 3, uplinks = true }", 4, "more than 128"),
             ("hosts = { count = -3 }", 4, "-3"),
         ] {
             let error = read(rest).unwrap_err();
