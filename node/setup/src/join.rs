@@ -58,7 +58,9 @@ pub async fn join(
         return Err(SetupError::AlreadyAPeer { path: data.to_owned() });
     }
     let key = PeerKey::load_or_create(&data_dir::host_key_path(data))?;
-    let info = peer_info::first_info(&config, key.public_key());
+    let mut info = peer_info::first_info(&config, key.public_key());
+    // The mesh only takes a format that all hosts have signed, also those that have not started yet.
+    info.run.signature = key.sign(&info.signed_start()).to_vec();
     let build = |binding: &JoinBinding| join_messages::sign(token, binding, info.clone()).encode();
     let read = |binding: &JoinBinding, answer: &[u8]| JoinAnswer::read(answer, token, binding);
     let mut asked = 0;

@@ -105,6 +105,46 @@ fn nft(lab: &Lab, host: usize, command: &str) -> Result<String> {
     bed::run("ip", &["netns", "exec", &lab.bed.host(host), "nft", command])
 }
 
+#[test]
+#[ignore = "needs root"]
+fn hosts_find_the_voters_by_their_names_in_dns() -> Result<()> {
+    if !ready(&[("dnsmasq", "dnsmasq-base")]) {
+        return Ok(());
+    }
+    let mut lab = Lab::sized(4)?;
+    until("the member has stored the names", || {
+        lab[3].data.join("replica").exists().then_some(())
+    })?;
+    let resolver = lab.folder().join("resolv.conf");
+    fs::write(&resolver, format!("nameserver {}\n", lab.bed.hub_address()))?;
+    let mut server = format!(
+        "netns exec {} dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --pid-file=",
+        lab.bed.hub()
+    );
+    for number in 0..4 {
+        // As between networks, no beacon arrives.
+        nft(
+            &lab,
+            number,
+            "table ip far { chain input { type filter hook input priority 0; ip daddr 224.0.0.0/4 drop; }; }",
+        )?;
+        let host = &mut lab.mesh.hosts[number];
+        host.kill()?;
+        let script =
+            format!("mount --bind '{}' /etc/resolv.conf && exec \"$@\"", resolver.display());
+        host.through.extend(["sh", "-c", &script, "sh"].map(str::to_owned));
+        let old = format!("{}:", lab.bed.address(number));
+        lab.bed.renumber(number)?;
+        edit_settings(&lab[number], &old, &format!("{}:", lab.bed.address(number)))?;
+        server = format!("{server} --host-record={},{}", lab[number].name, lab.bed.address(number));
+    }
+    // The server ends with its namespace.
+    bed::run("ip", &Vec::from_iter(server.split(' ')))?;
+    lab.mesh.hosts.iter_mut().try_for_each(|host| host.spawn(&["run"], &[]))?;
+    (0..4)
+        .try_for_each(|host| knows_address(&lab, host, &format!("{}:4327", lab.bed.address(host))))
+}
+
 /// The kernel gives each connection a random port, and lets no call in.
 const NAT: &str = "table ip gateway {
     chain out { type nat hook postrouting priority 100; oif eth0 meta l4proto udp masquerade to :40000-50000 random; }

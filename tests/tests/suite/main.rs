@@ -77,6 +77,7 @@ mod rollouts;
 mod service_hours;
 mod service_manager;
 mod silence;
+mod slices;
 mod stalls;
 mod step_privileges;
 mod step_supervisor;

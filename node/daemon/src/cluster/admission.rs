@@ -112,7 +112,7 @@ async fn admit(
         ledger.admissible(request.token, &request.info().name, at).map_err(Turned::Away)?;
     }
     let public_key = binding.public_key;
-    let run = Run { format: request.info().run.format, ..Run::default() };
+    let run = Run { id: 0, is_restored: false, ..request.info().run.clone() };
     let info = PeerInfo {
         public_key,
         run,
