@@ -2,12 +2,13 @@
 
 use protocol_ledger::Ledger;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 /// A ledger with fewer incidents is copied within some milliseconds.
 const LARGE_FROM: usize = 5_000;
-/// Encoding a ledger takes less, also on a busy host.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+const LOOK_EVERY: Duration = Duration::from_millis(5);
+/// Ten seconds, and more on a host whose timers are late. Its readers are slow, but a copy would be as well.
+const LOOKS_MAX: u32 = 2_000;
 
 /// Waits until a change of the ledger needs no long copy, or until that seems to be the shorter way.
 pub async fn wait_for_readers(current: impl Fn() -> Arc<Ledger>) {
@@ -15,8 +16,10 @@ pub async fn wait_for_readers(current: impl Fn() -> Arc<Ledger>) {
     let is_read = |ledger: Arc<Ledger>| {
         ledger.incidents().len() >= LARGE_FROM && Arc::strong_count(&ledger) > 2
     };
-    let began = Instant::now();
-    while is_read(current()) && began.elapsed() < WAIT_MAX {
-        sleep(Duration::from_millis(5)).await;
+    for _ in 0..LOOKS_MAX {
+        if !is_read(current()) {
+            return;
+        }
+        sleep(LOOK_EVERY).await;
     }
 }
