@@ -3,8 +3,12 @@
 import contextlib
 import json
 import os
+import resource
+import signal
 import socket
 import subprocess
+import sys
+import tempfile
 import time
 from pathlib import Path
 
@@ -76,11 +80,23 @@ class Agent(Process):
         self.spawn([*self.command, "run"], self.environment)
 
 
+def isolate():
+    """Starts this script again in a new network namespace, and enters a new directory."""
+    if os.environ.pop("SWARM_PROCESS", "") != str(os.getpid()):
+        os.execvpe("unshare", ["unshare", "--net", *sys.argv], {**os.environ, "SWARM_PROCESS": str(os.getpid())})
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
+    os.chdir(tempfile.mkdtemp(prefix="hearten-swarm-"))
+    print(f"the logs are in {os.getcwd()}", file=sys.stderr)
+
+
 @contextlib.contextmanager
 def firewall(*rules):
-    """Gives a function that reads the counter in these rules."""
+    """Gives a function that reads the bytes of each counter in these rules."""
     def counted():
-        return int(subprocess.check_output(["nft", "list table ip swarm"], text=True).split("bytes ")[1].split()[0])
+        table = subprocess.check_output(["nft", "list table ip swarm"], text=True)
+        return [int(rest.split()[0]) for rest in table.split("bytes ")[1:]]
 
     chain = f"type filter hook input priority 0; {'; '.join(rules)};"
     subprocess.run(["nft", f"table ip swarm {{ chain input {{ {chain} }}; }}"], check=True)

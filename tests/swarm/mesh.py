@@ -35,7 +35,11 @@ run  = "cd {folder}; echo 1 $HEARTEN_HOST >>steps; sleep 1; echo -1 $HEARTEN_HOS
 [[runbook]]
 name = "rescue"
 on   = {{ host = "silent" }}
-step = [{{ name = "rescue", by = "neighbor", run = "echo $HEARTEN_HOST $HEARTEN_INCIDENT >>{folder}/rescues" }}]
+
+[[runbook.step]]
+name = "rescue"
+by   = "neighbor"
+run  = "cd {folder}; step=$HEARTEN_HOST/$HEARTEN_INCIDENT; echo 1 $step >>steps; sleep 1; echo -1 $step >>steps"
 """
 CHECK = """
 [[check]]
@@ -47,6 +51,11 @@ file  = {{ path = "/etc/passwd" }}
 
 def lines(file):
     return Path(file).read_text().splitlines() if os.path.exists(file) else []
+
+
+def rescued():
+    """The hosts for which a neighbor has started a step."""
+    return [step.split("/")[0] for change, step in map(str.split, lines("steps")) if change == "1" and "/" in step]
 
 
 class Mesh:
@@ -104,7 +113,12 @@ class Mesh:
         seconds_until(lambda: sum(row["role"] in ("voter", "leader") for row in first.ask("status")["hosts"]) == 5,
                       self.options.patience, 2)
         threading.Thread(target=self.write, daemon=True).start()
-        for agent in self.firsts + self.agents[5:]:
+        # Each of the oldest hosts loads and stores the whole history, for which real hosts have their own processors.
+        for agent in self.firsts + self.agents[5:14]:
+            agent.start()
+            seconds_until(lambda: agent.ask("status")["quorum"], self.options.patience)
+        seconds_until(lambda: any(Path(agent.name, file).exists() for file in ("replica", "slice")), self.options.patience)
+        for agent in self.agents[14:]:
             agent.start()
             time.sleep(0.1)
         for group in self.groups:
@@ -129,6 +143,4 @@ class Mesh:
             if running > AT_ONCE or (change == "1" and host in started):
                 raise OSError(f"the step on {host} ran twice, or exceeded the limit")
             started.add(host)
-        if len(set(lines("rescues"))) < len(lines("rescues")):
-            raise OSError("a neighbor's step ran twice")
-        return len(started) + len(lines("rescues"))
+        return len(started)

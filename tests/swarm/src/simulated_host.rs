@@ -26,13 +26,10 @@ pub(crate) fn append(file: &str, line: &str) -> io::Result<()> {
         .write_all(format!("{line}\n").as_bytes())
 }
 
-impl SimulatedHost {
-    async fn repair(&self, target: &str) -> io::Result<()> {
-        append("steps", &format!("1 {target}"))?;
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        append("steps", &format!("-1 {target}"))?;
-        fs::remove_file(format!("{target}.broken"))
-    }
+async fn run_step(name: &str) -> io::Result<()> {
+    append("steps", &format!("1 {name}"))?;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    append("steps", &format!("-1 {name}"))
 }
 
 #[async_trait]
@@ -55,9 +52,9 @@ impl EffectRunner for SimulatedHost {
         let Output::Execute(order) = output else { return None };
         let (started_at, target) = (Some(log_now()), &order.variables["HEARTEN_HOST"]);
         let done = if *target == self.0 {
-            self.repair(target).await
+            run_step(target).await.and_then(|()| fs::remove_file(format!("{target}.broken")))
         } else {
-            append("rescues", &format!("{target} {}", order.incident))
+            run_step(&format!("{target}/{}", order.incident)).await
         };
         let outcome = if done.is_ok() { Outcome::Succeeded } else { Outcome::Failed };
         let report = AttemptReport {
