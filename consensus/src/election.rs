@@ -146,7 +146,7 @@ impl Watch {
         let has_news =
             inner.raft.metrics().borrow().vote != vote || inner.heard.last() > Some(self.since);
         if would_win && !has_news {
-            tracing::info!(term = candidate.leader_id.term, "standing for election");
+            tracing::info!(term = candidate.leader_id.term, waited = ?wait, "standing for election");
             if let Err(error) = inner.raft.trigger().elect().await {
                 tracing::debug!(%error, "no election was held: the group has stopped on this host");
             }
