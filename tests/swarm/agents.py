@@ -12,6 +12,9 @@ import tempfile
 import time
 from pathlib import Path
 
+# Each run has its own file system here.
+MEMORY = "/dev/shm"
+
 # As in the systemd unit.
 ENVIRONMENT = {"MALLOC_ARENA_MAX": "1", "MALLOC_MMAP_THRESHOLD_": "131072"}
 
@@ -41,18 +44,19 @@ class Process:
 class Group(Process):
     """Many members in one process."""
 
-    def __init__(self, binary, kind, names):
-        self.binary, self.kind, self.names = binary, kind, names
+    def __init__(self, binary, kind, members):
+        """`members` has the argument for each name."""
+        self.binary, self.kind, self.members, self.names = binary, kind, members, list(members)
 
     def start(self, pause_millis=0):
-        members = [name.removeprefix("m") for name in self.names]
-        self.spawn([self.binary, self.kind, str(pause_millis), *members], os.environ)
+        self.spawn([self.binary, self.kind, str(pause_millis), *map(str, self.members.values())], os.environ)
 
 
 class Agent(Process):
-    def __init__(self, binary, number, site, zone, network=1):
+    def __init__(self, binary, number, site, zone, network=1, folder="."):
         self.name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
-        self.names, self.command = [self.name], [binary, "--data-dir", os.path.abspath(self.name)]
+        self.data = Path(folder, self.name).absolute()
+        self.names, self.command = [self.name], [binary, "--data-dir", self.data]
         self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
         self.options = ["--name", self.name, "--listen", f"{self.ip}:{4327 + number}", "--http", "off",
                         "--label", f"site={site}", "--label", f"zone={zone}", "--label", "kind=whole"]
@@ -68,7 +72,7 @@ class Agent(Process):
         """Uses the control socket, because the command line would take the agents' processor time."""
         with socket.socket(socket.AF_UNIX) as control:
             control.settimeout(60)
-            control.connect(f"{self.name}/control.sock")
+            control.connect(os.path.relpath(self.data / "control.sock"))
             control.sendall(json.dumps(request).encode())
             control.shutdown(socket.SHUT_WR)
             answer = json.loads(control.makefile("rb").read() or "{}")
@@ -81,10 +85,11 @@ class Agent(Process):
 
 
 def isolate():
-    """Starts this script again in a new network namespace, and enters a new directory."""
+    """Starts this script again in new namespaces, and enters a new directory."""
     if os.environ.pop("SWARM_PROCESS", "") != str(os.getpid()):
-        os.execvpe("unshare", ["unshare", "--net", *sys.argv], {**os.environ, "SWARM_PROCESS": str(os.getpid())})
+        os.execvpe("unshare", ["unshare", "--net", "--mount", *sys.argv], {**os.environ, "SWARM_PROCESS": str(os.getpid())})
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700", "swarm", MEMORY], check=True)
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     os.chdir(tempfile.mkdtemp(prefix="hearten-swarm-"))

@@ -8,7 +8,7 @@ import threading
 import time
 from pathlib import Path
 
-from agents import Agent, Group, seconds_until
+from agents import MEMORY, Agent, Group, seconds_until
 
 AT_ONCE = 5
 DOCUMENTS = """
@@ -60,17 +60,18 @@ def rescued():
 
 class Mesh:
     def __init__(self, options):
-        def agent(number, site):
-            return Agent(options.binary, number, site, f"z{number % 9}")
+        def agent(number, site, folder="."):
+            return Agent(options.binary, number, site, f"z{number % 9}", folder=folder)
 
         self.options, numbers = options, itertools.count(options.hosts + 1)
         self.agents = [agent(number, "real" if options.light else f"s{number % 3}") for number in range(1, options.hosts + 1)]
         # The oldest host of a site gossips, which a light member can't.
         self.firsts = [Agent(options.binary, next(numbers), f"l{site}", f"l{site}", 10 + site) for site in range(3) if options.light]
-        self.complete = [agent(number, f"s{number % 3}") for number in itertools.islice(numbers, options.complete)]
-        self.groups = [Group(options.swarm, "complete", [agent.name for agent in self.complete[part::4]])
+        # Real hosts don't share the disk of the voters.
+        self.complete = [agent(number, f"s{number % 3}", MEMORY) for number in itertools.islice(numbers, options.complete)]
+        self.groups = [Group(options.swarm, "complete", {agent.name: agent.data for agent in self.complete[part::4]})
                        for part in range(4) if options.complete]
-        self.groups += [Group(options.swarm, "light", [f"m{number}" for number in range(site, options.light, 3)])
+        self.groups += [Group(options.swarm, "light", {f"m{number}": number for number in range(site, options.light, 3)})
                         for site in range(3) if options.light]
         self.voters, self.processes = self.agents[:5], self.agents + self.firsts + self.groups
         self.admin, self.size = self.voters[1], sum(len(process.names) for process in self.processes)
@@ -117,7 +118,7 @@ class Mesh:
         for agent in self.firsts + self.agents[5:14]:
             agent.start()
             seconds_until(lambda: agent.ask("status")["quorum"], self.options.patience)
-        seconds_until(lambda: any(Path(agent.name, file).exists() for file in ("replica", "slice")), self.options.patience)
+        seconds_until(lambda: any((agent.data / file).exists() for file in ("replica", "slice")), self.options.patience)
         for agent in self.agents[14:]:
             agent.start()
             time.sleep(0.1)

@@ -4,23 +4,23 @@ mod light_member;
 mod preparation;
 mod simulated_host;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::Parser;
 use node_daemon::{Running, TestHooks};
 use simulated_host::SimulatedHost;
-use std::{path::Path, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::{
     task::{JoinSet, LocalSet},
     time::{Instant, sleep},
 };
 
-/// The current directory has the data directories of all hosts.
+/// The current directory has the data directories of the real agents.
 #[derive(Parser)]
 enum Command {
     /// Add closed incidents and light members to the ledger of h1, which must be stopped and the only voter
     Prepare { incidents: u64, light: u16 },
     /// Run whole agents that have joined. Only their checks and steps are simulated
-    Complete { pause_millis: u64, names: Vec<String> },
+    Complete { pause_millis: u64, data_dirs: Vec<PathBuf> },
     /// Run members without a disk, monitors or commands
     Light { pause_millis: u64, numbers: Vec<u16> },
 }
@@ -34,14 +34,19 @@ async fn run(command: Command) -> Result<()> {
     let mut members = JoinSet::new();
     match command {
         Command::Prepare { incidents, light } => return preparation::run(incidents, light),
-        Command::Complete { pause_millis, names } => {
-            for name in names {
+        Command::Complete { pause_millis, data_dirs } => {
+            for data in data_dirs {
+                let name = data
+                    .file_name()
+                    .context("a data directory needs the name of its host")?
+                    .to_string_lossy()
+                    .into_owned();
                 members.spawn_local(async move {
                     let hooks = TestHooks {
-                        hands: Some(Arc::new(SimulatedHost(name.clone()))),
+                        hands: Some(Arc::new(SimulatedHost(name))),
                         ..TestHooks::default()
                     };
-                    Running::begin(Path::new(&name), hooks).await?.ended().await
+                    Running::begin(&data, hooks).await?.ended().await
                 });
                 pause(pause_millis).await?;
             }
