@@ -57,7 +57,7 @@ table! {
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
     /// An alert without an end expires if its sender doesn't repeat it for this long.
     alerts_expire_after: Value::Duration { min: Duration::from_secs(1), max: DURATION_MAX }, default = "25h";
-    /// How many incidents every host keeps in memory. Above it, or above 96 MiB, the oldest closed ones are deleted.
+    /// How many incidents the mesh keeps in memory. Above it, or above 96 MiB, the oldest closed ones are deleted.
     keep_incidents: Value::Number { min: 100, max: 100_000 }, default = "100000";
     /// How long a budget for steps with `without_quorum` is valid. Other repairs may have to wait this long for
     /// the budget of an unreachable host.
