@@ -15,7 +15,7 @@ where   = { role = "db" }
 "#;
 
 /// Runs a command with an input, and returns whether it succeeded and what it printed.
-fn typed(mesh: &Mesh, arguments: &[&str], input: &str) -> Result<(bool, String)> {
+pub(crate) fn typed(mesh: &Mesh, arguments: &[&str], input: &str) -> Result<(bool, String)> {
     let mut command = mesh[0].command(arguments);
     command.args(["--key", &mesh.key()]).stdin(Stdio::piped());
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;

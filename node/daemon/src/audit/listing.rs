@@ -24,6 +24,9 @@ use std::{collections::VecDeque, sync::Arc};
 /// How many hosts are asked at once.
 const ASKED_AT_ONCE: usize = 32;
 
+/// If more hosts are down, one warning counts them.
+const NAMED_MAX: usize = 10;
+
 pub(crate) async fn list(log: &AuditLog, filter: Filter) -> Answer {
     // With a full disk, the older entries can still be shown.
     let written = writer::write_actions(log).await.and(repair::fill_gap(log).await);
@@ -83,10 +86,16 @@ async fn all_rejections(
             "\"{name}\" is not in the mesh now: `hearten host list` names the hosts"
         ));
     }
+    let is_up = |id, state| id == log.me || matches!(state, PeerState::Up | PeerState::Suspect);
+    let down = hosts.iter().filter(|host| !is_up(host.id, host.state)).count();
+    if down > NAMED_MAX {
+        warnings.push(format!("the rejections of {down} hosts are not shown: their agents are not up; see `hearten host list`"));
+        hosts.retain(|host| is_up(host.id, host.state));
+    }
     let asking = futures::stream::iter(hosts).map(|host| async move {
         let answer = if host.id == log.me {
             rejections(log, filter.clone()).await.map_err(|failure| failure.message)
-        } else if matches!(host.state, PeerState::Up | PeerState::Suspect) {
+        } else if is_up(host.id, host.state) {
             checkpoints::ask(log, host.id, &PeerRequest::AuditRejections(filter.clone())).await
         } else {
             Err("its agent is not up".to_owned())

@@ -20,7 +20,7 @@ use std::{sync::Arc, time::Duration};
 /// A budget is renewed this often during its lifetime, so most of it is left when it is needed.
 const RENEWALS: u32 = 5;
 
-/// Each host of the mesh lengthens the pause between requests by up to this time. So few hosts ask
+/// Each host of a small mesh lengthens the pause between requests by up to this time. So few hosts ask
 /// for the same free budget.
 const SPREAD_MILLIS: u64 = 50;
 
@@ -54,14 +54,20 @@ impl Agent {
     fn request_budgets(&mut self, now: Now, out: &mut Vec<Output>) {
         let (ledger, me) = (Arc::clone(&self.context.ledger), self.context.info.id);
         let hosts = u64::try_from(self.context.expected().count).unwrap_or_default().max(1);
-        // A slice doesn't show whether a budget is free, so most of its requests are refused.
-        let spread = weight(now.wall.millis(), me)
-            % (hosts * SPREAD_MILLIS * if ledger.is_slice() { 10 } else { 1 });
+        let (random, is_large) =
+            (weight(now.wall.millis(), me), self.context.gossip_cell().is_some());
+        let spread = if is_large { 0 } else { random % (hosts * SPREAD_MILLIS) };
         self.local.next_request = now.mono + TICK + Duration::from_millis(spread);
         let runbooks = ledger.documents_for(me).runbooks();
         let local = runbooks.filter(|runbook| runbook.local_steps().next().is_some());
-        for check in local.filter_map(|runbook| runbook.on.check()) {
-            if let Some(request) = self.request_for(now, check) {
+        let checks: Vec<_> = local.filter_map(|runbook| runbook.on.check()).collect();
+        self.local
+            .pace
+            .retain(|check| checks.contains(&check) && ledger.budget_for(me, check).is_none());
+        for check in checks {
+            let Some(request) = self.request_for(now, check) else { continue };
+            let is_paced = is_large && request.renews.is_none();
+            if !is_paced || self.local.pace.allows(check, now.mono, hosts, random) {
                 let fact = PendingFact::BudgetRequest(check.clone());
                 self.forward(now, fact, Record::BudgetRequested { request }, out);
             }

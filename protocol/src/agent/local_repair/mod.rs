@@ -1,6 +1,7 @@
 //! Repairs this host while the mesh has no quorum, within its [budgets](crate::ledger::budgets).
 //!
 //! - `budgets`: requests, renews and returns budgets, with the journals of those that were used.
+//! - `request_pace`: when a host of a large mesh asks for a new budget.
 //! - `rules`: whether a step may start, and the explanation if it may not.
 //! - `steps`: collects evidence, runs the steps, and looks at the check after each one.
 //!
@@ -8,6 +9,7 @@
 //! their reports as for any other incident, also after a restart.
 
 mod budgets;
+mod request_pace;
 mod rules;
 mod steps;
 
@@ -26,6 +28,7 @@ pub(super) struct LocalRepairs {
     returning: BTreeMap<IncidentId, Option<Box<Journal>>>,
     no_quorum_since: Option<Duration>,
     next_request: Duration,
+    pace: request_pace::RequestPace,
 }
 
 #[derive(Debug, Clone)]
