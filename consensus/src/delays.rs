@@ -16,6 +16,10 @@ const SYNCS_PER_HEARTBEAT: u32 = 6;
 /// No time limit grows by more.
 pub(crate) const MARGIN_MAX: Duration = Duration::from_secs(6);
 
+/// More new entries between two timers show a busy leader. Each further one gives it [`MARGIN_PER_ENTRY`].
+const CALM_ENTRIES_MAX: u64 = 8;
+const MARGIN_PER_ENTRY: Duration = Duration::from_millis(500);
+
 /// How long a slow answer counts.
 const REMEMBERED_FOR: Duration = Duration::from_secs(20);
 
@@ -27,7 +31,7 @@ pub(crate) struct Delays(Arc<Mutex<Measured>>);
 struct Measured {
     latest_writes: [Duration; 2],
     writing_since: Option<Instant>,
-    /// The extra time for a busy processor. It fades with each timer that is on time.
+    /// The extra time for a busy leader. It halves after 69 calm timers, which take 17 seconds.
     load_margin: Duration,
     /// The slowest recent answer of each member, and when it came.
     answers: BTreeMap<PeerId, (Duration, Instant)>,
@@ -58,9 +62,16 @@ impl Delays {
     }
 
     /// If the timers of this voter are late, so are those of the leader, which has more to do.
-    pub(crate) fn woke_up(&self, late: Duration) {
+    /// The leader alone can also be late, while it works on many `entries`.
+    pub(crate) fn woke_up(&self, late: Duration, entries: u64) {
+        let surplus = u32::try_from(entries.saturating_sub(CALM_ENTRIES_MAX)).unwrap_or(u32::MAX);
         let margin = &mut self.lock().load_margin;
-        *margin = (*margin * 19 / 20).max(late * 20).min(MARGIN_MAX);
+        *margin =
+            (*margin * 99 / 100).max(late * 20).max(MARGIN_PER_ENTRY * surplus).min(MARGIN_MAX);
+    }
+
+    pub(crate) fn load_margin(&self) -> Duration {
+        self.lock().load_margin
     }
 
     pub(crate) fn write_time(&self) -> Duration {
@@ -73,8 +84,7 @@ impl Delays {
 
     /// A follower adds this to its wait for a heartbeat.
     pub(crate) fn own_margin(&self) -> Duration {
-        let load_margin = self.lock().load_margin;
-        (self.write_time() * SYNCS_PER_HEARTBEAT + load_margin).min(MARGIN_MAX)
+        (self.write_time() * SYNCS_PER_HEARTBEAT + self.load_margin()).min(MARGIN_MAX)
     }
 
     /// A leader or candidate adds this to its wait for answers.
@@ -87,5 +97,23 @@ impl Delays {
             .map(|(took, _)| *took)
             .max();
         (slowest.unwrap_or_default() * 2).clamp(self.own_margin(), MARGIN_MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn burst_of_entries_gives_a_margin_that_outlasts_a_stall_and_then_fades() {
+        let delays = Delays::default();
+        let after = |timers, entries| {
+            (0..timers).for_each(|_| delays.woke_up(Duration::ZERO, entries));
+            delays.own_margin().as_millis()
+        };
+        assert_eq!(after(100, 3), 0, "ten writes per second");
+        assert_eq!(after(1, 20), 6_000);
+        assert!(after(16, 0) > 5_000);
+        assert!(after(400, 3) < 100);
     }
 }

@@ -9,6 +9,7 @@
 //! - Before it stands, a voter asks the others whether they would elect it (Pre-Vote, §9.6 of
 //!   Ongaro's thesis). A voter that cannot win, because it is cut off or its log is too short, does
 //!   not raise the term. So it does not disturb the group when it returns.
+//! - A busy leader gets more time, unless its host reports that the process has ended.
 //! - A leader stops sending if no majority answers it (check-quorum), even if its own messages
 //!   still arrive. The others can then elect a leader that receives their answers. The old leader
 //!   keeps asking whether a majority still follows it, and resumes if so.
@@ -65,6 +66,7 @@ impl Watch {
     }
 
     async fn run(mut self, watched: Weak<Inner>) {
+        let mut last_index = None;
         loop {
             let Some(inner) = watched.upgrade() else { return };
             if inner.status.borrow().fatal.is_some() {
@@ -78,10 +80,14 @@ impl Watch {
             let has_many_hosts =
                 inner.state.borrow().ledger.roster().members().nth(CALM_HOSTS_MAX).is_some();
             let (delays, due) = (inner.lines.delays.clone(), Instant::now() + wait);
+            let index = inner.log.last().map_or(0, |last| last.index);
+            let entries = index.saturating_sub(last_index.replace(index).unwrap_or(index));
             drop(inner);
             if takes_part {
                 tokio::time::sleep(wait).await;
-                delays.woke_up(if has_many_hosts { due.elapsed() } else { Duration::ZERO });
+                let (late, entries) =
+                    if has_many_hosts { (due.elapsed(), entries) } else { (Duration::ZERO, 0) };
+                delays.woke_up(late, entries);
             } else if status.wait_for(|status| !status.voters.is_empty()).await.is_err() {
                 return;
             }
@@ -124,13 +130,22 @@ impl Watch {
         let heard = inner.heard.last().map_or(self.since, |heard| heard.max(self.since));
         // Only an elected leader has a lease to wait for.
         let wait = if vote.committed {
-            inner.options.election_max + self.patience + inner.lines.delays.own_margin()
+            let usual = inner.options.election_max + self.patience;
+            if heard.elapsed() >= usual && has_busy_leader_ended(inner, vote, membership).await {
+                usual
+            } else {
+                usual + inner.lines.delays.own_margin()
+            }
         } else {
             self.patience * (1 << self.elections.saturating_sub(1).min(3))
                 + inner.lines.delays.margin()
         };
         let due = heard + wait;
         let now = Instant::now();
+        if inner.heard.last() > Some(heard) {
+            // The leader has spoken while its host was asked.
+            return inner.options.heartbeat;
+        }
         // A sole voter waits for no other voter, only for its own vote to reach the disk.
         if now < due && (!alone || status) {
             // The margins can shrink meanwhile.
@@ -202,6 +217,16 @@ impl Watch {
             tracing::debug!(%error, "the membership change is not finished yet");
         }
     }
+}
+
+async fn has_busy_leader_ended(inner: &Inner, vote: Vote, membership: &Membership) -> bool {
+    let Some(leader) = membership.get_node(&vote.leader_id.node_id) else { return false };
+    let has_ended = inner.lines.delays.load_margin() > inner.options.heartbeat
+        && inner.lines.wire.has_ended(leader.peer, inner.options.heartbeat).await;
+    if has_ended {
+        tracing::info!(host = %leader.peer, "the leader's agent has ended, so it gets no more time");
+    }
+    has_ended
 }
 
 fn drawn(options: &Options) -> Duration {

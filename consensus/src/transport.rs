@@ -25,6 +25,12 @@ pub trait Wire: Send + Sync + 'static {
         request: Vec<u8>,
         timeout: Duration,
     ) -> Result<Vec<u8>, WireError>;
+
+    /// Whether the peer's host reports within `timeout` that the process has ended. The answer only affects when an
+    /// election starts.
+    async fn has_ended(&self, _peer: PeerId, _timeout: Duration) -> bool {
+        false
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

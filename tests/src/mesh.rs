@@ -85,8 +85,13 @@ impl Mesh {
 
     /// Lets hosts join, but not start, until the mesh is large.
     pub fn make_large(&self) -> Result<()> {
+        self.grow_to(protocol::ledger::gossip_cell::SMALL_MESH_MAX + 1)
+    }
+
+    /// Lets hosts join, but not start, until the mesh has this size.
+    pub fn grow_to(&self, size: usize) -> Result<()> {
         let token = self[0].ok(&["token", "create", "--member", "--uses", "200"])?;
-        for number in self.hosts.len() + 1..=protocol::ledger::gossip_cell::SMALL_MESH_MAX + 1 {
+        for number in self.hosts.len() + 1..=size {
             let mut host = Host::new(&self.folder(), &format!("h{number}"))?;
             host.through.clone_from(&self[0].through);
             host.address.set_ip(self[0].address.ip());

@@ -271,4 +271,9 @@ impl Wire for Lines {
             | NetError::Closed => WireError::Unreachable(error.to_string()),
         })
     }
+
+    async fn has_ended(&self, peer: PeerId, timeout: Duration) -> bool {
+        let Some(net) = self.net.get() else { return false };
+        net.is_port_closed(peer, timeout).await
+    }
 }

@@ -341,6 +341,11 @@ impl Net {
         probe::probe(&self.shared, peer, within).await
     }
 
+    /// Whether the peer's host reports that no process uses the agent's port. A frozen agent still uses it.
+    pub async fn is_port_closed(&self, peer: PeerId, within: Duration) -> bool {
+        probe::is_port_closed(&self.shared, peer, within).await
+    }
+
     /// Monitors the peers in `wanted`, which may change, and reports what it observes. See
     /// [`peer_monitor`]. The rounds count from `start`, like the agent's other regular tasks.
     pub async fn watch(

@@ -121,6 +121,13 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
     }
 }
 
+pub(crate) async fn is_port_closed(shared: &Shared, peer: PeerId, within: Duration) -> bool {
+    let Some(contact) = shared.book.contact(peer) else { return false };
+    let Some(knocker) = knocker(shared, contact.address).await else { return false };
+    knocker.knock().await;
+    timeout(within, knocker.refused()).await.is_ok()
+}
+
 /// Returns the first echo on either connection, or `None` if both fail.
 async fn echoes(
     shared: &Arc<Shared>,

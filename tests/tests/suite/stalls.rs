@@ -134,3 +134,37 @@ fn leader_is_elected_if_each_sync_takes_half_a_second() -> Result<()> {
     ensure!(findings.contains("use a faster disk"), "{findings}");
     Ok(())
 }
+
+#[test]
+#[ignore = "slow"]
+fn busy_leader_may_stall_but_gets_no_more_time_once_it_has_ended() -> Result<()> {
+    let mut mesh = Mesh::sized(3)?;
+    mesh.grow_to(33)?;
+    let leader = mesh.leader()?;
+    let (busy, other) = (&mesh[leader], &mesh[(leader + 1) % 3]);
+    let raise = |number| {
+        let alert = serde_json::json!({ "name": format!("load-{number}"), "labels": {}, "summary": "", "is_over": false });
+        let request = serde_json::json!({ "report_alert": { "alert": alert } });
+        assert_eq!(busy.control(request.to_string().as_bytes()).expect("an answer").err(), None);
+    };
+    std::thread::scope(|scope| {
+        for client in 0..24 {
+            scope.spawn(move || (client * 10..).take(10).for_each(raise));
+        }
+    });
+    let term = || other.status().and_then(|status| status["term"].as_u64()).expect("a term");
+    let before = term();
+    busy.signal("STOP")?;
+    std::thread::sleep(std::time::Duration::from_secs(3));
+    busy.signal("CONT")?;
+    other.ok(&["alert", "raise", "after"])?;
+    assert_eq!(term(), before);
+
+    let has_noticed =
+        |mesh: &Mesh| mesh.hosts.iter().any(|host| host.logged("the leader's agent has ended") > 0);
+    assert!(!has_noticed(&mesh));
+    mesh.hosts[leader].kill()?;
+    until("a voter asks the leader's host", || has_noticed(&mesh).then_some(()))?;
+    assert_ne!(mesh.leader()?, leader);
+    Ok(())
+}
