@@ -53,12 +53,15 @@ class Group(Process):
 
 
 class Agent(Process):
+    # A program that runs the agent.
+    wrapper = ()
+
     def __init__(self, binary, number, site, zone, network=1, folder="."):
         self.name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
         self.data = Path(folder, self.name).absolute()
         self.names, self.command = [self.name], [binary, "--data-dir", self.data]
         self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
-        self.options = ["--name", self.name, "--listen", f"{self.ip}:{4327 + number}", "--http", "off",
+        self.options = ["--name", self.name, "--listen", f"{self.ip}:{4327 + number}", "--http", f"{self.ip}:4327",
                         "--label", f"site={site}", "--label", f"zone={zone}", "--label", "kind=whole"]
 
     def run(self, *words):
@@ -81,7 +84,7 @@ class Agent(Process):
         return answer["Ok"]
 
     def start(self):
-        self.spawn([*self.command, "run"], self.environment)
+        self.spawn([*self.wrapper, *self.command, "run"], self.environment)
 
 
 def isolate():

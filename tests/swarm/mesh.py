@@ -126,6 +126,11 @@ class Mesh:
             group.start(pause_millis=40 if group.kind == "light" else 200)
         self.measure(f"{self.size:,} hosts start, and their checks pass", lambda: self.shows(health="passing"))
 
+    def stop(self):
+        self.is_over.set()
+        for process in self.processes:
+            process.kill()
+
     def write(self):
         """Ten log entries per second."""
         for number in itertools.count():
