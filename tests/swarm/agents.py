@@ -26,12 +26,16 @@ class Process:
 
     def spawn(self, words, environment):
         with open(f"{self.names[0]}.log", "a") as log:
-            self.process = subprocess.Popen(words, env=environment, stdout=log, stderr=log)
+            self.process = subprocess.Popen(words, env=environment, stdout=log, stderr=log, process_group=0)
 
     def kill(self):
-        if self.process:
-            self.process.kill()
+        if self.process and self.process.poll() is None:
+            os.killpg(self.process.pid, signal.SIGKILL)
             self.process.wait()
+
+    def stop(self):
+        self.process.terminate()
+        self.process.wait()
 
     def cpu_seconds(self):
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(") ", 1)[1].split()

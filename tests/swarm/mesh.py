@@ -93,7 +93,8 @@ class Mesh:
         seconds = seconds_until(holds, self.options.patience, pause or max(0.5, self.size / 3_000))
         print(f"{seconds:6.1f} s   term {self.status['term']}", flush=True)
 
-    def form(self):
+    def enroll(self, file_checks):
+        """Only the first host runs afterward."""
         first = self.agents[0]
         first.run("init", *first.options)
         first.start()
@@ -101,18 +102,25 @@ class Mesh:
         token = first.run("token", "create", "--member", "--uses", str(self.size - self.options.light))
         for agent in self.agents[1:] + self.firsts + self.complete:
             seconds_until(lambda: [agent.run("join", token, *agent.options)], 60)
-        checks = "".join(CHECK.format(number=number) for number in range(9))
+        checks = "".join(CHECK.format(number=number) for number in range(file_checks))
         Path("all.toml").write_text(DOCUMENTS.format(at_once=AT_ONCE, folder=os.getcwd()) + checks)
         first.run("apply", "all.toml")
-        first.process.terminate()
-        first.process.wait()
-        subprocess.run([self.options.swarm, "prepare", str(self.options.history), str(self.options.light)], check=True)
-        for voter in self.voters:
+
+    def add_voters(self):
+        first, *others = self.voters
+        for voter in others:
             voter.start()
-        for voter in self.voters[1:]:
+        for voter in others:
             seconds_until(lambda: [first.run("host", "promote", voter.name)], self.options.patience)
         seconds_until(lambda: sum(row["role"] in ("voter", "leader") for row in first.ask("status")["hosts"]) == 5,
                       self.options.patience, 2)
+
+    def form(self):
+        self.enroll(file_checks=9)
+        self.agents[0].stop()
+        subprocess.run([self.options.swarm, "prepare", str(self.options.history), str(self.options.light)], check=True)
+        self.agents[0].start()
+        self.add_voters()
         threading.Thread(target=self.write, daemon=True).start()
         # Each of the oldest hosts loads and stores the whole history, for which real hosts have their own processors.
         for agent in self.firsts + self.agents[5:14]:
