@@ -6,4 +6,5 @@ mod feed;
 mod full;
 mod group;
 mod kill;
+mod ledger_readers;
 mod slow;
