@@ -212,6 +212,12 @@ impl Storms {
             self.begin_round(context, now, round + 1, out);
         } else if seems_calm {
             self.begin_round(context, now, 1, out);
+        } else if context.format_keeps_all_gossiping()
+            && let Some(look) = &mut self.look
+            && let Some(hosts) = look.next_recheck()
+        {
+            (look.open, look.refused) = (hosts, BTreeSet::new());
+            self.begin_round(context, now, round, out);
         } else {
             self.look = None;
             open_storm(proposals, context, now, if is_storm { fallen } else { unheard }, out);
@@ -243,6 +249,12 @@ impl Storms {
 }
 
 impl AgentContext {
+    /// Whether the mesh is large, but has no uplinks yet.
+    fn format_keeps_all_gossiping(&self) -> bool {
+        self.ledger.roster().members().count() > crate::ledger::gossip_cell::SMALL_MESH_MAX
+            && self.gossip_cell().is_none()
+    }
+
     /// Whether this host was already silent or unheard when an operator last unfroze the mesh.
     fn was_unfrozen(&self, peer: PeerId) -> bool {
         let unfrozen_at = self.ledger.unfrozen_at();

@@ -13,6 +13,9 @@ use std::{
 /// How long to wait for answers. A direct probe takes up to 0.6 s.
 pub(crate) const ANSWERS_WITHIN: Duration = Duration::from_millis(700);
 
+const RECHECKED_AT_ONCE: usize = 8;
+const RECHECKS_MAX: usize = 10;
+
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Look {
     pub(crate) ends: Duration,
@@ -26,6 +29,18 @@ pub(crate) struct Look {
     pub(crate) refused: BTreeSet<PeerId>,
     /// The hosts that answered in this round or an earlier one.
     pub(crate) reached: BTreeSet<PeerId>,
+    /// The rechecks since a host last answered for the first time.
+    pub(crate) rechecks: usize,
+}
+
+impl Look {
+    /// A few of the missing hosts, or `None` once that has been in vain too often. Probing all at once can overload the leader.
+    pub(crate) fn next_recheck(&mut self) -> Option<BTreeSet<PeerId>> {
+        let missing = self.sample.asked.difference(&self.reached).copied();
+        let next = missing.cycle().skip(self.rechecks * RECHECKED_AT_ONCE).take(RECHECKED_AT_ONCE);
+        self.rechecks += 1;
+        (self.rechecks <= RECHECKS_MAX).then(|| next.collect())
+    }
 }
 
 /// The result of a check that found no storm.
@@ -74,7 +89,9 @@ impl Storms {
             ProbeResult::Reached | ProbeResult::Heard => {
                 look.open.remove(&peer);
                 look.refused.remove(&peer);
-                look.reached.insert(peer);
+                if look.reached.insert(peer) {
+                    look.rechecks = 0;
+                }
             }
             ProbeResult::Refused if look.open.remove(&peer) => {
                 look.refused.insert(peer);
@@ -99,5 +116,26 @@ impl Storms {
             Some((latest, since)) if latest == brake.latest => (latest, since),
             Some(_) | None => (brake.latest, mono),
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rechecks_reach_all_hosts_that_answer_and_then_end() {
+        for alive in [0, 70] {
+            let mut storms = Storms::default();
+            storms.look.get_or_insert_default().sample.asked =
+                (1..130).map(PeerId::from_random).collect();
+            while let Some(hosts) = storms.look.as_mut().and_then(Look::next_recheck) {
+                assert_eq!(hosts.len(), 8);
+                for peer in hosts.into_iter().filter(|peer| peer.bits() > 129 - alive) {
+                    storms.probed(peer, ProbeResult::Reached);
+                }
+            }
+            assert_eq!(storms.look.unwrap().reached.len() as u64, alive);
+        }
     }
 }
