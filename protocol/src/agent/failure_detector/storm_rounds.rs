@@ -135,7 +135,7 @@ mod tests {
                     storms.probed(peer, ProbeResult::Reached);
                 }
             }
-            assert_eq!(storms.look.unwrap().reached.len() as u64, alive);
+            assert_eq!(u64::try_from(storms.look.unwrap().reached.len()), Ok(alive));
         }
     }
 }
