@@ -34,7 +34,8 @@ pub(crate) struct Look {
 }
 
 impl Look {
-    /// A few of the missing hosts, or `None` once that has been in vain too often. Probing all at once can overload the leader.
+    /// The next few missing hosts, or `None` after too many rechecks without an answer.
+    /// Probing all at once can overload the leader.
     pub(crate) fn next_recheck(&mut self) -> Option<BTreeSet<PeerId>> {
         let missing = self.sample.asked.difference(&self.reached).copied();
         let next = missing.cycle().skip(self.rechecks * RECHECKED_AT_ONCE).take(RECHECKED_AT_ONCE);
