@@ -5,6 +5,7 @@ use super::{
     format,
     rollout::{Rollout, state_of},
     session::{Operator, Session},
+    waves,
 };
 use anyhow::{Context, Result, bail};
 use data_encoding::HEXLOWER;
@@ -21,10 +22,14 @@ use protocol::{
     },
     types::{
         format::Format,
+        id::PeerId,
         operators::{self, Scope},
     },
 };
-use std::path::Path;
+use std::{cmp::Reverse, path::Path};
+
+/// How many hosts that are listed as down are asked. Each group without an answer takes two seconds.
+const ASKED_MAX: usize = 4 * waves::AT_ONCE;
 
 pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> {
     let UpgradeOptions { binary: path, watch, timeout, key } = options;
@@ -32,7 +37,8 @@ pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> 
     operator.check_role(operators::Role::Admin, &Scope::MESH)?;
     let status: StatusView = session.ask_for(Query::Status)?;
     let binary = describe(&path, Format(status.format))?;
-    let (hosts, stopped) = order(&status)?;
+    let (hosts, stopped) =
+        order(&status.hosts, &status.own, |host| state_of(session, Some(host)).is_ok())?;
     let approval = approval(session, &operator, &binary)?;
 
     let (binaries, name) = (Binaries::of(session.data()), HEXLOWER.encode(&binary.sha256));
@@ -87,12 +93,20 @@ fn describe(path: &Path, format: Format) -> Result<Binary> {
 }
 
 /// The hosts to upgrade, the least important one first, and the names of those that are down.
-fn order(status: &StatusView) -> Result<(Vec<&PeerRow>, Vec<&str>), Failure> {
+fn order<'a>(
+    all: &'a [PeerRow],
+    own: &str,
+    answers: impl Fn(PeerId) -> bool + Sync,
+) -> Result<(Vec<&'a PeerRow>, Vec<&'a str>)> {
     let votes = |host: &PeerRow| matches!(host.role, Role::Voter | Role::Leader);
-    let (mut hosts, down): (Vec<_>, Vec<_>) = status
-        .hosts
-        .iter()
-        .partition(|host| matches!(host.state, PeerState::Up | PeerState::Suspect));
+    let is_up = |host: &PeerRow| matches!(host.state, PeerState::Up | PeerState::Suspect);
+    // A host that has just started is still listed as down.
+    let mut asked: Vec<_> = all.iter().filter(|host| !is_up(host)).collect();
+    asked.sort_by_key(|host| Reverse(host.since));
+    asked.truncate(ASKED_MAX);
+    let back = waves::each(&asked, |host| Ok(answers(host.id).then_some(host.id)))?;
+    let (mut hosts, down): (Vec<_>, Vec<_>) =
+        all.iter().partition(|host| is_up(host) || back.contains(&Some(host.id)));
     let [up, missing] = [&hosts, &down].map(|some| some.iter().filter(|host| votes(host)).count());
     // The quorum has to outlast the restart of one more voter.
     if let Some(voter) = down.iter().find(|host| votes(host) && up <= missing + 2) {
@@ -100,10 +114,10 @@ fn order(status: &StatusView) -> Result<(Vec<&PeerRow>, Vec<&str>), Failure> {
             "nothing was changed, because the voter {} is not up: start or remove it first",
             voter.name
         );
-        return Err(Failure::new(Exit::Conflict, message));
+        bail!(Failure::new(Exit::Conflict, message));
     }
     // The agent of this host passes on a rollback, so it comes last.
-    hosts.sort_by_key(|host| (host.name == status.own, votes(host), host.role == Role::Leader));
+    hosts.sort_by_key(|host| (host.name == own, votes(host), host.role == Role::Leader));
     Ok((hosts, down.iter().map(|host| host.name.as_str()).collect()))
 }
 
@@ -127,4 +141,24 @@ fn approval(
     }
     let missing = || Failure::unavailable("the approval has not reached this host yet: try again");
     state_of(session, None)?.approval.filter(fits).ok_or_else(missing)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use node_api::views::test_fixtures::Sample;
+
+    #[test]
+    fn host_that_is_listed_as_down_is_skipped_only_if_it_does_not_answer() {
+        let mut sample = Sample::with_silence();
+        sample.stop("web-1");
+        sample.vote(&[1], Some(1));
+        let all = StatusView::of(&sample.agent, sample.now().wall).hosts;
+        for (back, gone) in [("web-1", "web-2"), ("web-2", "web-1")] {
+            let answers = |id| all.iter().any(|host| host.id == id && host.name == back);
+            let (hosts, down) = order(&all, "db-1", answers).unwrap();
+            assert_eq!(Vec::from_iter(hosts.iter().map(|host| &host.name)), [back, "db-1"]);
+            assert_eq!(down, [gone]);
+        }
+    }
 }
