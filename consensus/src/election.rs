@@ -131,6 +131,10 @@ impl Watch {
         // Only an elected leader has a lease to wait for.
         let wait = if vote.committed {
             let usual = inner.options.election_max + self.patience;
+            if let Some(left) = usual.checked_sub(heard.elapsed()).filter(|_| !alone) {
+                // Waking only in step with the heartbeats would make several voters stand at once.
+                return left.min(inner.options.heartbeat);
+            }
             if heard.elapsed() >= usual && has_busy_leader_ended(inner, vote, membership).await {
                 usual
             } else {
