@@ -55,6 +55,18 @@ fn states(driver: &Driver) -> Vec<IncidentState> {
 }
 
 #[test]
+fn member_of_a_large_mesh_renews_its_budget() {
+    let mut driver = Driver::newest(130, &documents("", "at_once = 1"));
+    let held = |driver: &Driver| {
+        driver.ledger.reserved().next().map(|budget| (budget.incident.peer, budget.incident.id))
+    };
+    driver.until("a budget is granted", |driver| held(driver).is_some());
+    let first = held(&driver);
+    driver.until("it is replaced", |driver| held(driver) != first);
+    assert_eq!(held(&driver).map(|(holder, _)| holder), first.map(|(holder, _)| holder));
+}
+
+#[test]
 fn budgets_count_toward_every_limit() {
     for (keys, limits, hosts) in [
         ("", "at_once = 2", 2),
