@@ -269,6 +269,61 @@ fn false_suspicions_do_not_engage_the_storm_brake() {
     assert!(storm(&driver).is_none(), "they answered when they were asked");
 }
 
+/// The leader suspects one dead host, and manages only a few probes at a time.
+fn overloaded(mut driver: Driver, probes_at_once: usize) -> Driver {
+    driver.effects.insert("power".to_owned(), Effect::InVain);
+    driver.pass(2_000);
+    (driver.probes_at_once, driver.gossip) = (probes_at_once, false);
+    driver.kill(9);
+    driver.post(1, Input::Liveness { peer: id(9), alive: false });
+    driver
+}
+
+#[test]
+fn overloaded_leader_finds_no_storm_and_repairs_the_silent_host() {
+    for driver in [Driver::of(40), Driver::of(130), Driver::newest(130, DOCUMENTS)] {
+        let mut driver = overloaded(driver, 8);
+        driver.until("it has decided", |driver| {
+            storm(driver).is_some() || !driver.executed().is_empty()
+        });
+        assert!(storm(&driver).is_none(), "with {} hosts", driver.hosts.len());
+    }
+}
+
+#[test]
+fn overloaded_leader_reports_a_real_storm_once_and_names_only_dead_hosts() {
+    let mut driver = overloaded(Driver::of(60), 8);
+    (31..=60).for_each(|n| driver.kill(n));
+    driver.pass(15_000);
+    assert_eq!((called(&driver), driver.executed()), (1, vec![]));
+    let Some(Trigger::Storm { silent, .. }) = storm(&driver).map(|storm| &storm.trigger) else {
+        panic!("no storm")
+    };
+    assert_eq!(*silent, [9].into_iter().chain(31..=60).map(id).collect::<Vec<_>>());
+}
+
+#[test]
+fn confirmed_silences_end_the_rechecks_and_all_missing_hosts_are_named() {
+    let mut driver = overloaded(Driver::of(60), 60);
+    (33..=60).for_each(|n| driver.kill(n));
+    driver.pass(2_000);
+    (40..=60).for_each(|n| suspect(&mut driver, n));
+    driver.pass(3_000);
+    let Some(Trigger::Storm { silent, .. }) = storm(&driver).map(|storm| &storm.trigger) else {
+        panic!("no storm")
+    };
+    assert_eq!(silent.len(), 29);
+}
+
+#[test]
+fn leader_that_gets_hardly_any_answers_tells_someone() {
+    let mut driver = overloaded(Driver::of(100), 1);
+    driver.pass(28_000);
+    assert_eq!(called(&driver), 0, "hosts still answer");
+    driver.pass(7_000);
+    assert_eq!((called(&driver), driver.executed()), (1, vec![]));
+}
+
 #[test]
 fn check_in_url_is_called_only_by_the_current_leader() {
     let settings = "\n[mesh]\ncheck_in = { url = \"http://switch.example/x\", every = \"10s\" }\n";

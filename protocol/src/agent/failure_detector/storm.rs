@@ -6,7 +6,8 @@
 //! probes the hosts that should respond, or a sample of them.
 //! It continues when enough of them have answered that the
 //! rest could not be a storm. In a healthy mesh, this takes one round trip. If too few answer, it
-//! probes a second time, so that a few lost packets do not engage the storm brake. Then it opens
+//! probes a second time, so that a few lost packets do not engage the storm brake. After many probes, it
+//! also rechecks a few hosts at a time. Then it opens
 //! the incident that engages the brake ([`crate::ledger::storm_brake`]).
 
 use super::storm_sample::Sample;
@@ -114,10 +115,13 @@ impl Storms {
         self.late = late.map(|(peer, _)| *peer).collect();
         if let Some(brake) = context.ledger.brake() {
             let reported = brake.incident.is_some();
+            let rechecking = self.look.take().filter(|look| look.rechecks.is_some());
             self.forget();
             if !reported {
                 // The ledger has engaged the brake itself. The incident notifies people.
-                let silent = context.ledger.silent_since_unfreeze();
+                let mut silent = context.ledger.silent_since_unfreeze();
+                let missing = rechecking.iter().flat_map(|look| &look.sample.asked - &look.reached);
+                silent.extend(missing.filter(|peer| !context.was_unfrozen(*peer)));
                 open_storm(proposals, context, now, silent, out);
             }
             return;
@@ -199,11 +203,10 @@ impl Storms {
         if seems_calm && is_enough {
             // The hosts that have not answered yet cannot change the result, but they are not
             // confirmed silent either. The same is true for a host that answered and was suspected
-            // afterwards.
+            // afterwards. After rechecks, the first answers are too old to clear new suspects.
+            let is_current = look.sample.is_whole() && look.rechecks.is_none();
             let mut known = suspicions.suspects(context);
-            known.retain(|peer| {
-                suspects.contains(peer) || (look.sample.is_whole() && !reached.contains(peer))
-            });
+            known.retain(|peer| suspects.contains(peer) || (is_current && !reached.contains(peer)));
             self.clear = Some(NoStorm { until: now.mono + CLEAR_FOR, known });
             self.look = None;
         } else if waits {
@@ -212,9 +215,8 @@ impl Storms {
             self.begin_round(context, now, round + 1, out);
         } else if seems_calm {
             self.begin_round(context, now, 1, out);
-        } else if context.format_keeps_all_gossiping()
-            && let Some(look) = &mut self.look
-            && let Some(hosts) = look.next_recheck()
+        } else if let Some(look) = &mut self.look
+            && let Some(hosts) = look.next_recheck(now.mono)
         {
             (look.open, look.refused) = (hosts, BTreeSet::new());
             self.begin_round(context, now, round, out);
@@ -249,12 +251,6 @@ impl Storms {
 }
 
 impl AgentContext {
-    /// Whether the mesh is large, but has no uplinks yet.
-    fn format_keeps_all_gossiping(&self) -> bool {
-        self.ledger.roster().members().count() > crate::ledger::gossip_cell::SMALL_MESH_MAX
-            && self.gossip_cell().is_none()
-    }
-
     /// Whether this host was already silent or unheard when an operator last unfroze the mesh.
     fn was_unfrozen(&self, peer: PeerId) -> bool {
         let unfrozen_at = self.ledger.unfrozen_at();

@@ -13,8 +13,12 @@ use std::{
 /// How long to wait for answers. A direct probe takes up to 0.6 s.
 pub(crate) const ANSWERS_WITHIN: Duration = Duration::from_millis(700);
 
+/// More probes than these can overload the leader, so that the answers come too late.
+const PROBED_SAFELY: usize = 32;
 const RECHECKED_AT_ONCE: usize = 8;
-const RECHECKS_MAX: usize = 10;
+const UNANSWERED_RECHECKS_MAX: usize = 10;
+/// Repairs wait meanwhile, and nobody is notified.
+const RECHECK_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Look {
@@ -29,18 +33,34 @@ pub(crate) struct Look {
     pub(crate) refused: BTreeSet<PeerId>,
     /// The hosts that answered in this round or an earlier one.
     pub(crate) reached: BTreeSet<PeerId>,
-    /// The rechecks since a host last answered for the first time.
-    pub(crate) rechecks: usize,
+    pub(crate) rechecks: Option<Rechecks>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Rechecks {
+    until: Duration,
+    /// The rounds since a host last answered for the first time.
+    unanswered: usize,
+    /// The next round continues after this host.
+    last: Option<PeerId>,
 }
 
 impl Look {
-    /// The next few missing hosts, or `None` after too many rechecks without an answer.
-    /// Probing all at once can overload the leader.
-    pub(crate) fn next_recheck(&mut self) -> Option<BTreeSet<PeerId>> {
+    /// The next few missing hosts, or `None` if they all count as silent now.
+    pub(crate) fn next_recheck(&mut self, now: Duration) -> Option<BTreeSet<PeerId>> {
+        let first = Rechecks { until: now + RECHECK_FOR, unanswered: 0, last: None };
+        let Rechecks { until, unanswered, last } = self.rechecks.get_or_insert(first);
+        if self.sample.asked.len() <= PROBED_SAFELY
+            || *unanswered >= UNANSWERED_RECHECKS_MAX
+            || now >= *until
+        {
+            return None;
+        }
         let missing = self.sample.asked.difference(&self.reached).copied();
-        let next = missing.cycle().skip(self.rechecks * RECHECKED_AT_ONCE).take(RECHECKED_AT_ONCE);
-        self.rechecks += 1;
-        (self.rechecks <= RECHECKS_MAX).then(|| next.collect())
+        let in_turn = missing.clone().skip_while(|peer| Some(*peer) <= *last).chain(missing);
+        let next: Vec<PeerId> = in_turn.take(RECHECKED_AT_ONCE).collect();
+        (*last, *unanswered) = (Some(*next.last()?), *unanswered + 1);
+        Some(next.into_iter().collect())
     }
 }
 
@@ -90,8 +110,10 @@ impl Storms {
             ProbeResult::Reached | ProbeResult::Heard => {
                 look.open.remove(&peer);
                 look.refused.remove(&peer);
-                if look.reached.insert(peer) {
-                    look.rechecks = 0;
+                if look.reached.insert(peer)
+                    && let Some(rechecks) = &mut look.rechecks
+                {
+                    rechecks.unanswered = 0;
                 }
             }
             ProbeResult::Refused if look.open.remove(&peer) => {
@@ -117,26 +139,5 @@ impl Storms {
             Some((latest, since)) if latest == brake.latest => (latest, since),
             Some(_) | None => (brake.latest, mono),
         });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rechecks_reach_all_hosts_that_answer_and_then_end() {
-        for alive in [0, 70] {
-            let mut storms = Storms::default();
-            storms.look.get_or_insert_default().sample.asked =
-                (1..130).map(PeerId::from_random).collect();
-            while let Some(hosts) = storms.look.as_mut().and_then(Look::next_recheck) {
-                assert_eq!(hosts.len(), 8);
-                for peer in hosts.into_iter().filter(|peer| peer.bits() > 129 - alive) {
-                    storms.probed(peer, ProbeResult::Reached);
-                }
-            }
-            assert_eq!(u64::try_from(storms.look.unwrap().reached.len()), Ok(alive));
-        }
     }
 }

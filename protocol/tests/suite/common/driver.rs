@@ -85,6 +85,8 @@ pub(crate) struct Driver {
     pub(crate) lies: BTreeMap<u64, ProbeResult>,
     /// The peers that the false answers are about. Empty means all peers.
     pub(crate) lied_about: BTreeSet<u64>,
+    /// An overloaded host gets no answer in time to the probes beyond these.
+    pub(crate) probes_at_once: usize,
     /// Whether gossip reports at once which hosts are up.
     pub(crate) gossip: bool,
     /// All outputs, each with its peer and time.
@@ -135,6 +137,7 @@ impl Driver {
             switch: Ok(()),
             lies: BTreeMap::new(),
             lied_about: BTreeSet::new(),
+            probes_at_once: usize::MAX,
             gossip: true,
             outputs: Vec::new(),
             apart: BTreeSet::new(),

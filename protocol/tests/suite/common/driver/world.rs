@@ -50,7 +50,17 @@ impl Driver {
                 self.report_raft_status();
                 return;
             }
-            Output::Probe { peer } => Input::Probed { peer, seen: self.seen(n, peer) },
+            Output::Probe { peer } => {
+                let running = self
+                    .queue
+                    .iter()
+                    .filter(|(to, input)| *to == n && matches!(input, Input::Probed { .. }));
+                let is_late = running.count() >= self.probes_at_once;
+                Input::Probed {
+                    peer,
+                    seen: if is_late { ProbeResult::NoAnswer } else { self.seen(n, peer) },
+                }
+            }
             Output::RequestWitnessProbe { witness, peer } => {
                 let m = number(witness);
                 let seen = self.hosts[&m].up.then(|| self.seen(m, peer));
