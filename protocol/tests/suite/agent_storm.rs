@@ -316,6 +316,14 @@ fn confirmed_silences_end_the_rechecks_and_all_missing_hosts_are_named() {
 }
 
 #[test]
+fn smallest_mesh_with_uplinks_is_only_sampled() {
+    let mut driver = overloaded(Driver::newest(129, DOCUMENTS), usize::MAX);
+    driver.until("executed", |driver| !driver.executed().is_empty());
+    let probes = driver.count(|output| matches!(output, Output::Probe { .. }));
+    assert!((64..80).contains(&probes), "{probes} probes");
+}
+
+#[test]
 fn leader_that_gets_hardly_any_answers_tells_someone() {
     let mut driver = overloaded(Driver::of(100), 1);
     driver.pass(28_000);

@@ -61,7 +61,9 @@ impl Sample {
             !is_first || *count <= PER_ZONE
         });
         let mut wave: BTreeSet<PeerId> = near.take(WAVE / 2).collect();
-        let step = if self.order.len() <= SMALL_MESH_MAX { SMALL_MESH_MAX } else { WAVE };
+        // With uplinks, most probes need a handshake, however few hosts are running.
+        let is_small = self.order.len() <= SMALL_MESH_MAX && context.gossip_cell().is_none();
+        let step = if is_small { SMALL_MESH_MAX } else { WAVE };
         self.size = self.order.len().min(self.size + step);
         wave.extend(self.order[..self.size].iter().filter(|peer| !self.asked.contains(peer)));
         self.asked.extend(&wave);
