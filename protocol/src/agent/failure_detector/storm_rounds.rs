@@ -17,7 +17,7 @@ pub(crate) const ANSWERS_WITHIN: Duration = Duration::from_millis(700);
 const PROBED_SAFELY: usize = 32;
 const RECHECKED_AT_ONCE: usize = 8;
 const UNANSWERED_RECHECKS_MAX: usize = 10;
-/// Repairs wait meanwhile, and nobody is notified.
+/// This limits the delay of repairs and of the notification.
 const RECHECK_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Clone, Default)]
