@@ -1,4 +1,4 @@
-//! The sizes of the crates, their import cycles and their names. See `tests/structure`.
+//! The import cycles of the crates, and the names in them. See `tests/structure`.
 
 use anyhow::{Result, ensure};
 use std::process::Command;
