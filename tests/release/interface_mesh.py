@@ -9,7 +9,10 @@ from interface_commands import schema_keys
 MOMENTARY = ["audit verify", "debug raft", "debug network", "GET /", "GET /counters", "GET /nodes"]
 
 # The keys of these objects are data, such as the names of labels.
-DATA_KEYS = re.compile(r"\.(labels|where|document|environment)$")
+DATA_KEYS = re.compile(r"\.(labels|where|document|environment|rehearsal\.skipped)$")
+
+# Only a slow run has this field. See `questions.NO_BROKER`.
+LATE_FIELD = ".facts.stream_problem"
 
 # A command for each case that scripts can tell apart.
 EXITS = {
@@ -21,6 +24,7 @@ EXITS = {
     "conflict": "host remove member",
     "no agent": "host list --data-dir none",
     "check fails": "check run queue --data-dir member",
+    "drift": "apply --check extra.toml",
     "monitoring plugin, critical": "status --check",
     "monitoring plugin, unknown": "status --check --data-dir none",
 }
@@ -41,14 +45,20 @@ def items(mesh, changes, known):
 def json_fields(host, changes):
     answers = questions.ask_all(host, questions.of(host) + MOMENTARY)
     (host.folder / "test.toml").write_text(TEST)
+    (host.folder / "crontab").write_text("0 3 * * * root /usr/local/bin/backup\n")
     others = {
+        "check show": host.json("check", "show", "web"),
+        "drill": host.json("drill", "--host", "member", codes=(0, 7)),
+        "import cron": host.json("import", "cron", "crontab", "--system", "--host", "voter"),
+        "recipe list": host.json("recipe", "list"),
         "doctor": host.json("doctor", codes=(0, 7)),
         "incident search": host.json("incident", "search", "crashed"),
         "recover": host.json("recover", "--force"),
         "test": host.json("test", "test.toml"),
     }
     for question, answer in [*answers.items(), *others.items(), *changes]:
-        yield from (f"json {command_of(question)}: {field}" for field in fields(answer, ""))
+        found = set(fields(answer, "")) - {LATE_FIELD}
+        yield from (f"json {command_of(question)}: {field}" for field in found)
 
 
 def command_of(question):

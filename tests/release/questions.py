@@ -7,13 +7,16 @@ LISTINGS = [
     "document diff 2 3", "check list", "runbook list", "incident list", "incident list --open",
     "job list", "alert list", "stream list", "agentless list", "maintenance list",
     "operator list", "review", "audit --limit 1000", "explain --check queue --host member",
-    "runbook show unused",
+    "runbook show unused", "runbook record restart-web",
     *(f"stats --by {by}" for by in ["runbook", "step", "host", "problem"]),
     "GET /v1/status", "GET /v1/incidents", "GET /v1/hosts", "GET /v1/checks", "GET /v1/runbooks",
     "GET /v1/jobs", "GET /v1/alerts", "GET /v1/documents", "GET /v1/stats", "GET /v1/changes",
     "GET /api/v2/alerts", "GET /api/v2/silences", "GET /reservation", "GET /status",
     "GET /heartbeats?api_key=key", "GET /history?api_key=key&check=orders",
 ]  # fmt: skip
+
+# The stream has no broker. The status says so after ten seconds, so only a slow run sees it.
+NO_BROKER = 'stream "events" has made no progress'
 
 
 def of(host):
@@ -39,8 +42,12 @@ def of(host):
 
 def ask(host, question):
     if question.startswith("GET "):
-        return host.http(*question.split())
-    return host.status() if question == "status" else host.json(*question.split())
+        answer = host.http(*question.split())
+    else:
+        answer = host.status() if question == "status" else host.json(*question.split())
+    if question in ("status", "GET /v1/status"):
+        answer["host_problems"] = [one for one in answer["host_problems"] if NO_BROKER not in one]
+    return answer
 
 
 def ask_all(host, questions):
