@@ -44,9 +44,9 @@ def end_with_parent():
 
 
 class Host:
-    def __init__(self, name, binary, folder, variables):
+    def __init__(self, name, binary, folder, variables, address=None):
         self.name = name
-        self.address = ADDRESSES[name]
+        self.address = address or ADDRESSES[name]
         self.binary = binary
         self.folder = folder
         self.data = folder / name
@@ -127,7 +127,7 @@ class Host:
             raise Failure(f"{self.name}: {method} {path} returned {status}: {text}")
         return json.loads(text) if "json" in headers.get("Content-Type", "") else text
 
-    def start(self, **variables):
+    def spawn(self, **variables):
         with self.log.open("a") as log:
             self.agent = subprocess.Popen(
                 [self.binary, "run"],
@@ -137,6 +137,9 @@ class Host:
                 stderr=log,
                 preexec_fn=end_with_parent,
             )
+
+    def start(self, **variables):
+        self.spawn(**variables)
         until(f"the agent of {self.name} answers", self.has_started_or_ended)
         if self.agent.poll() is not None:
             raise Failure(f"the agent of {self.name} has ended:\n{self.log.read_text()[-2000:]}")

@@ -5,14 +5,18 @@ use std::{
     process::Command,
     sync::{Mutex, PoisonError},
 };
-use tests::{Turn, hearten, parts::program};
+use tests::{Turn, hearten, lab, parts::program};
 
 /// Runs a task of `tests/release/run` with the binary under test.
 fn run(task: &str) -> Result<()> {
     // The tasks share fixed addresses. One that waits for them must not hold a turn.
     static ADDRESSES: Mutex<()> = Mutex::new(());
-    let Some(python) = program("python3", "python3") else { return Ok(()) };
     let _addresses = ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner);
+    run_without_lock(task)
+}
+
+fn run_without_lock(task: &str) -> Result<()> {
+    let Some(python) = program("python3", "python3") else { return Ok(()) };
     let _turn = Turn::take();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/release/run");
     let output = Command::new(python).args([script, task]).arg(hearten()).output();
@@ -54,6 +58,16 @@ fn backup_of_a_release_is_restored() -> Result<()> {
 #[test]
 fn history_of_a_release_is_still_there_years_later() -> Result<()> {
     run("later")
+}
+
+#[test]
+#[ignore = "needs root"]
+fn secrets_discovered_documents_check_history_and_slice_of_a_release_open_whole() -> Result<()> {
+    if !lab::ready(&[("faketime", "faketime"), ("unshare", "util-linux")]) {
+        return Ok(());
+    }
+    // This task has its own network.
+    run_without_lock("large")
 }
 
 #[test]
