@@ -77,19 +77,25 @@ async fn large_announced_frames_delay_only_their_sender() {
 async fn failed_handshakes_do_not_pile_up() {
     let b = Peer::start(2);
     let identity = tls::TlsIdentity::new(&key(9), MESH).unwrap();
-    let config = identity.client(tls::MEMBER, None).unwrap();
+    // The caller expects another key, so it aborts each handshake.
+    let config = identity.client(tls::MEMBER, Some(key(3).public_key())).unwrap();
     let endpoint = quinn::Endpoint::client(LOOPBACK.parse().unwrap()).unwrap();
-    let mut most = 0;
-    for _ in 0..1_000 {
-        let call = endpoint.connect_with(config.clone(), b.address(), tls::SERVER_NAME).unwrap();
-        // Gives up before the handshake is over. The server learns that at once.
-        drop(tokio::time::timeout(Duration::from_millis(1), call).await);
-        most = most.max(b.net.shared.endpoint.open_connections());
-    }
+    let call = || endpoint.connect_with(config.clone(), b.address(), tls::SERVER_NAME).unwrap();
+    let open = || b.net.shared.endpoint.open_connections();
     let max = authorization::STRANGERS_MAX * authorization::CONNECTIONS_PER_HANDSHAKE;
-    assert!(most > max / 2, "only {most} connections at once: this tests nothing");
-    // Some handshakes can begin at the same moment.
-    assert!(most <= max + 16, "{most} connections at once");
+    // quinn keeps a failed connection until a timer expires.
+    with_stopped_clock("each call fails or is ignored", async {
+        for number in 1..=max + 1 {
+            let _call = call();
+            let calls = u64::try_from(number).unwrap();
+            while b.counted("handshake_failed") + b.counted("too_many_handshakes") < calls {
+                tokio::task::yield_now().await;
+            }
+            assert_eq!(open(), number.min(max), "after {number} calls");
+        }
+    })
+    .await;
+    until("the failed connections are released", || open() == 0).await;
 }
 
 #[tokio::test]

@@ -58,8 +58,7 @@ async fn the_addresses_are_tried_until_one_gives_a_valid_answer() {
 
 /// Why an applicant's connection was closed. It must happen at once, not after a time limit.
 async fn ended(connection: &quinn::Connection) -> Option<Close> {
-    let closed = tokio::time::timeout(Duration::from_secs(2), connection.closed()).await;
-    Close::from_close(&closed.expect("it is cut off at once"))
+    Close::from_close(&with_stopped_clock("it is cut off", connection.closed()).await)
 }
 
 /// Connects as an applicant, for requests that a real one would not send.

@@ -96,8 +96,7 @@ async fn host_removed_from_the_roster_is_disconnected_at_once() {
         }
     }
     b.book.set(BTreeMap::from([b.contact(), c.contact()]));
-    let ended = tokio::time::timeout(Duration::from_secs(1), cut.next()).await;
-    let error = ended.expect("it is cut off within a second").unwrap_err();
+    let error = with_stopped_clock("it is cut off", cut.next()).await.unwrap_err();
     assert!(error.to_string().contains("roster"), "{error}");
     assert_eq!(b.counted("cut_off"), 1);
     until("its subscription is over", || b.recorder.followed.load(Ordering::SeqCst) == 1).await;

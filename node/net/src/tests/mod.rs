@@ -28,6 +28,9 @@ use std::{
 const LOOPBACK: &str = "127.0.0.1:0";
 const SOON: Duration = Duration::from_secs(5);
 
+/// Ends a test that would otherwise wait forever.
+const PATIENCE: Duration = Duration::from_secs(60);
+
 /// The ID of the mesh.
 const MESH: [u8; 32] = [1; 32];
 
@@ -46,9 +49,24 @@ fn contact(number: u8, address: SocketAddr) -> (PeerId, Contact) {
 async fn until(what: &str, condition: impl Fn() -> bool) {
     let started = Instant::now();
     while !condition() {
-        assert!(started.elapsed() < Duration::from_secs(15), "never: {what}");
+        assert!(started.elapsed() < PATIENCE, "never: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
+}
+
+/// Runs `work` while no timer of Tokio or quinn expires. Packets still arrive.
+async fn with_stopped_clock<T>(what: &str, work: impl Future<Output = T>) -> T {
+    let (_working, finished) = std::sync::mpsc::channel::<()>();
+    // Tokio advances a paused clock when it is idle, unless a blocking task runs.
+    let watchdog = tokio::task::spawn_blocking(move || finished.recv_timeout(PATIENCE));
+    tokio::time::pause();
+    let result = tokio::select! {
+        biased;
+        _ = watchdog => panic!("never, or only after a timer: {what}"),
+        result = work => result,
+    };
+    tokio::time::resume();
+    result
 }
 
 /// A handler that records what it receives.

@@ -33,9 +33,9 @@ async fn probe_of_a_stopped_agent_is_refused_by_the_kernel() {
     let vacant = std::net::UdpSocket::bind(LOOPBACK).unwrap().local_addr().unwrap();
     a.book.set(BTreeMap::from([b.contact(), contact(3, vacant)]));
     let started = Instant::now();
-    assert_eq!(a.net.probe(id(3), SOON).await, Probed::Refused);
+    let probed = tokio::time::timeout(PATIENCE, a.net.probe(id(3), PATIENCE * 60)).await;
+    assert_eq!(probed.expect("the refusal ends the probe"), Probed::Refused);
     assert!(started.elapsed() >= Duration::from_millis(30), "it asks twice");
-    assert!(started.elapsed() < Duration::from_secs(2));
 }
 
 #[tokio::test]

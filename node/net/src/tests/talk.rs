@@ -94,11 +94,10 @@ async fn subscription_ends_when_either_side_closes_it() {
     for _ in 0..3 {
         assert!(frames.next().await.unwrap().is_some());
     }
-    let closing = Instant::now();
     b.net.close().await;
     let error = frames.next().await.unwrap_err();
+    // Only the peer sends this reason. A timeout would give another error.
     assert!(error.to_string().contains("stopping"), "{error}");
-    assert!(closing.elapsed() < Duration::from_secs(3), "it is told at once");
     assert_eq!(b.ask(a.id, "hello").await.unwrap_err(), NetError::Closed);
 }
 
