@@ -4,14 +4,33 @@
 
 use crate::common::{Group, join, peer, propose_somewhere, record, until};
 use consensus::{
-    ChangeError, FoundError, MemberChange, Opening, Options, ProposeError, ServeError,
+    ChangeError, Disk, FoundError, MemberChange, Opening, Options, ProposeError, ServeError,
 };
 use protocol::types::id::RaftId;
-use std::time::{Duration, Instant};
+use std::{sync::Arc, time::Duration};
+use tokio::time::Instant;
 
-#[tokio::test(flavor = "multi_thread")]
+#[derive(Debug)]
+struct FastDisk;
+
+#[async_trait::async_trait]
+impl Disk for FastDisk {
+    async fn barrier(&self) -> std::io::Result<()> {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+        Ok(())
+    }
+
+    fn passed(&self) {}
+}
+
+/// With a simulated disk, a task writes the log. A paused clock would not wait for a thread.
+fn group_in_virtual_time() -> Group {
+    Group::new(Options { disk: Some(Arc::new(FastDisk)), ..Options::default() })
+}
+
+#[tokio::test(start_paused = true)]
 async fn dead_leader_is_replaced_without_losing_entries() {
-    let group = Group::new(Options::default());
+    let group = group_in_virtual_time();
     let mut members = group.founded(3).await;
     for number in 0..20 {
         assert!(members[0].propose(record(&format!("before {number}"))).await.is_ok());
@@ -148,9 +167,9 @@ async fn member_far_behind_receives_a_snapshot_in_chunks() {
     until("it has restored its old position", || Some(learner.ledger().position()) > last).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn entries_are_committed_when_latency_exceeds_the_heartbeat() {
-    let group = Group::new(Options::default());
+    let group = group_in_virtual_time();
     let members = group.founded(3).await;
     group.net.delay(Duration::from_millis(180));
     for number in 0..3 {
@@ -177,9 +196,9 @@ async fn returning_voter_does_not_trigger_an_election() {
     assert_eq!(members[0].status().borrow().term, term);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_that_receives_no_messages_is_replaced() {
-    let group = Group::new(Options::default());
+    let group = group_in_virtual_time();
     let members = group.founded(3).await;
     let since = Instant::now();
     group.net.deafen(peer(1));
