@@ -139,6 +139,7 @@ fn describe(collect: &Collect) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::tests::must_end;
     use std::time::Duration;
 
     const LONG: Duration = Duration::from_secs(10);
@@ -194,13 +195,10 @@ mod tests {
 
     #[tokio::test]
     async fn hanging_collection_times_out() {
-        let hang = || {
-            std::thread::sleep(Duration::from_secs(2));
-            Ok(())
-        };
-        let began = Instant::now();
-        let found = within(Duration::from_millis(50), hang).await.unwrap_err();
+        // The collection hangs until the test ends.
+        let (_running, ended) = std::sync::mpsc::channel::<()>();
+        let hang = move || ended.recv().map_err(std::io::Error::other);
+        let found = must_end(within(Duration::from_millis(50), hang)).await.unwrap_err();
         assert_eq!(failed(&found).end, "timed out");
-        assert!(began.elapsed() < Duration::from_secs(1));
     }
 }

@@ -2,6 +2,7 @@
 //! refuse or hang.
 
 use super::*;
+use crate::process::tests::must_end;
 use std::{fs, os::unix::fs::PermissionsExt};
 
 /// A fake fence agent: a shell script in its own folder.
@@ -160,12 +161,17 @@ async fn unresponsive_fence_agent_fails_at_the_time_limit() {
 
 #[tokio::test]
 async fn fence_agent_that_hangs_after_power_off_times_out() {
-    let agent = Agent::new("[ -e off ] && sleep 100\n[ $action = off ] && touch off\nexit 0");
-    let began = Instant::now();
-    let fenced = agent.fence(Power::Off, 2_000).await;
-    assert!(began.elapsed() < Duration::from_secs(6), "{:?}", began.elapsed());
-    assert_eq!(fenced.outcome, Outcome::TimedOut, "{}", fenced.output);
-    assert!(fenced.output.contains("not known to be off"), "{}", fenced.output);
+    // On a slow machine, a short time limit can expire before the agent hangs.
+    for millis in [2_000, 8_000, 32_000] {
+        let agent = Agent::new("[ -e off ] && sleep 600\n[ $action = off ] && touch off\nexit 0");
+        let fenced = must_end(agent.fence(Power::Off, millis)).await;
+        if agent.folder.path().join("off").exists() {
+            assert_eq!(fenced.outcome, Outcome::TimedOut, "{}", fenced.output);
+            assert!(fenced.output.contains("not known to be off"), "{}", fenced.output);
+            return;
+        }
+    }
+    panic!("the agent never switched the power off");
 }
 
 #[tokio::test]

@@ -1,7 +1,13 @@
 //! Tests for commands that behave well and commands that do not, with real processes.
 
 use super::*;
-use std::{fs, path::Path};
+use std::{fs, path::Path, pin::pin};
+
+/// Ends a test that would otherwise wait forever.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A time limit that no test waits for.
+pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
 
 fn environment() -> Environment {
     Environment::from(std::collections::BTreeMap::from([(
@@ -24,10 +30,25 @@ const fn seconds(seconds: u64) -> RunOptions {
     RunOptions::new(Duration::from_secs(seconds))
 }
 
-const fn short() -> RunOptions {
-    let mut limits = RunOptions::new(Duration::from_millis(700));
-    limits.grace = Duration::from_millis(300);
-    limits
+/// Waits for work that never ends if the tested behavior is broken.
+pub(crate) async fn must_end<T>(work: impl Future<Output = T>) -> T {
+    time::timeout(PATIENCE, work).await.expect("it ends")
+}
+
+/// Runs a script, and moves the clock to its time limit when it has created the file `READY`.
+async fn time_out_when_ready(script: &str, grace: Duration) -> CommandResult {
+    let folder = tempfile::tempdir().unwrap();
+    let ready = folder.path().join("ready");
+    let script = script.replace("READY", ready.to_str().unwrap());
+    let mut running = pin!(run_script(&script, RunOptions { grace, ..RunOptions::new(HOUR) }));
+    tokio::select! {
+        ran = &mut running => panic!("{} before the time limit: {}", ran.end, ran.output),
+        () = until("the script is ready", || ready.exists()) => {}
+    }
+    time::pause();
+    time::advance(HOUR).await;
+    time::resume();
+    must_end(running).await
 }
 
 /// A unique word that marks the command lines of a test's processes.
@@ -49,7 +70,7 @@ pub(crate) fn alive_with(word: &str) -> Vec<i32> {
 }
 
 pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(10);
+    let deadline = Instant::now() + PATIENCE;
     while !condition() {
         assert!(Instant::now() < deadline, "timed out waiting for: {what}");
         time::sleep(Duration::from_millis(10)).await;
@@ -112,21 +133,20 @@ async fn command_that_cannot_start_reports_the_reason() {
 #[tokio::test]
 async fn script_can_print_output_after_sigterm() {
     // The script needs some time to end, so a second SIGTERM would make it print "bye" twice.
-    let script = "trap 'echo bye; sleep 0.1; exit 3' TERM; echo hi; sleep 60 & wait";
-    let ran = run_script(script, short()).await;
+    let script = "trap 'echo bye; sleep 0.1; echo done; exit 3' TERM; echo hi; \
+                  sh -c ': > READY; exec sleep 600' & wait";
+    // The run ends with the script, not with the grace period.
+    let ran = time_out_when_ready(script, HOUR).await;
     assert_eq!(ran.end, ExitReason::TimedOut);
-    assert_eq!(ran.output, "hi\nbye\n");
-    assert!(ran.took < Duration::from_secs(3), "{:?}", ran.took);
+    assert_eq!(ran.output, "hi\nbye\ndone\n");
 }
 
 #[tokio::test]
 async fn script_that_ignores_sigterm_is_killed_after_the_grace_period() {
     let word = unique_word();
-    let script = format!("trap '' TERM; echo {word}; while :; do sleep 1; done");
-    let ran = run_script(&script, short()).await;
+    let script = format!("trap '' TERM; echo {word} > READY; while :; do sleep 1; done");
+    let ran = time_out_when_ready(&script, Duration::from_millis(300)).await;
     assert_eq!(ran.end, ExitReason::TimedOut);
-    assert!(ran.took >= Duration::from_secs(1), "it had its grace: {:?}", ran.took);
-    assert!(ran.took < Duration::from_secs(4), "{:?}", ran.took);
     assert_eq!(alive_with(&word), Vec::<i32>::new());
 }
 
@@ -185,10 +205,9 @@ async fn service_started_by_a_script_keeps_running() {
          echo started",
         file.display()
     );
-    let ran = run_script(&script, seconds(10)).await;
+    let ran = must_end(run_script(&script, RunOptions::new(HOUR))).await;
     assert_eq!(ran.end, ExitReason::Exited(0));
     assert!(ran.output.contains("started\n"), "{}", ran.output);
-    assert!(ran.took < Duration::from_secs(3), "{:?}", ran.took);
     let ticks = || fs::metadata(&file).map_or(0, |metadata| metadata.len());
     let before = ticks();
     until("it goes on", || ticks() > before + 10).await;
@@ -206,13 +225,14 @@ async fn excess_output_is_truncated_and_not_kept_in_memory() {
         line.split_ascii_whitespace().nth(1).unwrap().parse::<u64>().unwrap()
     };
     let before = resident();
-    let ran = run_script("echo first; yes", short()).await;
+    let script = "echo first; yes | head -c 25000000; : > READY; yes";
+    let ran = time_out_when_ready(script, Duration::from_millis(300)).await;
     assert_eq!(ran.end, ExitReason::TimedOut);
     assert!(ran.output.len() <= 64 * 1024, "{}", ran.output.len());
     assert!(ran.output.starts_with("first\ny\ny\n"));
     let line = ran.output.lines().find(|line| line.starts_with("[…")).unwrap();
     let left_out: u64 = line.split(' ').nth(1).unwrap().parse().unwrap();
-    assert!(left_out > 1_000_000, "it was a flood: {line}");
+    assert!(left_out > 23_000_000, "it was a flood: {line}");
     // Other tests run in the same process at the same time.
     assert!(resident() < before + 20_000, "{before} kB became {} kB", resident());
 }

@@ -5,7 +5,7 @@ mod examples;
 use super::*;
 use crate::{
     checks::{self as check, CheckRun, run_check, tools::HostInfo},
-    process::tests::alive_with,
+    process::tests::{HOUR, alive_with, must_end},
 };
 use protocol::{
     document::{FactKind, Probe, Setting},
@@ -170,13 +170,13 @@ async fn invalid_plugin_output_gives_an_unknown_verdict_with_a_reason() {
 
 #[tokio::test]
 async fn plugin_is_killed_when_it_prints_too_much() {
-    let started = Instant::now();
-    let (verdict, summary) = scan("head -c 1000000000 /dev/zero").await;
-    assert_eq!(verdict, Verdict::Unknown);
-    assert_eq!(summary, "the plugin printed more than 1024 KiB and was ended");
-    assert!(started.elapsed() < Duration::from_secs(5), "{:?}", started.elapsed());
-    let (_, summary) = scan("yes >&2").await;
-    assert_eq!(summary, "the plugin printed more than 1024 KiB and was ended", "as errors too");
+    for script in ["cat /dev/zero", "yes >&2"] {
+        let bench = Bench { timeout: HOUR, ..Bench::new() };
+        bench.file(&format!("#!/bin/sh\n{script}\n"), 0o755);
+        let ran = must_end(bench.scan()).await;
+        assert_eq!(ran.verdict, Verdict::Unknown, "{script}");
+        assert_eq!(ran.summary, "the plugin printed more than 1024 KiB and was ended", "{script}");
+    }
 }
 
 #[tokio::test]
