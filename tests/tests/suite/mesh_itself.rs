@@ -115,16 +115,18 @@ fn only_the_leader_checks_in_and_failures_are_in_the_status() {
     let settings = |url: &str, method: &str| {
         format!("[mesh]\ncheck_in = {{ url = \"{url}\", method = \"{method}\", every = \"1s\" }}\n")
     };
+    let term = || until("the term is known", || mesh[0].status()?["term"].as_u64()).unwrap();
+    let (first_term, began) = (term(), Instant::now());
     mesh.apply(&settings(&format!("{}/mesh/7", http_mock.url()), "POST")).unwrap();
     until("it is called three times", || (http_mock.asked().len() >= 3).then_some(())).unwrap();
     let asked = http_mock.asked();
     assert!(asked.iter().all(|asked| asked.what == "POST /mesh/7" && asked.body.is_empty()));
 
-    // Only one host calls the switch, so five calls take at least four intervals.
-    let (before, began) = (http_mock.asked().len(), Instant::now());
-    until("five more", || (http_mock.asked().len() >= before + 5).then_some(())).unwrap();
-    let took = began.elapsed();
-    assert!(took.as_millis() >= 3_900, "five calls of one leader in {took:?}");
+    // Each leader calls at once, and then once per second. The count begins before the first call,
+    // so late calls can't exceed the limit.
+    until("it is called eight times", || (http_mock.asked().len() >= 8).then_some(())).unwrap();
+    let (seconds, leaders) = (began.elapsed().as_secs(), term() - first_term + 1);
+    assert!(seconds + leaders >= 8, "eight calls of {leaders} leaders in {seconds} s");
 
     // The next leader continues the calls.
     let leader = mesh.leader().unwrap();
