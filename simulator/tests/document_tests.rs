@@ -137,8 +137,8 @@ fn interrupt_or_closed_output_ends_the_run_at_once() {
         let mut progress = String::new();
         stderr.read_line(&mut progress).unwrap();
         assert!(progress.ends_with("of 190h\n") || progress.ends_with("of 7d22h\n"), "{progress}");
-        let id = child.id().to_string();
-        assert!(Command::new("kill").args(["-INT", &id]).status().unwrap().success());
+        let interrupt = format!("kill -s INT {}", child.id());
+        assert!(Command::new("sh").args(["-c", &interrupt]).status().unwrap().success());
         assert!(!child.wait().unwrap().success());
         let mut message = String::new();
         child.stdout.take().unwrap().read_to_string(&mut message).unwrap();

@@ -233,10 +233,7 @@ impl Host {
 
     /// Sends the agent a signal by name: `KILL`, `TERM`, `STOP` or `CONT`.
     pub fn signal(&self, signal: &str) -> Result<()> {
-        let pid = self.pid()?.to_string();
-        let sent = Command::new("kill").args([format!("-{signal}"), pid]).status()?;
-        ensure!(sent.success(), "the signal {signal} was not sent");
-        Ok(())
+        send_signal(self.pid()?, signal)
     }
 
     /// Kills the agent with `kill -9` and waits until the process is gone.
@@ -250,9 +247,11 @@ impl Host {
     /// Kills the agent and the supervisors of its steps, so that their outcomes are lost.
     pub fn kill_with_steps(&mut self) -> Result<()> {
         self.signal("STOP")?;
-        let killed =
-            Command::new("pkill").args(["-KILL", "-P", &self.pid()?.to_string()]).status()?;
-        ensure!(killed.success(), "the agent of {} runs no step", self.name);
+        let children = children_of(self.pid()?)?;
+        ensure!(!children.is_empty(), "the agent of {} runs no step", self.name);
+        for child in children {
+            send_signal(child, "KILL")?;
+        }
         self.kill()
     }
 
@@ -293,4 +292,21 @@ impl Drop for Host {
             drop(daemon.wait());
         }
     }
+}
+
+/// Uses the shell's `kill`, because minimal systems don't have the program.
+fn send_signal(pid: u32, signal: &str) -> Result<()> {
+    let sent = Command::new("sh").args(["-c", &format!("kill -s {signal} {pid}")]).status()?;
+    ensure!(sent.success(), "the signal {signal} was not sent to process {pid}");
+    Ok(())
+}
+
+fn children_of(parent: u32) -> Result<Vec<u32>> {
+    let line = format!("\nPPid:\t{parent}\n");
+    // Other processes can end during the search.
+    let children = std::fs::read_dir("/proc")?.flatten().filter_map(|entry| {
+        let pid = entry.file_name().to_str()?.parse::<u32>().ok()?;
+        std::fs::read_to_string(entry.path().join("status")).ok()?.contains(&line).then_some(pid)
+    });
+    Ok(children.collect())
 }

@@ -49,7 +49,7 @@ impl Scene {
         let guarded = self.guard.join().unwrap();
         let left = alive_with(&self.word);
         for pid in &left {
-            drop(Command::new("kill").args(["-9", &pid.to_string()]).status());
+            Command::new("sh").args(["-c", &format!("kill -9 {pid}")]).status().unwrap();
         }
         drop(self.child.wait());
         (guarded, left.len())
