@@ -134,6 +134,7 @@ mod tests {
     /// Runs an OpenSSH server on its own port, in a mount namespace where the test provides root's
     /// home folder and keys.
     #[tokio::test]
+    #[ignore = "needs root"]
     async fn ssh_command_gets_its_secrets_and_fails_without_a_key() {
         use crate::{
             environment::Environment,

@@ -278,6 +278,7 @@ fn simulated_cable_delays_packets_in_both_directions() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn leftover_test_network_is_removed_by_the_next_one() -> Result<()> {
     if !ready(&[]) {
         return Ok(());

@@ -52,6 +52,7 @@ fn address_is_taken_over_only_after_the_power_is_off() -> Result<()> {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn sampler_detects_two_hosts_with_the_same_address() -> Result<()> {
     if !ready(&[]) {
         return Ok(());
