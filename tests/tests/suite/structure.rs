@@ -5,6 +5,9 @@ use std::process::Command;
 
 #[test]
 fn code_keeps_the_limits_of_its_structure() -> Result<()> {
+    if tests::parts::program("python3", "python3").is_none() {
+        return Ok(());
+    }
     let done = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/structure/run")).output()?;
     let [output, errors] = [&done.stdout, &done.stderr].map(|text| String::from_utf8_lossy(text));
     ensure!(done.status.success(), "{output}{errors}");
