@@ -47,11 +47,24 @@ use std::{
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
-    let LaterApplyOptions { check, rehearse } = session.later.options();
+    let LaterApplyOptions { check, rehearse, allow_empty } = session.later.options();
     options.change.dry_run |= check || rehearse.is_some() && !options.change.propose;
     let operator = session.operator_unless_dry(&options.change)?;
     if options.prune {
-        sources.extend(removals(&sources, &session.rows(Query::Documents)?));
+        let gone = removals(&sources, &session.rows(Query::Documents)?);
+        let is_empty = |source: &Source| parse(source).is_ok_and(|found| found.is_empty());
+        if gone.is_some() && !allow_empty && sources.iter().all(is_empty) {
+            let paths: Vec<_> = options.files.iter().map(|path| path.to_string_lossy()).collect();
+            let message = format!(
+                "there is no document in {}, so --prune would remove everything: check the files, or add --allow-empty",
+                paths.join(", ")
+            );
+            if !options.change.dry_run {
+                return Err(Failure::new(Exit::Failed, message));
+            }
+            format::message(&format!("warning: {message}"));
+        }
+        sources.extend(gone);
     }
     if let Some(time) = rehearse {
         let (_, preview) = preview(session, &sources)?;

@@ -70,6 +70,7 @@ mod pace;
 mod plugins;
 mod port_in_use;
 mod prometheus;
+mod prune;
 mod recovery;
 mod released;
 mod remote;

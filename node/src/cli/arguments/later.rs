@@ -18,6 +18,9 @@ pub(crate) struct LaterApplyOptions {
     /// but works with --propose.
     #[arg(long, value_name = "DURATION", value_parser = parse_some_time, conflicts_with_all = ["check", "canary"])]
     pub(crate) rehearse: Option<Duration>,
+    /// Let --prune remove everything if the files contain no document.
+    #[arg(long, requires = "prune")]
+    pub(crate) allow_empty: bool,
 }
 
 #[derive(Debug, Clone, Default, Args)]
