@@ -5,6 +5,7 @@
 
 use crate::{Exit, Failure};
 use protocol::types::job::Signal;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -20,7 +21,7 @@ use std::{
     },
     path::Path,
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -79,7 +80,18 @@ pub fn send(data: &Path, report: &JobReport) -> Result<(), Failure> {
         stream.shutdown(Shutdown::Write)?;
         Ok(serde_json::from_reader(stream.take(MESSAGE_BYTES_MAX))?)
     };
-    exchange().unwrap_or_else(|error| {
+    // The agent closes the connection while the user has too many.
+    let is_busy = |error: &io::Error| {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, UnexpectedEof};
+        matches!(error.kind(), BrokenPipe | ConnectionReset | UnexpectedEof)
+    };
+    let began = Instant::now();
+    let mut answer = exchange();
+    while answer.as_ref().is_err_and(is_busy) && began.elapsed() < ANSWER_WITHIN {
+        std::thread::sleep(CONNECTION_COUNTS_FOR / 4);
+        answer = exchange();
+    }
+    answer.unwrap_or_else(|error| {
         Err(Failure::unavailable(format!(
             "the agent of {} does not answer: {error}",
             data.display()
@@ -112,7 +124,7 @@ pub async fn serve<F: Future<Output = Result<(), Failure>> + Send>(
         };
         shares.retain(|_, share| share.available_permits() < CONNECTIONS_MAX);
         let share = shares.entry(user).or_insert_with(|| Semaphore::new(CONNECTIONS_MAX).into());
-        // The client reports the closed connection.
+        // The client tries again.
         let Ok(permit) = Arc::clone(share).try_acquire_owned() else { continue };
         let record = record.clone();
         tokio::spawn(async move {
@@ -132,6 +144,12 @@ async fn attend<F: Future<Output = Result<(), Failure>>>(
     let mut bytes = Vec::new();
     timeout(TRANSFER_WITHIN, (&mut stream).take(MESSAGE_BYTES_MAX).read_to_end(&mut bytes))
         .await??;
+    // A client that has given up keeps its result in a file, and its start is outdated.
+    let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
+    let has_left = poll(&mut [PollFd::new(&stream, PollFlags::empty())], Some(&at_once))? > 0;
+    if has_left {
+        return Err(io::ErrorKind::ConnectionAborted.into());
+    }
     let answer = match serde_json::from_slice(&bytes) {
         Ok(report) => record(report).await,
         Err(error) => {

@@ -44,6 +44,8 @@ pub(crate) mod host_facts;
 mod http_backend;
 pub(crate) mod invitations;
 pub(crate) mod job_reports;
+#[doc(hidden)]
+pub mod job_spool;
 pub(crate) mod kafka;
 mod latest_drill;
 pub(crate) mod local_alerts;
