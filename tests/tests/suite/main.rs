@@ -44,6 +44,7 @@ mod haproxy;
 mod healing;
 mod http_limits;
 mod intakes;
+mod job_run;
 mod jobs;
 mod kafka;
 mod kafka_login;
