@@ -2,9 +2,10 @@
 //! exit codes, long output and performance data.
 
 use crate::{
-    checks::result::{CheckRun, OUTPUT_MAX_BYTES, timed_out},
+    checks::result::{CheckRun, timed_out},
     environment::Environment,
-    process::{self, ExitReason, RunOptions, bounded_output::beginning},
+    process::{self, ExitReason, RunOptions},
+    secrets::Mask,
 };
 use protocol::{
     document::{command::Command, host_probes::ExitCodes},
@@ -22,13 +23,17 @@ pub(super) async fn run(
     codes: ExitCodes,
     environment: &Environment,
     timeout: Duration,
+    mask: &Mask,
 ) -> CheckRun {
     let options =
         RunOptions { output_max_bytes: PRINTED_MAX_BYTES, apart: true, ..RunOptions::new(timeout) };
     let ran = process::run(command, environment, options, &CancellationToken::new()).await;
-    let printed = PluginOutput::parse(&ran.output);
+    // A short secret must not change the numbers.
+    let data = PluginOutput::parse(&ran.output).data;
+    let (output, errors) = (mask.apply(ran.output), mask.apply(ran.errors));
+    let printed = PluginOutput::parse(&output);
     let first_line = || {
-        let errors = ran.errors.lines().map(str::trim).find(|line| !line.is_empty());
+        let errors = errors.lines().map(str::trim).find(|line| !line.is_empty());
         match (printed.summary.as_str(), errors) {
             ("", Some(error)) => error.to_owned(),
             ("", None) => ran.end.to_string(),
@@ -46,10 +51,10 @@ pub(super) async fn run(
         }
     };
     CheckRun {
-        output: beginning(&ran.output, OUTPUT_MAX_BYTES).to_owned(),
-        errors: beginning(&ran.errors, OUTPUT_MAX_BYTES).to_owned(),
-        long: beginning(&printed.long, OUTPUT_MAX_BYTES).to_owned(),
-        data: printed.data,
+        output,
+        errors,
+        long: printed.long,
+        data,
         command: environment.expand(command).unwrap_or_default(),
         end: Some(ran.end),
         ..CheckRun::new(verdict, summary)

@@ -6,10 +6,11 @@
 use super::{
     certificates::Trust,
     http_body::{self, Body},
+    masking::UNMASKED_BYTES_MAX,
     tls,
 };
 use crate::{
-    checks::result::{CheckRun, OUTPUT_MAX_BYTES},
+    checks::result::CheckRun,
     environment::Environment,
     http_client::{HttpClient, parse_url, root_cause},
     http_request::{secrets_in_texts, with_content},
@@ -30,6 +31,9 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+
+/// A longer JSON value goes to the end of the summary, where it may be cut.
+const SHORT_VALUE_BYTES: usize = 60;
 
 const REDIRECTS_MAX: usize = 10;
 
@@ -157,7 +161,7 @@ fn search(
             "the body is too long to search, or has an unknown compression".to_owned(),
         ),
     });
-    (beginning(&text, OUTPUT_MAX_BYTES).to_owned(), fault)
+    (beginning(&text, UNMASKED_BYTES_MAX).to_owned(), fault)
 }
 
 /// Follows "does not".
@@ -191,7 +195,11 @@ fn json_fault(test: &JsonTest, text: &str) -> Option<String> {
             test.max.filter(|max| !number.is_some_and(|number| number <= f64::from(*max)))?
         )
     };
-    Some(format!("{at} is {found:.60}, not {wanted}"))
+    Some(if found.len() <= SHORT_VALUE_BYTES {
+        format!("{at} is {found}, not {wanted}")
+    } else {
+        format!("{at} is not {wanted}, but {found}")
+    })
 }
 
 async fn judge(
@@ -207,7 +215,7 @@ async fn judge(
         .tls_expires_within
         .map(|expiry| tls::lifetime(info.and_then(|info| info.peer_certificate()), expiry));
     let is_searched = probe.body.is_some() || options.json.is_some();
-    let bytes = if is_searched { http_body::BYTES_MAX } else { OUTPUT_MAX_BYTES };
+    let bytes = if is_searched { http_body::BYTES_MAX } else { UNMASKED_BYTES_MAX };
     let body = match Body::read(response, bytes, began + timeout / 2).await {
         Ok(body) => body,
         Err(why) => return CheckRun::new(Verdict::Fail, format!("answered {answered}, but {why}")),

@@ -1,6 +1,6 @@
 //! The `log` check: counts the new lines of a file or the journal that match a pattern.
 
-use super::log_file::LogFile;
+use super::{log_file::LogFile, masking::UNMASKED_BYTES_MAX};
 use crate::{
     checks::result::CheckRun,
     environment::Environment,
@@ -22,9 +22,6 @@ use std::{collections::VecDeque, path::Path, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 const JOURNAL_BYTES_MAX: usize = 16 << 20;
-
-/// A secret in the line is masked later, so the line must not be cut much earlier than that.
-const LINE_BYTES_MAX: usize = 4 << 10;
 
 #[derive(Default)]
 struct Followed {
@@ -55,7 +52,7 @@ pub(super) async fn probe(
                 && !probe.ignore.as_ref().is_some_and(|ignore| ignore.fits(line))
             {
                 count = count.saturating_add(1);
-                beginning(line, LINE_BYTES_MAX).clone_into(last_line);
+                beginning(line, UNMASKED_BYTES_MAX).clone_into(last_line);
             }
         };
         let (lines, mut has_skipped) = journal;

@@ -6,6 +6,7 @@
 //! - `command`, `http`, `tcp`, `dns`, `icmp` and `container` test a service.
 //! - `host_checks`, `averages`, `processes`, `disk`, `file`, `log`, `smart` and `systemd_unit` test the host.
 //! - `items` lists what a pattern covers.
+//! - `masking` removes secrets from the results.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
 
@@ -23,6 +24,7 @@ pub(crate) mod icmp;
 mod items;
 mod log;
 mod log_file;
+mod masking;
 pub(crate) mod processes;
 pub(crate) mod result;
 mod smart;
@@ -37,6 +39,7 @@ use crate::{
     environment::Environment,
     plugins as plugin,
     process::bounded_output::beginning,
+    secrets::{Mask, Secrets},
     system::shortage::{self, Shortage},
 };
 use protocol::{
@@ -73,36 +76,34 @@ pub async fn observe(
     check: &Check,
     environment: &Environment,
     tools: &Tools,
-    secrets: Option<&crate::secrets::Secrets>,
+    secrets: Option<&Secrets>,
 ) -> (CheckRun, Option<Observation>) {
     let (started, facts) = (Instant::now(), &tools.facts);
     let was_short = shortage::of_descriptors();
     facts.run_memory().expire();
+    let may_quote = masking::may_quote(&check.probe);
+    let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();
     let (mut run, mut observation) = match check.probe.items() {
         Some(items) => match time::timeout(check.timeout, items::list(facts, items)).await {
             Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
             Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
             Err(_elapsed) => (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None),
         },
-        None => Box::pin(probe(check, environment, tools)).await,
+        None => Box::pin(probe(check, environment, tools, &mask)).await,
     };
+    let refusal = std::io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
+    let is_refused =
+        ["http", "tcp"].contains(&check.probe.kind()) && run.summary.ends_with(&refusal);
+    if may_quote {
+        masking::mask_and_cut(&mut run, &mask);
+    }
     if run.verdict != Verdict::Pass
         && let Some(why) = lacks_resources(&check.probe, was_short)
     {
         run = CheckRun::new(Verdict::Unknown, format!("{why}: {}", run.summary));
     }
-    let refusal = std::io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
-    if run.verdict == Verdict::Fail
-        && ["http", "tcp"].contains(&check.probe.kind())
-        && run.summary.ends_with(&refusal)
-    {
+    if run.verdict == Verdict::Fail && is_refused {
         observation = Some(Observation::Refusal);
-    }
-    // A server can repeat a secret, and a log can contain one. Half of it could not be masked later.
-    let may_quote = matches!(check.probe, Probe::Log(_) | Probe::Container(_))
-        || !secrets_named_in(&check.probe).is_empty();
-    if let Some(mask) = secrets.filter(|_| may_quote).map(|secrets| secrets.mask()) {
-        (run.summary, run.output) = (mask.apply(run.summary), mask.apply(run.output));
     }
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
@@ -127,6 +128,7 @@ async fn probe(
     check: &Check,
     environment: &Environment,
     tools: &Tools,
+    mask: &Mask,
 ) -> (CheckRun, Option<Observation>) {
     let (limit, facts) = (check.timeout, &tools.facts);
     let request = async |probe, options: &RequestOptions| {
@@ -134,10 +136,10 @@ async fn probe(
     };
     let run = match &check.probe {
         Probe::Command(command) => {
-            command::run(command, ExitCodes::Plugin, environment, limit).await
+            command::run(command, ExitCodes::Plugin, environment, limit, mask).await
         }
         Probe::CommandWith(command, codes) => {
-            command::run(command, *codes, environment, limit).await
+            command::run(command, *codes, environment, limit, mask).await
         }
         Probe::Http(probe) => request(probe, &RequestOptions::default()).await,
         Probe::HttpWith(probe, tls) => {
@@ -198,7 +200,7 @@ async fn probe(
         Probe::Each(..) | Probe::Remote(..) => {
             CheckRun::new(Verdict::Unknown, "only a running agent can divide this check")
         }
-        Probe::Plugin(probe) => plugin::scan(check, probe, environment, tools).await,
+        Probe::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
         Probe::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }

@@ -5,9 +5,8 @@
 
 use super::result::{CheckRun, timed_out};
 use crate::{
-    checks::result::OUTPUT_MAX_BYTES,
     environment::Environment,
-    process::{self, ExitReason, RunOptions, bounded_output::beginning},
+    process::{self, ExitReason, RunOptions},
 };
 use protocol::{
     document::{SmartProbe, command::Command},
@@ -58,8 +57,7 @@ pub(super) async fn probe(
             )
         }
     };
-    let errors = beginning(&ran.errors, OUTPUT_MAX_BYTES).to_owned();
-    CheckRun { errors, command: argv, end: Some(ran.end), ..run }
+    CheckRun { errors: ran.errors, command: argv, end: Some(ran.end), ..run }
 }
 
 fn judge(probe: &SmartProbe, report: &Value) -> CheckRun {

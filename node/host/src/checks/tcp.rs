@@ -7,7 +7,6 @@ use crate::{
     escaping::Escaping,
     http_client::HttpClient,
     http_request::filled,
-    process::bounded_output::beginning,
 };
 use protocol::{
     document::{
@@ -107,7 +106,7 @@ async fn talk(
     if let Some(wanted) = &probe.expect {
         let (answer, fault) = read_until(&mut stream, wanted, deadline).await;
         run = run.and(fault.map(|fault| (Verdict::Fail, format!("but {fault}"))));
-        run.output = beginning(&answer, OUTPUT_MAX_BYTES).to_owned();
+        run.output = answer;
     }
     Ok(run.and(lifetime).timed(began.elapsed(), probe.response_millis))
 }

@@ -23,6 +23,7 @@ use crate::{
     environment::Environment,
     plugins::phase::{PRINTED_MAX_BYTES, Phase},
     process::{self, ExitReason, RunOptions, bounded_output::beginning},
+    secrets::Mask,
 };
 pub use output::{Answer, Evidence};
 use protocol::{
@@ -62,6 +63,19 @@ pub async fn run_phase(
     timeout: Duration,
     cancel: &CancellationToken,
 ) -> PhaseRun {
+    run_masked(phase, (check, probe), environment, tools, timeout, cancel, &Mask::default()).await
+}
+
+/// Masks the output before it is cut or quoted. The answer stays unchanged, for later phases.
+async fn run_masked(
+    phase: Phase,
+    (check, probe): (&Check, &PluginProbe),
+    environment: &Environment,
+    tools: &Tools,
+    timeout: Duration,
+    cancel: &CancellationToken,
+    mask: &Mask,
+) -> PhaseRun {
     let started = Instant::now();
     let command = Command::Argv(probe.argv.clone());
     let argv = environment.expand(&command);
@@ -88,10 +102,15 @@ pub async fn run_phase(
         launcher: umask_launcher(environment).filter(|_| phase == Phase::Heal).unwrap_or_default(),
         ..RunOptions::new(timeout)
     };
-    let ran = process::run(&command, environment, options, cancel).await;
+    let mut ran = process::run(&command, environment, options, cancel).await;
+    ran.errors = mask.apply(ran.errors);
+    let shown = mask.apply(ran.output.clone());
     let answer = match error::of(&ran, timeout) {
         Some(fault) => Err(fault),
-        None => Answer::parse(&ran.output),
+        // An error quotes the beginning of a line.
+        None => {
+            Answer::parse(&ran.output).map_err(|why| Answer::parse(&shown).err().unwrap_or(why))
+        }
     };
     match &answer {
         Ok(answer) => tools.plugins.remember(&check.name, phase, answer),
@@ -103,7 +122,7 @@ pub async fn run_phase(
     PhaseRun {
         answer,
         end: ran.end,
-        output: beginning(&ran.output, kept_bytes).to_owned(),
+        output: beginning(&shown, kept_bytes).to_owned(),
         errors: beginning(&ran.errors, kept_bytes).to_owned(),
         leftovers: ran.leftovers,
         survivors: ran.survivors.len(),
@@ -117,10 +136,12 @@ pub(super) async fn scan(
     probe: &PluginProbe,
     environment: &Environment,
     tools: &Tools,
+    mask: &Mask,
 ) -> CheckRun {
     let cancel = CancellationToken::new();
     let subject = (check, probe);
-    let run = run_phase(Phase::Scan, subject, environment, tools, check.timeout, &cancel).await;
+    let run =
+        run_masked(Phase::Scan, subject, environment, tools, check.timeout, &cancel, mask).await;
     let (verdict, mut summary, findings) = match run.answer {
         Ok(answer) => (answer.verdict(), answer.summary(), answer.findings),
         // A timeout is a failure, as for every other probe.

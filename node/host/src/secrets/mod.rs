@@ -125,18 +125,22 @@ impl Secrets {
     /// Returns a mask that hides all secrets in a text. This also works if
     /// [`Secrets::load`] refuses the file because other users can read it.
     pub fn mask(&self) -> Mask {
-        let read = self.file().and_then(|found| found.map(|(file, _)| self.read(file)).transpose());
-        match read {
-            Ok(opened) => {
-                let of_mesh = self.of_mesh();
-                let of_mesh = of_mesh.values().map(|value| value.as_str());
-                Mask::of(opened.iter().flat_map(Opened::values).chain(of_mesh))
-            }
-            Err(error) => {
-                tracing::warn!(%error, "secrets cannot be masked in the output of commands");
-                Mask::everything(error)
-            }
-        }
+        self.try_mask().unwrap_or_else(|error| {
+            tracing::warn!(%error, "secrets cannot be masked in the output of commands");
+            Mask::everything(error)
+        })
+    }
+
+    /// For checks, which would flood the log. Their summaries show the error.
+    pub(crate) fn mask_without_warning(&self) -> Mask {
+        self.try_mask().unwrap_or_else(Mask::everything)
+    }
+
+    fn try_mask(&self) -> Result<Mask, String> {
+        let opened = self.file()?.map(|(file, _)| self.read(file)).transpose()?;
+        let of_mesh = self.of_mesh();
+        let of_mesh = of_mesh.values().map(|value| value.as_str());
+        Ok(Mask::of(opened.iter().flat_map(Opened::values).chain(of_mesh)))
     }
 
     /// Opens the file. Returns `None` if there is none.

@@ -3,6 +3,7 @@
 //! A program may print a secret unchanged, encoded (for example in base64, in a URL or in a JSON
 //! string), or split over several lines. All these forms are found and replaced.
 
+use crate::process::bounded_output::beginning;
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER, HEXUPPER};
 use zeroize::Zeroizing;
 
@@ -12,6 +13,9 @@ const HIDDEN: &[u8] = b"***";
 /// From this length on, the encoded forms of a secret are masked too. Shorter ones are only a few
 /// letters that occur in any text.
 const FORMS_FROM_BYTES: usize = 4;
+
+/// From this length on, a single line of a secret is masked too. Shorter ones are often just syntax.
+const LINE_FROM_BYTES: usize = 12;
 
 /// If this many bytes of a secret are next to a gap where output was left out, they are masked.
 const PIECE_BYTES: usize = 4;
@@ -46,6 +50,8 @@ impl Mask {
         let mut forms: Vec<Zeroizing<Vec<u8>>> = Vec::new();
         for value in values.filter(|value| !value.is_empty()) {
             forms.push(without_line_ends(value.as_bytes()).into());
+            let lines = value.lines().map(str::trim).filter(|line| line.len() >= LINE_FROM_BYTES);
+            forms.extend(lines.map(|line| Zeroizing::new(line.as_bytes().to_vec())));
             if value.len() >= FORMS_FROM_BYTES {
                 forms.extend(encoded(value).into_iter().map(Zeroizing::new));
             }
@@ -83,6 +89,24 @@ impl Mask {
         // gap may split a character.
         String::from_utf8(kept)
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
+    }
+
+    /// Masks a text, and then cuts it to `max_bytes`. The rest of a long text is not searched.
+    pub(crate) fn apply_and_cut(&self, text: &str, max_bytes: usize) -> String {
+        // A line break of two bytes can follow each byte of a secret.
+        let overlap = self.forms.first().map_or(0, |longest| 3 * longest.len());
+        let searched = beginning(text, max_bytes + overlap).to_owned();
+        let masked = if searched.len() < text.len() {
+            self.apply_to_unfinished(searched)
+        } else {
+            self.apply(searched)
+        };
+        beginning(&masked, max_bytes).to_owned()
+    }
+
+    /// Whether the secrets are not known, so that no text can be shown.
+    pub(crate) const fn hides_everything(&self) -> bool {
+        self.unknown.is_some()
     }
 
     /// For output that goes on. Its end may be the beginning of a secret, so that is left out.

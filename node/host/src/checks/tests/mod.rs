@@ -2,6 +2,7 @@
 
 mod files;
 mod host;
+mod masked_output;
 mod requests;
 mod services;
 mod tls;
