@@ -18,10 +18,17 @@ use protocol::{
     types::{time::format_span, verdict::Verdict},
 };
 use serde_json::Value;
-use std::{collections::VecDeque, path::Path, time::Instant};
+use std::{
+    collections::VecDeque,
+    path::Path,
+    time::{Duration, Instant},
+};
 use tokio_util::sync::CancellationToken;
 
 const JOURNAL_BYTES_MAX: usize = 16 << 20;
+
+/// A program may create its log only with its next line. This time begins when no line counts anymore.
+const RECREATED_WITHIN: Duration = Duration::from_secs(300);
 
 #[derive(Default)]
 struct Followed {
@@ -72,9 +79,16 @@ pub(super) async fn probe(
         followed.matches.retain(|(at, _)| at.elapsed() <= probe.within);
         let skipped = has_skipped
             .then(|| (Verdict::Pass, "and the log grows too fast to read all lines".to_owned()));
-        Ok(judge(&probe, followed).and(skipped))
+        let deleted = followed.file.deleted_for().map(|span| judge_deletion(span, probe.within));
+        Ok(judge(&probe, followed).and(skipped).and(deleted))
     });
     judged.await
+}
+
+fn judge_deletion(deleted_for: Duration, within: Duration) -> (Verdict, String) {
+    let is_overdue = deleted_for.saturating_sub(within) > RECREATED_WITHIN;
+    let verdict = if is_overdue { Verdict::Unknown } else { Verdict::Pass };
+    (verdict, "but the file was deleted: let its program open a new one".to_owned())
 }
 
 fn judge(probe: &LogProbe, followed: &Followed) -> CheckRun {
@@ -162,4 +176,16 @@ fn entries(output: &str, before: Option<String>) -> (Vec<String>, bool, Option<S
         }
     }
     (messages, has_skipped, last)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deleted_log_that_never_returns_is_unknown() {
+        let within = Duration::from_secs(60);
+        assert_eq!(judge_deletion(6 * within, within).0, Verdict::Pass);
+        assert_eq!(judge_deletion(7 * within, within).0, Verdict::Unknown);
+    }
 }

@@ -6,6 +6,7 @@ use std::{
     io,
     os::unix::fs::{FileExt, MetadataExt},
     path::Path,
+    time::{Duration, Instant},
 };
 
 /// If more was written between two runs, only the newest part is read.
@@ -20,6 +21,8 @@ pub(super) struct LogFile {
     /// A program writes to its old file until it opens the new one.
     rotated: Option<Position>,
     has_started: bool,
+    /// When the file was found deleted, as long as there is no new one.
+    deleted_at: Option<Instant>,
 }
 
 struct Position {
@@ -29,6 +32,10 @@ struct Position {
 }
 
 impl LogFile {
+    pub(super) fn deleted_for(&self) -> Option<Duration> {
+        self.deleted_at.map(|at| at.elapsed())
+    }
+
     /// Passes each complete line since the last call. Returns whether some were skipped.
     pub(super) fn read(&mut self, path: &Path, line: &mut dyn FnMut(&str)) -> io::Result<bool> {
         let is_first = !std::mem::replace(&mut self.has_started, true);
@@ -36,7 +43,7 @@ impl LogFile {
         if let Some(mut rotated) = self.rotated.take() {
             let before = rotated.offset;
             has_skipped |= rotated.read(line)?;
-            self.rotated = Some(rotated).filter(|rotated| rotated.offset > before);
+            self.rotated = (rotated.offset > before && !rotated.is_deleted()?).then_some(rotated);
         }
         if let Some(current) = &mut self.current {
             if !current.is_intact()? {
@@ -49,10 +56,16 @@ impl LogFile {
                 current.move_to(0)?;
             }
             has_skipped |= current.read(line)?;
+            if current.is_deleted()? {
+                // An open file keeps its space on the disk.
+                self.current = None;
+                self.deleted_at = Some(Instant::now());
+            }
         }
+        let has_existed = self.current.is_some() || self.deleted_at.is_some();
         let file = match open(path) {
             // In the middle of a rotation, there is no file.
-            Err(error) if error.kind() == io::ErrorKind::NotFound && self.current.is_some() => {
+            Err(error) if error.kind() == io::ErrorKind::NotFound && has_existed => {
                 return Ok(has_skipped);
             }
             opened => opened?,
@@ -66,6 +79,7 @@ impl LogFile {
             new.move_to(if is_first { found.len() } else { 0 })?;
             has_skipped |= new.read(line)?;
             self.rotated = self.current.replace(new);
+            self.deleted_at = None;
         }
         Ok(has_skipped)
     }
@@ -88,6 +102,10 @@ impl Position {
     fn move_to(&mut self, offset: u64) -> io::Result<()> {
         (self.offset, self.mark) = (offset, self.bytes(offset.saturating_sub(MARK_BYTES), offset)?);
         Ok(())
+    }
+
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(self.file.metadata()?.nlink() == 0)
     }
 
     fn is_intact(&self) -> io::Result<bool> {

@@ -100,6 +100,37 @@ async fn log_check_sees_each_new_line_once_through_rotations() {
 }
 
 #[tokio::test]
+async fn deleted_log_is_read_to_its_end_and_closed() {
+    let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
+    let root = folder.path().canonicalize().unwrap();
+    let (path, rotated) = (root.join("app.log"), root.join("app.old"));
+    let lines = format!("log = {{ path = '{}', matches = 'ERROR' }}", path.display());
+    let look = async || run_with(&tools, &lines, LONG).await;
+    let open_files = || {
+        let all = fs::read_dir("/proc/self/fd").unwrap().flatten();
+        all.filter(|one| fs::read_link(one.path()).is_ok_and(|to| to.starts_with(&root))).count()
+    };
+    append(&path, "fine\n");
+    is(&look().await, Verdict::Pass, "no line");
+    append(&path, "ERROR 1\n");
+    fs::remove_file(&path).unwrap();
+    is(&look().await, Verdict::Fail, "ERROR 1, but the file was deleted");
+    assert_eq!(open_files(), 0);
+    is(&look().await, Verdict::Fail, "1 line");
+
+    append(&path, "ERROR 2\n");
+    assert_eq!(look().await.summary, "2 lines match within 5m; the last: ERROR 2");
+    fs::rename(&path, &rotated).unwrap();
+    append(&path, "fine\n");
+    is(&look().await, Verdict::Fail, "2 lines");
+    assert_eq!(open_files(), 2, "a renamed file is still followed");
+    append(&rotated, "ERROR 3\n");
+    fs::remove_file(&rotated).unwrap();
+    is(&look().await, Verdict::Fail, "3 lines");
+    assert_eq!(open_files(), 1);
+}
+
+#[tokio::test]
 async fn log_that_appears_later_is_read_from_its_beginning() {
     let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
     let path = folder.path().canonicalize().unwrap().join("app.log");
