@@ -6,25 +6,27 @@
 use super::{
     certificates::Trust,
     http_body::{self, Body},
+    http_redirects::{Fetched, Redirects},
     masking::UNMASKED_BYTES_MAX,
     tls,
 };
 use crate::{
     checks::result::CheckRun,
     environment::Environment,
+    escaping::Escaping,
     http_client::{HttpClient, parse_url, root_cause},
-    http_request::{secrets_in_texts, with_content},
+    http_request::{filled, secrets_in_texts, with_content},
     process::bounded_output::beginning,
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
     document::{
-        HttpProbe, TextMatch,
+        Expiry, HttpProbe, TextMatch,
         network_probes::{JsonTest, RequestOptions, UNIX},
     },
     types::verdict::Verdict,
 };
-use reqwest::{Method, RequestBuilder, Response, redirect::Policy};
+use reqwest::{Method, RequestBuilder, Url};
 use serde_json::Value;
 use std::{
     net::SocketAddr,
@@ -35,24 +37,20 @@ use std::{
 /// A longer JSON value goes to the end of the summary, where it may be cut.
 const SHORT_VALUE_BYTES: usize = 60;
 
-const REDIRECTS_MAX: usize = 10;
-
 pub(super) async fn probe(
     http: &HttpClient,
     (probe, options): (&HttpProbe, &RequestOptions),
     environment: &Environment,
     timeout: Duration,
 ) -> CheckRun {
-    let request = match request(http, &probe.url, options, environment).await {
+    let (request, redirects) = match request(http, &probe.url, options, environment).await {
         Ok(request) => request,
         Err((verdict, why)) => return CheckRun::new(verdict, why),
     };
     let began = Instant::now();
-    match request.send().await {
-        Ok(response) => judge(probe, options, response, began, timeout).await,
-        Err(error) if error.is_builder() => CheckRun::new(Verdict::Unknown, root_cause(&error)),
-        Err(error) => {
-            let (verdict, why) = tls::explained(&error);
+    match redirects.fetch(request).await {
+        Ok(fetched) => judge(probe, options, fetched, began, timeout).await,
+        Err((verdict, why)) => {
             let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
             CheckRun::new(verdict, socket.unwrap_or_default() + &why)
         }
@@ -70,7 +68,7 @@ async fn request(
     url: &str,
     options: &RequestOptions,
     environment: &Environment,
-) -> Result<RequestBuilder, (Verdict, String)> {
+) -> Result<(RequestBuilder, Redirects), (Verdict, String)> {
     let unknown = |why: String| (Verdict::Unknown, why);
     let socket = unix_socket(url);
     let url = socket.map_or_else(|| url.to_owned(), |(_, path)| format!("http://localhost/{path}"));
@@ -86,28 +84,28 @@ async fn request(
     if let Some((socket, _)) = socket {
         client = client.unix_socket(socket);
     }
+    let mut alias = None;
+    if let Some(host) = options.headers.get("host")
+        && options.follows_redirects
+    {
+        let host = filled(host, environment, Escaping::None).map_err(unknown)?;
+        // Only a name can be the target of a redirect and have another address.
+        alias = parse_url(&format!("http://{host}"))
+            .ok()
+            .and_then(|site| site.domain().map(str::to_owned));
+    }
+    if let Some(name) = &alias
+        && socket.is_none()
+    {
+        let addresses = addresses_of(&url).await?;
+        client = client.resolve_to_addrs(name, &addresses);
+    }
     if let Some(name) = &options.tls.server_name {
-        let server = format!(
-            "{}:{}",
-            url.host_str().unwrap_or_default(),
-            url.port_or_known_default().unwrap_or(0)
-        );
-        let addresses = tokio::net::lookup_host(&server).await;
-        let addresses = addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?;
-        // Without a port, they also serve a redirect to another one.
-        let addresses: Vec<SocketAddr> = addresses
-            .map(|mut address| {
-                address.set_port(0);
-                address
-            })
-            .collect();
+        let addresses = addresses_of(&url).await?;
         let renamed = url.set_host(Some(name.trim_end_matches('.'))).ok().and(url.domain());
         let name =
             renamed.ok_or_else(|| unknown(format!("server_name {name:?} is not a host name")))?;
         client = client.resolve_to_addrs(name, &addresses);
-    }
-    if options.follows_redirects {
-        client = client.redirect(redirects(options));
     }
     let client = client.build().map_err(|error| unknown(root_cause(&error)))?;
     let usual = if options.body.is_some() { "POST" } else { "GET" };
@@ -120,27 +118,42 @@ async fn request(
             Some(password.ok_or_else(|| unknown(format!("secret:{secret} is not set here")))?),
         );
     }
-    with_content(request, &options.headers, options.body.as_deref(), environment).map_err(unknown)
+    let has_secrets = !secrets_in_texts(options.headers.values().chain(&options.body)).is_empty();
+    let redirects = Redirects { are_followed: options.follows_redirects, has_secrets, alias };
+    let request = with_content(request, &options.headers, options.body.as_deref(), environment);
+    Ok((request.map_err(unknown)?, redirects))
 }
 
-/// A server must not be able to send the secrets of a check somewhere else.
-fn redirects(options: &RequestOptions) -> Policy {
-    let has_secrets = !secrets_in_texts(options.headers.values().chain(&options.body)).is_empty();
-    Policy::custom(move |attempt| {
-        let (next, before) = (attempt.url(), attempt.previous());
-        let leaves = before.last().is_some_and(|last| {
-            let is_upgrade =
-                last.host() == next.host() && next.scheme() == "https" && next.port().is_none();
-            last.origin() != next.origin() && !is_upgrade
-        });
-        if has_secrets && leaves {
-            attempt.stop()
-        } else if before.len() > REDIRECTS_MAX {
-            attempt.error(format!("more than {REDIRECTS_MAX} redirects"))
-        } else {
-            attempt.follow()
-        }
-    })
+/// They have no port, so that they also serve a redirect to another one.
+async fn addresses_of(url: &Url) -> Result<Vec<SocketAddr>, (Verdict, String)> {
+    let server = format!(
+        "{}:{}",
+        url.host_str().unwrap_or_default(),
+        url.port_or_known_default().unwrap_or(0)
+    );
+    let addresses = tokio::net::lookup_host(&server).await;
+    let addresses = addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?;
+    Ok(addresses
+        .map(|mut address| {
+            address.set_port(0);
+            address
+        })
+        .collect())
+}
+
+/// Judges all certificates, and describes the first one with the worst verdict.
+fn worst_lifetime(
+    certificates: &[(String, Vec<u8>)],
+    expiry: Expiry,
+    names_server: bool,
+) -> (Verdict, String) {
+    let judged = certificates.iter().map(|(origin, der)| {
+        let (verdict, text) = tls::lifetime(Some(der.as_slice()), expiry);
+        (verdict, if names_server { format!("{text} at {origin}") } else { text })
+    });
+    let worst =
+        judged.reduce(|worst, next| if worst.0.worse(next.0) == worst.0 { worst } else { next });
+    worst.unwrap_or_else(|| tls::lifetime(None, expiry))
 }
 
 /// The beginning of the body, and what is wrong with it.
@@ -205,15 +218,15 @@ fn json_fault(test: &JsonTest, text: &str) -> Option<String> {
 async fn judge(
     probe: &HttpProbe,
     options: &RequestOptions,
-    response: Response,
+    Fetched { response, certificates, moved_to }: Fetched,
     began: Instant,
     timeout: Duration,
 ) -> CheckRun {
     let answered = response.status();
-    let info = response.extensions().get::<reqwest::tls::TlsInfo>();
-    let certificate = probe
-        .tls_expires_within
-        .map(|expiry| tls::lifetime(info.and_then(|info| info.peer_certificate()), expiry));
+    let has_several = moved_to.is_some() || certificates.windows(2).any(|two| two[0] != two[1]);
+    let certificate =
+        probe.tls_expires_within.map(|expiry| worst_lifetime(&certificates, expiry, has_several));
+    let moved = moved_to.map(|origin| (Verdict::Pass, format!("after a redirect to {origin}")));
     let is_searched = probe.body.is_some() || options.json.is_some();
     let bytes = if is_searched { http_body::BYTES_MAX } else { UNMASKED_BYTES_MAX };
     let body = match Body::read(response, bytes, began + timeout / 2).await {
@@ -242,5 +255,5 @@ async fn judge(
         let wanted: Vec<String> = ranges.iter().map(text).collect();
         CheckRun::new(Verdict::Fail, format!("answered {answered}, not {}", wanted.join(" or ")))
     };
-    CheckRun { output, ..run }.and(certificate).timed(took, options.response_millis)
+    CheckRun { output, ..run }.and(moved).and(certificate).timed(took, options.response_millis)
 }

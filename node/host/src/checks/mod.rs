@@ -20,6 +20,7 @@ mod file;
 mod host_checks;
 pub(crate) mod http;
 mod http_body;
+mod http_redirects;
 pub(crate) mod icmp;
 mod items;
 mod log;

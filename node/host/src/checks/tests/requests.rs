@@ -4,7 +4,7 @@ use super::*;
 use crate::secrets::Secrets;
 use axum::{
     Router,
-    http::{HeaderMap, Method, StatusCode},
+    http::{HeaderMap, Method, StatusCode, Uri},
     response::Redirect,
     routing::{any, get},
 };
@@ -25,6 +25,8 @@ fn routes(other: Option<SocketAddr>) -> Router {
         .route("/empty", get(async || StatusCode::NO_CONTENT))
         .route("/json", get(async || r#"{"status":"green","queue":{"length":7.0},"up":true}"#))
         .route("/moved", get(async || Redirect::to("/echo")))
+        .route("/303", any(async |uri: Uri| Redirect::to(uri.query().unwrap())))
+        .route("/307", any(async |uri: Uri| Redirect::temporary(uri.query().unwrap())))
         .route("/loop", get(async || Redirect::to("/loop")))
         .route("/away", get(async move || Redirect::to(&format!("http://{}/echo", other.unwrap()))))
 }
@@ -105,6 +107,34 @@ async fn secret_reaches_only_its_server_and_is_masked() {
         Verdict::Pass,
         "200",
     );
+}
+
+#[tokio::test]
+async fn redirect_to_the_name_in_the_host_header_stays_on_the_server() {
+    // The resolver gives another address for `localhost`.
+    let listener = TcpListener::bind("127.0.0.2:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move { axum::serve(listener, routes(None)).await });
+    for (path, verdict, part) in [("echo", Verdict::Pass, "200"), ("gone", Verdict::Fail, "404")] {
+        let url = format!("http://{address}/303?http://localhost:{}/{path}", address.port());
+        let keys = "follow_redirects = true\nheaders = { Host = 'LocalHost:80' }";
+        is(&run(&format!("http = '{url}'\n{keys}")).await, verdict, part);
+    }
+}
+
+#[tokio::test]
+async fn redirect_passes_on_only_what_is_meant_for_the_next_server() {
+    let (address, other) = (serve(None).await, format!("localhost:{}", serve(None).await.port()));
+    let keys = "follow_redirects = true\nrequest_body = 'order'\nheaders = { host = 'site.test', cookie = 'crumb' }";
+    let same = run(&format!("http = 'http://{address}/307?/echo'\n{keys}")).await;
+    let away = run(&format!("http = 'http://{address}/303?http://{other}/echo'\n{keys}")).await;
+    for part in ["POST", "site.test", "crumb", "order", "content-type"] {
+        assert!(same.output.contains(part), "{part}: {}", same.output);
+        assert!(!away.output.contains(part), "{part}: {}", away.output);
+    }
+    assert_eq!(same.summary, "answered 200 OK");
+    assert_eq!(away.summary, format!("answered 200 OK, after a redirect to http://{other}"));
+    assert!(away.output.contains(&format!("\"host\": \"{other}\"")), "{}", away.output);
 }
 
 #[tokio::test]

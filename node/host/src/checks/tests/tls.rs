@@ -16,6 +16,11 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// Starts a server on loopback and returns its address and root certificate. The server's
 /// certificate expires ten days before `ends_after` has passed, so that it can already be expired.
 async fn serve(ends_after: Duration) -> (SocketAddr, Vec<u8>) {
+    serve_with(ends_after, "200 OK".to_owned()).await
+}
+
+/// `head` is the status of each answer, and any headers.
+async fn serve_with(ends_after: Duration, head: String) -> (SocketAddr, Vec<u8>) {
     drop(rustls::crypto::ring::default_provider().install_default());
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -33,19 +38,19 @@ async fn serve(ends_after: Duration) -> (SocketAddr, Vec<u8>) {
         .unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(answer(listener, TlsAcceptor::from(Arc::new(config))));
+    tokio::spawn(answer(listener, TlsAcceptor::from(Arc::new(config)), head));
     (address, root.der().to_vec())
 }
 
 /// Handles one request at a time.
-async fn answer(listener: TcpListener, acceptor: TlsAcceptor) {
+async fn answer(listener: TcpListener, acceptor: TlsAcceptor, head: String) {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
         let Ok(mut stream) = acceptor.accept(stream).await else { continue };
         let mut request = [0; 4096];
         drop(stream.read(&mut request).await);
-        let reply = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok";
-        drop(stream.write_all(reply).await);
+        let reply = format!("HTTP/1.1 {head}\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok");
+        drop(stream.write_all(reply.as_bytes()).await);
         drop(stream.shutdown().await);
     }
 }
@@ -87,6 +92,23 @@ async fn certificate_verdict_depends_on_the_remaining_validity() {
     let ran = ask(6 * DAY, "tls_expires_within = \"7d\"").await;
     assert_eq!(ran.verdict, Verdict::Warn, "a span alone is a warning");
     assert_eq!(ask(6 * DAY, "").await.verdict, Verdict::Pass, "nobody asked");
+}
+
+#[tokio::test]
+async fn each_certificate_on_the_way_of_a_redirect_counts() {
+    let ends_after = |days: u32| (days + 10) * DAY + DAY / 2;
+    for (first, last, verdict) in
+        [(4, 50, Verdict::Fail), (50, 4, Verdict::Fail), (40, 50, Verdict::Pass)]
+    {
+        let (target, _) = serve(ends_after(last)).await;
+        let head = format!("302 Found\r\nlocation: https://{target}/");
+        let (named, _) = serve_with(ends_after(first), head).await;
+        let lines = format!(
+            "http = 'https://{named}/'\nfollow_redirects = true\ninsecure = true\n{LIMITS}"
+        );
+        let (days, server) = (first, named).min((last, target));
+        is(&run(&lines).await, verdict, &format!("expires in {days}d at https://{server}"));
+    }
 }
 
 #[tokio::test]
