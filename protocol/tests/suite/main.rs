@@ -73,6 +73,7 @@ mod ledger_retention;
 mod ledger_storm;
 mod ledger_streams;
 mod ledger_trust;
+mod log_repairs;
 mod pauses;
 mod recovery;
 mod replacements;

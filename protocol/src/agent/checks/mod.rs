@@ -10,6 +10,7 @@ mod flapping;
 pub(crate) mod items;
 pub mod manual_run;
 pub(crate) mod planning;
+mod quiet_time;
 mod service_events;
 mod starting;
 pub(crate) mod suspended;
@@ -79,6 +80,7 @@ struct Verifying {
     settled_at: Duration,
     /// The repair is not about this check, and must only leave it passing.
     is_bystander: bool,
+    has_succeeded: bool,
 }
 
 /// The time of a run. `began` and `ended` are monotonic; `at` is the end in the log's time.
@@ -198,10 +200,29 @@ impl CheckScheduler {
         mono: Duration,
         settle: Duration,
     ) {
+        self.verify_step(name, (incident, attempt), mono, settle, true);
+    }
+
+    /// Like [`Self::verify`], for a step that may have failed.
+    pub(super) fn verify_step(
+        &mut self,
+        name: &Name,
+        (incident, attempt): (IncidentId, u32),
+        mono: Duration,
+        settle: Duration,
+        has_succeeded: bool,
+    ) {
         let settled_at = mono + settle;
         self.start_verifying(
             name,
-            Verifying { incident, attempt, from: mono, settled_at, is_bystander: false },
+            Verifying {
+                incident,
+                attempt,
+                from: mono,
+                settled_at,
+                is_bystander: false,
+                has_succeeded,
+            },
         );
     }
 

@@ -1,11 +1,13 @@
 //! Selects the checks that this host runs, and runs them again after repairs.
 
-use super::Verifying;
+use super::{Verifying, quiet_time};
 use crate::{
     agent::{Agent, BOOT_ID, Observation, Output, context::AgentContext, environment},
     document::{Check, Document, Probe},
     record::Trigger,
-    types::{format::Feature, id::Name, incident_state::IncidentState, time::Now},
+    types::{
+        format::Feature, id::Name, incident_state::IncidentState, outcome::Outcome, time::Now,
+    },
 };
 
 impl Agent {
@@ -48,7 +50,7 @@ impl Agent {
             let mut variables = environment::for_check(&self.context, &check);
             let repair = self.checks.tracked.get(&check.name).and_then(|tracked| tracked.verifying);
             if let (Probe::Log(_), Some(repair)) =
-                (&check.probe, repair.filter(|it| !it.is_bystander))
+                (&check.probe, repair.filter(|it| it.has_succeeded && !it.is_bystander))
             {
                 let value = format!("{}/{}", repair.incident, repair.attempt);
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
@@ -101,6 +103,8 @@ impl Agent {
                 continue;
             }
             let settle = incident.time_to_recover(self.context.ledger.format());
+            let has_succeeded = attempt.outcome() != Some(Outcome::Refused)
+                && quiet_time::last_step_succeeded(incident) == Some(true);
             if let Some(check) = incident.trigger.check() {
                 self.checks.verify(
                     &check.remote(),
@@ -117,7 +121,13 @@ impl Agent {
                         Some(Probe::Aggregate(aggregate)) => &aggregate.check,
                         Some(_) | None => check,
                     };
-                self.checks.verify(check, (incident.id, attempt.number), now.mono, settle);
+                self.checks.verify_step(
+                    check,
+                    (incident.id, attempt.number),
+                    now.mono,
+                    settle,
+                    has_succeeded,
+                );
             }
             if incident.peer == me
                 && self.context.ledger.has(Feature::FleetCommands)
@@ -142,6 +152,7 @@ impl Agent {
                     from,
                     settled_at,
                     is_bystander: true,
+                    has_succeeded,
                 };
                 for name in others.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
                     self.checks.start_verifying(&name, verifying);

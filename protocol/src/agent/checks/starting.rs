@@ -3,7 +3,7 @@
 //! A service is starting while systemd says so, and for a while after a boot. Its check is then
 //! `unknown`. So nothing is repaired, and people are notified if the start never ends.
 
-use super::{CheckScheduler, Moment};
+use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
     agent::Agent,
     document::{Check, On, Probe, later_formats::START_DELAY},
@@ -33,6 +33,11 @@ impl Agent {
         if lists_items && !self.context.ledger.has(Feature::ServiceEvents) {
             let why = "a pattern needs format 6: upgrade all hosts first";
             return self.checks.record_result(name, Verdict::Unknown, why, now.mono, at);
+        }
+        let passed = self.checks.tracked.get(name).filter(|_| result == Verdict::Pass);
+        if let Some(why) = passed.and_then(|tracked| quiet_time::objection(&self.context, tracked))
+        {
+            return self.checks.record_result(name, Verdict::Fail, &why, now.mono, at);
         }
         let starting = self.why_starting(now, name, result, summary);
         if self.checks.excuses(

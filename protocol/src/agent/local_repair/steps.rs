@@ -109,7 +109,8 @@ impl Agent {
             Phase::Verifying => {
                 let settle =
                     incident.next_step()?.time_to_recover(self.context.ledger.format(), outcome?);
-                self.checks.verify(check, key, now.mono, settle);
+                let has_succeeded = outcome == Some(Outcome::Succeeded);
+                self.checks.verify_step(check, key, now.mono, settle, has_succeeded);
                 let state =
                     self.checks.state(check).filter(|state| state.verdict != Verdict::Pass)?;
                 if !state
