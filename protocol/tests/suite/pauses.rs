@@ -66,6 +66,53 @@ fn service_that_was_started_during_the_pause_is_not_restarted() {
     assert_eq!(kinds, [ChangeKind::Unpause, ChangeKind::Pause]);
 }
 
+/// The check of host 2 still fails 20 seconds after its pause has ended.
+fn after_pause(source: PauseSource, expires: bool, has_quorum: bool, keys: &str) -> Driver {
+    let check = WEB.replace("every = \"1s\"", "every = \"1m\"");
+    let runbook = format!("[[runbook]]\nname = 'fix'\non = {{ check = 'web'{keys} }}\n");
+    let step = "step = [{ name = 'restart', run = 'true', without_quorum = true }]";
+    let mut mesh = Driver::newest(3, &format!("{check}{runbook}{step}\n[limits]\nat_once = 9"));
+    mesh.pass(30_000);
+    if !has_quorum {
+        mesh.lose_leader();
+    }
+    set(&mut mesh, 2, Pause { source, ..pause(if expires { 70 } else { 600 }) });
+    mesh.fails(2);
+    mesh.pass(70_000);
+    if !expires {
+        set(&mut mesh, 2, Pause { source, ..pause(0) });
+    }
+    mesh.pass(20_000);
+    assert!(mesh.steps().is_empty(), "{}", mesh.history());
+    mesh
+}
+
+#[test]
+fn only_a_service_that_stays_down_after_a_pause_is_restarted() {
+    for (source, expires, has_quorum) in [
+        (PauseSource::Manual, false, true),
+        (PauseSource::Manual, true, true),
+        (PauseSource::Manual, false, false),
+        (PauseSource::Apt, false, true),
+    ] {
+        for (verdict, steps) in [(Verdict::Pass, 0), (Verdict::Fail, 1)] {
+            let mut mesh = after_pause(source, expires, has_quorum, "");
+            mesh.host(2).verdict = verdict;
+            mesh.pass(20_000);
+            assert_eq!(mesh.steps().len(), steps, "{source:?} {expires} {has_quorum}");
+        }
+    }
+}
+
+#[test]
+fn start_delay_sets_the_time_after_a_pause() {
+    let mut mesh = after_pause(PauseSource::Manual, false, true, ", start_delay = '90s'");
+    mesh.pass(65_000);
+    assert!(mesh.steps().is_empty());
+    mesh.pass(15_000);
+    assert_eq!(mesh.steps(), ["restart"]);
+}
+
 #[test]
 fn pause_needs_no_quorum_and_reaches_the_log_later() {
     let runbook = "[[runbook]]\nname = 'fix'\non = { check = 'web' }\n\

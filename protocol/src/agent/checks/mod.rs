@@ -4,6 +4,7 @@
 //! runs again and again, until it passes or the service's time to recover is over. Only a failure
 //! after that time means that the step did not help.
 
+mod after_pause;
 pub(crate) mod alert_checks;
 mod dependencies;
 mod flapping;

@@ -5,13 +5,13 @@
 
 use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
-    agent::Agent,
+    agent::{Agent, context::AgentContext},
     document::{Check, On, Probe, later_formats::START_DELAY},
     record::Trigger,
     types::{
         format::Feature,
         health_report::STARTING,
-        id::Name,
+        id::{Labels, Name, PeerId},
         time::{Now, Timestamp, format_span},
         verdict::Verdict,
     },
@@ -74,17 +74,28 @@ impl Agent {
         if result == Verdict::Warn && kind == "unit" {
             return Some(summary.to_owned());
         }
-        let delay = self.start_delay(&tracked.check, result).filter(|_| !tracked.has_passed)?;
+        let usual = self.has_booted.then_some(START_DELAY);
+        let host = (self.context.info.id, &self.context.labels());
+        let delay = self.context.start_delay(host, &tracked.check, result, usual);
+        let delay = delay.filter(|_| !tracked.has_passed)?;
         (now.mono < delay)
             .then(|| format!("it has {} for its first pass; {summary}", format_span(delay)))
     }
+}
 
-    /// How long this check may fail after the start of the agent.
-    fn start_delay(&self, check: &Check, verdict: Verdict) -> Option<Duration> {
+impl AgentContext {
+    /// How long this check may fail while its service starts. `usual` applies if no runbook says so.
+    pub(super) fn start_delay(
+        &self,
+        (peer, labels): (PeerId, &Labels),
+        check: &Check,
+        verdict: Verdict,
+        usual: Option<Duration>,
+    ) -> Option<Duration> {
         let (since, summary) = (Timestamp::default(), String::new());
         let trigger = Trigger::Check { check: check.name.base(), verdict, since, summary };
-        let documents = self.context.ledger.documents_for(self.context.info.id);
-        let runbook = documents.runbook_for(&trigger, &self.context.labels());
+        let documents = self.ledger.documents_for(peer);
+        let runbook = documents.runbook_for(&trigger, labels);
         if let Some(On::StartedCheck { start_delay, .. }) = runbook.map(|runbook| &runbook.on) {
             return Some(*start_delay);
         }
@@ -101,7 +112,7 @@ impl Agent {
                 | Probe::Log(_)
                 | Probe::Memory(_)
         );
-        (self.has_booted && is_service).then_some(START_DELAY)
+        usual.filter(|_| is_service)
     }
 }
 

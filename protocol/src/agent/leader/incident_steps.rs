@@ -233,7 +233,15 @@ impl Leader {
             }
             Err(refusal) => return held(refusal),
         };
-        match context.ledger.assignable(id, worker, context.info.id, at) {
+        let assignable = context.ledger.assignable(id, worker, context.info.id, at);
+        let would_ask = matches!(assignable, Err(Refusal::AwaitingApproval { .. }))
+            && incident.asked.is_none_or(|asked| asked.step != incident.next_step_index);
+        if (assignable.is_ok() || would_ask)
+            && let Err(refusal) = context.check_time_after_pause(incident, at)
+        {
+            return held(refusal);
+        }
+        match assignable {
             Err(Refusal::AwaitingApproval { .. }) => ask(incident, at),
             Err(refusal) => held(refusal),
             Ok(step) => {

@@ -31,8 +31,14 @@ impl Agent {
                 why: "this pause needs the signature of an operator".to_owned(),
             });
         }
+        let until = self.context.clock.now(now).plus(left.min(pause.lasts));
         let pauses = &mut self.context.pauses;
         let end = now.mono + left.min(pause.lasts);
+        if end > now.mono
+            || pauses.active.get(&pause.source).is_some_and(|(_, old)| *old > now.mono)
+        {
+            pauses.latest.insert(pause.source, (pause.clone(), until));
+        }
         pauses.count += 1;
         if pauses.unlogged.len() >= UNLOGGED_MAX {
             pauses.unlogged.pop_front();
@@ -63,6 +69,7 @@ impl Agent {
         if active.extract_if(.., |_, (_, end)| *end <= now.mono).count() > 0 {
             self.checks.run_failed_now(now.mono);
         }
+        self.recheck_after_pause(now);
         let Some((count, (pause, end))) = self.context.pauses.unlogged.front().cloned() else {
             return;
         };
@@ -81,6 +88,17 @@ impl AgentContext {
             .pauses_of(self.info.id, at)
             .filter(|(pause, _)| pause.source == PauseSource::Operator);
         active.map(move |(pause, end)| (pause, at.plus(*end - now.mono))).chain(ordered)
+    }
+
+    /// The latest pauses of a host that are over, with their ends.
+    pub(super) fn ended_pauses(
+        &self,
+        peer: PeerId,
+        at: Timestamp,
+    ) -> impl Iterator<Item = (&Pause, Timestamp)> {
+        let own = self.pauses.latest.values().filter(move |_| peer == self.info.id);
+        let logged = self.ledger.pauses_of(peer, Timestamp::default());
+        own.map(|(pause, end)| (pause, *end)).chain(logged).filter(move |(_, end)| *end <= at)
     }
 
     pub(super) fn check_not_paused(&self, incident: &Incident, now: Now) -> Result<(), Refusal> {

@@ -1,6 +1,9 @@
 //! The pauses of this host.
 
-use crate::record::pause::{Pause, PauseSource};
+use crate::{
+    record::pause::{Pause, PauseSource},
+    types::time::Timestamp,
+};
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -12,6 +15,8 @@ type Timed = (Pause, Duration);
 #[derive(Debug, Clone, Default)]
 pub(crate) struct LocalPauses {
     pub(super) active: BTreeMap<PauseSource, Timed>,
+    /// The latest pause of each source, even if it is over, with its end in the log's time.
+    pub(super) latest: BTreeMap<PauseSource, (Pause, Timestamp)>,
     pub(super) count: u64,
     /// With their numbers, oldest first.
     pub(super) unlogged: VecDeque<(u64, Timed)>,

@@ -92,6 +92,7 @@ impl Agent {
         }
         self.context.check_runbook(incident)?;
         self.context.check_not_paused(incident, now)?;
+        self.context.check_time_after_pause(incident, self.context.clock.now(now))?;
         repair_rules::permit(&self.context.ledger, incident, self.context.clock.now(now))
     }
 
