@@ -20,6 +20,7 @@
 //! - [`agent`]: the decisions of one host.
 //! - [`explain`]: why something was done, or was not.
 //! - [`history`]: the verdicts and metrics of a check over 30 days.
+//! - `service`: whether a unit or a container has crashed, was stopped, loops or is frozen.
 
 pub mod agent;
 pub mod anomaly;
@@ -27,6 +28,8 @@ pub mod audit;
 pub mod drill_report;
 pub mod explain;
 pub mod history;
+#[doc(hidden)]
+pub mod service;
 pub mod uplink;
 
 pub use protocol_documents as document;

@@ -29,6 +29,8 @@ pub mod environment;
 pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
+mod repair_notes;
+mod service_steps;
 
 mod input;
 mod job_reporters;
@@ -96,6 +98,7 @@ pub struct Agent {
     quorum: QuorumWatch,
     local: local_repair::LocalRepairs,
     alarm_notices: alarms::state::AlarmNotices,
+    repair_notes: repair_notes::RepairNotes,
     facts: BTreeMap<String, String>,
     reported_facts: BTreeMap<String, String>,
     sequence: u64,
@@ -156,6 +159,7 @@ impl Agent {
             quorum: QuorumWatch::default(),
             local: local_repair::LocalRepairs::default(),
             alarm_notices: BTreeMap::new(),
+            repair_notes: repair_notes::RepairNotes::default(),
             facts: BTreeMap::new(),
             reported_facts: BTreeMap::new(),
             sequence: 0,
@@ -351,6 +355,7 @@ impl Agent {
             }
             Input::NoticeSent { incident: NO_INCIDENT, notice, result } => {
                 self.alarm_sent(now, notice, &result);
+                self.repair_notes.sent(&self.context, now, notice, &result);
                 self.quorum_notice_sent(now, notice, result, &mut out);
             }
             Input::NoticeSent { incident, notice, result } => {
@@ -422,6 +427,7 @@ impl Agent {
         self.publish_waiting_results(now, out);
         self.watch_quorum(now, out);
         self.send_alarms(now, out);
+        self.repair_notes.send(&self.context, now, out);
         self.announce_boot(now, out);
         self.run_checks(now, out);
         self.verify_repairs(now);

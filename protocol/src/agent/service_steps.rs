@@ -1,0 +1,39 @@
+//! What the steps of recipes need from the agent: whether people have approved or paused, and a way to notify them.
+
+use super::{Agent, WorkOrder};
+use crate::{
+    ledger::incident::Fact,
+    record::pause::PauseSource,
+    service::Circumstances,
+    types::{
+        id::IncidentId,
+        refusal::Refusal,
+        time::{Now, Timestamp},
+    },
+};
+use std::time::Duration;
+
+#[doc(hidden)]
+impl Agent {
+    /// The circumstances that the ledger knows, for a service that has been down for this time.
+    pub fn circumstances(&self, now: Now, order: &WorkOrder, down_for: Duration) -> Circumstances {
+        let incident = self.ledger().incidents().get(&order.incident);
+        let step = incident.and_then(|incident| {
+            incident.step(incident.attempts.iter().find(|one| one.number == order.attempt)?.step)
+        });
+        // The ledger keeps the latest pause of each source, also after its end.
+        let mut pauses = self.ledger().pauses_of(self.info().id, Timestamp::default());
+        let mut timeline = incident.into_iter().flat_map(|incident| &incident.timeline);
+        let was_paused = pauses.any(|(pause, until)| {
+            pause.source != PauseSource::Apt && until.plus(down_for) > self.log_now(now)
+        }) || timeline
+            .any(|line| matches!(line.fact, Fact::Held(Refusal::Maintenance { .. })));
+        // With `mode = "ask"`, a person has only approved the careful step.
+        let is_approved = step.is_some_and(|step| step.approve.is_some());
+        Circumstances { is_approved, down_for, was_paused, ..Circumstances::default() }
+    }
+
+    pub fn send_repair_note(&mut self, now: Now, incident: IncidentId, text: &str) {
+        self.repair_notes.add(&self.context, now, incident, text);
+    }
+}

@@ -1,0 +1,172 @@
+//! What a host remembers about one service. All times are measured from the boot.
+
+use serde::{Deserialize, Serialize};
+use std::{fmt, time::Duration};
+
+/// So many restarts by the manager within [`LOOP_WITHIN`] are a crash loop.
+const LOOP_AFTER: usize = 3;
+const LOOP_WITHIN: Duration = Duration::from_secs(600);
+const RESTARTS_KEPT: u32 = 16;
+
+/// A loop is over when a run lasts this many times as long as the longest run of the loop.
+const STABLE_FACTOR: u32 = 3;
+const STABLE_MIN: Duration = Duration::from_secs(60);
+
+/// The bounds of that time after a person or a step has restarted the service. The next step waits meanwhile.
+const TRIAL_MIN: Duration = Duration::from_secs(10);
+const TRIAL_MAX: Duration = Duration::from_secs(120);
+
+/// Some workers exit with 0 after each batch. A shorter run can't have done any work.
+const USEFUL_RUN: Duration = Duration::from_secs(5);
+
+/// A replica that is only disconnected can still be promoted.
+const REPLICAS_KEPT: Duration = Duration::from_secs(7 * 86_400);
+const LOOK_FOR_REPLICAS: Duration = Duration::from_secs(20);
+const CONFIRM_REPLICAS: Duration = Duration::from_secs(3_600);
+
+/// One run of a service, from a start to its end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceRun {
+    pub id: String,
+    pub started: Duration,
+    /// The manager's count of its own restarts. Any other start resets it.
+    pub restarts: u32,
+}
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServiceHistory {
+    pub was_seen_running: bool,
+    pub was_enabled: bool,
+    /// When the latest run has loaded its configuration.
+    pub loaded: Option<Duration>,
+    /// Whether someone has asked the latest run to end. Engines forget that.
+    pub was_stopped: Option<bool>,
+    /// Whether someone has sent it the signal that ended it.
+    pub was_killed: bool,
+    /// When the latest run has crashed, if the engine has then removed the container.
+    pub vanished: Option<Duration>,
+    pub started_by_step: Option<Duration>,
+    pub(super) is_database: bool,
+    /// When it last had replicas.
+    pub(super) replicas: Option<Duration>,
+    run: Option<ServiceRun>,
+    /// The latest restarts by the manager after a failure, oldest first.
+    restarts: Vec<Duration>,
+    /// When anyone else has started it after those.
+    intervention: Option<Duration>,
+    #[serde(skip)]
+    seen: Duration,
+    #[serde(skip)]
+    replicas_due: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CrashLoop {
+    Continues {
+        restarts: u32,
+    },
+    /// Someone has restarted the service. It is too early to say whether that has helped.
+    OnTrial,
+}
+
+impl fmt::Display for CrashLoop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Continues { restarts } => {
+                write!(f, "is in a crash loop, and was restarted {restarts} times")
+            }
+            Self::OnTrial => f.write_str("was started after a crash loop, and is not stable yet"),
+        }
+    }
+}
+
+impl ServiceHistory {
+    pub const fn run(&self) -> Option<&ServiceRun> {
+        self.run.as_ref()
+    }
+
+    fn is_new(&self, run: &ServiceRun) -> bool {
+        self.run.as_ref().is_none_or(|last| last.id != run.id && last.started <= run.started)
+    }
+
+    /// How often the manager has restarted the service between the latest recorded run and this one.
+    pub fn restarts_until(&self, run: &ServiceRun) -> u32 {
+        let last = self.run.as_ref().filter(|_| self.is_new(run));
+        last.map_or(0, |last| run.restarts.checked_sub(last.restarts).unwrap_or(run.restarts))
+    }
+
+    /// `clean_exits` says how many of [`Self::restarts_until`] followed the exit code 0.
+    pub fn record(&mut self, run: ServiceRun, clean_exits: u32, now: Duration) {
+        let (count, seen) = (self.restarts_until(&run), std::mem::replace(&mut self.seen, now));
+        if !self.is_new(&run) {
+            return;
+        }
+        let last = self.run.as_ref().map_or(Duration::ZERO, |last| last.started);
+        if count == 0 {
+            self.intervention = Some(run.started);
+        } else {
+            let are_useful = (run.started - last) / count >= USEFUL_RUN;
+            let failures = count.saturating_sub(if are_useful { clean_exits } else { 0 });
+            // Only the time of the latest restart is known, so the others are spread evenly.
+            let gap = run.started.saturating_sub(seen.max(last)) / failures.max(1);
+            let goes_on = self.crash_loop(run.started - gap * failures.saturating_sub(1)).is_some();
+            for earlier in (0..failures.min(RESTARTS_KEPT)).rev() {
+                self.restarts.push(run.started - gap * earlier);
+                self.intervention = None;
+            }
+            let recent =
+                self.restarts.iter().filter(|at| **at + LOOP_WITHIN >= run.started).count();
+            // A late crash must not end a loop.
+            let kept = recent.clamp(
+                if goes_on { LOOP_AFTER } else { 0 },
+                RESTARTS_KEPT.try_into().unwrap_or(usize::MAX),
+            );
+            self.restarts.drain(..self.restarts.len().saturating_sub(kept));
+        }
+        (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
+        self.run = Some(run);
+    }
+
+    pub fn crash_loop(&self, now: Duration) -> Option<CrashLoop> {
+        let latest = *self.restarts.last().filter(|_| self.restarts.len() >= LOOP_AFTER)?;
+        let runs = self.restarts.windows(2).map(|pair| pair[1].saturating_sub(pair[0]));
+        let needed = runs.max()? * STABLE_FACTOR;
+        let until = latest + needed.clamp(STABLE_MIN, LOOP_WITHIN);
+        match self.intervention {
+            Some(at) => (at < until && now < at + needed.clamp(TRIAL_MIN, TRIAL_MAX))
+                .then_some(CrashLoop::OnTrial),
+            None => {
+                let restarts =
+                    self.run.as_ref()?.restarts.max(self.restarts.len().try_into().ok()?);
+                (now < until).then_some(CrashLoop::Continues { restarts })
+            }
+        }
+    }
+
+    pub fn are_replicas_due(&self, now: Duration) -> bool {
+        now >= self.replicas_due
+    }
+
+    /// `has_replicas` is `None` if the service runs no database.
+    pub fn record_replicas(&mut self, has_replicas: Option<bool>, now: Duration) {
+        self.is_database |= has_replicas.is_some();
+        if has_replicas == Some(true) {
+            (self.replicas, self.replicas_due) = (Some(now), now + CONFIRM_REPLICAS);
+        } else {
+            self.replicas.take_if(|at| now >= *at + REPLICAS_KEPT);
+            self.replicas_due = now + LOOK_FOR_REPLICAS;
+        }
+    }
+
+    /// The part that is still true after a reboot.
+    pub fn after_reboot(&self) -> Self {
+        Self {
+            was_enabled: self.was_enabled,
+            is_database: self.is_database,
+            replicas: self.replicas.map(|_| Duration::ZERO),
+            ..Self::default()
+        }
+    }
+}

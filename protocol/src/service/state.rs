@@ -1,0 +1,196 @@
+//! Turns the facts about a service and its history into a state. The rules are the same for all managers.
+
+use super::{
+    activity::Activity,
+    history::{CrashLoop, ServiceHistory},
+};
+use std::{fmt, time::Duration};
+
+/// An error so soon after a start is a failure of that start.
+const START_FAILS_WITHIN: Duration = Duration::from_secs(5);
+
+/// A job that fails each time would otherwise run forever.
+const SECOND_ERROR_WITHIN: Duration = Duration::from_secs(86_400);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServiceFacts {
+    pub phase: Phase,
+    pub purpose: Purpose,
+    pub is_masked: bool,
+    pub is_disabled: bool,
+    /// A document names this service. Otherwise, only a pattern covers it.
+    pub is_named: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Phase {
+    /// With its activity, if its check fails.
+    Running(Option<Activity>),
+    /// Its manager starts, reloads or stops it.
+    Changing,
+    Paused,
+    Ended(End),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct End {
+    /// Whether someone has asked the manager for it. `None` if the manager has forgotten.
+    pub was_requested: Option<bool>,
+    pub exit: Exit,
+    /// Zero if the start has not succeeded.
+    pub ran_for: Duration,
+    /// The manager has restarted it before, and has given up.
+    pub was_retried: bool,
+    pub age: Duration,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Exit {
+    Clean,
+    Error,
+    Signal,
+    /// The manager doesn't know the main process.
+    Unknown,
+}
+
+impl Exit {
+    /// Shells, engines and Java report a signal as 128 plus its number. SIGINT and SIGTERM ask for an end.
+    pub const fn of_code(code: i32) -> Self {
+        match code {
+            0 | 130 | 143 => Self::Clean,
+            129..=192 => Self::Signal,
+            _ => Self::Error,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    Daemon,
+    /// Nothing tells it from a job.
+    Unclear,
+    Job,
+    /// Its own settings rule out a start after this end.
+    NoRestart,
+    ManagedBy(&'static str),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ServiceState {
+    Serving,
+    Starting,
+    Stopped,
+    Disabled,
+    Masked,
+    Paused,
+    Crashed,
+    /// It has failed before the agent saw it run.
+    OldFailure,
+    UnknownEnd,
+    CannotStart,
+    Looping,
+    Frozen,
+    Busy,
+    Idle,
+    AnswersWrongly,
+    ListensElsewhere,
+    FailedJob,
+    NoRestart,
+    ManagedBy(&'static str),
+}
+
+impl ServiceFacts {
+    pub fn state(&self, history: &ServiceHistory, now: Duration) -> ServiceState {
+        if let Purpose::ManagedBy(manager) = self.purpose {
+            return ServiceState::ManagedBy(manager);
+        }
+        let loops = matches!(history.crash_loop(now), Some(CrashLoop::Continues { .. }));
+        match &self.phase {
+            _ if self.is_masked => ServiceState::Masked,
+            Phase::Ended(end) => self.after(end, history, now),
+            Phase::Paused => ServiceState::Paused,
+            Phase::Running(_) | Phase::Changing if loops => ServiceState::Looping,
+            Phase::Changing => ServiceState::Starting,
+            Phase::Running(activity) => {
+                activity.as_ref().map_or(ServiceState::Serving, Activity::state)
+            }
+        }
+    }
+
+    fn after(&self, end: &End, history: &ServiceHistory, now: Duration) -> ServiceState {
+        let has_started = !end.ran_for.is_zero()
+            && (end.exit != Exit::Error || end.ran_for >= START_FAILS_WITHIN);
+        match self.purpose {
+            Purpose::Job if end.exit != Exit::Clean => ServiceState::FailedJob,
+            // An operator may name a service that was never enabled.
+            _ if self.is_disabled && (history.was_enabled || !self.is_named) => {
+                ServiceState::Disabled
+            }
+            Purpose::NoRestart if end.exit != Exit::Clean => ServiceState::NoRestart,
+            _ if end.was_requested == Some(true) || end.exit == Exit::Clean => {
+                ServiceState::Stopped
+            }
+            _ if !has_started && !end.was_retried => ServiceState::CannotStart,
+            _ if !history.was_seen_running => ServiceState::OldFailure,
+            _ if end.was_requested.is_none() || end.exit == Exit::Unknown => {
+                ServiceState::UnknownEnd
+            }
+            Purpose::Unclear
+                if end.exit == Exit::Error
+                    && history.started_by_step.is_some_and(|at| now < at + SECOND_ERROR_WITHIN) =>
+            {
+                ServiceState::FailedJob
+            }
+            Purpose::Daemon
+            | Purpose::Unclear
+            | Purpose::Job
+            | Purpose::NoRestart
+            | Purpose::ManagedBy(_) => ServiceState::Crashed,
+        }
+    }
+}
+
+impl ServiceState {
+    /// Whether the last lines of the service can explain this state.
+    pub const fn has_cause_in_log(self) -> bool {
+        matches!(
+            self,
+            Self::OldFailure
+                | Self::CannotStart
+                | Self::Looping
+                | Self::FailedJob
+                | Self::NoRestart
+        )
+    }
+}
+
+/// Follows the name of the service.
+impl fmt::Display for ServiceState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Serving => "runs",
+            Self::Starting => "is starting or stopping",
+            Self::Stopped => "was stopped, and has not crashed",
+            Self::Disabled => "is disabled",
+            Self::Masked => "is masked",
+            Self::Paused => "was paused by a person or a tool",
+            Self::Crashed => "has crashed",
+            Self::OldFailure => "had failed before Hearten saw it run",
+            Self::UnknownEnd => {
+                "has ended, and nothing shows whether it was stopped or has crashed"
+            }
+            Self::CannotStart => "has failed when someone else started it",
+            Self::Looping => "fails after each restart",
+            Self::Frozen => "is frozen",
+            Self::Busy => "still works or has open connections",
+            Self::Idle => "sleeps, but the check may not reach it",
+            Self::AnswersWrongly => {
+                "is not frozen; the check may not fit it, or a firewall blocks it"
+            }
+            Self::ListensElsewhere => "runs, but doesn't listen on the address of the check",
+            Self::FailedJob => "has failed, and looks like a job that must not run twice",
+            Self::NoRestart => "has failed, and its settings forbid a restart",
+            Self::ManagedBy(manager) => return write!(f, "is managed by {manager}"),
+        })
+    }
+}

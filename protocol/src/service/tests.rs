@@ -1,0 +1,236 @@
+use super::{ServiceState::*, *};
+use std::time::Duration;
+
+const fn s(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+const CRASH: End = End {
+    was_requested: Some(false),
+    exit: Exit::Signal,
+    ran_for: s(100),
+    was_retried: false,
+    age: s(1),
+};
+
+fn seen() -> ServiceHistory {
+    let mut history = ServiceHistory::default();
+    history.was_seen_running = true;
+    history
+}
+
+const fn daemon(phase: Phase) -> ServiceFacts {
+    ServiceFacts {
+        phase,
+        purpose: Purpose::Daemon,
+        is_masked: false,
+        is_disabled: false,
+        is_named: true,
+    }
+}
+
+fn run(started: u64, restarts: u32) -> ServiceRun {
+    ServiceRun { id: started.to_string(), started: s(started), restarts }
+}
+
+fn approved() -> Circumstances {
+    Circumstances { is_approved: true, ..Circumstances::default() }
+}
+
+#[test]
+fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
+    for (end, state) in [
+        (CRASH, Crashed),
+        (End { exit: Exit::Error, ..CRASH }, Crashed),
+        (End { ran_for: s(1), ..CRASH }, Crashed),
+        (End { ran_for: s(0), was_retried: true, ..CRASH }, Crashed),
+        (End { was_requested: Some(true), ..CRASH }, Stopped),
+        (End { exit: Exit::of_code(0), ..CRASH }, Stopped),
+        (End { exit: Exit::of_code(143), ..CRASH }, Stopped),
+        (End { exit: Exit::Unknown, ..CRASH }, UnknownEnd),
+        (End { was_requested: None, ..CRASH }, UnknownEnd),
+        (End { ran_for: s(0), ..CRASH }, CannotStart),
+        (End { ran_for: s(1), exit: Exit::of_code(255), ..CRASH }, CannotStart),
+    ] {
+        assert_eq!(daemon(Phase::Ended(end)).state(&seen(), s(0)), state, "{end:?}");
+        assert_eq!(may_start(state, &seen(), &Circumstances::default()).is_ok(), state == Crashed);
+        assert_eq!(may_start(state, &seen(), &approved()), Ok(()));
+    }
+}
+
+#[test]
+fn jobs_and_retired_services_have_not_crashed() {
+    let crashed = || daemon(Phase::Ended(CRASH));
+    for (facts, state) in [
+        (ServiceFacts { purpose: Purpose::Job, ..crashed() }, FailedJob),
+        (ServiceFacts { purpose: Purpose::NoRestart, ..crashed() }, NoRestart),
+        (ServiceFacts { purpose: Purpose::ManagedBy("Swarm"), ..crashed() }, ManagedBy("Swarm")),
+        (ServiceFacts { is_masked: true, ..crashed() }, Masked),
+        (ServiceFacts { is_disabled: true, is_named: false, ..crashed() }, Disabled),
+        (ServiceFacts { is_disabled: true, ..crashed() }, Crashed),
+    ] {
+        assert_eq!(facts.state(&seen(), s(0)), state);
+    }
+    let mut enabled = seen();
+    enabled.was_enabled = true;
+    assert_eq!(ServiceFacts { is_disabled: true, ..crashed() }.state(&enabled, s(0)), Disabled);
+    assert_eq!(crashed().state(&ServiceHistory::default(), s(0)), OldFailure);
+    assert!(may_start(ManagedBy("Swarm"), &seen(), &approved()).is_err());
+}
+
+#[test]
+fn database_asks_until_its_replicas_are_gone_for_a_week() {
+    let (mut history, plain) = (seen(), Circumstances::default());
+    history.record_replicas(Some(true), s(10));
+    history.record_replicas(Some(false), s(86_400));
+    assert_eq!(may_start(Crashed, &history.after_reboot(), &plain), Err(Objection::Replicas));
+    assert_eq!(may_start(Crashed, &history, &approved()), Ok(()));
+    history.record_replicas(Some(false), s(8 * 86_400));
+    assert_eq!(may_start(Crashed, &history, &plain), Ok(()));
+    assert_eq!(may_restart(Frozen, &history, &plain), Err(Objection::Database));
+    let late = Circumstances { down_for: s(600), ..plain };
+    assert_eq!(may_start(Crashed, &history, &late), Err(Objection::WorkedOn));
+    assert_eq!(may_start(Crashed, &seen(), &late), Ok(()));
+}
+
+#[test]
+fn start_neither_starts_nor_stops_another_unit() {
+    let unit = || "db".to_owned();
+    let missing = Circumstances { missing_unit: Some(unit()), ..approved() };
+    assert_eq!(may_start(Crashed, &seen(), &missing), Err(Objection::Requires(unit())));
+    let rival = Circumstances { conflicting_unit: Some(unit()), ..approved() };
+    assert_eq!(may_start(Crashed, &seen(), &rival), Err(Objection::Conflicts(unit())));
+}
+
+#[test]
+fn server_is_frozen_only_if_it_has_clients_in_its_queue_and_does_nothing() {
+    let stuck = || Activity {
+        listener: Listener::Backlogged,
+        uptime: s(900),
+        observed_for: s(10),
+        ..Activity::default()
+    };
+    for (activity, state) in [
+        (stuck(), Frozen),
+        (Activity { listener: Listener::Unknown, is_suspended: true, ..stuck() }, Frozen),
+        (Activity { listener: Listener::Unknown, ..stuck() }, Idle),
+        (Activity { has_answered: true, ..stuck() }, Serving),
+        (Activity { connections: 1, is_suspended: true, ..stuck() }, Busy),
+        (Activity { cpu_time: s(1), ..stuck() }, Busy),
+        (Activity { waits_for_disk: true, ..stuck() }, Busy),
+        (Activity { is_traced: true, ..stuck() }, Paused),
+        (Activity { uptime: s(5), ..stuck() }, Starting),
+        (Activity { listener: Listener::Drained, ..stuck() }, AnswersWrongly),
+        (Activity { listener: Listener::Foreign, ..stuck() }, ListensElsewhere),
+    ] {
+        assert_eq!(daemon(Phase::Running(Some(activity))).state(&seen(), s(0)), state);
+        assert_eq!(may_restart(state, &seen(), &Circumstances::default()).is_ok(), state == Frozen);
+    }
+}
+
+#[test]
+fn approval_covers_a_pending_edit_but_not_a_later_stop_or_recovery() {
+    let edited =
+        Circumstances { pending_edit: Some("/etc/a".to_owned()), ..Circumstances::default() };
+    assert_eq!(
+        may_restart(Frozen, &seen(), &edited),
+        Err(Objection::PendingEdit("/etc/a".to_owned()))
+    );
+    assert_eq!(may_start(Crashed, &seen(), &edited), Ok(()));
+    assert_eq!(
+        may_restart(Frozen, &seen(), &Circumstances { is_approved: true, ..edited }),
+        Ok(())
+    );
+    for state in [Stopped, Serving] {
+        assert_eq!(may_restart(state, &seen(), &approved()), Err(Objection::State(state)));
+    }
+}
+
+/// Samples a service that is restarted every `period` seconds for half an hour. Returns when its loop begins and ends.
+fn changes(period: u64, every: usize, exits_cleanly: bool) -> Vec<u64> {
+    let (mut history, mut changes) = (seen(), Vec::new());
+    for now in (0..3_600).step_by(every) {
+        let count = now.min(1_800) / period;
+        let run = run(count * period, u32::try_from(count).unwrap());
+        let clean = if exits_cleanly { history.restarts_until(&run) } else { 0 };
+        history.record(run, clean, s(now));
+        if history.crash_loop(s(now)).is_some() != (changes.len() % 2 == 1) {
+            changes.push(now);
+        }
+    }
+    changes
+}
+
+#[test]
+fn crash_loop_is_one_failure_at_any_pace() {
+    for (period, every) in (1..=300).flat_map(|period| [1, 30, 60].map(|every| (period, every))) {
+        let changes = changes(period, every, false);
+        assert!(
+            matches!(changes[..], [from, to] if (3 * period..3 * period + 60).contains(&from) && (1_800..=2_400).contains(&to)),
+            "a crash every {period} s, seen every {every} s: {changes:?}"
+        );
+    }
+}
+
+#[test]
+fn rare_crashes_deploys_and_finished_batches_are_no_loop() {
+    assert_eq!(changes(400, 30, false), [0; 0]);
+    assert_eq!(changes(20, 30, true), [0; 0]);
+    assert_eq!(changes(1, 30, true).len(), 2, "it exits before it can work");
+    let mut history = seen();
+    history.record(run(0, 270), 0, s(5_000));
+    for now in 5_001..5_010 {
+        assert_eq!(history.crash_loop(s(now)), None);
+        history.record(run(now, 0), 0, s(now));
+    }
+}
+
+#[test]
+fn restart_ends_a_loop_only_if_it_lasts() {
+    let mut history = seen();
+    history.record(run(0, 0), 0, s(0));
+    history.record(run(60, 3), 0, s(60));
+    history.record(run(65, 0), 0, s(65));
+    assert_eq!(history.crash_loop(s(70)), Some(CrashLoop::OnTrial));
+    assert_eq!(history.crash_loop(s(130)), None);
+    history.record(run(85, 1), 0, s(90));
+    assert_eq!(history.crash_loop(s(90)), Some(CrashLoop::Continues { restarts: 4 }));
+}
+
+#[test]
+fn step_names_one_unit_and_absolute_paths() {
+    let parse =
+        |line: &str| ServiceStep::parse(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+    let target =
+        StepTarget::Unit { name: "a".to_owned(), configuration: vec!["/etc/a".to_owned()] };
+    assert_eq!(
+        parse("hearten repair restart a /etc/a"),
+        Ok(ServiceStep { action: ServiceAction::Restart, target })
+    );
+    for wrong in ["start", "stop a", "start a b", "start a*"] {
+        assert!(
+            parse(&format!("hearten repair {wrong}")).unwrap_err().contains("hearten help recipes")
+        );
+    }
+}
+
+#[test]
+fn late_crash_does_not_end_a_loop() {
+    let mut history = seen();
+    for (at, restarts) in [0, 100, 350, 600, 970].into_iter().zip(0..) {
+        history.record(run(at, restarts), 0, s(at));
+        assert_eq!(history.crash_loop(s(at)).is_some(), restarts >= 3, "{at}");
+    }
+}
+
+#[test]
+fn possible_job_is_started_only_once_after_an_error() {
+    let facts = ServiceFacts {
+        purpose: Purpose::Unclear,
+        ..daemon(Phase::Ended(End { exit: Exit::Error, ..CRASH }))
+    };
+    let mut history = seen();
+    assert_eq!(facts.state(&history, s(100)), Crashed);
+    history.started_by_step = Some(s(100));
+    assert_eq!([200, 90_000].map(|now| facts.state(&history, s(now))), [FailedJob, Crashed]);
+}
