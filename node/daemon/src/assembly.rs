@@ -160,6 +160,10 @@ pub(super) async fn assemble(
         last: tokio::sync::Mutex::default(),
     });
     let facts = node_host::system::Facts::default();
+    let (saved, file) = (facts.clone(), data.join("services.json"));
+    saved.services().load(&file, &saved.places().proc);
+    let saving = async move { saved.services().keep_saved(file).await };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(saving));
     let (service_watch, ends) = node_host::service_watch::ServiceWatch::new(facts.clone());
     let passing_on = crate::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));

@@ -71,6 +71,7 @@ pub(crate) mod saved_state;
 pub(crate) mod self_checks;
 pub(crate) mod service_manager;
 pub(crate) mod service_socket;
+mod service_steps;
 
 pub(crate) mod start_counter;
 pub(crate) mod startup;

@@ -1,7 +1,7 @@
 //! Executes one attempt of a runbook step: a command, an HTTP request or an action on another host.
 //! Secrets are masked in the output before it leaves this host.
 
-use crate::{context::Daemon, run_plugin, supervised_steps};
+use crate::{context::Daemon, run_plugin, service_steps, supervised_steps};
 use node_host::{
     environment::Environment,
     fence::{self, FenceOrder},
@@ -16,6 +16,7 @@ use protocol::{
     document::{Argument, HttpCall, command::Command, privileges::StepSecrets},
     ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
+    service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -46,6 +47,10 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     let of_mesh = daemon.secrets.of_mesh();
     let masked = secrets.all().chain(of_mesh.values().map(|value| &**value)).cloned().collect();
     let (outcome, exit_code, output) = match &order.work {
+        Work::Command(command) if ServiceStep::is_meant_by(command) => {
+            let step = StepOrder { masked, ..step_order(daemon, order, command.clone()) };
+            return Ok(Box::pin(service_steps::run(daemon, order, step)).await);
+        }
         Work::Command(command) => {
             // The time limit already runs while the token is stored.
             let mut step =
@@ -134,14 +139,22 @@ async fn restart_container(
     timeout: Duration,
 ) -> Ended {
     let restart = async {
-        node_host::containers::Container::of_incident(name, environment).await?.restart().await
+        let container = node_host::containers::Container::of_incident(name, environment).await?;
+        // Only a check with its name says that it must run.
+        if container.is_paused() && environment.get("HEARTEN_ITEM").is_some() {
+            return Ok((
+                Outcome::Failed,
+                "left alone: the container was paused by a person or a tool".to_owned(),
+            ));
+        }
+        container.restart().await.map(|text| (Outcome::Succeeded, text))
     };
     let (outcome, output) = match daemon
         .cancel_commands
         .run_until_cancelled(tokio::time::timeout(timeout, restart))
         .await
     {
-        Some(Ok(Ok(text))) => (Outcome::Succeeded, text),
+        Some(Ok(Ok(ended))) => ended,
         Some(Ok(Err(error))) => (Outcome::Failed, error.to_string()),
         Some(Err(_elapsed)) => {
             (Outcome::TimedOut, format!("the container engine did not answer within {timeout:?}"))

@@ -1,6 +1,5 @@
 //! A client for the API of Docker, which Podman also serves.
 
-use crate::system::Facts;
 use crate::{
     checks::certificates::Trust,
     environment::Environment,
@@ -8,10 +7,14 @@ use crate::{
 };
 use jiff::Timestamp;
 use protocol::agent::environment::{CONTAINER, CONTAINER_SOCKET};
-use protocol::document::Check;
 use reqwest::{Method, Response, StatusCode};
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -20,9 +23,6 @@ const SOCKETS: [&str; 2] = ["/run/docker.sock", "/run/podman/podman.sock"];
 
 /// The rest of a longer answer is not read.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
-
-/// A signal that was sent this long before the end of a container may have caused it.
-const STOP_TAKES_SECONDS: i64 = 120;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -53,8 +53,9 @@ pub(crate) struct Details {
     name: String,
     pub(crate) state: State,
     pub(crate) restart_count: u32,
-    config: Config,
-    host_config: HostConfig,
+    pub(crate) config: Config,
+    pub(crate) host_config: HostConfig,
+    network_settings: Option<NetworkSettings>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -65,6 +66,8 @@ pub(crate) struct State {
     pub(crate) exit_code: i32,
     #[serde(rename = "OOMKilled")]
     pub(crate) is_out_of_memory: bool,
+    /// Only in the answers of Podman's own API, and not in version 4.3.
+    stopped_by_user: bool,
     started_at: String,
     finished_at: String,
     pub(crate) health: Option<Health>,
@@ -85,14 +88,19 @@ pub(crate) struct HealthRun {
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct Config {
+pub(crate) struct Config {
+    pub(crate) attach_stdin: bool,
+    labels: Labels,
     tty: bool,
     stop_timeout: Option<i64>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
-struct HostConfig {
+pub(crate) struct HostConfig {
+    pub(crate) auto_remove: bool,
+    pub(crate) port_bindings: Option<BTreeMap<String, IgnoredAny>>,
+    network_mode: String,
     restart_policy: Option<RestartPolicy>,
 }
 
@@ -106,14 +114,69 @@ struct RestartPolicy {
 #[serde(rename_all = "PascalCase")]
 struct Listed {
     names: Vec<String>,
+    labels: Labels,
 }
 
 #[derive(Deserialize)]
-struct Event {
+pub(crate) struct Event {
     #[serde(rename = "Action")]
-    action: String,
+    pub(crate) action: String,
     #[serde(rename = "timeNano")]
-    nanos: i64,
+    pub(crate) nanos: i64,
+    #[serde(rename = "Actor")]
+    actor: Option<Actor>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Actor {
+    attributes: Labels,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct NetworkSettings {
+    networks: Option<BTreeMap<String, Network>>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+struct Network {
+    #[serde(default, rename = "IPAddress")]
+    address: String,
+}
+
+type Labels = Option<BTreeMap<String, String>>;
+
+fn label<'a>(labels: &'a Labels, key: &str) -> Option<&'a str> {
+    labels.as_ref()?.get(key).map(String::as_str)
+}
+
+impl Event {
+    pub(crate) fn attribute(&self, key: &str) -> Option<&str> {
+        label(&self.actor.as_ref()?.attributes, key)
+    }
+
+    /// `None` unless this is the end of the container.
+    pub(crate) fn exit_code(&self) -> Option<i32> {
+        self.attribute("exitCode").filter(|_| self.action == "die")?.parse().ok()
+    }
+}
+
+impl Details {
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        label(&self.config.labels, key)
+    }
+
+    pub(crate) fn restart_policy(&self) -> &str {
+        self.host_config.restart_policy.as_ref().map_or("", |policy| &policy.name)
+    }
+}
+
+impl State {
+    /// The latest start and the latest end.
+    pub(crate) fn times(&self) -> [Timestamp; 2] {
+        [&self.started_at, &self.finished_at].map(|at| at.parse().unwrap_or_default())
+    }
 }
 
 fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerError> {
@@ -123,6 +186,11 @@ fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerError> {
         return Err(ContainerError::NoEngine);
     }
     Ok(all.into_iter().map(|path| Engine(path.into())).collect())
+}
+
+/// What [`Container::key`] is for a container of this name, on each engine.
+pub(crate) fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
+    engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
 }
 
 /// The names of the running containers. It is enough that one engine answers.
@@ -170,15 +238,59 @@ impl Container {
     }
 
     pub async fn restart(&self) -> Result<String, ContainerError> {
-        let (path, name) = (
-            format!("/containers/{}/restart", self.details.id),
-            self.details.name.trim_start_matches('/'),
-        );
-        self.engine
-            .call(Method::POST, &path)
-            .await?
-            .ok_or_else(|| ContainerError::Missing(name.to_owned()))?;
-        Ok(format!("restarted the container {name}"))
+        self.order("restart").await?;
+        Ok(format!("restarted the container {}", self.name()))
+    }
+
+    pub(crate) async fn order(&self, action: &str) -> Result<(), ContainerError> {
+        let answer = self
+            .engine
+            .call(Method::POST, &format!("/containers/{}/{action}", self.details.id))
+            .await?;
+        answer.map(drop).ok_or_else(|| ContainerError::Missing(self.name().to_owned()))
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.details.name.trim_start_matches('/')
+    }
+
+    /// Names it in the history of the services. A new container with the same name continues that history.
+    pub(crate) fn key(&self) -> String {
+        self.engine.key(self.name())
+    }
+
+    pub(crate) fn error(&self, reason: String) -> ContainerError {
+        self.engine.error(reason)
+    }
+
+    /// The address at which this host reaches it. The engine of a user could name any address.
+    pub(crate) fn ip(&self) -> Option<IpAddr> {
+        SOCKETS.iter().find(|path| self.engine.0 == Path::new(path))?;
+        if self.details.host_config.network_mode == "host" {
+            return Some(Ipv4Addr::LOCALHOST.into());
+        }
+        self.details
+            .network_settings
+            .as_ref()?
+            .networks
+            .as_ref()?
+            .values()
+            .find_map(|network| network.address.parse().ok())
+    }
+
+    /// Whether another service of its Compose project waits for its completion.
+    pub(crate) async fn is_awaited(&self) -> Result<bool, ContainerError> {
+        const PROJECT: &str = "com.docker.compose.project";
+        let Some(service) = self.details.label("com.docker.compose.service") else {
+            return Ok(false);
+        };
+        let wanted = format!("{service}:service_completed_successfully");
+        let all =
+            self.engine.json::<Vec<Listed>>("/containers/json?all=1").await?.unwrap_or_default();
+        let others =
+            all.iter().filter(|one| label(&one.labels, PROJECT) == self.details.label(PROJECT));
+        let needs = others.filter_map(|one| label(&one.labels, "com.docker.compose.depends_on"));
+        Ok(needs.flat_map(|list| list.split(',')).any(|need| need.starts_with(&wanted)))
     }
 
     pub(crate) async fn log(&self, lines: u32) -> Result<String, ContainerError> {
@@ -201,15 +313,28 @@ impl Container {
         self.engine.is_podman().await.ok()?.then(|| std::time::Duration::from_secs(seconds.max(1)))
     }
 
-    /// Remembers the state `stopping`, and returns whether this run of the container has had it.
-    /// Podman 4.3 doesn't always log a stop.
-    pub(crate) async fn was_seen_stopping(&self, facts: &Facts, check: &Check) -> bool {
-        let (mut start, state) =
-            (facts.run_memory().lock::<Option<String>>(check).await, &self.details.state);
-        if state.status == "stopping" {
-            *start = Some(state.started_at.clone());
+    /// `None` unless the engine is Podman.
+    pub(crate) async fn stopped_by_user(&self) -> Result<Option<bool>, ContainerError> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "PascalCase")]
+        struct Inspected {
+            state: State,
         }
-        start.as_ref() == Some(&state.started_at)
+        if !self.engine.is_podman().await? {
+            return Ok(None);
+        }
+        let path = format!("/v4.0.0/libpod/containers/{}/json", self.details.id);
+        Ok(Some(
+            self.engine
+                .json::<Inspected>(&path)
+                .await?
+                .is_some_and(|one| one.state.stopped_by_user),
+        ))
+    }
+
+    #[doc(hidden)]
+    pub fn is_paused(&self) -> bool {
+        self.details.state.status == "paused"
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -222,17 +347,12 @@ impl Container {
     }
 
     pub(crate) fn is_restarted_by_engine(&self) -> bool {
-        let policy = self.details.host_config.restart_policy.as_ref();
-        policy.is_some_and(|policy| !matches!(policy.name.as_str(), "" | "no"))
+        !matches!(self.details.restart_policy(), "" | "no")
     }
 
-    /// Whether the engine has logged one of these actions around the end of the container. The exit
-    /// code doesn't tell, because `stop` kills a container that ignores SIGTERM.
-    pub(crate) async fn was_ended_by(&self, actions: &[&str]) -> Result<bool, ContainerError> {
-        let state = &self.details.state;
-        let [started, finished] = [&state.started_at, &state.finished_at]
-            .map(|at| at.parse::<Timestamp>().unwrap_or_default());
-        let since = started.as_second().max(finished.as_second() - STOP_TAKES_SECONDS).max(0);
+    /// The events of the container after this time, as far as the engine still has them.
+    pub(crate) async fn events(&self, after: Timestamp) -> Result<Vec<Event>, ContainerError> {
+        let since = after.as_second().max(0);
         let is_podman = self.engine.is_podman().await?;
         // Both must not wait for new events. With `until` in the past, Podman returns none at all.
         let now = Timestamp::now();
@@ -247,17 +367,17 @@ impl Container {
         let bytes = self.engine.call(Method::GET, &path).await?.unwrap_or_default();
         let events: Result<Vec<Event>, _> =
             serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
-        let events = events.map_err(|error| self.engine.error(error.to_string()))?;
-        // Podman logs a restart before it stops the container, and Docker after it has started it.
-        let is_meant =
-            |action: &str| actions.contains(&action) || (is_podman && action == "restart");
-        Ok(events.iter().any(|event| {
-            is_meant(&event.action) && i128::from(event.nanos) > started.as_nanosecond()
-        }))
+        let mut events = events.map_err(|error| self.engine.error(error.to_string()))?;
+        events.retain(|event| i128::from(event.nanos) > after.as_nanosecond());
+        Ok(events)
     }
 }
 
 impl Engine {
+    fn key(&self, container: &str) -> String {
+        format!("{}:{container}", self.0.display())
+    }
+
     fn error(&self, reason: String) -> ContainerError {
         ContainerError::Engine { socket: self.0.clone(), reason }
     }

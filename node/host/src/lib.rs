@@ -8,6 +8,7 @@
 //! - [`steps`]: runs the command of a step with its privileges and secrets, outside the agent.
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
+//! - `services`: who has ended a unit or a container, and what its processes do.
 //! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
@@ -28,6 +29,8 @@ pub mod plugins;
 pub mod process;
 pub mod secrets;
 pub mod service_watch;
+#[doc(hidden)]
+pub mod services;
 pub mod ssh;
 pub mod steps;
 pub mod system;

@@ -2,16 +2,21 @@
 
 use crate::{
     checks::result::CheckRun,
-    containers::{Container, ContainerError},
+    containers::{self, Container, ContainerError},
+    services::{container::record, uptime},
     system::Facts,
 };
 use protocol::{
     document::{Check, host_probes::ContainerProbe},
+    service::CrashLoop,
     types::{health_report::STARTING, verdict::Verdict},
 };
 
 /// After so many restarts by the engine, they don't help.
 const LOOP_AFTER: u32 = 3;
+
+/// A container that was removed after its crash may never return under that name.
+const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);
 
 /// An item of a pattern may also be stopped or removed on purpose.
 pub(super) async fn probe(facts: &Facts, check: &Check, probe: &ContainerProbe) -> CheckRun {
@@ -19,6 +24,18 @@ pub(super) async fn probe(facts: &Facts, check: &Check, probe: &ContainerProbe) 
     match judge(facts, check, probe).await {
         Ok(run) => run,
         Err(error @ ContainerError::Missing(_)) => {
+            let keys = containers::keys(&probe.name, probe.socket.as_deref());
+            if keys
+                .iter()
+                .filter_map(|key| facts.services().get(key).vanished)
+                .any(|at| uptime() < at + MISSED_FOR)
+            {
+                return CheckRun::new(
+                    Verdict::Fail,
+                    format!("{} was killed, and its engine has removed it", probe.name),
+                );
+            }
+            keys.iter().for_each(|key| facts.services().record_absence(key));
             CheckRun::new(if is_item { Verdict::Pass } else { Verdict::Fail }, error.to_string())
         }
         Err(error) => CheckRun::new(Verdict::Unknown, error.to_string()),
@@ -32,8 +49,23 @@ async fn judge(
 ) -> Result<CheckRun, ContainerError> {
     let (name, is_item) = (&probe.name, check.name.item().is_some());
     let container = Container::find(name, probe.socket.as_deref()).await?;
-    let (state, was_stopping) =
-        (&container.details.state, container.was_seen_stopping(facts, check).await);
+    let (state, history) = (&container.details.state, record(facts, &container).await?);
+    let was_stopped = history.was_stopped == Some(true);
+    let is_done = container.has_ended()
+        && state.exit_code == 0
+        && container.details.restart_policy() == "on-failure";
+    // Between two runs, Podman shows a container as ended or as new.
+    let goes_on =
+        container.is_restarted_by_engine() && !is_done && !was_stopped && !history.was_killed;
+    match history.crash_loop(uptime()).filter(|_| goes_on) {
+        Some(found @ CrashLoop::Continues { .. }) => {
+            return Ok(CheckRun::new(Verdict::Fail, format!("{name} {found}")));
+        }
+        Some(found @ CrashLoop::OnTrial) => {
+            return Ok(CheckRun::new(Verdict::Unknown, format!("{STARTING}{name} {found}")));
+        }
+        None => {}
+    }
     let starting = |what: &str| (Verdict::Unknown, format!("{STARTING}{name} is {what}"));
     let (verdict, summary) =
         match (state.status.as_str(), state.health.as_ref().map_or("", |health| &health.status)) {
@@ -63,17 +95,23 @@ async fn judge(
                 starting(status)
             }
             _ if container.has_ended() => {
-                let is_wanted = is_item
-                    && (was_stopping
-                        || container.has_ended_well()
-                        || container.was_ended_by(&["stop"]).await?);
                 let memory = if state.is_out_of_memory { ", out of memory" } else { "" };
-                (
-                    if is_wanted { Verdict::Pass } else { Verdict::Fail },
-                    format!("{name} has exited with {}{memory}", state.exit_code),
-                )
+                let exited = format!("{name} has exited with {}{memory}", state.exit_code);
+                if is_item && (was_stopped || container.has_ended_well()) {
+                    facts.services().record_absence(&container.key());
+                    (Verdict::Pass, exited)
+                } else if is_item && history.was_stopped.is_none() {
+                    (
+                        Verdict::Unknown,
+                        format!("{exited}, and its engine has forgotten whether it was stopped"),
+                    )
+                } else {
+                    (Verdict::Fail, exited)
+                }
             }
+            ("paused", _) => (Verdict::Fail, format!("{name} is paused")),
             (status, _) => {
+                facts.services().record_absence(&container.key());
                 (if is_item { Verdict::Pass } else { Verdict::Fail }, format!("{name} is {status}"))
             }
         };

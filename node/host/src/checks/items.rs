@@ -19,7 +19,12 @@ pub(super) async fn list(
         let mut names = containers::running(probe.socket.as_deref())
             .await
             .map_err(|error| error.to_string())?;
+        // One may be between two runs, or have ended while the agent was down.
+        for engine in containers::keys("", probe.socket.as_deref()) {
+            names.extend(facts.services().expected(&engine));
+        }
         names.sort();
+        names.dedup();
         ("containers", names)
     } else if let Probe::UnitWith { .. } = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?))

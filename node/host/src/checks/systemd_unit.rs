@@ -4,12 +4,16 @@
 
 use crate::{
     checks::result::CheckRun,
+    services::{
+        unit::{record, state_of},
+        uptime,
+    },
     system::{
         Facts,
         systemd_units::{self, Unit, UnitState},
     },
 };
-use protocol::{agent::Observation, document::Check, types::verdict::Verdict};
+use protocol::{agent::Observation, document::Check, service::CrashLoop, types::verdict::Verdict};
 
 pub(super) async fn probe(
     facts: &Facts,
@@ -30,20 +34,14 @@ async fn judge(
     only_failed: bool,
 ) -> Result<(CheckRun, bool), String> {
     let mut has_failed = facts.run_memory().lock::<bool>(check).await;
-    // One list serves all checks. After an event, one unit is asked for much sooner.
-    if !facts.has_just_changed() {
-        let units = facts.units().await;
-        let is_named =
-            |unit: &&Unit| unit.name == name || unit.name.strip_suffix(".service") == Some(name);
-        if let Some(unit) =
-            units.as_ref().as_ref()?.iter().find(is_named).filter(|unit| unit.active == "active")
-        {
-            *has_failed = false;
-            return Ok((CheckRun::new(Verdict::Pass, described(name, unit)), false));
-        }
+    let state = read(facts, name).await?;
+    let crash_loop = record(facts, &state).await?.crash_loop(uptime());
+    let has_ended = matches!(state.unit.active.as_str(), "inactive" | "failed") && !state.has_job();
+    if let Some(found) = crash_loop.filter(|_| !has_ended) {
+        *has_failed = true;
+        let verdict = if found == CrashLoop::OnTrial { Verdict::Warn } else { Verdict::Fail };
+        return Ok((CheckRun::new(verdict, format!("{name} {found}")), false));
     }
-    let state = systemd_units::state(facts.places(), name).await?;
-    let state = state.ok_or_else(|| format!("systemd returned no status for {name}"))?;
     let (unit, timers) = (&state.unit, state.timers());
     let run = if (unit.load.as_str(), unit.active.as_str()) == ("not-found", "inactive") {
         let verdict = match (check.name.item(), only_failed) {
@@ -70,6 +68,22 @@ async fn judge(
     }
     let is_crash = run.verdict == Verdict::Fail && state.has_crashed();
     Ok((run, is_crash))
+}
+
+/// One list serves all checks of active units. After an event, one unit is asked for much sooner.
+async fn read(facts: &Facts, name: &str) -> Result<UnitState, String> {
+    if !facts.has_just_changed() {
+        let all = facts.unit_states().await;
+        let is_named = |one: &&UnitState| {
+            one.unit.name == name || one.unit.name.strip_suffix(".service") == Some(name)
+        };
+        if let Some(state) =
+            all.as_ref().as_ref()?.iter().find(is_named).filter(|one| one.unit.active == "active")
+        {
+            return Ok(state.clone());
+        }
+    }
+    state_of(facts, name).await
 }
 
 /// One of the timers must start the unit again.

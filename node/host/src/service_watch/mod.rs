@@ -10,12 +10,13 @@
 mod descriptor;
 mod exits;
 mod kill_events;
-mod targets;
+pub(crate) mod targets;
 mod unit_events;
 
 use crate::{
     checks::CheckRun,
-    containers::Container,
+    containers::{Container, ContainerError},
+    services::container::{record, record_removal},
     system::{Facts, systemd_units},
 };
 use exits::Watched;
@@ -97,6 +98,8 @@ impl ServiceWatch {
     /// Stops watching for the other checks.
     pub fn retain(&self, is_wanted: impl Fn(&Name) -> bool) {
         locked(&self.watches).retain(|name, _| is_wanted(name));
+        // That also closes the log of a removed check.
+        self.sources.facts.run_memory().expire();
     }
 
     /// Watches the service of a check that has just run, unless that is done already.
@@ -170,7 +173,7 @@ impl Sources {
         if check.probe.kind() == "unit" {
             return self.follow_units(check).await;
         } else if let Probe::Container(probe) = &check.probe {
-            return self.wait_for_container(check, probe).await;
+            return self.wait_for_container(probe).await;
         }
         let kills = self.kills.get_or_init(KillEvents::listen);
         let mut all = Vec::new();
@@ -228,7 +231,7 @@ impl Sources {
         }
     }
 
-    async fn wait_for_container(&self, check: &Check, probe: &ContainerProbe) -> Option<bool> {
+    async fn wait_for_container(&self, probe: &ContainerProbe) -> Option<bool> {
         let find = || Container::find(&probe.name, probe.socket.as_deref());
         let running = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?;
         let pid = running.details.state.pid;
@@ -238,7 +241,9 @@ impl Sources {
             loop {
                 if !crate::system::processes::handles_sigterm(&self.facts.places().proc, pid)
                     && let Ok(container) = find().await
-                    && container.was_seen_stopping(&self.facts, check).await
+                    && record(&self.facts, &container)
+                        .await
+                        .is_ok_and(|history| history.was_stopped == Some(true))
                 {
                     return Some(());
                 }
@@ -252,22 +257,25 @@ impl Sources {
             }
         }
         let crashed = async {
-            let mut container = find().await.ok()?;
-            while container.details.state.status == "running" && container.details.state.pid == pid
-            {
+            while find().await.is_ok_and(|one| {
+                one.details.state.status == "running" && one.details.state.pid == pid
+            }) {
                 sleep(ENGINE_RECORDS_WITHIN / 10).await;
-                container = find().await.ok()?;
-            }
-            if container.was_seen_stopping(&self.facts, check).await
-                || !container.has_ended()
-                || container.has_ended_well()
-                || container.is_restarted_by_engine()
-            {
-                return None;
             }
             sleep(ENGINE_RECORDS_WITHIN).await;
-            Some(!container.was_ended_by(&["stop", "kill"]).await.ok()?)
+            // The engine soon forgets who has ended it.
+            record_removal(&self.facts, &running).await?;
+            let container = find().await?;
+            let history = record(&self.facts, &container).await?;
+            Ok::<_, ContainerError>(
+                container.has_ended()
+                    && !container.has_ended_well()
+                    && !container.is_restarted_by_engine()
+                    && history.was_stopped == Some(false)
+                    && !history.was_killed,
+            )
         };
-        Some(tokio::time::timeout(ANSWER_WITHIN, crashed).await.ok().flatten().unwrap_or(false))
+        // The check runs next, and reports an engine that doesn't answer.
+        Some(tokio::time::timeout(ANSWER_WITHIN, crashed).await == Ok(Ok(true)))
     }
 }

@@ -42,7 +42,8 @@ fn sort_by_age(processes: &mut [Process]) {
     processes.sort_by_key(|one| (pids.contains(&one.parent), one.started_after_seconds, one.pid));
 }
 
-async fn listener(facts: &Facts, probe: &Probe) -> Option<Process> {
+/// The address that a check connects to.
+pub(crate) fn address(probe: &Probe) -> Option<String> {
     let address =
         if let Probe::Http(probe) | Probe::HttpWith(probe, _) | Probe::Request(probe, _) = probe {
             match parse_url(&probe.url) {
@@ -56,17 +57,26 @@ async fn listener(facts: &Facts, probe: &Probe) -> Option<Process> {
         } else {
             return None;
         };
-    let proc = facts.places().proc.clone();
-    let inodes = run_blocking(move || match unix_socket(&address) {
-        Some((path, _)) => sockets::bound_to(&proc, Path::new(path)),
+    Some(address)
+}
+
+/// The inodes of the sockets that listen there, if that is on this host. This call blocks.
+pub(crate) fn sockets_at(proc: &Path, address: &str) -> Vec<u64> {
+    match unix_socket(address) {
+        Some((path, _)) => sockets::bound_to(proc, Path::new(path)),
         None => {
             let addresses =
                 std::net::ToSocketAddrs::to_socket_addrs(&address).into_iter().flatten();
             // Only an address of this host can be bound.
             let own = addresses.filter(|address| UdpSocket::bind((address.ip(), 0)).is_ok());
-            own.flat_map(|address| sockets::listening_on(&proc, address)).collect()
+            own.flat_map(|address| sockets::listening_on(proc, address)).collect()
         }
-    });
+    }
+}
+
+async fn listener(facts: &Facts, probe: &Probe) -> Option<Process> {
+    let (address, proc) = (address(probe)?, facts.places().proc.clone());
+    let inodes = run_blocking(move || sockets_at(&proc, &address));
     let inodes = inodes.await.ok().filter(|inodes| !inodes.is_empty())?;
     // The server may be younger than the cached list.
     let proc = facts.places().proc.clone();

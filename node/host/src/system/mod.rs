@@ -15,6 +15,7 @@ pub(crate) mod mounts;
 pub(crate) mod places;
 pub mod processes;
 mod run_memory;
+pub(crate) mod service_memory;
 pub mod shortage;
 pub mod sockets;
 pub mod systemd_units;
@@ -36,7 +37,7 @@ use std::{
     },
     time::{Duration, Instant, SystemTime},
 };
-use systemd_units::Unit;
+use systemd_units::{Unit, UnitState};
 
 pub use places::Places;
 
@@ -54,7 +55,7 @@ pub struct Facts(Arc<Inner>);
 struct Inner {
     places: Places,
     processes: Shared<Result<Vec<Process>, String>>,
-    units: Shared<Result<Vec<Unit>, String>>,
+    units: Shared<Result<Vec<UnitState>, String>>,
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
     spaces: Slots<Space>,
@@ -64,6 +65,7 @@ struct Inner {
     changed: Mutex<Option<Instant>>,
     collections: Arc<AtomicU64>,
     run_memory: run_memory::RunMemory,
+    services: service_memory::ServiceMemory,
 }
 
 /// One slot for each requested path.
@@ -97,6 +99,11 @@ impl Facts {
         &self.0.run_memory
     }
 
+    #[doc(hidden)]
+    pub fn services(&self) -> &service_memory::ServiceMemory {
+        &self.0.services
+    }
+
     pub fn collections(&self) -> u64 {
         self.0.collections.load(Ordering::Relaxed)
     }
@@ -120,6 +127,12 @@ impl Facts {
     }
 
     pub async fn units(&self) -> Found<Vec<Unit>> {
+        let states = self.unit_states().await;
+        let states = states.as_ref().as_ref().map_err(String::clone);
+        Arc::new(states.map(|all| all.iter().map(|state| state.unit.clone()).collect()))
+    }
+
+    pub(crate) async fn unit_states(&self) -> Found<Vec<UnitState>> {
         let places = self.0.places.clone();
         let count = Arc::clone(&self.0.collections);
         let collect = move || async move {

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Further sockets are left out, because a plugin could not handle them all.
-const SOCKETS_MAX: usize = 50_000;
+pub(crate) const SOCKETS_MAX: usize = 50_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Socket {
@@ -65,21 +65,25 @@ pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
 /// The inodes of the sockets that accept connections to an address of this host.
 pub(crate) fn listening_on(proc: &Path, address: SocketAddr) -> Vec<u64> {
     let fits = |one: &Socket| {
-        one.state == "listen"
-            && one.local.port() == address.port()
+        one.local.port() == address.port()
             && (one.local.ip().is_unspecified() || one.local.ip().to_canonical() == address.ip())
+    };
+    listeners(proc).into_iter().filter(|(one, _)| fits(one)).map(|(one, _)| one.inode).collect()
+}
+
+/// The TCP sockets that listen, each with the number of connections that it has not accepted yet.
+pub(crate) fn listeners(proc: &Path) -> Vec<(Socket, u32)> {
+    let with_queue = |line: String| {
+        let (_, waiting) = line.split_ascii_whitespace().nth(4)?.split_once(':')?;
+        Some((socket("tcp", &line)?, u32::from_str_radix(waiting, 16).ok()?))
     };
     let listening = |file| {
         let lines = fs::File::open(proc.join("net").join(file))
             .into_iter()
             .flat_map(|file| io::BufReader::new(file).lines());
         // The kernel lists them first, and the rest can be long.
-        let sockets = lines.map_while(Result::ok).skip(1).filter_map(|line| socket("tcp", &line));
-        sockets
-            .take_while(|one| one.state == "listen")
-            .filter(fits)
-            .map(|one| one.inode)
-            .collect::<Vec<_>>()
+        let sockets = lines.map_while(Result::ok).skip(1).filter_map(with_queue);
+        sockets.take_while(|(one, _)| one.state == "listen")
     };
     ["tcp", "tcp6"].into_iter().flat_map(listening).collect()
 }
@@ -90,7 +94,7 @@ pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
     let real = fs::canonicalize(path).ok();
     let inode = |line: &str| {
         let mut fields = line.split_ascii_whitespace().skip(6);
-        let (inode, bound) = (fields.next()?, Path::new(fields.next()?));
+        let (inode, bound) = (fields.next()?, Path::new(renamed(fields.next()?)));
         let is_same = bound.file_name() == path.file_name() && fs::canonicalize(bound).ok() == real;
         inode.parse().ok().filter(|_| is_same)
     };
@@ -107,11 +111,8 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
         else {
             return None;
         };
-        // HAProxy binds `NAME.PID.tmp`, and renames it.
-        let renamed = path.strip_suffix(".tmp").and_then(|path| Some(path.rsplit_once('.')?.0));
         // `/var/run` is a link to `/run`.
-        let real =
-            fs::canonicalize(renamed.unwrap_or(path)).ok().filter(|_| path.starts_with('/'))?;
+        let real = fs::canonicalize(renamed(path)).ok().filter(|_| path.starts_with('/'))?;
         Some((inode.parse().ok()?, real.to_str()?.to_owned()))
     };
     String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
@@ -122,9 +123,17 @@ pub(crate) fn held_by(proc: &Path, pid: i32) -> impl Iterator<Item = u64> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
     // A server opens the socket early, and may have many thousands of connections.
     let targets = files.take(1_024).filter_map(|file| fs::read_link(file.path()).ok());
-    targets.filter_map(|target| {
-        target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
-    })
+    targets.filter_map(|target| inode_of(&target))
+}
+
+/// `None` if this target of a file descriptor is no socket.
+pub(crate) fn inode_of(target: &Path) -> Option<u64> {
+    target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+}
+
+/// HAProxy binds `NAME.PID.tmp`, and renames it.
+fn renamed(path: &str) -> &str {
+    path.strip_suffix(".tmp").and_then(|path| Some(path.rsplit_once('.')?.0)).unwrap_or(path)
 }
 
 /// Whether a process has one of these sockets open.

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 const WITHIN: Duration = Duration::from_secs(10);
 
 /// Enough for several thousand units.
-const OUTPUT_BYTES_MAX: usize = 4 << 20;
+const OUTPUT_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Unit {
@@ -29,8 +29,8 @@ pub struct Unit {
 }
 
 /// Reads all units that systemd has loaded.
-pub(super) async fn read(places: &Places) -> Result<Vec<Unit>, String> {
-    Ok(parse(&show(places, "*", LISTED).await?))
+pub(super) async fn read(places: &Places) -> Result<Vec<UnitState>, String> {
+    show(places, &["*".to_owned()], LISTED).await
 }
 
 /// Reads one unit, even if it is not loaded.
@@ -38,9 +38,12 @@ pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
     Ok(state(places, name).await?.map(|state| state.unit))
 }
 
-const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job";
-const DETAILS: &str = "--property=Id,LoadState,ActiveState,SubState,Job,Result,Restart,NRestarts,MainPID,TriggeredBy,\
-    ExecMainStartTimestampMonotonic,ExecMainExitTimestampMonotonic,ActiveExitTimestampMonotonic";
+const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,UnitFileState,\
+    ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
+const DETAILS: &str = "Result,Restart,MainPID,TriggeredBy,Type,RemainAfterExit,KillMode,FreezerState,RuntimeMaxUSec,\
+    ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
+    Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
+    ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
 
 /// After so many restarts by systemd, a short run is part of a crash loop.
 const LOOP_AFTER: u64 = 3;
@@ -60,6 +63,31 @@ impl UnitState {
 
     pub(crate) fn text(&self, key: &str) -> &str {
         property(&self.properties, key)
+    }
+
+    /// The values of a property that has a line for each.
+    pub(crate) fn all(&self, key: &str) -> impl Iterator<Item = &str> {
+        self.properties.lines().filter_map(move |line| line.strip_prefix(key)?.strip_prefix('='))
+    }
+
+    /// The items of a list. systemd quotes them as a shell would.
+    pub(crate) fn words(&self, key: &str) -> Vec<String> {
+        shlex::Shlex::new(self.text(key)).collect()
+    }
+
+    /// The time from the boot to an event such as `ActiveEnter`. Zero if it has not happened.
+    pub(crate) fn time(&self, event: &str) -> Duration {
+        Duration::from_micros(self.number(&format!("{event}TimestampMonotonic")).unwrap_or(0))
+    }
+
+    /// When its latest run began. The wait for a restart also counts as leaving the state "inactive".
+    pub(crate) fn started(&self) -> Duration {
+        let [main, left] = ["ExecMainStart", "InactiveExit"].map(|event| self.time(event));
+        if self.waits_for_restart() && !main.is_zero() { main } else { main.max(left) }
+    }
+
+    pub(crate) fn restarts(&self) -> u32 {
+        self.text("NRestarts").parse().unwrap_or(0)
     }
 
     fn number(&self, key: &str) -> Option<u64> {
@@ -91,46 +119,57 @@ impl UnitState {
             && exit.saturating_sub(start) < SHORT_RUN
     }
 
+    /// Whether systemd was stopping it when it ended. A program can end with an error then.
+    pub(crate) fn was_stopped(&self) -> bool {
+        let [start, exit, left_active] = self.times();
+        start < left_active
+            && left_active < exit
+            && !matches!(self.text("Result"), "watchdog" | "oom-kill")
+    }
+
     /// Whether it has failed by itself, and systemd will leave it so.
     pub(crate) fn has_crashed(&self) -> bool {
-        let [start, exit, left_active] = self.times();
         let result = self.text("Result");
-        // A program can end with an error when it is asked to stop.
-        let was_stopped =
-            start < left_active && left_active < exit && !matches!(result, "watchdog" | "oom-kill");
         let is_final = self.unit.active == "failed"
             || (self.unit.active == "deactivating" && self.text("Restart") == "no");
-        is_final && !self.has_job() && !matches!(result, "" | "success") && !was_stopped
+        is_final && !self.has_job() && !matches!(result, "" | "success") && !self.was_stopped()
     }
 
     fn times(&self) -> [Duration; 3] {
-        ["ExecMainStart", "ExecMainExit", "ActiveExit"].map(|event| {
-            Duration::from_micros(self.number(&format!("{event}TimestampMonotonic")).unwrap_or(0))
-        })
+        ["ExecMainStart", "ExecMainExit", "ActiveExit"].map(|event| self.time(event))
     }
 }
 
 pub(crate) async fn state(places: &Places, name: &str) -> Result<Option<UnitState>, String> {
-    Ok(UnitState::of(show(places, name, DETAILS).await?))
+    Ok(states(places, &[name.to_owned()]).await?.into_iter().next())
+}
+
+pub(crate) async fn states(places: &Places, names: &[String]) -> Result<Vec<UnitState>, String> {
+    show(places, names, &format!("{LISTED},{DETAILS}")).await
 }
 
 fn property<'a>(block: &'a str, key: &str) -> &'a str {
     block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap_or("").trim()
 }
 
-async fn show(places: &Places, pattern: &str, properties: &str) -> Result<String, String> {
+async fn show(
+    places: &Places,
+    patterns: &[String],
+    properties: &str,
+) -> Result<Vec<UnitState>, String> {
     if !places.systemd.exists() {
         return Err("this host is not run by systemd".to_owned());
     }
 
-    let words = [places.systemctl.as_str(), "show", "--no-pager", properties, "--", pattern];
-    let command = Command::Argv(words.map(str::to_owned).to_vec());
+    let words =
+        [places.systemctl.as_str(), "show", "--no-pager", properties, "--"].map(str::to_owned);
+    let command = Command::Argv([&words, patterns].concat());
     let options =
         RunOptions { output_max_bytes: OUTPUT_BYTES_MAX, apart: true, ..RunOptions::new(WITHIN) };
     let cancel = CancellationToken::new();
     let ran = process::run(&command, &Environment::default(), options, &cancel).await;
     if ran.end.is_success() {
-        return Ok(ran.output);
+        return Ok(ran.output.split("\n\n").map(str::to_owned).filter_map(UnitState::of).collect());
     }
     let message = ran.errors.lines().next().unwrap_or("").trim();
     Err(if message.is_empty() { format!("systemctl: {}", ran.end) } else { message.to_owned() })

@@ -1,0 +1,49 @@
+//! Finds the processes of a service through its cgroup, and their open files.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+/// The unified hierarchy, and its places on hosts that still have version 1.
+const HIERARCHIES: [&str; 3] =
+    ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"];
+
+pub(super) fn in_cgroup(group: &str) -> Vec<i32> {
+    // The root would be the whole host.
+    let Some(group) = group.strip_prefix('/').filter(|group| !group.is_empty()) else {
+        return Vec::new();
+    };
+    let mut found = HIERARCHIES.iter().map(|root| below(&Path::new(root).join(group)));
+    found.find(|pids| !pids.is_empty()).unwrap_or_default()
+}
+
+/// A process, and the others of its cgroup.
+pub(super) fn around(proc: &Path, pid: i32) -> Vec<i32> {
+    let groups = text(proc, pid, "cgroup");
+    let paths = groups.lines().filter_map(|line| {
+        line.strip_prefix("0::").or(line.split_once(":name=systemd:").map(|(_, path)| path))
+    });
+    paths.map(in_cgroup).find(|pids| pids.contains(&pid)).unwrap_or_else(|| vec![pid])
+}
+
+fn below(folder: &Path) -> Vec<i32> {
+    let own = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let groups = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    own.lines()
+        .filter_map(|pid| pid.parse().ok())
+        .chain(groups.flat_map(|group| below(&group.path())))
+        .collect()
+}
+
+/// A file in the folder of a process. It is empty if the process has ended.
+pub(super) fn text(proc: &Path, pid: i32, file: &str) -> String {
+    String::from_utf8_lossy(&fs::read(proc.join(format!("{pid}/{file}"))).unwrap_or_default())
+        .into_owned()
+}
+
+pub(super) fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {
+    let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
+    files.filter_map(|file| fs::read_link(file.path()).ok())
+}

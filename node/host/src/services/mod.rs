@@ -1,0 +1,18 @@
+//! Collects the facts about units and containers that `protocol::service` judges.
+//!
+//! - `unit` and `container` translate the reports of systemd and of the engines.
+//! - `members` finds the processes of a service. `activity` and `databases` examine them.
+//! - `configuration` finds edits that a service has not loaded yet.
+//! - `journal` reads what a unit has logged.
+
+mod activity;
+mod configuration;
+pub(crate) mod container;
+mod databases;
+mod journal;
+mod members;
+pub(crate) mod unit;
+
+pub use crate::system::service_memory::uptime;
+pub use container::ContainerService;
+pub use unit::UnitService;

@@ -1,0 +1,156 @@
+//! The history of each watched service. A file keeps it across restarts of the agent.
+//!
+//! The copy in memory decides, so a full disk changes no judgment.
+
+use node_disk::{
+    blocking::run_blocking,
+    durable_file::{PRIVATE, read_if_present, write_durably},
+};
+use protocol::service::ServiceHistory;
+use rustix::time::{ClockId, clock_gettime};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::Notify;
+
+const VERSION: u32 = 1;
+
+/// Containers and instances of units come and go.
+const SERVICES_MAX: usize = 1_024;
+
+const BETWEEN_WRITES: Duration = Duration::from_secs(1);
+const AFTER_FAILED_WRITE: Duration = Duration::from_secs(60);
+
+/// The clock of the histories, and of the timestamps of systemd.
+pub fn uptime() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
+}
+
+#[derive(Debug, Default)]
+pub struct ServiceMemory {
+    stored: Mutex<Stored>,
+    changed: Notify,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Stored {
+    version: u32,
+    boot: String,
+    /// By the name of the unit, or by the socket of the engine and the name of the container.
+    services: BTreeMap<String, ServiceHistory>,
+    #[serde(skip)]
+    used: BTreeMap<String, Duration>,
+}
+
+impl ServiceMemory {
+    fn stored(&self) -> MutexGuard<'_, Stored> {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn get(&self, service: &str) -> ServiceHistory {
+        self.stored().services.get(service).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn update(
+        &self,
+        service: &str,
+        change: impl FnOnce(&mut ServiceHistory),
+    ) -> ServiceHistory {
+        let Stored { services, used, .. } = &mut *self.stored();
+        used.insert(service.to_owned(), uptime());
+        if services.len() > SERVICES_MAX
+            && let Some(oldest) = services.keys().min_by_key(|name| used.get(*name)).cloned()
+        {
+            services.remove(&oldest);
+            used.remove(&oldest);
+        }
+        let history = services.entry(service.to_owned()).or_default();
+        let before = protocol::codec::encode(history);
+        change(history);
+        if protocol::codec::encode(history) != before {
+            self.changed.notify_one();
+        }
+        history.clone()
+    }
+
+    /// Notes that a container has ended on purpose, or is gone.
+    pub(crate) fn record_absence(&self, service: &str) {
+        if self.get(service).was_seen_running {
+            self.update(service, |history| history.was_seen_running = false);
+        }
+    }
+
+    /// The containers that should still run, without the prefix that names their engine.
+    pub(crate) fn expected(&self, prefix: &str) -> Vec<String> {
+        let stored = self.stored();
+        let running = stored.services.iter().filter(|(_, history)| history.was_seen_running);
+        running.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
+    }
+
+    /// Without a readable file, no service was seen running. So recipes ask before they start one.
+    pub fn load(&self, file: &Path, proc: &Path) {
+        let boot = fs::read_to_string(proc.join("sys/kernel/random/boot_id")).unwrap_or_default();
+        let mut stored = read(file).unwrap_or_else(|error| {
+            tracing::warn!(file = %file.display(), %error, "the history of the services begins anew");
+            Stored::default()
+        });
+        if stored.boot != boot.trim() || boot.is_empty() {
+            stored.services.values_mut().for_each(|history| *history = history.after_reboot());
+        }
+        *self.stored() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
+    }
+
+    /// Writes the file after each change. Never returns.
+    pub async fn keep_saved(&self, file: PathBuf) {
+        loop {
+            self.changed.notified().await;
+            while let Err(error) = self.save(file.clone()).await {
+                tracing::warn!(file = %file.display(), %error, "could not save the history of the services");
+                tokio::time::sleep(AFTER_FAILED_WRITE).await;
+            }
+            tokio::time::sleep(BETWEEN_WRITES).await;
+        }
+    }
+
+    async fn save(&self, file: PathBuf) -> anyhow::Result<()> {
+        let bytes = serde_json::to_vec(&*self.stored())?;
+        Ok(run_blocking(move || write_durably(&file, &bytes, PRIVATE)).await??)
+    }
+}
+
+fn read(file: &Path) -> anyhow::Result<Stored> {
+    let Some(bytes) = read_if_present(file)? else { return Ok(Stored::default()) };
+    let stored: Stored = serde_json::from_slice(&bytes)?;
+    anyhow::ensure!(stored.version == VERSION, "it has the unknown version {}", stored.version);
+    Ok(stored)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn history_survives_a_restart_and_a_damaged_file_proves_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("services.json");
+        let opened = |proc: &Path| {
+            let memory = ServiceMemory::default();
+            memory.load(&file, proc);
+            memory
+        };
+        let proc = Path::new("/proc");
+        let first = opened(proc);
+        let history =
+            first.update("a.service", |one| (one.was_seen_running, one.was_enabled) = (true, true));
+        first.save(file.clone()).await.unwrap();
+        assert_eq!(opened(proc).get("a.service"), history);
+        assert_eq!(opened(folder.path()).get("a.service"), history.after_reboot());
+        fs::write(&file, "{\"version\":").unwrap();
+        assert_eq!(opened(proc).get("a.service"), ServiceHistory::default());
+    }
+}
