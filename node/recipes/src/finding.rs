@@ -105,7 +105,7 @@ fn recognize(rule: &Rule, inventory: &Inventory) -> Vec<Result<Values, String>> 
     found
 }
 
-fn of_unit(patterns: &[String], unit: &str) -> Option<Values> {
+pub(crate) fn of_unit(patterns: &[String], unit: &str) -> Option<Values> {
     let pattern = patterns.iter().find(|pattern| wildcard_fits(pattern, unit))?;
     let instance = pattern
         .split_once('*')

@@ -29,7 +29,7 @@ pub struct Host {
 /// The current state of the mesh.
 #[derive(Debug, Clone, Default)]
 pub struct Existing {
-    /// Its checks, runbooks and `[[host]]` documents.
+    /// Its checks, runbooks, notifiers and `[[host]]` documents.
     pub documents: BTreeMap<DocumentKey, Written>,
     /// An operator has removed these.
     pub removed: BTreeSet<DocumentKey>,
@@ -253,7 +253,7 @@ fn adapt(
 }
 
 /// Sets a key, and aligns all values of the table.
-fn set(table: &mut Table, key: &str, value: Value) {
+pub(crate) fn set(table: &mut Table, key: &str, value: Value) {
     table.insert(key, value.into());
     let width = table
         .iter()
@@ -268,7 +268,7 @@ fn set(table: &mut Table, key: &str, value: Value) {
 }
 
 impl Existing {
-    fn all(&self) -> impl Iterator<Item = &Document> {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &Document> {
         self.documents.values().map(|written| &written.document)
     }
 

@@ -1,3 +1,4 @@
+use crate::replacement::{self, Renewal};
 use crate::{
     Existing, Host, HostReport, Plan, Recipe, Trial, findings, load, plan, recipe::SHIPPED,
 };
@@ -117,7 +118,7 @@ fn hosts_with_the_same_service_share_a_document_with_the_real_address() {
     assert_eq!(services(&plan), expected);
     for part in [
         "\"-h\", \"10.0.0.3\", \"-p\", \"5433\"",
-        "php-fpm8.2 -t",
+        "/etc/php/8.2/fpm",
         "\"hearten*\", \"nginx.service\"",
     ] {
         assert!(text(&plan).contains(part), "{part}? {}", text(&plan));
@@ -174,7 +175,7 @@ fn further_host_starts_no_repair_that_the_operator_does_not_expect() {
         later.advice.concat().contains("check/failed-units covers cron.service too"),
         "{later:?}"
     );
-    mesh.documents.retain(|key, _| key.name.as_str() != "nginx");
+    mesh.documents.retain(|key, _| !key.name.as_str().starts_with("nginx"));
     assert!(left_out(&mesh, false).contains("its check was removed"));
 }
 
@@ -267,4 +268,84 @@ fn own_recipe_is_loaded_and_its_mistakes_name_the_line() {
         let error = read(&good.replace(right, wrong)).unwrap_err();
         assert!(error.contains(&format!("shop.toml{place}")), "{error}");
     }
+}
+
+/// The documents for a host with every service whose recipe has changed.
+fn discovered(recipes: &[Recipe], is_shadow: bool) -> String {
+    let units = replacement::RELEASED
+        .iter()
+        .filter_map(|one| Some(one.rule.unit.first()?.replace('*', "15-a")));
+    let units: Vec<String> = units.collect();
+    let mut host = host(
+        "a",
+        &units
+            .iter()
+            .map(|unit| (unit.as_str(), "10.0.0.1:7 /run/haproxy/a.sock"))
+            .collect::<Vec<_>>(),
+    );
+    host.report.inventory.containers.insert("shop".to_owned());
+    let plan = plan(recipes, &[host], &Existing::default(), is_shadow);
+    assert_eq!(plan.services.len(), replacement::RELEASED.len(), "{:?}", plan.skipped);
+    text(&plan)
+}
+
+fn renewed(mesh: &mut Existing) -> Renewal {
+    let renewal = replacement::renew(mesh, &[]);
+    mesh.documents.extend(renewal.sources.iter().flat_map(written));
+    renewal
+}
+
+#[test]
+fn unedited_old_recipes_become_what_a_new_mesh_gets() {
+    let mut current = ours();
+    current.retain(|one| replacement::RELEASED.iter().any(|old| old.name == one.name));
+    for is_shadow in [false, true] {
+        let mut mesh = existing(&discovered(&replacement::RELEASED, is_shadow));
+        let renewal = renewed(&mut mesh);
+        assert!(renewal.kept.is_empty(), "{:#?}", renewal.kept);
+        for (key, new) in existing(&discovered(&current, is_shadow)).documents {
+            assert_eq!(mesh.documents[&key].document, new.document);
+        }
+        let again = renewed(&mut mesh);
+        assert_eq!((again.replaced.len(), again.kept.len()), (0, 0));
+    }
+}
+
+#[test]
+fn edits_and_own_runbooks_survive_the_replacement() {
+    let own = "[[runbook]]\nname = 'own'\npriority = 9\non = { check = 'caddy' }\nstep = [{ name = 'restart', run = 'systemctl restart caddy.service' }]\n";
+    let edited = discovered(&replacement::RELEASED, false)
+        .replace("nginx -t -q", "nginx -t")
+        .replace("\"SSH-\"", "\"SSH-2\"")
+        + own;
+    let (before, mut mesh) = (existing(&edited), existing(&edited));
+    let renewal = renewed(&mut mesh);
+    let kept: Vec<String> =
+        renewal.kept.iter().map(|one| format!("{}: {}", one.runbook, one.reason)).collect();
+    assert_eq!(
+        kept,
+        ["caddy: the new recipe would change what runbook/own does", "nginx: it was edited"]
+    );
+    assert!(renewal.kept[1].proposed.contains("nginx-runs"));
+    for (key, old) in before
+        .documents
+        .iter()
+        .filter(|(key, _)| ["nginx", "caddy", "own"].contains(&key.name.as_str()))
+    {
+        assert_eq!(mesh.documents[key], *old);
+    }
+    let sshd = renewal.sources.iter().find(|source| source.file == "discovered/sshd.toml").unwrap();
+    assert!(sshd.text.contains("SSH-2") && sshd.text.contains("depends_on"), "{}", sshd.text);
+}
+
+#[test]
+fn old_recipe_stays_until_its_hosts_are_upgraded() {
+    let mesh = existing(&discovered(&replacement::RELEASED, false));
+    let labels = [("runs_containers".to_owned(), "yes".to_owned())].into();
+    let kept = replacement::renew(&mesh, &[("b", &labels)]).kept;
+    assert_eq!(kept.iter().map(|one| one.runbook.as_str()).collect::<Vec<_>>(), ["containers"]);
+    assert_eq!(
+        ["0.2.0", env!("CARGO_PKG_VERSION")].map(replacement::runs_current_recipes),
+        [false, true]
+    );
 }

@@ -14,11 +14,14 @@ use super::{
 use node_api::{
     Failure, Query, Request,
     views::{
-        DocumentRow, MeshView, SCHEMA, discovery::DiscoveryRow, documents::RevisionRow,
-        envelope::rows,
+        DocumentRow, MeshView, PeerRow, SCHEMA, discovery::DiscoveryRow, documents::RevisionRow,
+        envelope::rows, full_status::FullStatus, unified_diff,
     },
 };
-use node_recipes::{Existing, Host, Plan, Proposal, Recipe};
+use node_recipes::{
+    Existing, Host, Plan, Proposal, Recipe,
+    replacement::{self, KeptRunbook, Renewal},
+};
 use protocol::{
     text::counted,
     types::{
@@ -52,15 +55,31 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     if hosts.is_empty() {
         return Err(Failure::unavailable(silent.join("\n")));
     }
-    let mut plan = node_recipes::plan(&recipes, &hosts, &existing(session)?, shadow);
+    let mut old_hosts = session.rows::<PeerRow>(Query::Peers)?;
+    old_hosts.retain(|host| !replacement::runs_current_recipes(&host.version));
+    let old_hosts: Vec<_> =
+        old_hosts.iter().map(|host| (host.name.as_str(), &host.labels)).collect();
+    let too_old =
+        hosts.extract_if(.., |host| old_hosts.iter().any(|(name, _)| host.name.as_str() == *name));
+    silent.extend(too_old.map(|host| {
+        format!(
+            "{} has an older release, which can't run these recipes: upgrade it first",
+            host.name
+        )
+    }));
+    let existing = existing(session)?;
+    let mut renewal = replacement::renew(&existing, &old_hosts);
+    let mut plan = node_recipes::plan(&recipes, &hosts, &existing, shadow);
+    plan.sources.append(&mut renewal.sources);
     plan.skipped.extend(silent);
     if !applies || plan.sources.is_empty() {
         let mut answer = serde_json::json!(plan);
         answer["schema"] = SCHEMA.into();
+        answer["outdated"] = serde_json::json!(renewal);
         let texts: Vec<&str> = plan.sources.iter().map(|source| source.text.as_str()).collect();
         format::show(change.shown, &answer, || texts.join("\n"))?;
     }
-    format::message(&summary(&plan, hosts.len()));
+    format::message(&(summary(&plan, hosts.len()) + &about_old_recipes(&renewal)));
     if plan.sources.is_empty() {
         return Ok(());
     }
@@ -73,7 +92,13 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     if current != revision {
         return Err(documents::overtaken(session, revision, current));
     }
-    documents::apply_sources(session, operator, plan.sources, Vec::new(), change)
+    documents::apply_sources(session, operator, plan.sources, Vec::new(), change)?;
+    if !renewal.replaced.is_empty()
+        && let Some(note) = session.ask_for::<FullStatus>(Query::Status)?.outdated_incidents_note()
+    {
+        format::message(&table::wrapped(&note, "", "  "));
+    }
+    Ok(())
 }
 
 fn existing(session: &Session) -> Result<Existing, Failure> {
@@ -82,7 +107,13 @@ fn existing(session: &Session) -> Result<Existing, Failure> {
     let keys =
         rows.filter_map(|row| DocumentKey::from_text(&format!("{}/{}", row.kind, row.name)).ok());
     for key in keys.filter(|key| {
-        matches!(key.kind, DocumentKind::Check | DocumentKind::Runbook | DocumentKind::Host)
+        matches!(
+            key.kind,
+            DocumentKind::Check
+                | DocumentKind::Runbook
+                | DocumentKind::Host
+                | DocumentKind::Notifier
+        )
     }) {
         existing.documents.insert(key.clone(), host_choice::document(session, key)?);
     }
@@ -93,6 +124,30 @@ fn existing(session: &Session) -> Result<Existing, Failure> {
     let removed = changes.filter(|one| one.change == "removed");
     existing.removed.extend(removed.filter_map(|one| DocumentKey::from_text(&one.document).ok()));
     Ok(existing)
+}
+
+fn about_old_recipes(renewal: &Renewal) -> String {
+    let mut text = String::new();
+    if !renewal.replaced.is_empty() {
+        let names: Vec<&str> = renewal.replaced.iter().map(Name::as_str).collect();
+        let line = format!(
+            "Safer recipes replace these runbooks: {}. If you keep them in files, update those too.",
+            names.join(", ")
+        );
+        text += &table::wrapped(&line, "", "  ");
+    }
+    for KeptRunbook { runbook, reason, current, proposed } in &renewal.kept {
+        let advice = if proposed.is_empty() { "" } else { " Merge this difference, and apply it:" };
+        let line = format!(
+            "DANGER: runbook/{runbook} may start a service that you have stopped. It is not replaced, because {reason}.{advice}"
+        );
+        text += &format!("\n{}", table::wrapped(&line, "", "  "));
+        text += &unified_diff(
+            [current, proposed],
+            ["your documents", "the new recipe"].map(str::to_owned),
+        );
+    }
+    text
 }
 
 fn named(hosts: &[Name]) -> String {

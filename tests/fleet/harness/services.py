@@ -29,6 +29,8 @@ class Service:
     prepare: str = ""
     asks_first: bool = False
     is_downloaded: bool = False
+    # systemd reports its crash like a stop.
+    hides_crash: bool = False
 
 
 def talks(port, question, answer):
@@ -56,7 +58,7 @@ SERVICES = {
     "memcached": Service("memcached", "memcached", "memcached", talks(11211, r"get a\r\n", "END"), "/etc/memcached.conf", f"--{MISTAKE}"),
     "rabbitmq": Service("rabbitmq-server", "rabbitmqctl", "rabbitmq-server", "rabbitmqctl list_queues",
                         prepare="echo 127.0.1.1 db-1 >>/etc/hosts", asks_first=True),
-    "postfix": Service("postfix", "postfix", "postfix@-", talks(25, "", "220"), "/etc/postfix/main.cf", MISTAKE),
+    "postfix": Service("postfix", "postfix", "postfix@-", talks(25, "", "220"), "/etc/postfix/main.cf", MISTAKE, hides_crash=True),
     "sshd": Service("openssh-server", "sshd", "ssh", "ssh 127.0.0.1 true", "/etc/ssh/sshd_config"),
     "cron": Service("cron", "cron", "cron", "find /tmp/cron-has-run -newer /run/fault | grep -q .",
                     prepare="echo '* * * * * root touch /tmp/cron-has-run' >/etc/cron.d/proof"),
@@ -103,10 +105,16 @@ def fault(fleet, host, service, what):
     host.run(f"systemctl kill --signal {'STOP' if what == 'frozen' else 'KILL'} {unit}; touch /run/fault")
     wait_for("the end of the service", lambda: not works() or not host.succeeds("find /run/fault -newermt '-3 seconds' | grep -q ."))
     wait_for("a repair or a message", lambda: problems() or is_over(), WITHIN, pause=2)
+    if service.hides_crash and what != "frozen":
+        if not (asked := re.search(r"`(hearten approve \S+)`", " ".join(problems()))):
+            raise Wrong(f"it did not ask first: {problems()}")
+        fleet.provider.notifications.clear()
+        fleet.admin.run(asked[1])
+        wait_for("the approved start", lambda: problems() or is_over(), WITHIN, pause=2)
     steps = [attempt["step"] for one in incidents() for attempt in one["attempts"]]
     took, message = f"after {time.monotonic() - start:.0f} s", " ".join(problems())
     if what == "misconfigured":
-        if not re.search(rf"{MISTAKE}|main.cf, line", message):
+        if not re.search(rf"{MISTAKE}|main.cf, line|line \d+ in file /etc/chrony", message):
             raise Wrong(f"the message doesn't quote the mistake: {message}")
         return f"the message quotes the mistake {took}"
     if what == "frozen" and service.asks_first:

@@ -1,6 +1,6 @@
 //! The answer to `hearten status`: the state of the mesh, and what Hearten leaves alone.
 
-use super::{StatusView, secrets::MissingSecret};
+use super::{StatusView, old_recipes, secrets::MissingSecret};
 use protocol::{
     agent::Agent,
     types::time::{Now, Timestamp},
@@ -40,6 +40,12 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     partial: bool,
+    /// The runbooks that `hearten discover --apply` should replace.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    outdated_runbooks: Vec<String>,
+    /// The open incidents that may still run a step of such a runbook.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    outdated_incidents: Vec<String>,
 }
 
 impl PauseRow {
@@ -70,10 +76,18 @@ impl FullStatus {
             unwatched_jobs: agent.context().unwatched_jobs().count(),
             missing_secrets: Vec::new(),
             partial: agent.ledger().is_slice(),
+            outdated_runbooks: old_recipes::runbooks(agent),
+            outdated_incidents: old_recipes::incidents(agent),
         }
     }
 
-    /// One line for each thing that is not repaired.
+    #[doc(hidden)]
+    pub fn outdated_incidents_note(&self) -> Option<String> {
+        let warning = old_recipes::incident_warning(&self.outdated_incidents)?;
+        Some(format!("DANGER: {warning}; end them with `{}`", old_recipes::INCIDENT_REMEDY))
+    }
+
+    /// One line for each thing that is not repaired, or not safely.
     pub fn notes(&self) -> Vec<String> {
         let paused = self.pauses.iter().map(|PauseRow { host, until, reason, .. }| {
             format!("{host} is paused until {until}: {reason}")
@@ -86,8 +100,17 @@ impl FullStatus {
         let partial = self
             .partial
             .then(|| "no voter answers, so most hosts and incidents are missing here".to_owned());
+        let outdated =
+            old_recipes::warning(&self.outdated_runbooks).into_iter().flat_map(|warning| {
+                [
+                    format!("DANGER: {warning}"),
+                    format!("upgrade all hosts, and run `{}`", old_recipes::REMEDY),
+                ]
+            });
         partial
             .into_iter()
+            .chain(outdated)
+            .chain(self.outdated_incidents_note())
             .chain(paused)
             .chain(counts)
             .chain(self.missing_secrets.iter().map(ToString::to_string))

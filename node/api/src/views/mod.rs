@@ -20,6 +20,8 @@ mod incident;
 mod incident_row;
 pub mod jobs;
 mod mesh;
+#[doc(hidden)]
+pub mod old_recipes;
 pub mod past;
 mod peer;
 pub mod runbooks;

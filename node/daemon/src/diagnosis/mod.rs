@@ -7,7 +7,7 @@ use futures::StreamExt;
 use node_api::{
     finding::{Area, Finding, word},
     peer_messages::{PeerRequest, PeerResponse},
-    views::{PeerRow, PeerState},
+    views::{PeerRow, PeerState, old_recipes},
 };
 use node_net::StreamKind;
 use protocol::{agent::alarms::state::Alarm, codec, types::id::PeerId};
@@ -40,6 +40,12 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
             "hearten host list",
         )
     });
+    let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
+    findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
+    let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));
+    findings.extend(
+        pending.map(|warning| Area::Versions.problem(warning, old_recipes::INCIDENT_REMEDY)),
+    );
     let round_trip = daemon.net().longest_round_trip();
     if round_trip > LONG_ROUND_TRIP {
         let summary = format!(

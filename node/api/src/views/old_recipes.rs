@@ -1,0 +1,42 @@
+//! The warning about runbooks from the recipes of 0.2.0, for `hearten status` and `hearten doctor`.
+
+use node_recipes::replacement::is_outdated;
+use protocol::{agent::Agent, document::Runbook, trigger::description::shortened};
+
+pub const REMEDY: &str = "hearten discover --apply";
+pub const INCIDENT_REMEDY: &str = "hearten incident close ID";
+
+fn is_old(agent: &Agent, runbook: &Runbook) -> bool {
+    let check = runbook.on.check().and_then(|name| agent.ledger().documents().check(name));
+    check.is_some_and(|check| is_outdated(runbook, check))
+}
+
+pub fn runbooks(agent: &Agent) -> Vec<String> {
+    let old = agent.ledger().documents().runbooks().filter(|runbook| is_old(agent, runbook));
+    old.map(|runbook| runbook.name.to_string()).collect()
+}
+
+/// An incident keeps the steps with which it was opened, for example while its host is paused.
+pub fn incidents(agent: &Agent) -> Vec<String> {
+    let pending = agent.ledger().open_incidents().filter(|one| one.next_step().is_some());
+    let old = pending.filter(|one| one.plan.as_ref().is_some_and(|plan| is_old(agent, plan)));
+    old.map(|incident| incident.id.to_string()).collect()
+}
+
+pub fn incident_warning(incidents: &[String]) -> Option<String> {
+    (!incidents.is_empty()).then(|| {
+        format!(
+            "open incidents have the steps of old recipes, which start stopped services: {}",
+            shortened(incidents.iter().cloned())
+        )
+    })
+}
+
+pub fn warning(runbooks: &[String]) -> Option<String> {
+    (!runbooks.is_empty()).then(|| {
+        format!(
+            "runbooks from old recipes start services that you have stopped, which can destroy data: {}",
+            shortened(runbooks.iter().cloned())
+        )
+    })
+}
