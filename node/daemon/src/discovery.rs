@@ -14,6 +14,7 @@ use node_host::{
     checks::{self, tools::Tools},
     environment::Environment,
     inventory,
+    secrets::Secrets,
 };
 use node_net::{Net, StreamKind};
 use node_recipes::{HostReport, Recipe, Trial, findings};
@@ -54,6 +55,7 @@ pub(crate) struct Discovery {
     pub(crate) me: PeerId,
     pub(crate) net: Net,
     pub(crate) tools: Tools,
+    pub(crate) secrets: Secrets,
     pub(crate) state: Arc<State>,
 }
 
@@ -96,7 +98,8 @@ impl Discovery {
     async fn try_out(&self, finding: String, checks: Vec<Check>) -> Vec<Trial> {
         let (mut trials, environment) = (Vec::new(), Environment::default());
         for check in checks.iter().filter(|check| !check.probe.is_judged_by_leader()) {
-            let (run, observed) = checks::observe(check, &environment, &self.tools, None).await;
+            let (run, observed) =
+                checks::observe(check, &environment, &self.tools, Some(&self.secrets)).await;
             trials.push(Trial {
                 finding: finding.clone(),
                 item: None,
@@ -109,7 +112,8 @@ impl Discovery {
             };
             for item in items {
                 let Some(of_item) = check.for_item(&item) else { continue };
-                let run = checks::run_check(&of_item, &environment, &self.tools).await;
+                let (run, _) =
+                    checks::observe(&of_item, &environment, &self.tools, Some(&self.secrets)).await;
                 if run.verdict != Verdict::Pass {
                     trials.push(Trial {
                         finding: finding.clone(),

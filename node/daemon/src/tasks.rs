@@ -231,6 +231,7 @@ impl Daemon {
             me: self.me,
             net: self.net.clone(),
             tools: self.tools(),
+            secrets: self.secrets.clone(),
             state: self.discovery.clone(),
         }
     }
