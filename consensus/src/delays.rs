@@ -7,8 +7,9 @@ use protocol_types::id::PeerId;
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
+use tokio::time::Instant;
 
 /// A heartbeat can wait for a checkpoint and an entry on both hosts.
 const SYNCS_PER_HEARTBEAT: u32 = 6;
