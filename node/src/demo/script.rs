@@ -77,8 +77,10 @@ fn heal_a_service(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
     let pid = std::fs::read_to_string(stage.folder().join("web.pid"))?;
     let began = Instant::now();
     teller.say(&format!("kill -9 {}: the web service on {} is dead", pid.trim(), web.name))?;
-    let status = std::process::Command::new("kill").args(["-9", pid.trim()]).status()?;
-    ensure!(status.success(), "the service could not be killed");
+    let pid =
+        rustix::process::Pid::from_raw(pid.trim().parse()?).context("web.pid names no process")?;
+    rustix::process::kill_process(pid, rustix::process::Signal::KILL)
+        .context("killing the service")?;
     let incident = resolved(stage, 0, &web.name, "restart-web")?;
     tell_incident(teller, &incident, began)?;
     ensure!(incident.row.attempts.len() == 1, "one attempt was enough");
