@@ -11,6 +11,7 @@ use crate::script::{Script, check_says, row};
 use protocol::{
     document::{Mode, Probe, Runbook, Step},
     drill_report::{Surprise, SurpriseKind},
+    service::ServiceStep,
     types::id::Name,
 };
 use std::time::Duration;
@@ -76,6 +77,9 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<Candidate<'a>> {
             for unit in units(step, &STOPS).into_iter().filter(|unit| !comes_back(unit)) {
                 let starts = |other: &&Runbook| {
                     let watches = check_of(other).is_some_and(|it| matches!(&it.probe, Probe::Unit(name) if name.trim_end_matches(".service") == unit));
+                    // A recipe leaves a stopped service alone.
+                    let mut commands = other.steps.iter().filter_map(|it| it.action.command());
+                    let watches = watches && !commands.any(ServiceStep::is_meant_by);
                     other.name != stopper.name
                         && check_of(other).is_some()
                         && (watches
