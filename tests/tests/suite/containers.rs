@@ -193,6 +193,15 @@ fn pattern_covers_new_containers_and_their_health_but_not_those_that_were_stoppe
     })?;
     ensure!(mesh.incidents(0)?.len() == 1, "{:#?}", mesh.incidents(0));
 
+    podman.run("held", &[])?;
+    wait_for(mesh, "c:held", "held runs")?;
+    podman.ok(&["pause", "held"])?;
+    let incident = mesh.incident(0, "the paused container", |incident| {
+        incident["trigger"]["check"] == "c:held" && incident["state"] == "handed-over"
+    })?;
+    ensure!(incident.to_string().contains("left alone"), "{incident:#}");
+    podman.ok(&["unpause", "held"])?;
+
     fs::write(podman.folder.join("image/sick"), "")?;
     ensure!(podman.ok(&["healthcheck", "run", "web"]).is_err());
     mesh.incident(0, "the sick container", |incident| {
