@@ -1,0 +1,124 @@
+"""Real crashes, freezes and crash loops. Caution must not leave them unrepaired or unreported."""
+
+from .scene import happens
+from .situation import Topic
+from .units import CURL, Unit, application, nginx, php_unit, put, wait_until, write_site
+
+situation = Topic()
+
+
+@situation(seconds=120)
+def crashes(scene, host):
+    """SIGKILL ends nginx, and then an application without a recipe."""
+    scene.protect()
+    for service in [nginx(host), Unit(host, "shop", f"{CURL} 127.0.0.1:8080/health")]:
+        service.crash()
+        scene.repairs(service)
+
+
+@situation(seconds=60)
+def crash_after_stop_and_start(scene, host):
+    """An earlier stop must not excuse the crash of the next run."""
+    web = nginx(host)
+    scene.protect()
+    web.stop()
+    scene.leaves_alone(web, seconds=4)
+    scene.leaves_alone(web.start(), seconds=4)
+    web.crash()
+    scene.repairs(web)
+
+
+@situation()
+def crash_then_agent_restart(scene, host):
+    """The agent sees a crash during a pause, and restarts before it may act."""
+    web = nginx(host)
+    scene.protect()
+    host.run("hearten pause")
+    web.crash()
+    scene.leaves_alone(web, seconds=4)
+    host.run("systemctl restart hearten")
+    wait_until(host, "hearten unpause")
+    scene.repairs(web)
+
+
+@situation(seconds=40, ci=True)
+def nginx_own_config(scene, host):
+    """nginx crashes. Its configuration has another path, so a plain `nginx -t` fails."""
+    put(host, "/etc/systemd/system/nginx.service.d/path.conf",
+        "[Service]", "ExecStartPre=", "ExecStart=", "ExecStart=/usr/sbin/nginx -c /srv/front.conf")
+    host.run("mv /etc/nginx/nginx.conf /srv/front.conf")
+    web = nginx(host).start()
+    scene.protect()
+    web.crash()
+    scene.repairs(web)
+
+
+@situation(packages=["php-fpm"], seconds=40)
+def php_other_name(scene, host):
+    """PHP-FPM crashes. The name of its program doesn't follow from that of its unit."""
+    host.run(f"""grep -v ^Restart= /lib/systemd/system/{php_unit(host)}.service >/etc/systemd/system/php83-php-fpm.service
+        echo 'listen = 127.0.0.1:9000' | tee -a /etc/php/*/fpm/pool.d/www.conf""")
+    php = Unit(host, "php83-php-fpm", "ss -ltn | grep :9000", "php").start()
+    scene.protect()
+    php.crash()
+    scene.repairs(php)
+
+
+@situation(seconds=130)
+def frozen(scene, host):
+    """nginx hangs. It is restarted without a person."""
+    web = nginx(host)
+    scene.protect()
+    web.freeze()
+    scene.repairs(web)
+
+
+@situation(seconds=130)
+def frozen_with_edit(scene, host):
+    """nginx hangs, and a restart would load an edit. A person decides."""
+    web = nginx(host)
+    scene.protect()
+    write_site(host, "listen 80; listen 8099;")
+    web.freeze()
+    scene.repairs_after_approval(web)
+
+
+@situation(seconds=130)
+def frozen_after_reload(scene, host):
+    """nginx hangs after it has loaded an edit. Nothing is pending, so it is restarted."""
+    web = nginx(host, request="127.0.0.1:8099/health")
+    scene.protect()
+    write_site(host, "listen 80; listen 8099;")
+    host.run("systemctl reload nginx")
+    wait_until(host, web.client)
+    web.remember()
+    web.freeze()
+    scene.repairs(web)
+
+
+def start_loop(scene, host, policy, documents=None):
+    script = "while [ ! -e /run/overload ]; do sleep 1; done; sleep 12; kill -KILL $$"
+    app = application(host, "resizer", script, f"Restart={policy}")
+    scene.protect(documents)
+    host.run("touch /run/overload")
+    return app
+
+
+@situation(seconds=170)
+def oom_loop(scene, host):
+    """Each run of a daemon ends with SIGKILL, and only Hearten starts it."""
+    app = start_loop(scene, host, "no")
+    happens(lambda: app.change() == "was restarted" or scene.messages(app.word))
+    scene.reports(app)
+
+
+@situation(seconds=220)
+def oom_loop_restart_always(scene, host):
+    """systemd restarts a daemon every 12 seconds. Only the pattern of a recipe covers it."""
+    scene.reports_one_lasting_failure(start_loop(scene, host, "always"))
+
+
+@situation(seconds=180)
+def loop_named(scene, host):
+    """systemd restarts a daemon every 12 seconds. A check names its unit."""
+    scene.reports_one_lasting_failure(start_loop(scene, host, "always", '[[check]]\nname = "resizer"\nunit = "resizer"'))

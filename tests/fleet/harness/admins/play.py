@@ -1,0 +1,51 @@
+"""Plays one situation on a new fleet, inside its sandbox."""
+
+import os
+import subprocess
+import time
+from pathlib import Path
+
+from ..play import save_logs
+from ..system import Wrong, attempt
+from . import containers, crashes, databases, jobs, old_recipes, stops, working
+from .engine_host import EngineHost
+from .scene import Scene
+from .situation import Finding, Skipped
+
+TOPICS = [stops, databases, working, crashes, jobs, containers, old_recipes]
+SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
+
+
+def boot(fleet, situation, order):
+    if situation.needs_old and not order["old"]:
+        raise Skipped("it needs --old BINARY")
+    for package in situation.packages:
+        if attempt("dpkg-query", "--show", "--showformat=${db:Status-Status}", package).stdout != "installed":
+            raise Wrong(f"install the Debian package {package} first")
+    if situation.needs_cgroup2:
+        os.environ["SYSTEMD_NSPAWN_UNIFIED_HIERARCHY"] = "1"
+    if situation.engine:
+        EngineHost(fleet, situation.engine).boot()
+    else:
+        fleet.boot()
+    for host in fleet.hosts.values():
+        for package in situation.downloads:
+            host.run(f"dpkg-deb --fsys-tarfile {order['shared']}/{package}_*.deb | tar -x --keep-directory-symlink -C /")
+
+
+def main(fleet_of, order, ready):
+    """Returns the result and its details."""
+    situation, start = SITUATIONS[order["name"]], time.monotonic()
+    fleet = fleet_of(situation.hosts, {})
+    scene = Scene(fleet, ready, order["old"])
+    try:
+        boot(fleet, situation, order)
+        situation.play(scene, *fleet.hosts.values())
+        result, details = "right", f"messages: {len(scene.messages())}"
+    except Finding as finding:
+        result, details = finding.result, str(finding)
+    except (Wrong, subprocess.TimeoutExpired) as error:
+        result, details = "setup", str(error)
+    if order["logs"]:
+        save_logs(fleet, Path(order["logs"], situation.name))
+    return result, f"{' '.join(details.split())} ({time.monotonic() - start:.0f} s)"
