@@ -19,6 +19,6 @@ mod tests;
 
 pub use activity::{Activity, Listener};
 pub use history::{CrashLoop, ServiceHistory, ServiceRun};
-pub use repair::{Circumstances, Objection, may_restart, may_start};
+pub use repair::{CRASH_IS_NEW_FOR, Circumstances, Objection, may_restart, may_start};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
 pub use step::{ServiceAction, ServiceStep, StepTarget};

@@ -4,8 +4,8 @@
 use super::{history::ServiceHistory, state::ServiceState};
 use std::time::Duration;
 
-/// A stop of a service that has already crashed leaves no trace. After this time, someone may be working on it.
-const CRASH_IS_NEW_FOR: Duration = Duration::from_secs(86_400);
+/// After this time, someone may be working on a crashed service, without having stopped it.
+pub const CRASH_IS_NEW_FOR: Duration = Duration::from_secs(86_400);
 const DATABASE_CRASH_IS_NEW_FOR: Duration = Duration::from_secs(300);
 
 /// The facts around a service that matter right before a step.

@@ -127,7 +127,9 @@ impl ServiceFacts {
                 ServiceState::Disabled
             }
             Purpose::NoRestart if end.exit != Exit::Clean => ServiceState::NoRestart,
-            _ if end.was_requested == Some(true) || end.exit == Exit::Clean => {
+            _ if end.was_requested.max(history.was_stopped) == Some(true)
+                || end.exit == Exit::Clean =>
+            {
                 ServiceState::Stopped
             }
             _ if !has_started && !end.was_retried => ServiceState::CannotStart,
@@ -170,7 +172,7 @@ impl fmt::Display for ServiceState {
         f.write_str(match self {
             Self::Serving => "runs",
             Self::Starting => "is starting or stopping",
-            Self::Stopped => "was stopped, and has not crashed",
+            Self::Stopped => "was stopped, or has ended without an error",
             Self::Disabled => "is disabled",
             Self::Masked => "is masked",
             Self::Paused => "was paused by a person or a tool",

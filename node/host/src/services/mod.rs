@@ -3,13 +3,14 @@
 //! - `unit` and `container` translate the reports of systemd and of the engines.
 //! - `members` finds the processes of a service. `activity` and `databases` examine them.
 //! - `configuration` finds edits that a service has not loaded yet.
-//! - `journal` reads what a unit has logged.
+//! - `journal` reads what a unit has logged. `late_stops` hears a stop that follows a crash.
 
 mod activity;
 mod configuration;
 pub(crate) mod container;
 mod databases;
 mod journal;
+mod late_stops;
 mod members;
 pub(crate) mod unit;
 

@@ -1,6 +1,6 @@
 //! Translates the properties of a systemd unit into facts about a service.
 
-use super::{activity, configuration, databases, journal, members};
+use super::{activity, configuration, databases, journal, late_stops, members};
 use crate::system::{
     Facts,
     service_memory::uptime,
@@ -55,6 +55,14 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
             members::in_cgroup(&group)
         })
         .await?;
+    }
+    if state.has_crashed() && memory.get(name).was_seen_running {
+        late_stops::listen(
+            facts,
+            name,
+            &run.id,
+            uptime().saturating_sub(state.time("StateChange")),
+        );
     }
     Ok(memory.update(name, |history| {
         history.record(run, clean_exits, uptime());
