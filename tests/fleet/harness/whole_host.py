@@ -18,7 +18,7 @@ PREPARE = r"""cd /etc/systemd/system
 
 # For each problem: its cause, the message that must follow, and a script that must succeed.
 PROBLEMS = {
-    "certificate expires": ("true", r"shop.pem expires .*CN ?= ?shop", "true"),
+    "certificate expires": ("true", r"CN ?= ?shop.*shop.pem expires", "true"),
     "daemon killed": ("systemctl kill --signal KILL worker", "", "systemctl is-active worker"),
     "job fails": ("! systemctl start backup", r"backup.service.*no tape", 'test "$(cat /run/backups)" = once'),
     "timer stopped": ("systemctl stop backup.timer", r"timer-backup.* waits for approval", "! systemctl is-active backup.timer"),
