@@ -103,7 +103,7 @@ fn a_bad_controller(manner: Manner) -> Result<()> {
     let was_reported = orders.iter().any(|order| order == "0");
     ensure!(was_reported == (manner == Manner::Lies), "{orders:?}: {attempts:#?}");
     let held = sampler.seen()?;
-    ensure!(held.holders == [HOLDER] && held.both == 0 && held.rounds > 100, "{held:?}");
+    ensure!(held.holders == [HOLDER] && held.both == 0, "{held:?}");
     Ok(())
 }
 

@@ -77,7 +77,7 @@ fn nothing_disappears_from_the_interface_of_a_release() -> Result<()> {
 
 #[test]
 fn mesh_of_the_first_release_is_migrated_with_every_record() -> Result<()> {
-    run_in_the_past("migrate")
+    program("xz", "xz-utils").map_or(Ok(()), |_| run_in_the_past("migrate"))
 }
 
 #[test]

@@ -1,10 +1,7 @@
 //! A cache for a value that is expensive to collect. Concurrent callers share one collection.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
-use tokio::{sync::Mutex, task::JoinHandle};
+use std::{sync::Arc, time::Duration};
+use tokio::{sync::Mutex, task::JoinHandle, time::Instant};
 
 /// The latest value and the task that collects a new one.
 #[derive(Debug)]

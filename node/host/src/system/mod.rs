@@ -35,9 +35,10 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, SystemTime},
 };
 use systemd_units::{Unit, UnitState};
+use tokio::time::Instant;
 
 pub use places::Places;
 

@@ -43,7 +43,7 @@ async fn root_filesystem_usage_matches_df() {
     assert!((shown - i64::from(space.used_percent)).abs() <= 1, "{df} {space:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn concurrent_and_repeated_queries_share_one_collection() {
     let facts = Facts::default();
     let asking: Vec<_> = (0..10)
@@ -60,6 +60,7 @@ async fn concurrent_and_repeated_queries_share_one_collection() {
         facts.processes().await;
     }
     assert_eq!(facts.collections(), 1);
+    tokio::time::advance(FRESH / 2).await;
     facts.forget();
     facts.processes().await;
     assert_eq!(facts.collections(), 2, "the host was changed meanwhile");
