@@ -178,7 +178,13 @@ impl Agent {
                 let format = self.context.ledger.format();
                 let settle =
                     step.map_or(Duration::ZERO, |step| step.time_to_recover(format, outcome));
-                self.checks.verify(check, key, now.mono, settle);
+                self.checks.verify_step(
+                    check,
+                    key,
+                    now.mono,
+                    settle,
+                    outcome == Outcome::Succeeded,
+                );
             }
         }
     }
