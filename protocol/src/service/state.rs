@@ -66,7 +66,7 @@ impl Exit {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
-    Daemon,
+    Permanent,
     /// Nothing tells it from a job.
     Unclear,
     Job,
@@ -143,7 +143,7 @@ impl ServiceFacts {
             {
                 ServiceState::FailedJob
             }
-            Purpose::Daemon
+            Purpose::Permanent
             | Purpose::Unclear
             | Purpose::Job
             | Purpose::NoRestart

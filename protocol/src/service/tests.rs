@@ -22,7 +22,7 @@ fn seen() -> ServiceHistory {
 const fn daemon(phase: Phase) -> ServiceFacts {
     ServiceFacts {
         phase,
-        purpose: Purpose::Daemon,
+        purpose: Purpose::Permanent,
         is_masked: false,
         is_disabled: false,
         is_named: true,

@@ -144,12 +144,12 @@ fn purpose_of(details: &Details, exit: Exit) -> Purpose {
     } else if details.label("com.docker.compose.oneoff") == Some("True") || config.attach_stdin {
         Purpose::Job
     } else if is_permanent {
-        Purpose::Daemon
+        Purpose::Permanent
     } else if exit == Exit::Error {
         // Migrations often share the image of the application, and so its ports.
         Purpose::Job
     } else if details.host_config.port_bindings.as_ref().is_some_and(|ports| !ports.is_empty()) {
-        Purpose::Daemon
+        Purpose::Permanent
     } else {
         Purpose::Unclear
     }

@@ -333,7 +333,7 @@ fn purpose_of(state: &UnitState, is_named: bool) -> Purpose {
     {
         Purpose::NoRestart
     } else if is_named || has_policy {
-        Purpose::Daemon
+        Purpose::Permanent
     } else {
         Purpose::Unclear
     }
