@@ -3,7 +3,7 @@
 import shlex
 
 from ..system import Wrong
-from .situation import Topic
+from .situation import FalseAlarm, Missed, Topic
 from .units import wait_until
 
 situation = Topic()
@@ -167,3 +167,38 @@ def unhealthy(scene, host):
     scene.protect()
     host.run("touch /run/shared/fault")
     scene.repairs_after_approval(app)
+
+
+@situation(**DOCKER)
+@situation(**PODMAN)
+def paused_and_removed(scene, host):
+    """One container is paused. Of two with `--rm`, one crashes, and one is stopped."""
+    paused = Container(host, "storefront")
+    crashed, stopped = (Container(host, name, options="--rm") for name in ["basket", "search"])
+    scene.protect()
+    paused.command("pause")
+    stopped.command("stop --time 2")
+    crashed.crash()
+    try:
+        # A summary of several incidents doesn't name each container.
+        wait_until(host, "hearten incident list --open | grep basket; hearten incident list --open | grep storefront")
+        scene.leaves_alone(paused, seconds=40)
+    finally:
+        paused.command("unpause")
+    if not scene.problems():
+        raise Missed("no one was notified")
+    if "search" in host.run("hearten incident list"):
+        raise FalseAlarm("the stopped container has an incident")
+
+
+@situation(**DOCKER, seconds=60)
+@situation(**PODMAN, seconds=60)
+def unseen_crash(scene, host):
+    """A container crashes while the agent is not running."""
+    app = Container(host, "storefront")
+    scene.protect()
+    wait_until(host, "grep storefront /var/lib/hearten/services.json")
+    host.stop_agent()
+    app.crash()
+    host.start_agent()
+    scene.repairs(app)

@@ -2,7 +2,17 @@
 
 from .scene import happens
 from .situation import Topic
-from .units import CURL, Unit, application, nginx, php_unit, put, wait_until, write_site
+from .units import (
+    CURL,
+    SITE,
+    Unit,
+    application,
+    nginx,
+    php_unit,
+    put,
+    wait_until,
+    write_site,
+)
 
 situation = Topic()
 
@@ -29,8 +39,8 @@ def crash_after_stop_and_start(scene, host):
 
 
 @situation()
-def crash_then_agent_restart(scene, host):
-    """The agent sees a crash during a pause, and restarts before it may act."""
+def crash_during_pause(scene, host):
+    """nginx is killed while an admin works under a pause. That may be a part of the work, so a person decides."""
     web = nginx(host)
     scene.protect()
     host.run("hearten pause")
@@ -38,6 +48,65 @@ def crash_then_agent_restart(scene, host):
     scene.leaves_alone(web, seconds=4)
     host.run("systemctl restart hearten")
     wait_until(host, "hearten unpause")
+    scene.repairs_after_approval(web)
+
+
+@situation(seconds=40)
+def crash_without_agent(scene, host):
+    """nginx crashes while the agent is down. The agent still knows that it ran."""
+    web = nginx(host)
+    scene.protect()
+    wait_until(host, "grep nginx.service /var/lib/hearten/services.json")
+    host.run("systemctl stop hearten")
+    web.crash()
+    host.run("systemctl start hearten")
+    scene.repairs(web)
+
+
+@situation(seconds=40, ci=True)
+def crash_with_edit(scene, host):
+    """The start after a crash loads an edit, and a message names its file."""
+    web = nginx(host)
+    scene.protect()
+    write_site(host, "listen 80; listen 8099;")
+    web.crash()
+    scene.repairs(web)
+    scene.reports(web, SITE)
+
+
+@situation(hosts=["web-1", "web-2"], seconds=170)
+def crash_beside_stop(scene, first, second):
+    """The open question about a stopped nginx blocks neither another host, nor the next repair on its own."""
+    stopped, other = nginx(first), nginx(second)
+    scene.protect()
+    stopped.stop()
+    scene.only_reports(stopped)
+    other.crash()
+    scene.repairs(other)
+    stopped.start()
+    scene.wait_for_checks()
+    stopped.crash()
+    scene.repairs(stopped)
+
+
+@situation(seconds=60)
+def crash_with_companion(scene, host):
+    """A crash also stops a unit that is bound to the application. Both come back."""
+    app = application(host, "resizer")
+    queue = application(host, "queue", "exec sleep infinity", "[Unit]", "BindsTo=resizer.service", "[Install]", "WantedBy=resizer.service")
+    scene.protect()
+    app.crash()
+    scene.repairs(app)
+    scene.repairs(queue)
+
+
+@situation(seconds=130)
+def deadlock(scene, host):
+    """The only worker of nginx blocks forever in a call, without any signal."""
+    host.run("sed -i 's/^worker_processes.*/worker_processes 1;/' /etc/nginx/nginx.conf; mkfifo -m 666 /srv/users")
+    web = nginx(host, "listen 80; location /private { auth_basic a; auth_basic_user_file /srv/users; }")
+    scene.protect()
+    host.run(f"! {CURL} -u a:b 127.0.0.1/private")
     scene.repairs(web)
 
 
@@ -122,3 +191,21 @@ def oom_loop_restart_always(scene, host):
 def loop_named(scene, host):
     """systemd restarts a daemon every 12 seconds. A check names its unit."""
     scene.reports_one_lasting_failure(start_loop(scene, host, "always", '[[check]]\nname = "resizer"\nunit = "resizer"'))
+
+
+@situation(seconds=220)
+def loop_ends(scene, host):
+    """The cause of a crash loop goes away, and the all-clear follows."""
+    app = start_loop(scene, host, "always", '[[check]]\nname = "resizer"\nunit = "resizer"')
+    scene.reports(app, "crash loop")
+    host.run("rm /run/overload")
+    scene.reports(app, "^ops over: ")
+
+
+@situation(seconds=170)
+def batch_worker(scene, host):
+    """A worker exits with 0 after each batch, and systemd starts the next one. That is no crash loop."""
+    application(host, "batches", "sleep 8", "Restart=always")
+    scene.protect()
+    happens(scene.problems)
+    scene.has_been_quiet()

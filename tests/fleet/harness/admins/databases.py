@@ -193,3 +193,42 @@ def redis_loading(scene, host):
     server.remember()
     scene.ignores(server, 85)
     wait_until(host, server.client)
+
+
+@situation(hosts=ONE)
+def pg_wanted_by_crashed_app(scene, host):
+    """An application crashes during a restore. A plain start of it would start the database too."""
+    server = Postgres(host)
+    app = application(host, "orders", "exec sleep infinity", "[Unit]", f"Wants={server.name}.service")
+    scene.protect()
+    server.stop()
+    app.crash()
+    scene.repairs(app)
+    scene.leaves_alone(server)
+
+
+def without_policy(server):
+    put(server.host, f"/etc/systemd/system/{server.name}.service.d/policy.conf", "[Service]", "Restart=no")
+    return server.start()
+
+
+@situation(packages=["mariadb-server"], seconds=60)
+def mariadb_primary_crash(scene, host):
+    """A server with a binary log crashes. It starts only after an approval."""
+    server = without_policy(mariadb(host, "log_bin"))
+    scene.protect()
+    server.crash()
+    scene.repairs_after_approval(server)
+
+
+@situation(hosts=ONE, seconds=170)
+def redis_primary_crash(scene, host):
+    """Redis is started after a crash. Once it has a replica, that needs an approval."""
+    server = without_policy(Unit(host, "redis-server", "redis-cli ping", "redis"))
+    scene.protect()
+    server.crash()
+    scene.repairs(server)
+    host.run("redis-server --daemonize yes --dir /tmp --port 6380 --replicaof 127.0.0.1 6379")
+    wait_until(host, """grep '"replicas":{' /var/lib/hearten/services.json""")
+    server.crash()
+    scene.repairs_after_approval(server)

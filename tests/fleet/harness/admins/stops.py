@@ -203,3 +203,17 @@ def shutdown(scene, _, host):
     scene.wait_for_checks()
     happens(scene.problems, 10)
     scene.has_been_quiet()
+
+
+@situation(seconds=130)
+def stop_during_cooldown(scene, host):
+    """nginx crashes twice. While the second repair waits, the admin stops the failed unit."""
+    web = nginx(host)
+    scene.protect()
+    web.crash()
+    scene.repairs(web)
+    scene.wait_for_checks()
+    web.crash()
+    wait_until(host, "hearten incident list --open | grep nginx")
+    host.run("systemctl stop nginx")
+    scene.only_reports(web, "was stopped")
