@@ -254,8 +254,9 @@ mod tests {
     async fn response_size_and_time_are_limited() {
         let (address, server) = server().await;
         let http = HttpClient::new().unwrap();
-        let limit = Duration::from_millis(500);
         let ask = async |method: &str, path: &str| {
+            // Only a request that never ends may reach its limit, however busy the machine is.
+            let limit = Duration::from_secs(if path == "/hangs" { 1 } else { 60 });
             let request = request(method, format!("http://{address}{path}"));
             call(&http, &request, &environment(), limit).await
         };
