@@ -139,22 +139,14 @@ async fn restart_container(
     timeout: Duration,
 ) -> Ended {
     let restart = async {
-        let container = node_host::containers::Container::of_incident(name, environment).await?;
-        // Only a check with its name says that it must run.
-        if container.is_paused() && environment.get("HEARTEN_ITEM").is_some() {
-            return Ok((
-                Outcome::Failed,
-                "left alone: the container was paused by a person or a tool".to_owned(),
-            ));
-        }
-        container.restart().await.map(|text| (Outcome::Succeeded, text))
+        node_host::containers::Container::of_incident(name, environment).await?.restart().await
     };
     let (outcome, output) = match daemon
         .cancel_commands
         .run_until_cancelled(tokio::time::timeout(timeout, restart))
         .await
     {
-        Some(Ok(Ok(ended))) => ended,
+        Some(Ok(Ok(text))) => (Outcome::Succeeded, text),
         Some(Ok(Err(error))) => (Outcome::Failed, error.to_string()),
         Some(Err(_elapsed)) => {
             (Outcome::TimedOut, format!("the container engine did not answer within {timeout:?}"))

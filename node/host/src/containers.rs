@@ -23,6 +23,7 @@ const SOCKETS: [&str; 2] = ["/run/docker.sock", "/run/podman/podman.sock"];
 
 /// The rest of a longer answer is not read.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
+const QUOTED_BYTES_MAX: usize = 4 << 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -188,7 +189,7 @@ fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerError> {
     Ok(all.into_iter().map(|path| Engine(path.into())).collect())
 }
 
-/// What [`Container::key`] is for a container of this name, on each engine.
+/// The [`Container::key`] of a container of this name, on each engine.
 pub(crate) fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
     engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
 }
@@ -332,11 +333,6 @@ impl Container {
         ))
     }
 
-    #[doc(hidden)]
-    pub fn is_paused(&self) -> bool {
-        self.details.state.status == "paused"
-    }
-
     pub(crate) fn has_ended(&self) -> bool {
         matches!(self.details.state.status.as_str(), "exited" | "stopped" | "dead")
     }
@@ -414,10 +410,12 @@ impl Engine {
         match response.status() {
             StatusCode::NOT_FOUND => Ok(None),
             status if status.is_success() => Ok(Some(bytes)),
-            status => Err(self.error(format!(
-                "answered {status}: {:.500}",
-                String::from_utf8_lossy(&bytes).trim()
-            ))),
+            // Half of a secret could not be masked, so a long answer is left out.
+            status if bytes.len() > QUOTED_BYTES_MAX => {
+                Err(self.error(format!("answered {status}")))
+            }
+            status => Err(self
+                .error(format!("answered {status}: {}", String::from_utf8_lossy(&bytes).trim()))),
         }
     }
 }

@@ -196,10 +196,8 @@ fn pattern_covers_new_containers_and_their_health_but_not_those_that_were_stoppe
     podman.run("held", &[])?;
     wait_for(mesh, "c:held", "held runs")?;
     podman.ok(&["pause", "held"])?;
-    let incident = mesh.incident(0, "the paused container", |incident| {
-        incident["trigger"]["check"] == "c:held" && incident["state"] == "handed-over"
-    })?;
-    ensure!(incident.to_string().contains("left alone"), "{incident:#}");
+    wait_for(mesh, "c:held", "unknown")?;
+    ensure!(mesh.incidents(0)?.len() == 1, "a pause starts no runbook");
     podman.ok(&["unpause", "held"])?;
 
     fs::write(podman.folder.join("image/sick"), "")?;

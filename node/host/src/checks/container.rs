@@ -109,7 +109,8 @@ async fn judge(
                     (Verdict::Fail, exited)
                 }
             }
-            ("paused", _) => (Verdict::Fail, format!("{name} is paused")),
+            // A failure would start a runbook, which could undo the pause. People are notified if it lasts.
+            ("paused", _) if is_item => (Verdict::Unknown, format!("{name} is paused")),
             (status, _) => {
                 facts.services().record_absence(&container.key());
                 (if is_item { Verdict::Pass } else { Verdict::Fail }, format!("{name} is {status}"))

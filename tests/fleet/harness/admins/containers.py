@@ -180,8 +180,8 @@ def paused_and_removed(scene, host):
     stopped.command("stop --time 2")
     crashed.crash()
     try:
-        # A summary of several incidents doesn't name each container.
-        wait_until(host, "hearten incident list --open | grep basket; hearten incident list --open | grep storefront")
+        # The message about the pause only comes after ten minutes.
+        wait_until(host, f"hearten incident list --open | grep basket; hearten host show {host.name} | grep 'storefront  *unknown'")
         scene.leaves_alone(paused, seconds=40)
     finally:
         paused.command("unpause")
