@@ -192,7 +192,11 @@ async fn commit_reports(
     let mut words = Vec::new();
     for (at, JobReport { signal, run, output, .. }) in reports {
         // Every host stores the log.
-        let body = beginning(&daemon.secrets.mask().apply(output), BODY_BYTES_MAX).to_owned();
+        let mask = daemon.secrets.mask();
+        // The wrapper knows no secrets. It only cuts a line that fills the whole report.
+        let is_cut = output.len() + size_of::<char>() > BODY_BYTES_MAX;
+        let output = if is_cut { mask.apply_to_tail(output) } else { mask.apply(output) };
+        let body = beginning(&output, BODY_BYTES_MAX).to_owned();
         words.push(JobEvent::Ping(Ping {
             job: JobRef::Id(id),
             at,

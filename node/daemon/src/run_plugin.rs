@@ -3,7 +3,7 @@
 use crate::context::Daemon;
 use node_host::{
     environment::Environment,
-    plugins::{Answer, PhaseRun, phase::Phase, run_phase},
+    plugins::{Answer, PhaseRun, phase::Phase, run_masked},
     process::ExitReason,
 };
 use protocol::{
@@ -93,7 +93,17 @@ async fn run(
     environment: &Environment,
     timeout: Duration,
 ) -> PhaseRun {
-    run_phase(phase, subject, environment, &daemon.tools(), timeout, &daemon.cancel_commands).await
+    let mask = daemon.secrets.mask();
+    run_masked(
+        phase,
+        subject,
+        environment,
+        &daemon.tools(),
+        timeout,
+        &daemon.cancel_commands,
+        &mask,
+    )
+    .await
 }
 
 fn ended(end: &ExitReason, text: String) -> Ended {

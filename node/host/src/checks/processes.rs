@@ -187,8 +187,9 @@ fn judge(probe: &ProcessProbe, options: &ProcessOptions, found: &[Process]) -> C
     if verdict != Verdict::Pass {
         summary = format!("{summary}; wanted {wanted}");
     }
-    let line =
-        |one: &Process| format!("{} {} {}\n", one.pid, one.user, token::redacted(&one.command));
+    let line = |one: &Process| {
+        format!("{} {} {}\n", one.pid, one.user, token::redacted(one.quotable_command()))
+    };
     CheckRun {
         output: found.iter().take(NAMED_MAX).map(line).collect(),
         ..CheckRun::new(verdict, summary)

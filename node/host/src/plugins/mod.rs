@@ -67,7 +67,8 @@ pub async fn run_phase(
 }
 
 /// Masks the output before it is cut or quoted. The answer stays unchanged, for later phases.
-async fn run_masked(
+#[doc(hidden)]
+pub async fn run_masked(
     phase: Phase,
     (check, probe): (&Check, &PluginProbe),
     environment: &Environment,

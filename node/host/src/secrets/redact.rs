@@ -104,6 +104,19 @@ impl Mask {
         beginning(&masked, max_bytes).to_owned()
     }
 
+    /// For the end of a longer line. It may begin with the rest of a secret, so that is left out.
+    #[doc(hidden)]
+    pub fn apply_to_tail(&self, text: String) -> String {
+        let text = self.apply(text);
+        let ends = |form: &Zeroizing<Vec<u8>>| {
+            (1..form.len())
+                .rev()
+                .find(|length| text.as_bytes().starts_with(&form[form.len() - length..]))
+        };
+        let rest = self.forms.iter().filter_map(ends).max().unwrap_or(0);
+        text[text.ceil_char_boundary(rest)..].to_owned()
+    }
+
     /// Whether the secrets are not known, so that no text can be shown.
     pub(crate) const fn hides_everything(&self) -> bool {
         self.unknown.is_some()
@@ -267,6 +280,13 @@ fn percent(bytes: &[u8], upper: bool, blanks: bool) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::process::bounded_output::Output;
+
+    #[test]
+    fn rest_of_a_secret_is_left_out_of_a_tail() {
+        let mask = Mask::of(["plum-Zq7-41"].into_iter());
+        assert_eq!(mask.apply_to_tail("Zq7-41 and plum-Zq7-41".to_owned()), " and ***");
+        assert_eq!(mask.apply_to_tail("done".to_owned()), "done");
+    }
 
     const SECRET: &str = "s3cr&t \"/päss'word";
 

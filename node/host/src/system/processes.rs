@@ -84,6 +84,11 @@ impl Process {
         command.replace('\n', " ")
     }
 
+    /// The command line, or only the name if the line may be cut. Half of a secret could not be masked.
+    pub(crate) fn quotable_command(&self) -> &str {
+        if self.command.len() + 100 < COMMAND_BYTES_MAX { &self.command } else { &self.name }
+    }
+
     fn arguments(&self, proc: &Path) -> Vec<String> {
         // The process may have ended.
         let line = fs::read(proc.join(format!("{}/cmdline", self.pid))).unwrap_or_default();
