@@ -46,7 +46,7 @@ fn built_in((name, text): (&str, &str)) -> Recipe {
 
 type Documents = BTreeMap<DocumentKey, Written>;
 
-/// What happens to the runbooks from old recipes.
+/// The plan for the runbooks from old recipes.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Renewal {
     pub replaced: Vec<Name>,

@@ -16,7 +16,7 @@ use crate::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A service that keeps crashing has a warning of its own.
+/// A service that keeps crashing causes a separate warning.
 const SAME_NOTE_AFTER: Duration = Duration::from_secs(3_600);
 
 #[derive(Debug, Clone, Default)]

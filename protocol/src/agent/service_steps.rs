@@ -1,4 +1,4 @@
-//! What the steps of recipes need from the agent: whether people have approved or paused, and a way to notify them.
+//! Gives the steps of recipes the approvals and pauses from the ledger, and a way to notify people.
 
 use super::{Agent, WorkOrder};
 use crate::{

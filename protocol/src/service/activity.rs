@@ -22,7 +22,7 @@ pub enum Listener {
     Backlogged,
 }
 
-/// What the processes of a server have done during one more run of its check.
+/// The activity of a server's processes during one more run of its check.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Activity {
     pub has_answered: bool,

@@ -1,4 +1,4 @@
-//! What a host remembers about one service. All times are measured from the boot.
+//! The history of one service on its host. All times are measured from the boot.
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
@@ -29,7 +29,7 @@ const CONFIRM_REPLICAS: Duration = Duration::from_secs(3_600);
 pub struct ServiceRun {
     pub id: String,
     pub started: Duration,
-    /// The manager's count of its own restarts. Any other start resets it.
+    /// How often the manager has restarted the service. Any other start resets it.
     pub restarts: u32,
 }
 
