@@ -10,6 +10,8 @@ pub mod hash_chain;
 pub mod health_report;
 pub mod id;
 pub mod incident_state;
+#[doc(hidden)]
+pub mod internal;
 pub mod job;
 pub mod member;
 pub mod operators;

@@ -1,0 +1,3 @@
+//! What only Hearten's own crates share. It can change in any release.
+
+pub mod since;
