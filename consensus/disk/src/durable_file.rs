@@ -4,7 +4,7 @@
 //! directory is synced too. So a reader sees either the old content or the new one. The mode is set
 //! before the first byte is written, so other users can never read a secret.
 
-use protocol::codec;
+use protocol_types::codec;
 use rustix::io::Errno;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
