@@ -1,7 +1,8 @@
 //! Stores the anomaly detection models: which values are usual for each check of this host. They
 //! are kept in memory and saved regularly, so that a restart does not lose them.
 
-use crate::{saved_state, shared_agent::SharedAgent, state_saver::StateSaver};
+use crate::{saved_state, state_saver::StateSaver};
+use node_agent::shared_agent::SharedAgent;
 use node_host::checks::CheckRun;
 use protocol::{
     anomaly::CheckModels,

@@ -1,29 +1,29 @@
 //! Opens the files, the network endpoint and the Raft store of a host, and builds its [`Daemon`].
 
-use crate::cluster::address_search;
-use crate::cluster::{health_relay::HealthRelay, uplink::Uplink};
 use crate::{
     TestHooks, anomaly_store,
-    clock::Clock,
-    cluster::{clock_sync::ClockSync, raft_status::RaftView, stream_handler::PeerRequestHandler},
+    cluster::{
+        address_search, clock_sync::ClockSync, health_relay::HealthRelay, raft_status::RaftView,
+        stream_handler::PeerRequestHandler, uplink::Uplink,
+    },
     context::Daemon,
     mesh_memory,
     problem_board::Problems,
     recovery::{salvage, switch},
-    replica_cache, self_checks,
-    shared_agent::SharedAgent,
-    start_counter,
+    replica_cache, self_checks, start_counter,
     upgrade::launcher::Launch,
 };
 use anyhow::Context;
 use async_trait::async_trait;
 use consensus::{Opening, Options, Wire, WireError};
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_host::{attempt_journal::Journal, http_client::HttpClient};
 use node_net::{Book, Net, NetConfig, StreamKind, identity::PeerKey};
-use node_setup::own_address::OwnAddress;
 use node_setup::{
     config::Config,
-    data_dir, known_hosts, peer_info,
+    data_dir, known_hosts,
+    own_address::OwnAddress,
+    peer_info,
     pinned_trust::{self, PinnedTrust},
 };
 use protocol::{

@@ -1,6 +1,7 @@
 //! Runs the checks of this host, and passes the end of their services to the agent.
 
-use crate::{context::Daemon, shared_agent::SharedAgent};
+use crate::context::Daemon;
+use node_agent::shared_agent::SharedAgent;
 use node_host::{
     checks::{self, CheckRun, starts_process},
     environment::Environment,

@@ -1,11 +1,11 @@
 //! Commits the records of commands, and waits until this host has applied them.
 
-use crate::{cluster::leader_client, context::Daemon, shared_agent::SharedAgent};
-use node_api::peer_messages::Lookup;
+use crate::{cluster::leader_client, context::Daemon};
+use node_agent::shared_agent::SharedAgent;
 use node_api::{
     Failure,
     forward_error::{COMMAND_WITHIN, ForwardError},
-    peer_messages::{PeerRequest, PeerResponse},
+    peer_messages::{Lookup, PeerRequest, PeerResponse},
     views::effect,
 };
 use protocol::{

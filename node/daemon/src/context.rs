@@ -2,8 +2,9 @@
 //!
 //! Background tasks get only the parts that they need, from `tasks`.
 
-use crate::{clock::Clock, test_hooks::TestHooks, upgrade::launcher::Launch};
+use crate::{test_hooks::TestHooks, upgrade::launcher::Launch};
 use consensus::Consensus;
+use node_agent::clock::Clock;
 use node_host::{
     attempt_journal::Journal,
     checks::tools::{HostInfo, Tools},
@@ -73,7 +74,7 @@ pub(crate) struct Daemon {
     pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,
     /// Measures the agent for its self-checks.
     pub(crate) own: Arc<crate::self_checks::SelfChecks>,
-    pub(crate) agent: crate::shared_agent::SharedAgent,
+    pub(crate) agent: node_agent::shared_agent::SharedAgent,
     pub(crate) journal: Arc<Mutex<Journal>>,
     pub(crate) net: Net,
     /// How much each other host has written to the log, while this host leads.

@@ -3,8 +3,8 @@
 //! A request can't introduce a check. A host only tries the recipes in its binary and in its own
 //! folder, and from that folder no check that starts a program: those need a signature.
 
-use crate::shared_agent::SharedAgent;
 use futures::{StreamExt, stream};
+use node_agent::shared_agent::SharedAgent;
 use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     views::discovery::{DiscoveryRow, FoundService},

@@ -2,29 +2,28 @@
 
 use crate::{
     audit::recorder::Recorder,
-    clock::Clock,
     cluster::voter_search::{self, VoterSearch},
     mesh_secrets::Unsealer,
-    shared_agent::SharedAgent,
     test_hooks::TestHooks,
     unsaved_entries::Unsaved,
 };
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_disk::blocking::run_blocking;
 use node_host::secrets::MeshSecrets;
 use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
-use protocol::record::Record;
 use protocol::{
     agent::{Input, Output, TICK},
+    record::Record,
     types::id::PeerId,
 };
-use std::time::Duration;
 use std::{
     path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 use tokio::sync::{mpsc, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};

@@ -4,12 +4,10 @@
 //! data too. The host then works like one without a vote: it follows a voter, and runs checks and
 //! steps. When there is space again, the agent restarts itself to open the store.
 
-use crate::{
-    clock::Clock, cluster::raft_status::RaftView, problem_board::Problems, replica_cache,
-    shared_agent::SharedAgent,
-};
+use crate::{cluster::raft_status::RaftView, problem_board::Problems, replica_cache};
 use async_trait::async_trait;
 use consensus::Consensus;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{Failure, Request, Service, server::Listener};
 use node_disk::durable_file;
 use node_setup::data_dir::{self, DataDir};

@@ -1,6 +1,7 @@
 //! Collects facts about this host, such as kernel and number of CPUs, for its health report.
 
-use crate::{problem_board::Problems, shared_agent::SharedAgent, test_hooks::TestHooks};
+use crate::{problem_board::Problems, test_hooks::TestHooks};
+use node_agent::shared_agent::SharedAgent;
 use protocol::{
     agent::{BOOT_ID, Input, failure_detector::witnesses::SERVICE_MANAGER},
     types::health_report::TIME_ZONE,

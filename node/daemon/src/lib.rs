@@ -90,7 +90,6 @@ pub use crate::cluster::fuzz_targets::{MESSAGES, filter_gossip};
 #[doc(hidden)]
 pub use node_api::peer_messages::{PeerRequest, PeerResponse};
 
-pub use node_uplinks::clock;
-use node_uplinks::shared_agent;
+pub use node_agent::clock;
 pub use startup::{Running, run};
 pub use test_hooks::{EffectRunner, StepObserver, TestHooks};

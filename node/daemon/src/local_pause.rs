@@ -1,6 +1,7 @@
 //! Passes the pauses of this host to the agent, and keeps them across restarts.
 
-use crate::{clock::Clock, context::Daemon, saved_state};
+use crate::{context::Daemon, saved_state};
+use node_agent::clock::Clock;
 use node_api::{
     Failure,
     views::{PausedView, envelope::SCHEMA},

@@ -3,9 +3,8 @@
 //! Both must survive a restart. Otherwise, a restarted host could follow a member that sends a
 //! forged log, or run documents that an operator has replaced.
 
-use crate::{
-    cluster::raft_status::RaftView, saved_state, shared_agent::SharedAgent, state_saver::StateSaver,
-};
+use crate::{cluster::raft_status::RaftView, saved_state, state_saver::StateSaver};
+use node_agent::shared_agent::SharedAgent;
 use protocol::types::id::{PeerId, RaftId};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path, time::Duration};

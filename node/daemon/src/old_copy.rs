@@ -16,12 +16,12 @@ use crate::{
     other_epochs::OtherEpochs,
     recovery::epoch_watch::{self, EpochWatcher},
     replica_cache,
-    shared_agent::SharedAgent,
     start_counter::{self, Starts},
     test_hooks::TestHooks,
 };
 use anyhow::Context;
 use consensus::Consensus;
+use node_agent::shared_agent::SharedAgent;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_net::{
     Book, Contact, Net, NetError, StreamKind,

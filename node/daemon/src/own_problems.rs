@@ -1,10 +1,8 @@
 //! Reports problems of the agent itself: exhausted resources, a large ledger, and a clone of this
 //! host.
 
-use crate::{
-    clock::Clock, cluster::raft_status::RaftView, problem_board::Problems,
-    shared_agent::SharedAgent,
-};
+use crate::{cluster::raft_status::RaftView, problem_board::Problems};
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_host::system::shortage;
 use protocol::{
     agent::alarms::state::Alarm,

@@ -4,15 +4,11 @@
 //! and the ledger is only written again when the journal is full. Each part of the journal names the
 //! checksum of its ledger, so it is never applied to another one.
 
-use crate::{
-    clock::Clock,
-    shared_agent::SharedAgent,
-    unsaved_entries::{Entries, Unsaved},
-};
+use crate::unsaved_entries::{Entries, Unsaved};
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_disk::{blocking::run_blocking, durable_file};
 use node_uplinks::uplink::Uplink;
-use protocol::ledger::Ledger;
-use protocol::ledger::slice::Slice;
+use protocol::ledger::{Ledger, slice::Slice};
 use std::{
     fs::{self, File},
     io::{self, Read, Write},

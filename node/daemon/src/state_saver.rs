@@ -1,6 +1,7 @@
 //! Saves a part of the state of the agent whenever it changes.
 
-use crate::{clock::Clock, saved_state::save};
+use crate::saved_state::save;
+use node_agent::clock::Clock;
 use node_disk::blocking::run_blocking;
 use serde::Serialize;
 use std::{path::PathBuf, time::Duration};

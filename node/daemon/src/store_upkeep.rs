@@ -1,7 +1,8 @@
 //! Keeps the data directory in step with the ledger: records its format, and takes snapshots.
 
-use crate::{shared_agent::SharedAgent, upgrade::launcher::Launch};
+use crate::upgrade::launcher::Launch;
 use consensus::Consensus;
+use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
 use node_setup::{data_dir, release::Release};
 use protocol::types::format::Format;

@@ -1,6 +1,6 @@
 //! Lets a member of a large mesh keep the whole ledger while something needs it.
 
-use crate::shared_agent::SharedAgent;
+use node_agent::shared_agent::SharedAgent;
 use node_api::Failure;
 use std::time::Duration;
 use tokio::{

@@ -5,14 +5,15 @@
 //! - [`health_relay`] and [`slice_server`] are the voter's side.
 
 pub mod backoff;
-pub mod clock;
 pub mod demand;
 pub mod frames;
 pub mod health_relay;
 pub mod receiver;
-pub mod shared_agent;
+mod released;
 pub mod slice_server;
 pub mod uplink;
+
+pub use released::{clock, shared_agent};
 
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)

@@ -3,8 +3,8 @@
 use crate::{
     frames::{Frame, PART_BYTES, Subscription, send_in_parts},
     lock,
-    shared_agent::SharedAgent,
 };
+use node_agent::shared_agent::SharedAgent;
 use node_net::{FrameSink, NetError};
 use protocol::{
     agent::{RaftStatus, TICK},

@@ -2,23 +2,21 @@
 
 use crate::{
     backoff,
-    clock::Clock,
     demand::{Demand, only_a_slice},
     lock,
-    shared_agent::SharedAgent,
 };
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{
     Failure,
     peer_messages::{Lookup, PeerRequest, PeerResponse},
 };
 use node_net::{Net, StreamKind};
-use protocol::record::Record;
-use protocol::uplink::heartbeat_every;
 use protocol::{
     codec,
     ledger::slice::Slice,
+    record::Record,
     types::{health_report::SignedReport, id::PeerId},
-    uplink::{HEARTBEAT_EVERY, preferred_voters},
+    uplink::{HEARTBEAT_EVERY, heartbeat_every, preferred_voters},
 };
 use std::{
     sync::{Arc, Mutex},

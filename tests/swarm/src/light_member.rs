@@ -3,6 +3,7 @@
 use crate::simulated_host::SimulatedHost;
 use anyhow::Result;
 use async_trait::async_trait;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::peer_messages::{Lookup, PeerRequest, PeerResponse};
 use node_daemon::EffectRunner;
 use node_net::{
@@ -11,12 +12,9 @@ use node_net::{
 };
 use node_setup::{known_hosts, peer_info::VERSION, pinned_trust, release::Release};
 use node_uplinks::{
-    clock::Clock,
     receiver::{End, Receiver},
-    shared_agent::SharedAgent,
     uplink::Uplink,
 };
-use protocol::uplink::RELAYED_WITHIN;
 use protocol::{
     agent::{Agent, AgentConfig, Input, Output, TICK, failure_detector::self_health},
     codec,
@@ -27,7 +25,7 @@ use protocol::{
         peer_info::{PeerInfo, Run},
         time::Timestamp,
     },
-    uplink::{heartbeat_every, preferred_voters},
+    uplink::{RELAYED_WITHIN, heartbeat_every, preferred_voters},
 };
 use std::{
     net::SocketAddr,

@@ -1,6 +1,7 @@
 //! Signs checkpoints as a voter, and compares the checkpoints of all voters with this host's log.
 
-use crate::{audit::recorder::Recorder, clock::Clock, shared_agent::SharedAgent};
+use crate::audit::recorder::Recorder;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{
     Failure,
     peer_messages::{PeerRequest, PeerResponse},

@@ -4,11 +4,9 @@
 //! clock until they have held for a while on most voters. If the system clock is wrong, the host reports it and does not lead. If the agent's
 //! clock is wrong, it is set to the time of the voters, so that the host can still run steps.
 
-use crate::{
-    clock::Clock, cluster::clock_comparison::Comparison, problem_board::Problems,
-    shared_agent::SharedAgent,
-};
+use crate::{cluster::clock_comparison::Comparison, problem_board::Problems};
 use consensus::Consensus;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_net::{Net, StreamKind};
 use node_setup::pinned_trust::PinnedTrust;

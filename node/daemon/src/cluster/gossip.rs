@@ -9,27 +9,24 @@
 //! not signed: a malicious member can still make a dead host look alive here, but not to the hosts
 //! that monitor it. If the chitchat task ends, it restarts as a new generation.
 
-use crate::{
-    clock::Clock,
-    cluster::{
-        gossip_filter::generation_id,
-        gossip_pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK},
-        gossip_queue::{Gossip, REPORT, lock},
-        gossip_transport::Streams,
-    },
-    shared_agent::SharedAgent,
+use crate::cluster::{
+    gossip_filter::generation_id,
+    gossip_queue::{Gossip, REPORT, lock},
+    gossip_transport::Streams,
 };
 use chitchat::{
     Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat,
 };
 use data_encoding::{BASE64, HEXLOWER};
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
-use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
 use protocol::{
     agent::Input,
+    ledger::gossip_cell::SMALL_MESH_MAX,
     types::{health_report::SignedReport, id::PeerId},
 };
+use protocol_gossip::pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering},

@@ -22,7 +22,7 @@ pub(crate) struct Gossip {
     pub(crate) incoming: Mutex<Option<Incoming>>,
     pub(crate) chitchat: Mutex<Option<Arc<tokio::sync::Mutex<Chitchat>>>>,
     pub(crate) report: Mutex<Option<String>>,
-    pub(crate) pace: Mutex<super::gossip_pace::Pace>,
+    pub(crate) pace: Mutex<protocol_gossip::pace::Pace>,
     /// Messages dropped because the queue was full.
     pub(crate) dropped: AtomicU64,
     pub(crate) malformed: AtomicU64,

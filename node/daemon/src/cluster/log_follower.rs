@@ -16,8 +16,8 @@ use crate::{
     },
     full_disk,
     recent_elections::RecentElections,
-    shared_agent::SharedAgent,
 };
+use node_agent::shared_agent::SharedAgent;
 
 use consensus::{Consensus, FeedItem};
 use node_net::Net;

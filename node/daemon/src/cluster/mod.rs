@@ -4,7 +4,7 @@
 //!   and `rpc_server` answers them. `stream_handler` checks who may send them.
 //! - `propose` appends what other hosts send to the log, and `log_quota` limits how much.
 //! - `gossip` spreads health reports, and `gossip_filter` checks the messages of other hosts.
-//!   `gossip_pace` slows it down while a large mesh is healthy.
+//!   [`protocol_gossip::pace`] slows it down while a large mesh is healthy.
 //! - In a large mesh, `uplink` sends the reports to a voter instead, and `health_relay` passes them on.
 //! - `address_search` finds the voters when their addresses have changed.
 //! - `peer_watch` and `probe` check whether a host answers.
@@ -27,7 +27,6 @@ pub(crate) mod evidence_replication;
 pub(crate) mod fuzz_targets;
 pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
-pub(crate) use node_net::gossip_pace;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
 

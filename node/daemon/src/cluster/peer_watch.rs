@@ -1,6 +1,6 @@
 //! Reports what this host observes of the peers that it monitors to the agent.
 
-use crate::{clock::Clock, shared_agent::SharedAgent};
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_net::{Net, peer_monitor::MonitorEvent};
 use protocol::{agent::Input, types::id::PeerId};
 use std::collections::BTreeSet;

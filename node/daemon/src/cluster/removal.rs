@@ -7,7 +7,8 @@
 //! A host that has seen the removal in the log answers with its time. An outdated host cannot do
 //! that, because a removal is final. But a host may lie, so one such answer is not enough.
 
-use crate::{clock::Clock, cluster::raft_status::RaftView, shared_agent::SharedAgent};
+use crate::cluster::raft_status::RaftView;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::peer_messages::PeerRequest;
 use node_net::{Net, NetError, StreamKind};
 use node_setup::{SetupError, departure_marker::DepartureMarker};

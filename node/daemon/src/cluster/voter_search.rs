@@ -3,8 +3,8 @@
 //!
 //! Any member can answer, also one without a vote, because operators have signed the trust document.
 
-use crate::shared_agent::SharedAgent;
 use futures::{StreamExt, stream::FuturesUnordered};
+use node_agent::shared_agent::SharedAgent;
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_disk::blocking::run_blocking;
 use node_net::{Book, Contact, Contacts, Net, StreamKind};

@@ -1,7 +1,8 @@
 //! Collects the results of checks in memory, and saves them regularly.
 
 use super::files::{CHECKS_MAX, Files};
-use crate::{shared_agent::SharedAgent, state_saver::StateSaver};
+use crate::state_saver::StateSaver;
+use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
 use node_host::checks::CheckRun;
 use protocol::{

@@ -17,12 +17,10 @@ mod record_batches;
 mod report;
 mod troubleshooting;
 
-use crate::{
-    clock::Clock, cluster::raft_status::RaftView, kafka::problem::Troubles,
-    problem_board::Problems, shared_agent::SharedAgent,
-};
+use crate::{cluster::raft_status::RaftView, kafka::problem::Troubles, problem_board::Problems};
 use client::Client;
 use consensus::Consensus;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_events::json_mapping::Mapping;
 use node_host::secrets::Secrets;
 use protocol::{

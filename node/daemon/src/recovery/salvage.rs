@@ -3,8 +3,9 @@
 //! This needs no new epoch: no other host can lead, so there cannot be a second history.
 
 use super::switch::{self, Switch};
-use crate::{clock::Clock, mesh_memory, start_counter};
+use crate::{mesh_memory, start_counter};
 use consensus::{Consensus, OpenError, Opening, Options, Salvaged, Wire};
+use node_agent::clock::Clock;
 use node_net::Contacts;
 use node_setup::data_dir;
 use protocol::{

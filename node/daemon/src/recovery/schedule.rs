@@ -2,8 +2,8 @@
 //! restart of the agent neither delays nor repeats a backup.
 
 use super::{backup::Backup, encryption::Passphrase};
-use crate::{clock::Clock, shared_agent::SharedAgent};
 use anyhow::Context;
+use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_disk::blocking::run_blocking;
 use node_setup::backup_schedule::BackupSchedule;
 use protocol::{

@@ -9,7 +9,7 @@
 //! as silent a few seconds after its heartbeat is overdue. The leader always contacts it first. The
 //! monitors of a host usually detect its failure long before that.
 
-use protocol::types::{id::PeerId, rendezvous_hash};
+use protocol_types::{id::PeerId, rendezvous_hash};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
