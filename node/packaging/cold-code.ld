@@ -36,12 +36,12 @@ SECTIONS {
     .text._ZN119_$LT$simulator..invariants..notified_in_time..NotifiedInTime$u20$as$u20$simulator..invariants..invariant..Invariant$GT$*
     .text._ZN11clap_mangen*
     .text._ZN11miniz_oxide*
-    .text._ZN11node_daemon12http_backend86_$LT$impl$u20$node_http..backend..Backend$u20$for$u20$node_daemon..context..Daemon$GT$14found_services*
-    .text._ZN11node_daemon12http_backend86_$LT$impl$u20$node_http..backend..Backend$u20$for$u20$node_daemon..context..Daemon$GT$7history*
-    .text._ZN11node_daemon12latest_drill*
-    .text._ZN11node_daemon13manual_checks*
-    .text._ZN11node_daemon14event_programs*
-    .text._ZN11node_daemon16supervised_steps3run*
+    .text._ZN11node_daemon7control12http_backend86_$LT$impl$u20$node_http..backend..Backend$u20$for$u20$node_daemon..context..Daemon$GT$14found_services*
+    .text._ZN11node_daemon7control12http_backend86_$LT$impl$u20$node_http..backend..Backend$u20$for$u20$node_daemon..context..Daemon$GT$7history*
+    .text._ZN11node_daemon7control12latest_drill*
+    .text._ZN11node_daemon6checks13manual_checks*
+    .text._ZN11node_daemon6intake14event_programs*
+    .text._ZN11node_daemon5steps16supervised_steps3run*
     .text._ZN11node_daemon5audit6repair4copy*
     .text._ZN11node_daemon5kafka6client*
     .text._ZN11node_daemon5kafka9partition*
@@ -51,9 +51,9 @@ SECTIONS {
     .text._ZN11node_daemon7upgrade7service*
     .text._ZN11node_daemon8recovery8schedule*
     .text._ZN11node_daemon8recovery9new_epoch*
-    .text._ZN11node_daemon8run_step*
+    .text._ZN11node_daemon5steps8run_step*
     .text._ZN11node_daemon9diagnosis*
-    .text._ZN11node_daemon9discovery*
+    .text._ZN11node_daemon6checks9discovery*
     .text._ZN11node_events*
     .text._ZN11node_import*
     .text._ZN11parking_lot*
@@ -182,7 +182,7 @@ SECTIONS {
     .text._ZN85_$LT$F$u20$as$u20$axum..handler..Handler$LT$$LP$M$C$T1$C$T2$C$T3$C$T4$RP$$C$S$GT$$GT$*
     .text._ZN85_$LT$hyper..proto..h1..role..Server$u20$as$u20$hyper..proto..h1..Http1Transaction$GT$*
     .text._ZN85_$LT$reqwest..async_impl..client..Pending$u20$as$u20$core..future..future..Future$GT$*
-    .text._ZN86_$LT$node_daemon..self_checks..SelfChecks$u20$as$u20$node_host..checks..tools..Own$GT$*
+    .text._ZN98_$LT$node_daemon..monitoring..self_checks..SelfChecks$u20$as$u20$node_host..checks..tools..Own$GT$*
     .text._ZN8cronexpr*
     .text._ZN8node_api10job_socket5serve*
     .text._ZN8node_api5views11full_status1_91_$LT$impl$u20$schemars..JsonSchema$u20$for$u20$node_api..views..full_status..FullStatus$GT$*

@@ -50,7 +50,7 @@ pub(crate) struct Daemon {
     pub(crate) facts: Facts,
     pub(crate) service_watch: node_host::service_watch::ServiceWatch,
     pub(crate) plugins: Plugins,
-    pub(crate) check_models: crate::anomaly_store::SharedModels,
+    pub(crate) check_models: crate::checks::anomaly_store::SharedModels,
     pub(crate) history: Arc<crate::history::Recorder>,
     pub(crate) history_pages: crate::history::PageCache,
     /// One request reads the history at a time, so that other hosts can't use up the threads.
@@ -71,9 +71,9 @@ pub(crate) struct Daemon {
     pub(crate) relays: tokio::sync::Semaphore,
     pub(crate) test_hooks: Arc<TestHooks>,
     /// Recent elections and replication lag, for the self-checks.
-    pub(crate) recent_elections: Arc<Mutex<crate::recent_elections::RecentElections>>,
+    pub(crate) recent_elections: Arc<Mutex<crate::monitoring::recent_elections::RecentElections>>,
     /// Measures the agent for its self-checks.
-    pub(crate) own: Arc<crate::self_checks::SelfChecks>,
+    pub(crate) own: Arc<crate::monitoring::self_checks::SelfChecks>,
     pub(crate) agent: node_agent::shared_agent::SharedAgent,
     pub(crate) journal: Arc<Mutex<Journal>>,
     pub(crate) net: Net,
@@ -83,10 +83,10 @@ pub(crate) struct Daemon {
     pub(crate) watched: watch_channel::Sender<BTreeSet<PeerId>>,
     /// Whether this host takes part in the Raft group. First, it has to know that its data is current.
     pub(crate) raft_is_open: Arc<AtomicBool>,
-    pub(crate) starts: crate::start_counter::Starts,
+    pub(crate) starts: crate::lifecycle::start_counter::Starts,
     /// Set when this host knows that its data directory is an old copy.
-    pub(crate) outdated: watch_channel::Sender<Option<crate::old_copy::Outdated>>,
-    pub(crate) epochs: Arc<crate::other_epochs::OtherEpochs>,
+    pub(crate) outdated: watch_channel::Sender<Option<crate::recovery::old_copy::Outdated>>,
+    pub(crate) epochs: Arc<crate::recovery::other_epochs::OtherEpochs>,
     /// The last unknown host that has answered. Locked while one is asked.
     pub(crate) stranger: Arc<tokio::sync::Mutex<Option<node_net::Contact>>>,
     /// The index up to which the agent has applied the log.
@@ -95,11 +95,11 @@ pub(crate) struct Daemon {
     pub(crate) last_loop_at: Arc<AtomicU64>,
     /// Why the HTTP address could not be opened, if it failed.
     pub(crate) http_problem: Mutex<Option<String>>,
-    pub(crate) problems: crate::problem_board::Problems,
-    pub(crate) invitations: crate::invitations::Invitations,
-    pub(crate) discovery: Arc<crate::discovery::State>,
+    pub(crate) problems: crate::monitoring::problem_board::Problems,
+    pub(crate) invitations: crate::control::invitations::Invitations,
+    pub(crate) discovery: Arc<crate::checks::discovery::State>,
     pub(crate) troubles: Arc<crate::kafka::problem::Troubles>,
-    pub(super) unsaved: Arc<crate::unsaved_entries::Unsaved>,
+    pub(super) unsaved: Arc<crate::storage::unsaved_entries::Unsaved>,
     pub(crate) launch: Launch,
     /// Set when the agent has to stop for an upgrade.
     pub(crate) upgrades: CancellationToken,

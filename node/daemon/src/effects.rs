@@ -1,14 +1,16 @@
 //! Carries out the agent's outputs. Each one runs in its own task, and its result becomes an input
 //! of the agent.
 
-use crate::cluster::peer_client::tell_leader;
 use crate::{
     cluster::{
         confirmation, evidence_replication, leader_client,
+        peer_client::tell_leader,
         probe::{ask_witness, probe},
     },
     context::Daemon,
-    old_copy, run_step, test_hooks,
+    recovery::old_copy,
+    steps::run_step,
+    test_hooks,
 };
 use node_api::peer_messages::PeerRequest;
 use node_disk::blocking::run_blocking;
@@ -56,7 +58,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     }
     match output {
         Output::RunCheck { check, variables } => {
-            crate::check_runner::run_scheduled(daemon, check, variables).await
+            crate::checks::check_runner::run_scheduled(daemon, check, variables).await
         }
         Output::Publish(report) => {
             publish(daemon, report).await;
@@ -128,11 +130,15 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
         Output::Notify { notifier, mut message } => {
             let urls = daemon.agent().ledger().documents().web_urls();
             let choosing = async {
-                if urls.len() > 1 { crate::web_addresses::first_up(urls).await } else { None }
+                if urls.len() > 1 {
+                    crate::notifications::web_addresses::first_up(urls).await
+                } else {
+                    None
+                }
             };
             let (url, ()) = tokio::join!(
                 choosing,
-                crate::causes::add_to_message(daemon, &notifier, &mut message)
+                crate::notifications::causes::add_to_message(daemon, &notifier, &mut message)
             );
             url.iter().for_each(|url| message.link_to(url));
             let (incident, notice) = (message.incident, message.notice);

@@ -2,10 +2,12 @@
 
 use crate::{
     audit::recorder::Recorder,
-    cluster::voter_search::{self, VoterSearch},
-    mesh_secrets::Unsealer,
+    cluster::{
+        mesh_secrets::Unsealer,
+        voter_search::{self, VoterSearch},
+    },
+    storage::unsaved_entries::Unsaved,
     test_hooks::TestHooks,
-    unsaved_entries::Unsaved,
 };
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_disk::blocking::run_blocking;

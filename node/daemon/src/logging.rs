@@ -1,5 +1,6 @@
 //! The log of the agent: its format and its filter.
 
+use crate::released::log_targets::with_released_names;
 use anyhow::Context;
 use tracing::Level;
 use tracing_subscriber::{
@@ -70,55 +71,6 @@ fn filter() -> (Targets, Option<String>) {
             let expected = "targets and levels were expected, as in info,node=debug";
             (usual(), Some(format!("RUST_LOG is {wanted:?}: {error}; {expected}")))
         },
-        |targets| (with_crates(targets), None),
+        |targets| (with_released_names(targets), None),
     )
-}
-
-/// The modules that `node` exports or has had, and the crates that log for them.
-const MODULES: [(&str, &str); 17] = [
-    ("node::access", "node_api::access"),
-    ("node::audit", "node_daemon::audit"),
-    ("node::cluster", "node_daemon::cluster"),
-    ("node::control", "node_api"),
-    ("node::daemon", "node_daemon"),
-    ("node::durable_file", "node_disk::durable_file"),
-    ("node::exec", "node_host"),
-    ("node::host", "node_host::system"),
-    ("node::http", "node_http"),
-    ("node::identity", "node_net::identity"),
-    ("node::integrations", "node_http::integrations"),
-    ("node::integrations", "node_daemon::kafka"),
-    ("node::net", "node_net"),
-    ("node::recovery", "node_daemon::recovery"),
-    ("node::setup", "node_setup"),
-    ("node::upgrade", "node_daemon::upgrade"),
-    ("node::web", "node_http::web"),
-];
-
-/// Lets a target such as `node::net` also select the crate `node_net`. Targets match by their
-/// beginning, so `node` selects all these crates.
-fn with_crates(targets: Targets) -> Targets {
-    let renamed = |(target, level): (&str, LevelFilter)| {
-        let names = MODULES.iter().filter_map(|(module, name)| {
-            Some((format!("{name}{}", target.strip_prefix(module)?), level))
-        });
-        names.collect::<Vec<_>>()
-    };
-    let more: Vec<_> = targets.iter().flat_map(renamed).collect();
-    targets.with_targets(more)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn filter_with_the_paths_of_node_selects_its_crates() {
-        let filter = "warn,node=info,node::cluster::gossip=debug,node::net=trace";
-        let targets = with_crates(filter.parse().unwrap());
-        assert!(targets.would_enable(module_path!(), &Level::INFO));
-        assert!(targets.would_enable("node_daemon::cluster::gossip", &Level::DEBUG));
-        assert!(targets.would_enable("node_net::dialer", &Level::TRACE));
-        assert!(!targets.would_enable("node_daemon::cluster::probe", &Level::DEBUG));
-    }
 }

@@ -22,6 +22,6 @@ pub(crate) async fn read_as_ordered(
             return Err(Refusal::OrderSpent.into());
         }
     }
-    crate::commit::give_order(daemon, order.clone()).await?;
+    crate::control::commit::give_order(daemon, order.clone()).await?;
     text_of(daemon, id, &summary, &PeerRequest::OrderedEvidence { hash: summary.hash, order }).await
 }

@@ -4,7 +4,7 @@
 //! clock until they have held for a while on most voters. If the system clock is wrong, the host reports it and does not lead. If the agent's
 //! clock is wrong, it is set to the time of the voters, so that the host can still run steps.
 
-use crate::{cluster::clock_comparison::Comparison, problem_board::Problems};
+use crate::{cluster::clock_comparison::Comparison, monitoring::problem_board::Problems};
 use consensus::Consensus;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::peer_messages::{PeerRequest, PeerResponse};

@@ -4,7 +4,7 @@
 //! A voter stores a bundle only if its own ledger has the incident and the sender was chosen to
 //! collect the evidence. The text is sent first. The files follow, part by part.
 
-use crate::{context::Daemon, run_plugin};
+use crate::{context::Daemon, steps::run_plugin};
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_host::{

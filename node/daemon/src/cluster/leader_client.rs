@@ -1,17 +1,17 @@
 //! Sends requests to the leader, and finds the new one when it changes.
 
-use crate::{context::Daemon, full_disk};
+use crate::{context::Daemon, storage::full_disk};
 use node_api::{
     forward_error::ForwardError,
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::StreamKind;
-use protocol::uplink::RELAYED_WITHIN;
 use protocol::{
     codec,
     ledger::outcome::Outcome,
     record::{Entry, Position},
     types::id::PeerId,
+    uplink::RELAYED_WITHIN,
 };
 use std::time::Duration;
 use tokio::time::Instant;

@@ -14,8 +14,8 @@ use crate::{
         raft_status::{RaftView, of_member},
         voter_search::{self, VoterSearch},
     },
-    full_disk,
-    recent_elections::RecentElections,
+    monitoring::recent_elections::RecentElections,
+    storage::full_disk,
 };
 use node_agent::shared_agent::SharedAgent;
 

@@ -14,10 +14,10 @@
 //! - `clock_sync` compares the clocks of this host with those of the voters.
 //! - `confirmation` asks the voters whether a step may start.
 //! - `evidence_replication` copies evidence to other hosts, and `evidence_reading` fetches it.
+//! - `mesh_secrets` decrypts the secrets of the mesh, and finds the hosts that lack one.
 
 pub(crate) mod address_search;
 pub(crate) mod admission;
-pub(crate) use node_uplinks::{backoff, health_relay, uplink};
 pub(crate) mod browser_evidence;
 pub(crate) mod clock_comparison;
 pub(crate) mod clock_sync;
@@ -29,11 +29,11 @@ pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
-
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
 mod log_server;
+pub(crate) mod mesh_secrets;
 pub(crate) mod peer_client;
 pub(crate) mod peer_watch;
 pub(crate) mod probe;
@@ -42,5 +42,6 @@ pub(crate) mod raft_status;
 pub(crate) mod removal;
 pub(crate) mod rpc_server;
 pub(crate) mod stream_handler;
-
 pub(crate) mod voter_search;
+
+pub(crate) use node_uplinks::{backoff, health_relay, uplink};

@@ -2,7 +2,12 @@
 //! authenticated.
 
 use super::{admission, confirmation, evidence_reading, evidence_replication, voter_search};
-use crate::{audit, context::Daemon, old_copy, recovery::epoch_watch, upgrade};
+use crate::{
+    audit,
+    context::Daemon,
+    recovery::{epoch_watch, old_copy},
+    upgrade,
+};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_net::JoinBinding;
 use protocol::{
@@ -34,7 +39,7 @@ pub(crate) async fn answer_ask(
             Ok(PeerResponse::Heard)
         }
         PeerRequest::LookUp(lookup) => {
-            Ok(PeerResponse::LookedUp(crate::lookups::for_member(daemon, lookup).await))
+            Ok(PeerResponse::LookedUp(crate::control::lookups::for_member(daemon, lookup).await))
         }
         PeerRequest::ExpectEntry(index) => {
             daemon.health.uplink.expect_entry(from, index).await;
@@ -93,20 +98,20 @@ pub(crate) async fn answer_ask(
         PeerRequest::BinaryPart { sha256, offset } => {
             upgrade::service::part(daemon, sha256, offset).await
         }
-        PeerRequest::MissingSecrets(names) => {
-            Ok(PeerResponse::MissingSecrets(crate::mesh_secrets::lacking(&daemon.secrets, names)))
-        }
+        PeerRequest::MissingSecrets(names) => Ok(PeerResponse::MissingSecrets(
+            crate::cluster::mesh_secrets::lacking(&daemon.secrets, names),
+        )),
         PeerRequest::Inventory { programs, tries } => {
             Ok(PeerResponse::Inventory(Box::new(daemon.discovery().report(programs, tries).await?)))
         }
         PeerRequest::RunCheck(request) => {
             let caller = daemon.agent().ledger().roster().name(from);
             let answer =
-                Box::pin(crate::manual_checks::run_signed(daemon, &caller, &request)).await;
+                Box::pin(crate::checks::manual_checks::run_signed(daemon, &caller, &request)).await;
             Ok(PeerResponse::CheckRan(answer.map(|answer| answer.to_string())))
         }
         PeerRequest::StepOutput { incident, attempt } => {
-            crate::step_output::of_own_attempt(daemon, incident, attempt).await
+            crate::steps::step_output::of_own_attempt(daemon, incident, attempt).await
         }
         PeerRequest::History { check, period } => {
             crate::history::queries::for_peer(daemon, check, period)
@@ -114,7 +119,7 @@ pub(crate) async fn answer_ask(
                 .map_err(|failure| failure.message)
         }
         PeerRequest::Cause(incident) => {
-            Ok(Box::pin(crate::causes::of_own_incident(daemon, incident)).await)
+            Ok(Box::pin(crate::notifications::causes::of_own_incident(daemon, incident)).await)
         }
         PeerRequest::OrderedEvidence { hash, order } => {
             Ok(evidence_reading::hand_out_as_ordered(daemon, from, hash, &order).await)
@@ -122,7 +127,7 @@ pub(crate) async fn answer_ask(
         PeerRequest::Invitation { code, acceptance } => Ok(PeerResponse::Invited(
             daemon.invitations.accept(&code, &acceptance, daemon.now().mono),
         )),
-        PeerRequest::KeepDrill(report) => crate::latest_drill::store(daemon, &report)
+        PeerRequest::KeepDrill(report) => crate::control::latest_drill::store(daemon, &report)
             .await
             .map(|()| PeerResponse::Kept)
             .map_err(|failure| failure.message),

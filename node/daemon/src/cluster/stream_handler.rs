@@ -2,12 +2,11 @@
 //! that TLS has authenticated.
 
 use super::{admission, log_server, rpc_server::answer_ask};
-use crate::{context::Daemon, old_copy, remote_access};
+use crate::{context::Daemon, control::remote_access, recovery::old_copy};
 use async_trait::async_trait;
-use node_api::peer_messages::Lookup;
 use node_api::{
     access::{Listed, Who},
-    peer_messages::PeerRequest,
+    peer_messages::{Lookup, PeerRequest},
 };
 use node_net::{Contact, FrameSink, Handler, JoinBinding, StreamKind, epoch_tag};
 use protocol::{
@@ -114,7 +113,7 @@ impl Handler for PeerRequestHandler {
     async fn look_up(&self, peer: PeerId) -> Option<Contact> {
         // The keys of voters come only from the trust document.
         let daemon = self.daemon().filter(|daemon| !daemon.trust.chain().may_vote(peer))?;
-        crate::lookups::ask(&daemon, Lookup::Contact(peer))
+        crate::control::lookups::ask(&daemon, Lookup::Contact(peer))
             .await
             .inspect_err(|failure| tracing::debug!(%peer, %failure, "a host was not looked up"))
             .ok()?
@@ -130,7 +129,7 @@ impl Handler for PeerRequestHandler {
         if let Some(daemon) = self.daemon() {
             daemon.reject(kind, caller, reason);
             if kind == daemon.net().tally().own_name.name {
-                crate::own_problems::found_clone(daemon.problem_watcher(), caller);
+                crate::monitoring::own_problems::found_clone(daemon.problem_watcher(), caller);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Collects the results of checks in memory, and saves them regularly.
 
 use super::files::{CHECKS_MAX, Files};
-use crate::state_saver::StateSaver;
+use crate::storage::state_saver::StateSaver;
 use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
 use node_host::checks::CheckRun;

@@ -17,7 +17,9 @@ mod record_batches;
 mod report;
 mod troubleshooting;
 
-use crate::{cluster::raft_status::RaftView, kafka::problem::Troubles, problem_board::Problems};
+use crate::{
+    cluster::raft_status::RaftView, kafka::problem::Troubles, monitoring::problem_board::Problems,
+};
 use client::Client;
 use consensus::Consensus;
 use node_agent::{clock::Clock, shared_agent::SharedAgent};

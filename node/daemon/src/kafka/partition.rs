@@ -154,11 +154,13 @@ async fn bring(reading: &Reading, batch: Batch) -> Result<bool, String> {
         Entry { at: task.agent.log_now(), by: task.me, term, record: Record::Streamed { batch } };
     match task.consensus.propose(entry).await {
         Ok((position, Ok(_))) => {
-            crate::commit::wait_until(&task.agent, task.applied.subscribe(), position).await;
+            crate::control::commit::wait_until(&task.agent, task.applied.subscribe(), position)
+                .await;
             Ok(true)
         }
         Ok((position, Err(Refusal::OffsetMoved { .. } | Refusal::StaleTerm { .. }))) => {
-            crate::commit::wait_until(&task.agent, task.applied.subscribe(), position).await;
+            crate::control::commit::wait_until(&task.agent, task.applied.subscribe(), position)
+                .await;
             Ok(false)
         }
         Ok((_, Err(refusal))) => Err(refusal.to_string()),

@@ -4,7 +4,9 @@
 //! either follows the mesh, or waits for `hearten recover`.
 
 use super::encryption::Passphrase;
-use crate::{audit::archive, cluster::voter_search, replica_cache, start_counter};
+use crate::{
+    audit::archive, cluster::voter_search, lifecycle::start_counter, storage::replica_cache,
+};
 use anyhow::{Context, ensure};
 use node_disk::durable_file::{self, PRIVATE};
 use node_net::{Contacts, identity::PeerKey};

@@ -5,7 +5,7 @@
 //! a recovery, it also asks the hosts that have not returned yet. They then ask back.
 
 use super::switch::Switch;
-use crate::other_epochs::OtherEpochs;
+use crate::recovery::other_epochs::OtherEpochs;
 use consensus::Consensus;
 use node_agent::shared_agent::SharedAgent;
 use node_api::peer_messages::{EpochReport, PeerRequest, PeerResponse};

@@ -1,7 +1,7 @@
 //! Puts converted data into a data directory whose agent has never run.
 
 use super::switch::{self, Switch};
-use crate::{anomaly_store, saved_state};
+use crate::{checks::anomaly_store, storage::saved_state};
 use node_net::Contacts;
 use node_setup::SetupError;
 use protocol::{

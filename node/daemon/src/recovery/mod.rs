@@ -7,12 +7,16 @@
 //! - `salvage`: the only voter continues with what is left of its damaged store.
 //! - `import`: installs the data of `hearten migrate`.
 //! - `switch`: replaces the log of this host, for the last four.
+//! - `other_epochs`: what this host knows about hosts of other epochs.
+//! - `old_copy`: notices that the data directory is an old copy.
 
 pub mod backup;
 pub mod encryption;
 pub(crate) mod epoch_watch;
 pub mod import;
 pub mod new_epoch;
+pub(crate) mod old_copy;
+pub(crate) mod other_epochs;
 pub(crate) mod salvage;
 pub(crate) mod schedule;
 pub(crate) mod switch;

@@ -5,7 +5,7 @@ use super::{
     epoch_watch,
     switch::{OLD_LEDGER, Switch},
 };
-use crate::{recovery::epoch_watch::EpochWatcher, saved_state};
+use crate::{recovery::epoch_watch::EpochWatcher, storage::saved_state};
 use node_api::{Exit, Failure, peer_messages::EpochReport};
 use node_net::{Contact, Contacts};
 use protocol::{

@@ -3,7 +3,7 @@
 //! This needs no new epoch: no other host can lead, so there cannot be a second history.
 
 use super::switch::{self, Switch};
-use crate::{mesh_memory, start_counter};
+use crate::{lifecycle::start_counter, storage::mesh_memory};
 use consensus::{Consensus, OpenError, Opening, Options, Salvaged, Wire};
 use node_agent::clock::Clock;
 use node_net::Contacts;

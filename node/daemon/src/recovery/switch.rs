@@ -4,7 +4,7 @@
 //! Several files must change together. So the whole change is first written to one file, and carried
 //! out while the store is closed. After a crash, the next start repeats it.
 
-use crate::{mesh_memory, replica_cache, saved_state};
+use crate::storage::{mesh_memory, replica_cache, saved_state};
 use node_disk::durable_file;
 use node_net::Contacts;
 use node_setup::{SetupError, data_dir, init, known_hosts, pinned_trust};

@@ -123,7 +123,7 @@ async fn supervise(data: &Path, name: &str, limits: TrialLimits) -> Result<Contr
     let mut command =
         tokio::process::Command::from(launch.command(&Binaries::of(data).verified(name)?));
     // systemd listens only to this process.
-    tokio::spawn(crate::service_socket::report_without_agent());
+    tokio::spawn(crate::lifecycle::service_socket::report_without_agent());
     let child = command.env_remove("NOTIFY_SOCKET").kill_on_drop(true).spawn();
     let mut child = child.context("the new agent could not start")?;
     let mut unhealthy = std::pin::pin!(timeout(limits.undecided_for, unhealthy(data, limits)));

@@ -1,0 +1,104 @@
+//! Runs a check once for an operator, on this host or another one. The result is shown, but has no other effect.
+
+use crate::{cluster::peer_client, context::Daemon};
+use node_api::{
+    Answer, Exit, Failure, Request,
+    peer_messages::{PeerRequest, PeerResponse},
+    views,
+};
+use node_host::{checks::CheckRun, environment::Environment};
+use protocol::{
+    agent::checks::manual_run::ManualRunError,
+    record::check_request::SignedCheckRequest,
+    types::{id::Name, operators::Scope},
+};
+
+pub(crate) async fn run_anywhere(daemon: &Daemon, signed: SignedCheckRequest) -> Answer {
+    let host = signed.request.host;
+    if host == daemon.me {
+        return run_signed(daemon, "this host", &signed).await;
+    }
+    let labels =
+        daemon.agent().ledger().roster().member(host).map(|member| Scope(member.labels.clone()));
+    let allowed = signed.verify_signer(&daemon.trust.chain(), &labels.unwrap_or_default());
+    allowed.map_err(|denied| Failure::new(Exit::NotAllowed, denied.to_string()))?;
+    let within = Request::RunCheck { name: signed.request.check.clone() }.patience();
+    let answer = peer_client::ask(daemon, host, &PeerRequest::RunCheck(signed), within).await?;
+    let PeerResponse::CheckRan(answer) = answer else { return Err(peer_client::unexpected()) };
+    serde_json::from_str(&answer?).map_err(|_malformed| peer_client::unexpected())
+}
+
+pub(crate) async fn run_signed(
+    daemon: &Daemon,
+    caller: &str,
+    signed: &SignedCheckRequest,
+) -> Answer {
+    let labels = Scope(daemon.agent().context().labels());
+    signed.verify(&daemon.trust.chain(), (daemon.me, &labels), daemon.log_now()).map_err(
+        |denied| {
+            daemon.reject("check", caller, &denied.to_string());
+            Failure::new(Exit::NotAllowed, denied.to_string())
+        },
+    )?;
+    let mut answer = run_here(daemon, &signed.request.check).await?;
+    // The output leaves this host.
+    mask_texts(&daemon.secrets.mask(), &mut answer);
+    Ok(answer)
+}
+
+fn mask_texts(mask: &node_host::secrets::Mask, answer: &mut serde_json::Value) {
+    for field in ["summary", "stdout", "stderr", "long_output"] {
+        if let Some(text) = answer[field].as_str() {
+            answer[field] = mask.apply(text.to_owned()).into();
+        }
+    }
+}
+
+pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
+    if daemon
+        .agent()
+        .ledger()
+        .documents()
+        .check(name)
+        .is_some_and(|check| matches!(check.probe, protocol::document::Probe::Aggregate(_)))
+    {
+        daemon.need_whole_ledger().await?;
+        daemon.health.refresh().await;
+    }
+    let (tried, count, peer) = {
+        let agent = daemon.agent();
+        let tried = agent.trial(name);
+        let count = tried.as_ref().ok().and_then(|(check, _)| agent.context().count(check));
+        (tried, count, agent.info().name.to_string())
+    };
+    let (check, variables) = tried.map_err(|why| {
+        let exit = match &why {
+            ManualRunError::Unknown { .. } => Exit::NotFound,
+            ManualRunError::NotMeant { .. } | ManualRunError::NotAuthorised { .. } => {
+                Exit::NotAllowed
+            }
+        };
+        Failure::new(exit, why.to_string())
+    })?;
+    let (environment, tools) = (Environment::from(variables.clone()), daemon.tools());
+    let (at, check_models) = (daemon.now().wall, daemon.check_models.lock().clone());
+    let run = match count {
+        // The result of an aggregate check, from this host's knowledge of the group.
+        Some(count) => CheckRun::new(count.verdict(), count.summary()),
+        None => {
+            // Cached facts could hide what the author of the check has just changed.
+            tools.facts.forget();
+            let mut run = tokio::select! {
+                (run, _) = crate::checks::check_runner::run(daemon, &check, variables) => run,
+                () = daemon.cancel_commands.cancelled() => {
+                    return Err(Failure::unavailable("the agent is stopping"));
+                }
+            };
+            // Judges the result as in a regular run, but learns nothing from it.
+            let text = (run.verdict, run.summary.as_str());
+            (run.verdict, run.summary) = check_models.clone().judge(&check, text, &run.data, at);
+            run
+        }
+    };
+    Ok(views::trial(&check, &peer, &environment, &run, &check_models.expected(&check, at)))
+}

@@ -1,0 +1,261 @@
+//! Gives each background task the parts of the agent that it needs.
+
+use crate::{
+    audit::checkpoints::AuditLog,
+    checks::{discovery::Discovery, host_facts::FactCollector},
+    cluster::{
+        gossip::GossipTask, log_follower::LogFollower, mesh_secrets::SecretSurvey,
+        peer_watch::PeerWatcher, removal::RemovalWatcher, voter_search::VoterSearch,
+    },
+    context::Daemon,
+    event_loop::EventLoop,
+    kafka::StreamReader,
+    lifecycle::service_manager::SystemdReporter,
+    monitoring::own_problems::ProblemWatcher,
+    recovery::{epoch_watch::EpochWatcher, old_copy::OldCopyCheck, schedule::BackupTask},
+    storage::{
+        full_disk::DiskWatcher, replica_cache::ReplicaSaver, state_saver::StateSaver,
+        store_upkeep::StoreUpkeep,
+    },
+};
+use std::sync::Arc;
+
+impl Daemon {
+    pub(crate) fn state_saver(&self) -> StateSaver {
+        StateSaver { clock: self.clock.clone(), stop: self.stop.clone(), data: self.data.clone() }
+    }
+
+    pub(crate) fn systemd_reporter(&self) -> SystemdReporter {
+        SystemdReporter { stop: self.stop.clone(), last_loop_at: self.last_loop_at.clone() }
+    }
+
+    pub(crate) fn fact_collector(&self) -> FactCollector {
+        FactCollector {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            problems: self.problems.clone(),
+            test_hooks: self.test_hooks.clone(),
+        }
+    }
+
+    pub(crate) fn replica_saver(&self) -> ReplicaSaver {
+        ReplicaSaver {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            unsaved: self.unsaved.clone(),
+            uplink: self.health.uplink.clone(),
+        }
+    }
+
+    pub(crate) fn store_upkeep(&self) -> StoreUpkeep {
+        StoreUpkeep {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            consensus: self.consensus.clone(),
+            launch: self.launch.clone(),
+            applied: self.applied.clone(),
+        }
+    }
+
+    pub(crate) fn backup_task(&self) -> Arc<BackupTask> {
+        Arc::new(BackupTask {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            data: self.data.clone(),
+            me: self.me,
+        })
+    }
+
+    pub(crate) fn peer_watcher(&self) -> PeerWatcher {
+        PeerWatcher {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            net: self.net.clone(),
+            watched: self.watched.clone(),
+        }
+    }
+
+    pub(crate) fn problem_watcher(&self) -> Arc<ProblemWatcher> {
+        Arc::new(ProblemWatcher {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            raft: self.raft.clone(),
+            problems: self.problems.clone(),
+            work: self.work.clone(),
+        })
+    }
+
+    pub(crate) fn disk_watcher(&self) -> DiskWatcher {
+        DiskWatcher {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            raft: self.raft.clone(),
+            problems: self.problems.clone(),
+            consensus: self.consensus.clone(),
+        }
+    }
+
+    pub(crate) fn gossip_task(&self) -> Arc<GossipTask> {
+        Arc::new(GossipTask {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            me: self.me,
+            work: self.work.clone(),
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            gossip: self.gossip.clone(),
+        })
+    }
+
+    pub(crate) fn stream_reader(&self) -> Arc<StreamReader> {
+        Arc::new(StreamReader {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            me: self.me,
+            raft: self.raft.clone(),
+            problems: self.problems.clone(),
+            consensus: self.consensus.clone(),
+            secrets: self.secrets.clone(),
+            troubles: self.troubles.clone(),
+            applied: self.applied.clone(),
+        })
+    }
+
+    pub(crate) fn voter_search(&self) -> Arc<VoterSearch> {
+        Arc::new(VoterSearch {
+            agent: self.agent.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+        })
+    }
+
+    pub(crate) fn log_follower(&self) -> Arc<LogFollower> {
+        Arc::new(LogFollower {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            raft: self.raft.clone(),
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            recent_elections: self.recent_elections.clone(),
+            health: self.health.clone(),
+            applied: self.applied.clone(),
+            voter_search: self.voter_search(),
+        })
+    }
+
+    pub(crate) fn audit_log(&self) -> Arc<AuditLog> {
+        Arc::new(AuditLog {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            applied: self.applied.clone(),
+            key: self.key.clone(),
+            audit: self.audit.clone(),
+        })
+    }
+
+    pub(crate) fn epoch_watcher(&self) -> Arc<EpochWatcher> {
+        Arc::new(EpochWatcher {
+            agent: self.agent.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            epochs: self.epochs.clone(),
+        })
+    }
+
+    pub(crate) fn old_copy_check(&self) -> Arc<OldCopyCheck> {
+        Arc::new(OldCopyCheck {
+            agent: self.agent.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            work: self.work.clone(),
+            consensus: self.consensus.clone(),
+            net: self.net.clone(),
+            test_hooks: self.test_hooks.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            key: self.key.clone(),
+            epochs: self.epochs.clone(),
+            epoch_watcher: self.epoch_watcher(),
+            clock_sync: self.clock_sync.clone(),
+            raft_is_open: self.raft_is_open.clone(),
+            starts: self.starts.clone(),
+            outdated: self.outdated.clone(),
+            stranger: self.stranger.clone(),
+        })
+    }
+
+    pub(crate) fn removal_watcher(&self) -> Arc<RemovalWatcher> {
+        Arc::new(RemovalWatcher {
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            raft: self.raft.clone(),
+            net: self.net.clone(),
+            leaves: self.leaves.clone(),
+        })
+    }
+
+    pub(crate) fn discovery(&self) -> Discovery {
+        Discovery {
+            agent: self.agent.clone(),
+            me: self.me,
+            net: self.net.clone(),
+            tools: self.tools(),
+            secrets: self.secrets.clone(),
+            state: self.discovery.clone(),
+        }
+    }
+
+    pub(crate) fn secret_survey(&self) -> SecretSurvey {
+        SecretSurvey { me: self.me, net: self.net.clone(), secrets: self.secrets.clone() }
+    }
+
+    pub(crate) fn event_loop(&self) -> Arc<EventLoop> {
+        Arc::new(EventLoop {
+            uplink: Arc::clone(&self.health.uplink),
+            key: self.key.clone(),
+            mesh_secrets: self.mesh_secrets.clone(),
+            agent: self.agent.clone(),
+            clock: self.clock.clone(),
+            stop: self.stop.clone(),
+            data: self.data.clone(),
+            me: self.me,
+            work: self.work.clone(),
+            last_loop_at: self.last_loop_at.clone(),
+            test_hooks: self.test_hooks.clone(),
+            unsaved: self.unsaved.clone(),
+            trust: self.trust.clone(),
+            book: self.book.clone(),
+            applied: self.applied.clone(),
+            audit: self.audit.clone(),
+            voter_search: self.voter_search(),
+        })
+    }
+}

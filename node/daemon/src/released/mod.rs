@@ -1,0 +1,3 @@
+//! Names that releases have published.
+
+pub(crate) mod log_targets;

@@ -1,0 +1,72 @@
+//! Passes the pauses of this host to the agent, and keeps them across restarts.
+
+use crate::{context::Daemon, storage::saved_state};
+use node_agent::clock::Clock;
+use node_api::{
+    Failure,
+    views::{PausedView, envelope::SCHEMA},
+};
+use protocol::{
+    agent::Input,
+    record::pause::{Pause, PauseSource},
+    types::time::Timestamp,
+};
+use serde_json::{Value, json};
+use std::{io, path::Path, time::Duration};
+
+/// How long the answer waits for the log. Without a quorum, the pause works all the same.
+const LOGGED_WITHIN: Duration = Duration::from_secs(1);
+
+/// The latest pause of one source, and its start by the system clock.
+type Saved = Option<(Pause, Timestamp)>;
+
+fn file(source: PauseSource) -> String {
+    format!("pause-{}", source.as_str())
+}
+
+/// Saves a pause that starts now. The agent reads it when it starts.
+pub fn save(data: &Path, pause: &Pause) -> io::Result<()> {
+    let saved: Saved = Some((pause.clone(), Clock::start().wall()));
+    saved_state::save(data, &file(pause.source), &saved)
+}
+
+pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure> {
+    let now = daemon.now();
+    daemon.agent().pause(now, pause.clone(), pause.lasts)?;
+    daemon.tell(Input::Tick).await;
+    let (data, until) = (daemon.data.clone(), daemon.log_now().plus(pause.lasts));
+    let saved = node_disk::blocking::run_blocking(move || save(&data, &pause)).await;
+    if !matches!(saved, Ok(Ok(()))) {
+        tracing::warn!(?saved, "could not save the pause, so a restart of the agent may end it");
+    }
+    let logged = async {
+        while !daemon.agent().has_logged_pauses() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let is_logged = tokio::time::timeout(LOGGED_WITHIN, logged).await.is_ok();
+    Ok(json!(PausedView { schema: SCHEMA, until, logged: is_logged }))
+}
+
+/// Continues the saved pauses. A command may have changed one while the agent did not run.
+pub(crate) fn resume(daemon: &Daemon) {
+    for source in [PauseSource::Manual, PauseSource::Apt] {
+        let saved: Saved = saved_state::load(&daemon.data, &file(source));
+        let Some((mut pause, began)) = saved else { continue };
+        // After the clock was set back, the pause must not begin anew at each start.
+        let wall = daemon.clock.wall();
+        let left = pause.lasts.saturating_sub(wall.since(began).max(began.since(wall)));
+        let (now, mut agent) = (daemon.now(), daemon.agent());
+        let mut logged = agent.ledger().pauses_of(daemon.me, agent.log_now(now));
+        let is_logged = logged.any(|(known, _)| known.source == source);
+        drop(logged);
+        if left.is_zero() {
+            pause.lasts = Duration::ZERO;
+        }
+        if (is_logged || !left.is_zero())
+            && let Err(refusal) = agent.pause(now, pause, left)
+        {
+            tracing::warn!(%refusal, "the saved pause has no effect");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Executes one attempt of a runbook step: a command, an HTTP request or an action on another host.
+//! Secrets are masked in the output before it leaves this host.
+
+use crate::{
+    context::Daemon,
+    steps::{run_plugin, service_steps, supervised_steps},
+};
+use node_host::{
+    environment::Environment,
+    fence::{self, FenceOrder},
+    http_request,
+    process::{bounded_output::beginning, watchdog::since_boot},
+    ssh,
+    steps::{files::AttemptFiles, supervisor::StepOrder},
+    wake_on_lan,
+};
+use protocol::{
+    agent::{Input, Work, WorkOrder, environment::JOIN_TOKEN},
+    document::{Argument, HttpCall, command::Command, privileges::StepSecrets},
+    ledger::record_limits::OUTPUT_BYTES_MAX,
+    record::attempt_report::AttemptReport,
+    service::ServiceStep,
+    types::{id::Name, outcome::Outcome, refusal::Refusal},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The outcome, exit code (if any) and output of an attempt.
+type Ended = (Outcome, Option<i32>, String);
+
+/// Executes an attempt within its time limit. Returns `None` if the agent stops and the attempt
+/// continues.
+pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> {
+    let (incident, attempt) = (order.incident, order.attempt);
+    tracing::info!(%incident, attempt, "executing a step");
+    let report = match carry_out(daemon, &order).await {
+        Ok(report) => report?,
+        Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
+    };
+    // The check that verifies the step must not use facts from before it.
+    daemon.facts.forget();
+    tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
+    Some(Input::Finished { incident, attempt, report })
+}
+
+async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptReport>, Refusal> {
+    let (started_at, timeout) = (daemon.log_now(), order.timeout);
+    let environment = &Environment::from(order.variables.clone());
+    let secrets = order.secrets.try_map(|name| secret(daemon, name, environment))?;
+    // The supervisor can only read the file.
+    let of_mesh = daemon.secrets.of_mesh();
+    let masked = secrets.all().chain(of_mesh.values().map(|value| &**value)).cloned().collect();
+    let (outcome, exit_code, output) = match &order.work {
+        Work::Command(command) if ServiceStep::is_meant_by(command) => {
+            let step = StepOrder { masked, ..step_order(daemon, order, command.clone()) };
+            return Ok(Box::pin(service_steps::run(daemon, order, step)).await);
+        }
+        Work::Command(command) => {
+            // The time limit already runs while the token is stored.
+            let mut step =
+                StepOrder { secrets, masked, ..step_order(daemon, order, command.clone()) };
+            if let Some(token) = step.variables.get_mut(JOIN_TOKEN) {
+                *token = crate::steps::replacement_token::create(daemon, order).await?;
+                step.masked.push(token.clone());
+            }
+            let Some(mut report) = supervised_steps::run(daemon, step).await else {
+                return Ok(None);
+            };
+            crate::notifications::causes::add_to_report(daemon, order, command, &mut report).await;
+            return Ok(Some(report));
+        }
+        Work::Ssh(ssh) => {
+            let address = environment.get("HEARTEN_HOST_ADDRESS").unwrap_or_default();
+            let (command, input) = ssh::command(ssh, address, timeout, &secrets);
+            let step = StepOrder { input, masked, ..step_order(daemon, order, command) };
+            return Ok(supervised_steps::run(daemon, step).await);
+        }
+        Work::Http(request) => {
+            let environment = secrets_in(daemon, request, environment)?;
+            request_within(daemon, request, &environment, timeout).await
+        }
+        Work::Heal(check) => run_plugin::heal(daemon, check, environment, timeout).await,
+        Work::Fence { agent, power, params } => {
+            let params = reported(daemon, params, environment)?;
+            let order = FenceOrder { agent: agent.clone(), power: *power, params, timeout };
+            let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
+            (fenced.outcome, fenced.exit_code, fenced.output)
+        }
+        Work::RestartContainer(name) => {
+            restart_container(daemon, name.as_deref(), environment, timeout).await
+        }
+        Work::Wake { mac, broadcast } => match wake_on_lan::send(*mac, *broadcast).await {
+            Ok(sent) => (Outcome::Succeeded, None, sent),
+            Err(why) => (Outcome::Failed, None, why.to_string()),
+        },
+    };
+    let finished_at = daemon.log_now();
+    // Reads the secrets again, because one may have changed during the step.
+    let output = daemon.secrets.mask().apply(output);
+    let output = beginning(&output, OUTPUT_BYTES_MAX).to_owned();
+    let started_at = (outcome != Outcome::Refused).then_some(started_at);
+    Ok(Some(AttemptReport { outcome, exit_code, started_at, finished_at, output }))
+}
+
+/// The order for a supervisor, without input and secrets.
+fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder {
+    StepOrder {
+        files: AttemptFiles::new(&daemon.data, order.incident, order.attempt),
+        command,
+        variables: order.variables.clone(),
+        input: String::new(),
+        privileges: (*order.privileges).clone(),
+        secrets: StepSecrets::NONE,
+        secrets_file: daemon.secrets.clone(),
+        masked: Vec::new(),
+        timeout: order.timeout,
+        started_at: daemon.log_now(),
+        started_since_boot: since_boot(),
+    }
+}
+
+async fn request_within(
+    daemon: &Daemon,
+    request: &HttpCall,
+    environment: &Environment,
+    timeout: Duration,
+) -> Ended {
+    let stopped = "it is unknown whether the request was executed: the agent stopped";
+    let called = tokio::select! {
+        called = http_request::call(&daemon.http, request, environment, timeout) => called,
+        () = daemon.cancel_commands.cancelled() => Err((Outcome::Unknown, stopped.to_owned())),
+    };
+    match called {
+        Ok(answer) => (Outcome::Succeeded, None, answer),
+        Err((outcome, why)) => (outcome, None, why),
+    }
+}
+
+async fn restart_container(
+    daemon: &Daemon,
+    name: Option<&str>,
+    environment: &Environment,
+    timeout: Duration,
+) -> Ended {
+    let restart = async {
+        node_host::containers::Container::of_incident(name, environment).await?.restart().await
+    };
+    let (outcome, output) = match daemon
+        .cancel_commands
+        .run_until_cancelled(tokio::time::timeout(timeout, restart))
+        .await
+    {
+        Some(Ok(Ok(text))) => (Outcome::Succeeded, text),
+        Some(Ok(Err(error))) => (Outcome::Failed, error.to_string()),
+        Some(Err(_elapsed)) => {
+            (Outcome::TimedOut, format!("the container engine did not answer within {timeout:?}"))
+        }
+        None => (
+            Outcome::Unknown,
+            "it is unknown whether the container was restarted: the agent stopped".to_owned(),
+        ),
+    };
+    (outcome, None, output)
+}
+
+/// The parameters for a fence agent, with the secrets filled in.
+fn reported(
+    daemon: &Daemon,
+    params: &BTreeMap<String, Argument>,
+    environment: &Environment,
+) -> Result<BTreeMap<String, String>, Refusal> {
+    params
+        .iter()
+        .map(|(key, argument)| {
+            let value = match argument {
+                Argument::Text(text) => text.clone(),
+                Argument::Secret(name) => secret(daemon, name, environment)?,
+            };
+            if value.contains(['\n', '\r', '\0']) {
+                // A line break would start another parameter.
+                let why = "has a value that contains a line break or a null byte".to_owned();
+                return Err(Refusal::Parameter { name: key.clone(), why });
+            }
+            Ok((key.clone(), value))
+        })
+        .collect()
+}
+
+/// The variables of a request, and the secrets that it refers to.
+fn secrets_in(
+    daemon: &Daemon,
+    request: &HttpCall,
+    environment: &Environment,
+) -> Result<Environment, Refusal> {
+    let mut variables: BTreeMap<String, String> =
+        environment.variables().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    for named in http_request::secrets_named_in(request) {
+        let name = Name::parse(&named).map_err(|error| Refusal::Parameter {
+            name: format!("secret:{named}"),
+            why: error.to_string(),
+        })?;
+        variables.insert(format!("secret:{named}"), secret(daemon, &name, environment)?);
+    }
+    Ok(Environment::from(variables))
+}
+
+/// Looks up one of this host's secrets for the affected host.
+fn secret(daemon: &Daemon, name: &Name, environment: &Environment) -> Result<String, Refusal> {
+    let peer = environment.get("HEARTEN_HOST").unwrap_or_default();
+    let found = daemon.secrets.load().and_then(|opened| Ok(opened.value(peer, name)?.to_owned()));
+    found.map_err(|why| Refusal::NoSecret { name: name.clone(), why: why.to_string() })
+}

@@ -1,0 +1,222 @@
+//! Carries out `hearten repair`, the step of recipes. It collects the facts about a service right before it
+//! acts, because the step may have waited.
+
+use crate::{checks::check_runner, context::Daemon, steps::supervised_steps};
+use node_host::{
+    environment::Environment,
+    process::bounded_output::beginning,
+    services::{ContainerService, UnitService, uptime},
+    steps::supervisor::StepOrder,
+};
+use protocol::{
+    agent::WorkOrder,
+    explain::cause,
+    ledger::record_limits::OUTPUT_BYTES_MAX,
+    record::attempt_report::AttemptReport,
+    service::{
+        Circumstances, Objection, Phase, Purpose, ServiceAction, ServiceFacts, ServiceState,
+        ServiceStep, StepTarget, may_restart, may_start,
+    },
+    types::{outcome::Outcome, verdict::Verdict},
+};
+use std::time::Duration;
+
+/// The outcome and the output of a step that has not succeeded.
+struct Failure(Outcome, String);
+
+impl From<String> for Failure {
+    fn from(why: String) -> Self {
+        Self(Outcome::Failed, why)
+    }
+}
+
+struct Repair<'a> {
+    daemon: &'a Daemon,
+    order: &'a WorkOrder,
+    environment: Environment,
+    deadline: tokio::time::Instant,
+}
+
+/// Returns `None` if the agent stops while systemd works. The supervisor then has the report.
+pub(crate) async fn run(
+    daemon: &Daemon,
+    order: &WorkOrder,
+    step: StepOrder,
+) -> Option<AttemptReport> {
+    let (environment, started_at) = (Environment::from(order.variables.clone()), step.started_at);
+    let repair = Repair {
+        daemon,
+        order,
+        environment,
+        deadline: tokio::time::Instant::now() + order.timeout,
+    };
+    let (outcome, output) = match repair.carry_out(step).await {
+        Ok(output) => (Outcome::Succeeded, output?),
+        Err(Failure(outcome, output)) => (outcome, output),
+    };
+    let output = beginning(&daemon.secrets.mask().apply(output), OUTPUT_BYTES_MAX).to_owned();
+    let started_at = (outcome != Outcome::Refused).then_some(started_at);
+    Some(AttemptReport { started_at, ..supervised_steps::own_report(daemon, outcome, output) })
+}
+
+impl Repair<'_> {
+    async fn carry_out(&self, step: StepOrder) -> Result<Option<String>, Failure> {
+        let ServiceStep { action, target } =
+            ServiceStep::parse(&self.environment.expand(&step.command)?)?;
+        if step.privileges.is_restricted() {
+            return Err(
+                "`hearten repair` runs in the agent: remove the user and the limits from its step"
+                    .to_owned()
+                    .into(),
+            );
+        }
+        let StepTarget::Unit { name, configuration } = target else {
+            return self.in_time(Outcome::Unknown, self.start_container()).await.map(Some);
+        };
+        let (unit, around) =
+            self.in_time(Outcome::Refused, self.judge_unit(action, &name, &configuration)).await?;
+        unit.record_start();
+        let step = StepOrder { command: unit.command(action), ..step };
+        let Some(report) = supervised_steps::run(self.daemon, step).await else { return Ok(None) };
+        match report.outcome {
+            Outcome::Succeeded if unit.stays_up().await? => {
+                Ok(Some(self.announce(&name, &unit.facts, &around)))
+            }
+            Outcome::Succeeded | Outcome::Failed => {
+                let cause = self.excerpt(unit.last_lines().await);
+                Err(cause
+                    .unwrap_or_else(|| format!("{name} has failed at its start\n{}", report.output))
+                    .into())
+            }
+            Outcome::TimedOut | Outcome::Refused | Outcome::Unknown => {
+                Err(Failure(report.outcome, report.output))
+            }
+        }
+    }
+
+    async fn in_time<T>(
+        &self,
+        if_stopped: Outcome,
+        work: impl Future<Output = Result<T, String>>,
+    ) -> Result<T, Failure> {
+        let work = tokio::time::timeout_at(self.deadline, Box::pin(work));
+        match self.daemon.cancel_commands.run_until_cancelled(work).await {
+            Some(Ok(result)) => Ok(result?),
+            Some(Err(_elapsed)) => Err(Failure(
+                Outcome::TimedOut,
+                "the manager of the service was not done in time".to_owned(),
+            )),
+            None => Err(Failure(if_stopped, "the agent stopped".to_owned())),
+        }
+    }
+
+    fn circumstances(&self, facts: &ServiceFacts) -> Circumstances {
+        let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
+        let now = self.daemon.now();
+        self.daemon.agent().circumstances(now, self.order, down_for)
+    }
+
+    async fn judge_unit(
+        &self,
+        action: ServiceAction,
+        name: &str,
+        configuration: &[String],
+    ) -> Result<(UnitService, Circumstances), String> {
+        let is_named = self.environment.get("HEARTEN_ITEM") != Some(name);
+        let mut unit = UnitService::read(&self.daemon.facts, name, is_named).await?;
+        if action == ServiceAction::Restart {
+            let (check, variables) = {
+                let agent = self.daemon.agent();
+                let incident = agent.ledger().incidents().get(&self.order.incident);
+                let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
+                let (_, check) =
+                    check.ok_or("`hearten repair restart` needs a runbook for a check")?;
+                agent.trial(check).map_err(|error| error.to_string())?
+            };
+            let passes = async {
+                check_runner::run(self.daemon, &check, variables).await.0.verdict == Verdict::Pass
+            };
+            unit = unit.observe(&check.probe, passes).await?;
+        }
+        let (state, mut around) =
+            (unit.facts.state(&unit.history, uptime()), self.circumstances(&unit.facts));
+        let edit =
+            if around.is_approved { Ok(None) } else { unit.pending_edit(configuration).await };
+        let decision = match action {
+            // Someone else was faster.
+            ServiceAction::Start if state == ServiceState::Serving => Err(Objection::State(state)),
+            ServiceAction::Start => {
+                let edit =
+                    edit.inspect_err(|why| tracing::warn!(why, "could not look for changed files"));
+                // An editor changes a folder when it only shows a file, which is not worth a message.
+                around.pending_edit = edit
+                    .ok()
+                    .flatten()
+                    .filter(|path| path.is_file())
+                    .map(|path| path.display().to_string());
+                unit.add_related_units(&mut around).await?;
+                may_start(state, &unit.history, &around)
+            }
+            ServiceAction::Restart => {
+                around.pending_edit = edit?.map(|path| path.display().to_string());
+                may_restart(state, &unit.history, &around)
+            }
+        };
+        match decision {
+            Ok(()) => Ok((unit, around)),
+            Err(objection) => Err(self.decline(name, &objection, unit.last_lines()).await),
+        }
+    }
+
+    async fn start_container(&self) -> Result<String, String> {
+        let found = ContainerService::of_incident(&self.daemon.facts, &self.environment).await;
+        let container = found.map_err(|error| error.to_string())?;
+        let (facts, history, around) =
+            (&container.facts, &container.history, self.circumstances(&container.facts));
+        if let Err(objection) = may_start(facts.state(history, uptime()), history, &around) {
+            let log = async { container.last_lines().await.map_err(|error| error.to_string()) };
+            return Err(self.decline(container.name(), &objection, log).await);
+        }
+        container.start().await.map_err(|error| error.to_string())?;
+        Ok(self.announce(container.name(), facts, &around))
+    }
+
+    async fn decline(
+        &self,
+        name: &str,
+        objection: &Objection,
+        log: impl Future<Output = Result<String, String>>,
+    ) -> String {
+        let quotes = matches!(objection, Objection::State(state) if state.has_cause_in_log());
+        let cause = if quotes { self.excerpt(log.await) } else { None };
+        let cause = cause.map(|cause| format!("\nat the failure: {cause}")).unwrap_or_default();
+        format!("left alone: {name} {objection}{cause}")
+    }
+
+    fn excerpt(&self, log: Result<String, String>) -> Option<String> {
+        let log = log
+            .inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
+            .ok()?;
+        cause::excerpt(&self.daemon.secrets.mask().apply(log))
+    }
+
+    /// Returns the output of a step that has succeeded, and notifies people if it may have had a side effect.
+    fn announce(&self, name: &str, facts: &ServiceFacts, around: &Circumstances) -> String {
+        let Phase::Ended(_) = facts.phase else { return format!("restarted {name}") };
+        let job = (facts.purpose == Purpose::Unclear).then(|| {
+            " It has no restart policy: if it is a job, it now runs a second time.".to_owned()
+        });
+        let edit = around
+            .pending_edit
+            .as_ref()
+            .map(|path| format!(" The start has loaded {path}, which had changed."));
+        let effects: String = job.into_iter().chain(edit).collect();
+        if around.is_approved || effects.is_empty() {
+            return format!("started {name}");
+        }
+        let (text, now) =
+            (format!("{name} had crashed, and was started.{effects}"), self.daemon.now());
+        self.daemon.agent().send_repair_note(now, self.order.incident, &text);
+        text
+    }
+}
