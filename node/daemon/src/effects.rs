@@ -43,7 +43,7 @@ const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
 pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Output) {
     let shared = Arc::clone(daemon);
-    daemon.work.spawn(async move {
+    daemon.shutdown.work.spawn(async move {
         if let Some(input) = result_of(&shared, output).await {
             shared.tell(input).await;
         }
@@ -65,11 +65,12 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             None
         }
         Output::Watch { peers } => {
-            daemon.watched.send_replace(peers);
+            daemon.cluster.watched.send_replace(peers);
             None
         }
         Output::Suspect { peer, seen } => {
-            let (request, uplink) = (PeerRequest::Suspect(peer, seen), &daemon.health.uplink);
+            let (request, uplink) =
+                (PeerRequest::Suspect(peer, seen), &daemon.cluster.health.uplink);
             // A voter passes it on, so that the leader needs no connection to each monitor.
             let via = uplink
                 .voter()
@@ -84,7 +85,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
         }
         Output::StepDown { why } => {
             tracing::warn!(%why, "this leader steps down");
-            daemon.consensus.step_down(STEPPED_DOWN_FOR);
+            daemon.log.consensus.step_down(STEPPED_DOWN_FOR);
             None
         }
         Output::Probe { peer } => Some(Input::Probed { peer, seen: probe(daemon, peer).await }),
@@ -93,7 +94,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             Some(Input::WitnessAnswered { witness, peer, seen })
         }
         Output::Propose { proposal, entry } => {
-            let result = daemon.consensus.propose(entry).await;
+            let result = daemon.log.consensus.propose(entry).await;
             if let Ok((_, Err(refusal))) = &result {
                 tracing::info!(?proposal, %refusal, "the log refused a proposal");
             }
@@ -124,7 +125,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             let taken = evidence_replication::take(daemon, incident, &items, &environment, keepers);
             tokio::select! {
                 taken = taken => Some(taken),
-                () = daemon.cancel_commands.cancelled() => None,
+                () = daemon.shutdown.cancel_commands.cancelled() => None,
             }
         }
         Output::Notify { notifier, mut message } => {
@@ -166,7 +167,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
         }
         Output::ChangeMembers(change) => {
             tracing::info!(?change, "changing the members of the Raft group");
-            let result = daemon.consensus.change(members(change)).await;
+            let result = daemon.log.consensus.change(members(change)).await;
             if let Err(error) = &result {
                 tracing::info!(%error, "could not change the members of the Raft group; will try again");
             }
@@ -188,16 +189,16 @@ fn members(change: MemberChange) -> consensus::MemberChange {
 async fn publish(daemon: &Daemon, report: Report) {
     let signature = daemon.key.sign(&report.signed_bytes()).to_vec();
     let signed = SignedReport { report, signature };
-    daemon.health.uplink.report.send_replace(Some(signed.clone()));
-    daemon.gossip.publish(&signed).await;
-    crate::cluster::gossip_queue::lock(&daemon.gossip.pace).spread_news(daemon.now().mono);
-    if daemon.health.uplink.voter().is_none() {
+    daemon.cluster.health.uplink.report.send_replace(Some(signed.clone()));
+    daemon.cluster.gossip.publish(&signed).await;
+    crate::cluster::gossip_queue::lock(&daemon.cluster.gossip.pace).spread_news(daemon.now().mono);
+    if daemon.cluster.health.uplink.voter().is_none() {
         tell_leader(daemon, &PeerRequest::Hear(signed)).await;
     }
 }
 
 async fn record_start(daemon: &Arc<Daemon>, incident: IncidentId, attempt: u32) -> Input {
-    let journal = Arc::clone(&daemon.journal);
+    let journal = Arc::clone(&daemon.host.journal);
     let recorded = run_blocking(move || {
         journal.lock().unwrap_or_else(PoisonError::into_inner).record(incident, attempt)
     })
@@ -228,8 +229,9 @@ pub(super) async fn notify(
     notifier: &Notifier,
     message: &Notification,
 ) -> Result<String, DeliveryError> {
-    let (http, secrets) = (&daemon.http, &daemon.secrets);
-    let sent = notify::send(http, secrets, notifier, message, &daemon.cancel_commands).await;
+    let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
+    let sent =
+        notify::send(http, secrets, notifier, message, &daemon.shutdown.cancel_commands).await;
     // Answers of servers and programs go into the log, so secrets must be masked.
     let mask = secrets.mask();
     sent.map(|text| mask.apply(text))
@@ -244,6 +246,6 @@ async fn check_in(daemon: &Daemon, called: &CheckIn) -> Result<(), String> {
         CheckInMethod::Post => reqwest::Method::POST,
     };
     let within = webhook::TIMEOUT.min(called.every);
-    let answered = webhook::call(&daemon.http, method, &called.url, within).await;
+    let answered = webhook::call(&daemon.host.http, method, &called.url, within).await;
     answered.map(|_status| ()).map_err(|error| error.why)
 }

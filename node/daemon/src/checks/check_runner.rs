@@ -30,22 +30,22 @@ pub(crate) async fn run_scheduled(
     variables: Variables,
 ) -> Option<Input> {
     if starts_process(&check.probe) {
-        let _turn = daemon.check_starts.lock().await;
+        let _turn = daemon.checks.starts.lock().await;
         tokio::time::sleep(BETWEEN_STARTS).await;
     }
     let observed = async {
         let (mut run, observation) = run(daemon, &check, variables).await;
-        let explained = daemon.service_watch.explain(&check, &mut run).await;
+        let explained = daemon.checks.service_watch.explain(&check, &mut run).await;
         (run, explained.or(observation))
     };
     let (mut run, observation) =
-        daemon.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
-    daemon.service_watch.watch(&check, run.verdict);
-    let usual = daemon.check_models.usual(&check, daemon.now().wall);
-    daemon.check_models.judge(&check, &mut run, daemon.now().wall);
+        daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
+    daemon.checks.service_watch.watch(&check, run.verdict);
+    let usual = daemon.checks.models.usual(&check, daemon.now().wall);
+    daemon.checks.models.judge(&check, &mut run, daemon.now().wall);
     // The run that lists the items of a check says nothing about their health.
     if check.probe.items().is_none() {
-        daemon.history.record(&check, &run, &usual, daemon.log_now());
+        daemon.history.recorder.record(&check, &run, &usual, daemon.log_now());
     }
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
@@ -59,11 +59,16 @@ pub(crate) async fn run(
     check: &Check,
     mut variables: Variables,
 ) -> (CheckRun, Option<Observation>) {
-    if let Err(why) = add_secrets(&daemon.secrets, check, &mut variables) {
+    if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None);
     }
-    checks::observe(check, &Environment::from(variables), &daemon.tools(), Some(&daemon.secrets))
-        .await
+    checks::observe(
+        check,
+        &Environment::from(variables),
+        &daemon.tools(),
+        Some(&daemon.host.secrets),
+    )
+    .await
 }
 
 fn add_secrets(secrets: &Secrets, check: &Check, variables: &mut Variables) -> Result<(), String> {

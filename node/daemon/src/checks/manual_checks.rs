@@ -42,7 +42,7 @@ pub(crate) async fn run_signed(
     )?;
     let mut answer = run_here(daemon, &signed.request.check).await?;
     // The output leaves this host.
-    mask_texts(&daemon.secrets.mask(), &mut answer);
+    mask_texts(&daemon.host.secrets.mask(), &mut answer);
     Ok(answer)
 }
 
@@ -63,7 +63,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
         .is_some_and(|check| matches!(check.probe, protocol::document::Probe::Aggregate(_)))
     {
         daemon.need_whole_ledger().await?;
-        daemon.health.refresh().await;
+        daemon.cluster.health.refresh().await;
     }
     let (tried, count, peer) = {
         let agent = daemon.agent();
@@ -81,7 +81,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
         Failure::new(exit, why.to_string())
     })?;
     let (environment, tools) = (Environment::from(variables.clone()), daemon.tools());
-    let (at, check_models) = (daemon.now().wall, daemon.check_models.lock().clone());
+    let (at, check_models) = (daemon.now().wall, daemon.checks.models.lock().clone());
     let run = match count {
         // The result of an aggregate check, from this host's knowledge of the group.
         Some(count) => CheckRun::new(count.verdict(), count.summary()),
@@ -90,7 +90,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
             tools.facts.forget();
             let mut run = tokio::select! {
                 (run, _) = crate::checks::check_runner::run(daemon, &check, variables) => run,
-                () = daemon.cancel_commands.cancelled() => {
+                () = daemon.shutdown.cancel_commands.cancelled() => {
                     return Err(Failure::unavailable("the agent is stopping"));
                 }
             };

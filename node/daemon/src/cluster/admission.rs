@@ -60,7 +60,7 @@ pub(crate) async fn join_as_leader(
         return Ok(PeerResponse::NotLeader(raft_status.leader));
     }
     // The decision depends on the ledger, which must include every committed entry.
-    daemon.consensus.confirm_leadership().await.map_err(|error| error.to_string())?;
+    daemon.log.consensus.confirm_leadership().await.map_err(|error| error.to_string())?;
     let answer = match admit(daemon, request, binding, raft_status.term).await {
         Ok(answer) => answer,
         Err(Turned::Away(refusal)) => {
@@ -83,7 +83,7 @@ async fn admit(
     binding: &JoinBinding,
     term: u64,
 ) -> Result<JoinAnswer, Turned> {
-    let ledger = daemon.consensus.ledger();
+    let ledger = daemon.log.consensus.ledger();
     let at = daemon.log_now();
     let malformed = |why: String| {
         Turned::Away(Refusal::Misassigned { why: format!("the join request is malformed: {why}") })
@@ -137,12 +137,12 @@ async fn admit(
         check_limits(&record)
             .map_err(|why| Turned::Away(Refusal::NotAllowed { by, why: why.to_string() }))?;
         let entry = Entry { at, by: daemon.me, term, record };
-        let proposed = daemon.consensus.propose(entry).await;
+        let proposed = daemon.log.consensus.propose(entry).await;
         let (_, outcome) = proposed.map_err(|error| Turned::Later(error.to_string()))?;
         outcome.map_err(Turned::Away)?;
         tracing::info!(%name, "a host joined");
     }
-    let ledger = daemon.consensus.ledger();
+    let ledger = daemon.log.consensus.ledger();
     let mesh = ledger.mesh().ok_or(Turned::Away(Refusal::NotFounded))?;
     // The others follow from the log.
     let voters = mesh

@@ -16,7 +16,7 @@ pub(crate) async fn read_as_ordered(
     let (summary, now) = (summary_of(daemon, id)?, daemon.log_now());
     // The audit log shows the signature to others, who must not use it again.
     {
-        let mut shown = daemon.shown_evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = daemon.evidence.shown.lock().unwrap_or_else(PoisonError::into_inner);
         shown.retain(|_, expires| now <= *expires);
         if shown.insert(order.order.nonce, order.order.expires).is_some() {
             return Err(Refusal::OrderSpent.into());

@@ -37,7 +37,7 @@ pub(crate) async fn ask(daemon: &Daemon, voter: PeerId, asked: &Assignment) -> I
 
 /// Answers a worker. First waits a moment until this host has applied the log as far as the worker.
 pub(crate) async fn answer(daemon: &Daemon, worker: PeerId, asked: &Assignment) -> PeerResponse {
-    let mut applied = daemon.applied.subscribe();
+    let mut applied = daemon.log.applied.subscribe();
     let caught_up = applied.wait_for(|index| *index >= asked.index);
     // After this time, the answer says what is missing.
     drop(tokio::time::timeout(HEARTBEAT, caught_up).await);

@@ -66,7 +66,7 @@ pub(crate) async fn hand_out(
 }
 
 async fn own_copy(daemon: &Daemon, incident: IncidentId, hash: [u8; 32]) -> PeerResponse {
-    match daemon.evidence.read(incident, hash).await {
+    match daemon.evidence.archive.read(incident, hash).await {
         Ok(found) => PeerResponse::Evidence(found.map(|bundle| bundle.bytes)),
         Err(error) => PeerResponse::Refused(error.to_string()),
     }
@@ -115,7 +115,7 @@ pub(crate) async fn hand_out_as_ordered(
     };
     // The log limits how long an order holds, and records who has read the evidence.
     let is_logged = || daemon.agent().ledger().has_carried_out(signed.order.nonce);
-    let mut applied = daemon.applied.subscribe();
+    let mut applied = daemon.log.applied.subscribe();
     let waiting = async { while !is_logged() && applied.changed().await.is_ok() {} };
     if tokio::time::timeout(FETCH_WITHIN / 2, waiting).await.is_err() || !is_logged() {
         return PeerResponse::Refused("the order to read it is not in the log".to_owned());
@@ -203,7 +203,7 @@ async fn find(
     hash: [u8; 32],
 ) -> Result<(PeerId, Bundle), Failure> {
     let within = if hash == summary.hash { FETCH_WITHIN } else { PART_WITHIN };
-    match daemon.evidence.read(id, hash).await {
+    match daemon.evidence.archive.read(id, hash).await {
         Ok(Some(bundle)) => return Ok((daemon.me, bundle)),
         Ok(None) => {}
         // Another host may have an intact copy.

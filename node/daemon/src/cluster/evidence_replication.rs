@@ -84,19 +84,23 @@ async fn take_and_store(
     candidates: &[PeerId],
 ) -> Result<EvidenceSummary, EvidenceError> {
     let taken_by = daemon.agent().info().name.to_string();
-    let private = Private { paths: daemon.private_paths.clone(), secrets: daemon.secrets.mask() };
+    let private = Private {
+        paths: daemon.evidence.private_paths.clone(),
+        secrets: daemon.host.secrets.mask(),
+    };
     let taking = Taking {
         incident,
         taken_by,
         at: daemon.log_now(),
         private,
-        budget_bytes: daemon.evidence.budget_bytes(),
+        budget_bytes: daemon.evidence.archive.budget_bytes(),
     };
     let analysis = run_plugin::analyse(daemon, environment).await;
     let Taken { bundle, parts, items_failed } =
         evidence::take_with(items, environment, taking, &analysis).await?;
     let (hash, bytes) = (bundle.hash, u64::try_from(bundle.bytes.len()).unwrap_or(u64::MAX));
-    let stored = daemon.evidence.add(incident, BundleKind::Text, bundle.clone(), daemon.me).await;
+    let stored =
+        daemon.evidence.archive.add(incident, BundleKind::Text, bundle.clone(), daemon.me).await;
     // Only hosts that have the text get the files, so it is worth waiting longer for them.
     let within =
         if parts.is_empty() { PUSH_WITHIN } else { time_left(daemon, incident).max(PUSH_WITHIN) };
@@ -169,7 +173,7 @@ async fn store_files(
     let (hosts, daemon) = ([&[daemon.me], keepers].concat(), Arc::clone(daemon));
     let pushing = tokio::spawn(async move {
         let pushes = hosts.into_iter().map(|peer| push_parts(&daemon, incident, &parts, peer));
-        daemon.stop.run_until_cancelled(join_all(pushes)).await;
+        daemon.shutdown.stop.run_until_cancelled(join_all(pushes)).await;
     });
     if tokio::time::timeout(patience, pushing).await.is_err() {
         tracing::warn!(%incident, "the repair starts while files of the evidence are being copied");
@@ -182,6 +186,7 @@ async fn push_parts(daemon: &Daemon, incident: IncidentId, parts: &[Bundle], pee
         let stored = if peer == daemon.me {
             daemon
                 .evidence
+                .archive
                 .add(incident, kind, part, peer)
                 .await
                 .map(drop)
@@ -255,7 +260,7 @@ pub(crate) async fn keep(
         Err(_elapsed) => return refused("no such incident is known here"),
     }
     let stored = match Bundle::claimed(hash, bytes) {
-        Ok(bundle) => daemon.evidence.add(incident, kind, bundle, from).await,
+        Ok(bundle) => daemon.evidence.archive.add(incident, kind, bundle, from).await,
         Err(error) => Err(error),
     };
     match stored {

@@ -73,7 +73,8 @@ pub(crate) async fn to_leader(
 /// Passes on the entry of a host with a slice. Thousands of them then wait in line here, and need no handshake with the leader.
 pub(crate) async fn relay(daemon: &Daemon, from: PeerId, entry: Entry) -> PeerResponse {
     let later = |reason| PeerResponse::Later { after: RELAYED_WITHIN / 10, reason };
-    let Ok(_turn) = tokio::time::timeout(RELAYED_WITHIN / 2, daemon.relays.acquire()).await else {
+    let Ok(_turn) = tokio::time::timeout(RELAYED_WITHIN / 2, daemon.cluster.relays.acquire()).await
+    else {
         return later("many hosts wait for the log".to_owned());
     };
     let answer =
@@ -85,7 +86,7 @@ pub(crate) async fn relay(daemon: &Daemon, from: PeerId, entry: Entry) -> PeerRe
 /// The voter that takes this request in place of the leader.
 fn relay_for(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
     (matches!(ask, PeerRequest::Propose(_)) && daemon.agent.has_slice())
-        .then(|| daemon.health.uplink.voter())?
+        .then(|| daemon.cluster.health.uplink.voter())?
 }
 
 fn addressee(daemon: &Daemon, ask: &PeerRequest) -> Option<PeerId> {
@@ -132,7 +133,7 @@ pub(crate) async fn ask_leader(
         let is_over = Instant::now() + again >= deadline;
         if leader.is_none()
             && (is_over || began.elapsed() > ELECTED_WITHIN)
-            && let Some(problem) = full_disk::stopped_store(&daemon.consensus, &daemon.data)
+            && let Some(problem) = full_disk::stopped_store(&daemon.log.consensus, &daemon.data)
         {
             return Err(ForwardError::DiskFull(problem));
         }

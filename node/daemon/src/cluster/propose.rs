@@ -30,7 +30,7 @@ pub(crate) async fn propose_for(
     }
     // Hosts with a slice can't tell whether a budget is free. Their vain requests stay out of the log.
     if let Record::BudgetRequested { request } = &entry.record
-        && daemon.health.slices.has_slice_for(from)
+        && daemon.cluster.health.slices.has_slice_for(from)
     {
         let (at, agent) = (daemon.log_now(), daemon.agent());
         let id = protocol::types::id::IncidentId(agent.ledger().position().index + 1);
@@ -40,7 +40,7 @@ pub(crate) async fn propose_for(
     }
     // The leader sets the time, so that no other host's clock affects the log.
     let entry = Entry { at: daemon.log_now(), ..entry };
-    match daemon.consensus.propose(entry).await {
+    match daemon.log.consensus.propose(entry).await {
         Ok((position, outcome)) => {
             if let Err(refusal @ (Refusal::Forbidden { .. } | Refusal::NotSigned { .. })) = &outcome
             {
@@ -55,12 +55,12 @@ pub(crate) async fn propose_for(
 
 /// The leader itself has no quota. Another host only passes the sender on to the leader.
 fn take_quota(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), QuotaUsedUp> {
-    let leads = daemon.consensus.status().borrow().is_leader;
+    let leads = daemon.log.consensus.status().borrow().is_leader;
     if from == daemon.me || !leads {
         return Ok(());
     }
     let bytes = codec::encode(entry).len();
-    daemon.log_quota.take(from, &entry.record, bytes, daemon.now().mono)
+    daemon.log.quota.take(from, &entry.record, bytes, daemon.now().mono)
 }
 
 /// Refuses what must not even be stored. The ledger checks everything else.

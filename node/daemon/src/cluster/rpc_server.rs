@@ -22,7 +22,7 @@ pub(crate) async fn answer_ask(
     ask: PeerRequest,
 ) -> Result<PeerResponse, String> {
     match ask {
-        PeerRequest::Propose(entry) if daemon.health.slices.has_slice_for(from) => {
+        PeerRequest::Propose(entry) if daemon.cluster.health.slices.has_slice_for(from) => {
             Ok(super::leader_client::relay(daemon, from, entry).await)
         }
         PeerRequest::ProposeFor(member, entry) => {
@@ -42,15 +42,17 @@ pub(crate) async fn answer_ask(
             Ok(PeerResponse::LookedUp(crate::control::lookups::for_member(daemon, lookup).await))
         }
         PeerRequest::ExpectEntry(index) => {
-            daemon.health.uplink.expect_entry(from, index).await;
+            daemon.cluster.health.uplink.expect_entry(from, index).await;
             Ok(PeerResponse::Heard)
         }
-        PeerRequest::Uplink(report) => daemon.health.receive(from, report).await,
-        PeerRequest::OwnUplinks(after) => Ok(daemon.health.own_page(after).await),
-        PeerRequest::AllUplinks(after) => Ok(daemon.health.page(after)),
+        PeerRequest::Uplink(report) => daemon.cluster.health.receive(from, report).await,
+        PeerRequest::OwnUplinks(after) => Ok(daemon.cluster.health.own_page(after).await),
+        PeerRequest::AllUplinks(after) => Ok(daemon.cluster.health.page(after)),
         PeerRequest::Suspect(peer, seen) => {
             // Voters send theirs to the leader themselves, so none travels in a circle.
-            if daemon.health.uplink.voter().is_some() && !daemon.trust.chain().may_vote(from) {
+            if daemon.cluster.health.uplink.voter().is_some()
+                && !daemon.trust.chain().may_vote(from)
+            {
                 super::peer_client::tell_leader(daemon, &ask).await;
             }
             daemon.tell(Input::Suspected { peer, seen }).await;
@@ -72,7 +74,7 @@ pub(crate) async fn answer_ask(
         PeerRequest::Troubles if !daemon.raft_status().leads => {
             Ok(PeerResponse::NotLeader(daemon.raft_status().leader))
         }
-        PeerRequest::Troubles => Ok(PeerResponse::Troubles(daemon.troubles.all())),
+        PeerRequest::Troubles => Ok(PeerResponse::Troubles(daemon.monitoring.troubles.all())),
         PeerRequest::AuditCheckpoint { index } => Ok(PeerResponse::AuditCheckpoint(
             audit::checkpoints::sign(&daemon.audit_log(), index).await,
         )),
@@ -87,19 +89,23 @@ pub(crate) async fn answer_ask(
         PeerRequest::Epoch => {
             Ok(PeerResponse::Epoch(Box::new(epoch_watch::report(&daemon.epoch_watcher()))))
         }
-        PeerRequest::Time => Ok(crate::cluster::clock_sync::time(&daemon.clock_sync)),
+        PeerRequest::Time => Ok(crate::cluster::clock_sync::time(&daemon.cluster.clock_sync)),
         PeerRequest::ReadIndex => {
-            let committed =
-                daemon.consensus.confirm_leadership().await.map_err(|error| error.to_string())?;
+            let committed = daemon
+                .log
+                .consensus
+                .confirm_leadership()
+                .await
+                .map_err(|error| error.to_string())?;
             Ok(PeerResponse::Time(daemon.clock.wall(), committed.index))
         }
-        PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(&daemon.clock_sync)),
+        PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(&daemon.cluster.clock_sync)),
         PeerRequest::Upgrade(request) => Ok(upgrade::service::answer(daemon, from, request).await),
         PeerRequest::BinaryPart { sha256, offset } => {
             upgrade::service::part(daemon, sha256, offset).await
         }
         PeerRequest::MissingSecrets(names) => Ok(PeerResponse::MissingSecrets(
-            crate::cluster::mesh_secrets::lacking(&daemon.secrets, names),
+            crate::cluster::mesh_secrets::lacking(&daemon.host.secrets, names),
         )),
         PeerRequest::Inventory { programs, tries } => {
             Ok(PeerResponse::Inventory(Box::new(daemon.discovery().report(programs, tries).await?)))

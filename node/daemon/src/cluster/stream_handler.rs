@@ -42,7 +42,7 @@ impl Handler for PeerRequestHandler {
         let daemon = self.daemon().ok_or("the agent is starting or stopping")?;
         let (epoch, request) = epoch_tag::untag(&request);
         if epoch != daemon.net().epoch() {
-            daemon.epochs.suspect(from);
+            daemon.recovery.epochs.suspect(from);
             let compares = kind == StreamKind::Forward
                 && matches!(
                     codec::decode(request),
@@ -54,11 +54,11 @@ impl Handler for PeerRequestHandler {
         }
         authorize(&daemon, from, &kind)?;
         match kind {
-            StreamKind::Raft if !daemon.raft_is_open.load(Ordering::Relaxed) => {
+            StreamKind::Raft if !daemon.log.raft_is_open.load(Ordering::Relaxed) => {
                 Err("this host is still checking whether its data is current".to_owned())
             }
             StreamKind::Raft => {
-                daemon.consensus.serve(from, request).await.map_err(|error| error.to_string())
+                daemon.log.consensus.serve(from, request).await.map_err(|error| error.to_string())
             }
             StreamKind::Forward => {
                 let ask =
@@ -76,7 +76,7 @@ impl Handler for PeerRequestHandler {
         if let Some(daemon) = self.daemon()
             && authorize(&daemon, from, &StreamKind::Gossip).is_ok()
         {
-            daemon.gossip.receive(from, message);
+            daemon.cluster.gossip.receive(from, message);
         }
     }
 
@@ -84,7 +84,7 @@ impl Handler for PeerRequestHandler {
         let Some(daemon) = self.daemon() else { return };
         let (epoch, request) = epoch_tag::untag(&request);
         if epoch != daemon.net().epoch() {
-            daemon.epochs.suspect(from);
+            daemon.recovery.epochs.suspect(from);
         } else if authorize(&daemon, from, &StreamKind::Follow).is_ok() {
             log_server::serve(&daemon.log_follower(), from, request, sink).await;
         }
@@ -98,7 +98,7 @@ impl Handler for PeerRequestHandler {
     }
 
     async fn admit_operator(&self, key: [u8; 32]) -> Result<Vec<u8>, String> {
-        match self.daemon().filter(|daemon| !daemon.stop.is_cancelled()) {
+        match self.daemon().filter(|daemon| !daemon.shutdown.stop.is_cancelled()) {
             Some(daemon) => remote_access::admit(&daemon, key).await,
             None => Ok(Vec::new()),
         }
@@ -136,8 +136,10 @@ impl Handler for PeerRequestHandler {
 
     fn probe_answer(&self, _from: PeerId) -> bool {
         self.daemon().is_some_and(|daemon| {
-            let beat = Duration::from_millis(daemon.last_loop_at.load(Ordering::Relaxed));
-            daemon.now().mono.saturating_sub(beat) < STUCK_AFTER && !daemon.stop.is_cancelled()
+            let beat =
+                Duration::from_millis(daemon.monitoring.last_loop_at.load(Ordering::Relaxed));
+            daemon.now().mono.saturating_sub(beat) < STUCK_AFTER
+                && !daemon.shutdown.stop.is_cancelled()
         })
     }
 

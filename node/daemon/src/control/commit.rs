@@ -58,13 +58,13 @@ pub(crate) async fn wait_applied(daemon: &Daemon, position: Option<Position>) {
         // A slice learns of most entries only with a heartbeat.
         let hurrying = async {
             while daemon.agent.has_slice() {
-                daemon.health.uplink.hurry();
+                daemon.cluster.health.uplink.hurry();
                 tokio::time::sleep(SEEN_WITHIN / 30).await;
             }
             std::future::pending().await
         };
         tokio::select! {
-        () = wait_until(&daemon.agent, daemon.applied.subscribe(), position) => {}
+        () = wait_until(&daemon.agent, daemon.log.applied.subscribe(), position) => {}
         () = hurrying => {}
         }
     }

@@ -51,7 +51,7 @@ const ASK_AGAIN: Duration = Duration::from_millis(500);
 const ASK_WITHIN: Duration = Duration::from_secs(1);
 
 pub(crate) async fn serve(daemon: Arc<Daemon>, listener: control::server::Listener) {
-    let stop = daemon.stop.clone();
+    let stop = daemon.shutdown.stop.clone();
     tokio::select! {
         () = stop.cancelled() => {}
         () = listener.serve(Arc::new(Operators(daemon))) => {}
@@ -87,7 +87,7 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
             | Request::CheckHistory { .. }
             | Request::Discover { .. }
     ) {
-        daemon.health.refresh().await;
+        daemon.cluster.health.refresh().await;
     }
     match request {
         Request::Query(query) => answer(daemon, query).await,
@@ -248,7 +248,7 @@ async fn missing_secrets(daemon: &Daemon, query: &Query) -> Vec<MissingSecret> {
 
 /// After a start, waits until the ledger has everything that was acknowledged before.
 async fn catch_up(daemon: &Daemon) {
-    let mut applied = daemon.applied.subscribe();
+    let mut applied = daemon.log.applied.subscribe();
     let waiting =
         async { while !daemon.agent().is_start_in_ledger() && applied.changed().await.is_ok() {} };
     if tokio::time::timeout(SEEN_WITHIN, waiting).await.is_err() {
@@ -361,7 +361,7 @@ async fn leave(daemon: &Daemon) -> Result<Value, Failure> {
             agent.keeps_quorum(|peer| peer == daemon.me)?;
         }
     }
-    daemon.leaves.store(true, Ordering::Relaxed);
+    daemon.shutdown.leaves.store(true, Ordering::Relaxed);
     daemon.tell(Input::Stopping { for_good: true }).await;
     let left = async {
         let mut tick = tokio::time::interval(Duration::from_millis(20));
@@ -378,7 +378,7 @@ async fn leave(daemon: &Daemon) -> Result<Value, Failure> {
         tokio::select! {
             () = left => {}
             () = released(daemon) => {
-                let end = daemon.released.clone();
+                let end = daemon.shutdown.released.clone();
                 // The operator must get the answer before the agent stops.
                 tokio::spawn(async move {
                     tokio::time::sleep(ANSWER_FIRST).await;

@@ -53,7 +53,7 @@ impl Backend for Daemon {
     }
 
     fn applied(&self) -> watch::Receiver<u64> {
-        self.applied.subscribe()
+        self.log.applied.subscribe()
     }
 
     fn counters(&self) -> BTreeMap<String, u64> {
@@ -61,7 +61,7 @@ impl Backend for Daemon {
     }
 
     fn stop(&self) -> &CancellationToken {
-        &self.stop
+        &self.shutdown.stop
     }
 
     fn reject(&self, caller: &str, reason: &str) {
@@ -94,7 +94,7 @@ impl Backend for Daemon {
         if let Err(failure) = self.need_whole_ledger().await {
             tracing::warn!(%failure, "a page shows only a part of the mesh");
         }
-        self.health.refresh().await;
+        self.cluster.health.refresh().await;
     }
 
     async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String> {

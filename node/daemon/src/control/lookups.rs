@@ -14,7 +14,7 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     lookup: Lookup,
 ) -> Result<T, Failure> {
     let answer = if daemon.agent.has_slice() {
-        daemon.health.uplink.look_up(lookup).await
+        daemon.cluster.health.uplink.look_up(lookup).await
     } else {
         answer(daemon, lookup)
     };
@@ -26,7 +26,7 @@ pub(crate) async fn for_member(daemon: &Daemon, lookup: Lookup) -> Result<String
     if !matches!(lookup, Lookup::Query(_)) {
         return Ok(answer(daemon, lookup)?.to_string());
     }
-    let turn = tokio::time::timeout(TURN_WITHIN, daemon.next_query_at.lock()).await;
+    let turn = tokio::time::timeout(TURN_WITHIN, daemon.cluster.next_query_at.lock()).await;
     let mut next = turn.map_err(|_elapsed| {
         Failure::unavailable("the voter of this host is busy with other commands: try again later")
     })?;
@@ -56,7 +56,7 @@ fn answer(daemon: &Daemon, lookup: Lookup) -> Result<Value, Failure> {
             &Default::default(),
             &serde_json::from_str(&text).map_err(other_version)?,
         ),
-        Lookup::Contact(peer) => queries::json(&daemon.book.contact(peer)),
+        Lookup::Contact(peer) => queries::json(&daemon.cluster.book.contact(peer)),
         Lookup::Job(name) => queries::json(&ledger.job_store().named(&name).map(|job| job.id)),
         Lookup::Order(nonce) => Ok(ledger.has_carried_out(nonce).into()),
         Lookup::Alert { event, host } => {

@@ -11,7 +11,7 @@ const AGAIN: Duration = Duration::from_secs(30);
 
 /// Returns when `hearten.toml` has a new name. The agent then has to restart.
 pub(crate) async fn await_order(daemon: &Daemon) {
-    let mut applied = daemon.applied.subscribe();
+    let mut applied = daemon.log.applied.subscribe();
     loop {
         let Some(name) = ordered_name(daemon) else {
             if applied.changed().await.is_err() {

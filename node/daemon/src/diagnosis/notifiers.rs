@@ -47,8 +47,8 @@ async fn examine(daemon: &Daemon, name: &Name) -> Result<(), Finding> {
     let found = daemon.agent().test_message(name, now);
     let (notifier, message) = found.map_err(|why| problem("cannot be used", &test).because(why))?;
     let destination =
-        notify::destination(&daemon.secrets, &notifier, &message).map_err(|error| {
-            let command = format!("(umask 077; {})", edit(daemon.secrets.path()));
+        notify::destination(&daemon.host.secrets, &notifier, &message).map_err(|error| {
+            let command = format!("(umask 077; {})", edit(daemon.host.secrets.path()));
             problem("lacks a valid secret on this host", &command).because(error.why)
         })?;
     match destination {

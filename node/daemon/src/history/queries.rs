@@ -40,8 +40,8 @@ pub(crate) async fn own(
     period: Period,
     results_max: usize,
 ) -> Result<Vec<Excerpt>, Failure> {
-    let _turn = daemon.history_reads.lock().await;
-    let (recorder, now) = (Arc::clone(&daemon.history), daemon.log_now());
+    let _turn = daemon.history.reads.lock().await;
+    let (recorder, now) = (Arc::clone(&daemon.history.recorder), daemon.log_now());
     let (outages, running) = {
         let agent = daemon.agent();
         let running = agent
@@ -181,5 +181,5 @@ pub(crate) async fn for_page(
 ) -> Option<Fetched> {
     let (shared, (peer, check, period)) = (Arc::clone(&daemon), question.clone());
     let asking = async move { of_host(&shared, peer, check, period).await };
-    daemon.history_pages.answer(question, asking, within).await
+    daemon.history.pages.answer(question, asking, within).await
 }

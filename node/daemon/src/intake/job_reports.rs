@@ -27,7 +27,7 @@ const LISTEN_AGAIN: Duration = Duration::from_secs(10);
 const READ_SPOOL_EVERY: Duration = Duration::from_secs(5);
 
 pub(crate) async fn serve(daemon: Arc<Daemon>) {
-    let stop = daemon.stop.clone();
+    let stop = daemon.shutdown.stop.clone();
     let watching = watch_spool(Arc::clone(&daemon));
     let serving = async {
         let listener = loop {
@@ -194,7 +194,7 @@ async fn commit_reports(
     let mut words = Vec::new();
     for (at, JobReport { signal, run, output, .. }) in reports {
         // Every host stores the log.
-        let mask = daemon.secrets.mask();
+        let mask = daemon.host.secrets.mask();
         // The wrapper knows no secrets. It only cuts a line that fills the whole report.
         let is_cut = output.len() + size_of::<char>() > BODY_BYTES_MAX;
         let output = if is_cut { mask.apply_to_tail(output) } else { mask.apply(output) };

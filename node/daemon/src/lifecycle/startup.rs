@@ -88,10 +88,13 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
     let mut terminate = signal(SignalKind::terminate()).context("listening for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("listening for SIGINT")?;
     let mut hangup = signal(SignalKind::hangup()).context("listening for SIGHUP")?;
-    if daemon.outdated.borrow().is_none() {
+    if daemon.recovery.outdated.borrow().is_none() {
         running.answer_others()?;
     }
-    daemon.work.spawn(crate::lifecycle::service_manager::report(daemon.systemd_reporter()));
+    daemon
+        .shutdown
+        .work
+        .spawn(crate::lifecycle::service_manager::report(daemon.systemd_reporter()));
     let own_address = OwnAddress::load(data, &running.config)?;
     let (mut ended, mut next) = (Ok(()), Next::Exit);
     tokio::select! {
@@ -104,20 +107,20 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
         launch = upgrade::service::stops(&daemon) => next = launch.map_or(Next::Exit, Next::Supervise),
         by_itself = running.ended() => ended = by_itself,
     }
-    let outdated = daemon.outdated.borrow().clone();
-    let new_epoch = daemon.epochs.restart.is_cancelled();
+    let outdated = daemon.recovery.outdated.borrow().clone();
+    let new_epoch = daemon.recovery.epochs.restart.is_cancelled();
     if new_epoch {
         next = Next::Restart;
     }
     let restarts = outdated.is_some() || new_epoch;
     if restarts {
         // It must not lead while the other tasks end.
-        daemon.raft_is_open.store(false, Ordering::Relaxed);
+        daemon.log.raft_is_open.store(false, Ordering::Relaxed);
     }
     // An old copy must not say goodbye: the newest start of this host may still run.
     running.stop(ended.is_ok() && !restarts).await;
     ended?;
-    let stranger = *daemon.stranger.lock().await;
+    let stranger = *daemon.recovery.stranger.lock().await;
     Ok(outdated.map_or(next, |outdated| Next::Rejoin(Box::new(outdated.newest), stranger)))
 }
 
@@ -125,7 +128,7 @@ async fn run_once(data: &Path) -> anyhow::Result<Next> {
 async fn address_changes(daemon: &Daemon, own: OwnAddress) {
     let announced = daemon.agent().info().address.ip();
     while own.current(Some(announced), || {
-        address_search::voter_addresses(&daemon.book, &daemon.trust.chain())
+        address_search::voter_addresses(&daemon.cluster.book, &daemon.trust.chain())
     }) == announced
     {
         daemon.clock.tick(protocol::agent::TICK).await;
@@ -160,7 +163,7 @@ impl Running {
         parts.spawn(event_loop::drive(daemon.event_loop(), inputs, carry_out));
         old_copy::ask_others(&daemon.old_copy_check()).await;
         // Not one of the parts, because the agent ends with the first part that ends.
-        daemon.work.spawn(old_copy::ask_on(daemon.old_copy_check()));
+        daemon.shutdown.work.spawn(old_copy::ask_on(daemon.old_copy_check()));
         parts.spawn(log_follower::report_raft_status(daemon.log_follower()));
         parts.spawn(log_follower::bring(daemon.log_follower()));
         parts.spawn(epoch_watch::run(daemon.epoch_watcher()));
@@ -168,41 +171,45 @@ impl Running {
             parts.spawn(schedule::run(daemon.backup_task(), backups));
         }
         parts.spawn(gossip::run(daemon.gossip_task()));
-        parts.spawn(Arc::clone(&daemon.health).run());
-        parts.spawn(Arc::clone(&daemon.health.slices).run(daemon.applied.subscribe()));
-        parts.spawn(Arc::clone(&daemon.health.uplink).run());
+        parts.spawn(Arc::clone(&daemon.cluster.health).run());
+        parts.spawn(Arc::clone(&daemon.cluster.health.slices).run(daemon.log.applied.subscribe()));
+        parts.spawn(Arc::clone(&daemon.cluster.health.uplink).run());
         if daemon.test_hooks.socket.is_none() {
             parts.spawn(address_search::run(daemon.voter_search()));
         }
         parts.spawn(crate::cluster::peer_watch::run(daemon.peer_watcher()));
-        parts.spawn(crate::cluster::clock_sync::run(Arc::clone(&daemon.clock_sync)));
+        parts.spawn(crate::cluster::clock_sync::run(Arc::clone(&daemon.cluster.clock_sync)));
         parts.spawn(crate::storage::store_upkeep::run(daemon.store_upkeep()));
         daemon
+            .shutdown
             .work
             .spawn(crate::monitoring::own_problems::watch_resources(daemon.problem_watcher()));
-        daemon.work.spawn(crate::monitoring::own_problems::watch_ledger(daemon.problem_watcher()));
+        daemon
+            .shutdown
+            .work
+            .spawn(crate::monitoring::own_problems::watch_ledger(daemon.problem_watcher()));
         parts.spawn(host_facts::collect(daemon.fact_collector()));
         parts.spawn(evidence_replication::tidy(
-            Arc::clone(&daemon.evidence),
+            Arc::clone(&daemon.evidence.archive),
             Arc::clone(&daemon.trust),
             daemon.me,
-            daemon.stop.clone(),
+            daemon.shutdown.stop.clone(),
         ));
         let replica = tokio::spawn(replica_cache::keep_replica(daemon.replica_saver()));
         let memory = tokio::spawn(mesh_memory::keep(
             daemon.state_saver(),
             daemon.agent.clone(),
-            daemon.raft.clone(),
+            daemon.log.raft.clone(),
         ));
         let check_models = tokio::spawn(anomaly_store::keep(
             daemon.state_saver(),
             daemon.agent.clone(),
-            daemon.check_models.clone(),
+            daemon.checks.models.clone(),
         ));
         let history = tokio::spawn(crate::history::keep(
             daemon.state_saver(),
             daemon.agent.clone(),
-            Arc::clone(&daemon.history),
+            Arc::clone(&daemon.history.recorder),
         ));
         bootstrap(&daemon).await?;
         Ok(Self { daemon, config, parts, replica, memory, check_models, history, _lock: lock })
@@ -244,11 +251,11 @@ impl Running {
         if let Some(url) = node_http::web::traces::endpoint()? {
             self.parts.spawn(node_http::web::traces::export(
                 Arc::clone(&backend),
-                daemon.http.clone(),
+                daemon.host.http.clone(),
                 url,
             ));
         }
-        daemon.work.spawn(crate::audit::writer::run(daemon.audit_log()));
+        daemon.shutdown.work.spawn(crate::audit::writer::run(daemon.audit_log()));
         self.parts.spawn(kafka::run(daemon.stream_reader()));
         for mapping in self.config.intake.iter().filter(|mapping| !mapping.run.is_empty()) {
             self.parts.spawn(event_programs::keep(Arc::clone(&backend), mapping.clone()));
@@ -261,11 +268,11 @@ impl Running {
         let (old_copy, removal) = (self.daemon.old_copy_check(), self.daemon.removal_watcher());
         tokio::select! {
             found = old_copy::found(&old_copy) => found?,
-            () = self.daemon.epochs.restart.cancelled() => {}
+            () = self.daemon.recovery.epochs.restart.cancelled() => {}
             at = removal::left(&removal) => removal::part(&removal, Some(at))?,
-            () = self.daemon.released.cancelled() => removal::part(&removal, None)?,
+            () = self.daemon.shutdown.released.cancelled() => removal::part(&removal, None)?,
             at = removal::put_out(&removal) => removal::part(&removal, at)?,
-            () = self.daemon.stop.cancelled() => {
+            () = self.daemon.shutdown.stop.cancelled() => {
                 anyhow::bail!(
                     "the Raft store in {} has failed (see the log above): repair the disk, then start the agent again",
                     self.daemon.data.display()
@@ -273,7 +280,7 @@ impl Running {
             }
             Some(ended) = self.parts.join_next() => ended.context("a part of the agent failed")?,
         }
-        if self.daemon.leaves.load(Ordering::Relaxed) {
+        if self.daemon.shutdown.leaves.load(Ordering::Relaxed) {
             tokio::time::sleep(control_service::ANSWER_FIRST).await;
         }
         Ok(())
@@ -282,21 +289,21 @@ impl Running {
     /// Stops the agent. If `in_peace`, it first reports to the mesh that it stops on purpose.
     pub async fn stop(mut self, in_peace: bool) {
         let daemon = &self.daemon;
-        let has_store = daemon.consensus.status().borrow().fatal.is_none();
+        let has_store = daemon.log.consensus.status().borrow().fatal.is_none();
         let can_report = has_store || daemon.raft_status().leader.is_some();
-        if in_peace && can_report && !daemon.released.is_cancelled() {
+        if in_peace && can_report && !daemon.shutdown.released.is_cancelled() {
             say_goodbye(daemon).await;
         }
-        daemon.cancel_commands.cancel();
-        daemon.stop.cancel();
-        daemon.work.close();
-        if tokio::time::timeout(STOP_WITHIN, daemon.work.wait()).await.is_err() {
+        daemon.shutdown.cancel_commands.cancel();
+        daemon.shutdown.stop.cancel();
+        daemon.shutdown.work.close();
+        if tokio::time::timeout(STOP_WITHIN, daemon.shutdown.work.wait()).await.is_err() {
             tracing::warn!("some work did not end in time");
         }
         if departure_marker::is_none(&daemon.data).is_err() {
             supervised_steps::cancel_all(daemon);
         }
-        daemon.consensus.shutdown().await;
+        daemon.log.consensus.shutdown().await;
         daemon.net().close().await;
         if self.replica.await.is_err() {
             tracing::warn!("could not save the ledger while stopping");
@@ -317,7 +324,7 @@ impl Running {
     pub async fn propose(&self, record: Record) -> Result<Outcome, ProposeError> {
         let term = self.daemon.raft_status().term;
         let entry = Entry { at: self.daemon.log_now(), by: self.daemon.me, term, record };
-        self.daemon.consensus.propose(entry).await.map(|(_, outcome)| outcome)
+        self.daemon.log.consensus.propose(entry).await.map(|(_, outcome)| outcome)
     }
 
     pub fn look<T>(&self, at: impl FnOnce(&Agent) -> T) -> T {
@@ -342,12 +349,12 @@ async fn reload(daemon: &Daemon) {
 /// yet.
 async fn bootstrap(daemon: &Arc<Daemon>) -> anyhow::Result<()> {
     let Some(mut founding) = init::waiting_founding(&daemon.data)? else { return Ok(()) };
-    match daemon.consensus.bootstrap().await {
+    match daemon.log.consensus.bootstrap().await {
         Ok(()) | Err(consensus::FoundError::Member) => {}
         Err(error) => return Err(error.into()),
     }
     founding.peer = daemon.agent().info().clone();
-    let mut raft_status = daemon.consensus.status();
+    let mut raft_status = daemon.log.consensus.status();
     loop {
         let term = raft_status
             .wait_for(|raft_status| raft_status.is_leader || raft_status.fatal.is_some())
@@ -356,7 +363,7 @@ async fn bootstrap(daemon: &Arc<Daemon>) -> anyhow::Result<()> {
             .term;
         let record = Record::Founded(founding.clone());
         let entry = Entry { at: daemon.log_now(), by: daemon.me, term, record };
-        match daemon.consensus.propose(entry).await {
+        match daemon.log.consensus.propose(entry).await {
             // A refusal means that an earlier start has already founded the mesh.
             Ok(_) => break,
             Err(ProposeError::Fatal(reason)) => anyhow::bail!(reason),
@@ -378,7 +385,7 @@ async fn bootstrap(daemon: &Arc<Daemon>) -> anyhow::Result<()> {
 /// Cancels running commands, reports their outcome, and records in the log that this host stops on
 /// purpose. Supervised steps continue.
 async fn say_goodbye(daemon: &Arc<Daemon>) {
-    daemon.cancel_commands.cancel();
+    daemon.shutdown.cancel_commands.cancel();
     daemon.tell(Input::Stopping { for_good: false }).await;
     let text = async {
         let mut tick = tokio::time::interval(Duration::from_millis(20));

@@ -22,18 +22,25 @@ use std::sync::Arc;
 
 impl Daemon {
     pub(crate) fn state_saver(&self) -> StateSaver {
-        StateSaver { clock: self.clock.clone(), stop: self.stop.clone(), data: self.data.clone() }
+        StateSaver {
+            clock: self.clock.clone(),
+            stop: self.shutdown.stop.clone(),
+            data: self.data.clone(),
+        }
     }
 
     pub(crate) fn systemd_reporter(&self) -> SystemdReporter {
-        SystemdReporter { stop: self.stop.clone(), last_loop_at: self.last_loop_at.clone() }
+        SystemdReporter {
+            stop: self.shutdown.stop.clone(),
+            last_loop_at: self.monitoring.last_loop_at.clone(),
+        }
     }
 
     pub(crate) fn fact_collector(&self) -> FactCollector {
         FactCollector {
             agent: self.agent.clone(),
-            stop: self.stop.clone(),
-            problems: self.problems.clone(),
+            stop: self.shutdown.stop.clone(),
+            problems: self.monitoring.problems.clone(),
             test_hooks: self.test_hooks.clone(),
         }
     }
@@ -42,21 +49,21 @@ impl Daemon {
         ReplicaSaver {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
-            unsaved: self.unsaved.clone(),
-            uplink: self.health.uplink.clone(),
+            unsaved: self.log.unsaved.clone(),
+            uplink: self.cluster.health.uplink.clone(),
         }
     }
 
     pub(crate) fn store_upkeep(&self) -> StoreUpkeep {
         StoreUpkeep {
             agent: self.agent.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
-            consensus: self.consensus.clone(),
-            launch: self.launch.clone(),
-            applied: self.applied.clone(),
+            consensus: self.log.consensus.clone(),
+            launch: self.upgrade.launch.clone(),
+            applied: self.log.applied.clone(),
         }
     }
 
@@ -73,9 +80,9 @@ impl Daemon {
         PeerWatcher {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
-            net: self.net.clone(),
-            watched: self.watched.clone(),
+            stop: self.shutdown.stop.clone(),
+            net: self.cluster.net.clone(),
+            watched: self.cluster.watched.clone(),
         }
     }
 
@@ -83,10 +90,10 @@ impl Daemon {
         Arc::new(ProblemWatcher {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
-            raft: self.raft.clone(),
-            problems: self.problems.clone(),
-            work: self.work.clone(),
+            stop: self.shutdown.stop.clone(),
+            raft: self.log.raft.clone(),
+            problems: self.monitoring.problems.clone(),
+            work: self.shutdown.work.clone(),
         })
     }
 
@@ -94,11 +101,11 @@ impl Daemon {
         DiskWatcher {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
-            raft: self.raft.clone(),
-            problems: self.problems.clone(),
-            consensus: self.consensus.clone(),
+            raft: self.log.raft.clone(),
+            problems: self.monitoring.problems.clone(),
+            consensus: self.log.consensus.clone(),
         }
     }
 
@@ -106,13 +113,13 @@ impl Daemon {
         Arc::new(GossipTask {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             me: self.me,
-            work: self.work.clone(),
-            net: self.net.clone(),
+            work: self.shutdown.work.clone(),
+            net: self.cluster.net.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
-            gossip: self.gossip.clone(),
+            book: self.cluster.book.clone(),
+            gossip: self.cluster.gossip.clone(),
         })
     }
 
@@ -120,14 +127,14 @@ impl Daemon {
         Arc::new(StreamReader {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             me: self.me,
-            raft: self.raft.clone(),
-            problems: self.problems.clone(),
-            consensus: self.consensus.clone(),
-            secrets: self.secrets.clone(),
-            troubles: self.troubles.clone(),
-            applied: self.applied.clone(),
+            raft: self.log.raft.clone(),
+            problems: self.monitoring.problems.clone(),
+            consensus: self.log.consensus.clone(),
+            secrets: self.host.secrets.clone(),
+            troubles: self.monitoring.troubles.clone(),
+            applied: self.log.applied.clone(),
         })
     }
 
@@ -136,25 +143,25 @@ impl Daemon {
             agent: self.agent.clone(),
             data: self.data.clone(),
             me: self.me,
-            net: self.net.clone(),
+            net: self.cluster.net.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
+            book: self.cluster.book.clone(),
         })
     }
 
     pub(crate) fn log_follower(&self) -> Arc<LogFollower> {
         Arc::new(LogFollower {
             agent: self.agent.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
             me: self.me,
-            raft: self.raft.clone(),
-            consensus: self.consensus.clone(),
-            net: self.net.clone(),
+            raft: self.log.raft.clone(),
+            consensus: self.log.consensus.clone(),
+            net: self.cluster.net.clone(),
             trust: self.trust.clone(),
-            recent_elections: self.recent_elections.clone(),
-            health: self.health.clone(),
-            applied: self.applied.clone(),
+            recent_elections: self.monitoring.recent_elections.clone(),
+            health: self.cluster.health.clone(),
+            applied: self.log.applied.clone(),
             voter_search: self.voter_search(),
         })
     }
@@ -163,12 +170,12 @@ impl Daemon {
         Arc::new(AuditLog {
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             me: self.me,
-            net: self.net.clone(),
+            net: self.cluster.net.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
-            applied: self.applied.clone(),
+            book: self.cluster.book.clone(),
+            applied: self.log.applied.clone(),
             key: self.key.clone(),
             audit: self.audit.clone(),
         })
@@ -179,34 +186,34 @@ impl Daemon {
             agent: self.agent.clone(),
             data: self.data.clone(),
             me: self.me,
-            consensus: self.consensus.clone(),
-            net: self.net.clone(),
+            consensus: self.log.consensus.clone(),
+            net: self.cluster.net.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
-            epochs: self.epochs.clone(),
+            book: self.cluster.book.clone(),
+            epochs: self.recovery.epochs.clone(),
         })
     }
 
     pub(crate) fn old_copy_check(&self) -> Arc<OldCopyCheck> {
         Arc::new(OldCopyCheck {
             agent: self.agent.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
             me: self.me,
-            work: self.work.clone(),
-            consensus: self.consensus.clone(),
-            net: self.net.clone(),
+            work: self.shutdown.work.clone(),
+            consensus: self.log.consensus.clone(),
+            net: self.cluster.net.clone(),
             test_hooks: self.test_hooks.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
+            book: self.cluster.book.clone(),
             key: self.key.clone(),
-            epochs: self.epochs.clone(),
+            epochs: self.recovery.epochs.clone(),
             epoch_watcher: self.epoch_watcher(),
-            clock_sync: self.clock_sync.clone(),
-            raft_is_open: self.raft_is_open.clone(),
-            starts: self.starts.clone(),
-            outdated: self.outdated.clone(),
-            stranger: self.stranger.clone(),
+            clock_sync: self.cluster.clock_sync.clone(),
+            raft_is_open: self.log.raft_is_open.clone(),
+            starts: self.recovery.starts.clone(),
+            outdated: self.recovery.outdated.clone(),
+            stranger: self.recovery.stranger.clone(),
         })
     }
 
@@ -216,9 +223,9 @@ impl Daemon {
             clock: self.clock.clone(),
             data: self.data.clone(),
             me: self.me,
-            raft: self.raft.clone(),
-            net: self.net.clone(),
-            leaves: self.leaves.clone(),
+            raft: self.log.raft.clone(),
+            net: self.cluster.net.clone(),
+            leaves: self.shutdown.leaves.clone(),
         })
     }
 
@@ -226,34 +233,38 @@ impl Daemon {
         Discovery {
             agent: self.agent.clone(),
             me: self.me,
-            net: self.net.clone(),
+            net: self.cluster.net.clone(),
             tools: self.tools(),
-            secrets: self.secrets.clone(),
-            state: self.discovery.clone(),
+            secrets: self.host.secrets.clone(),
+            state: self.checks.discovery.clone(),
         }
     }
 
     pub(crate) fn secret_survey(&self) -> SecretSurvey {
-        SecretSurvey { me: self.me, net: self.net.clone(), secrets: self.secrets.clone() }
+        SecretSurvey {
+            me: self.me,
+            net: self.cluster.net.clone(),
+            secrets: self.host.secrets.clone(),
+        }
     }
 
     pub(crate) fn event_loop(&self) -> Arc<EventLoop> {
         Arc::new(EventLoop {
-            uplink: Arc::clone(&self.health.uplink),
+            uplink: Arc::clone(&self.cluster.health.uplink),
             key: self.key.clone(),
-            mesh_secrets: self.mesh_secrets.clone(),
+            mesh_secrets: self.host.mesh_secrets.clone(),
             agent: self.agent.clone(),
             clock: self.clock.clone(),
-            stop: self.stop.clone(),
+            stop: self.shutdown.stop.clone(),
             data: self.data.clone(),
             me: self.me,
-            work: self.work.clone(),
-            last_loop_at: self.last_loop_at.clone(),
+            work: self.shutdown.work.clone(),
+            last_loop_at: self.monitoring.last_loop_at.clone(),
             test_hooks: self.test_hooks.clone(),
-            unsaved: self.unsaved.clone(),
+            unsaved: self.log.unsaved.clone(),
             trust: self.trust.clone(),
-            book: self.book.clone(),
-            applied: self.applied.clone(),
+            book: self.cluster.book.clone(),
+            applied: self.log.applied.clone(),
             audit: self.audit.clone(),
             voter_search: self.voter_search(),
         })

@@ -56,7 +56,7 @@ impl Own for SelfChecks {
 }
 
 async fn disk(daemon: &Daemon) -> Measured {
-    let space = daemon.facts.space(&daemon.data).await;
+    let space = daemon.host.facts.space(&daemon.data).await;
     let used_percent = match space.as_ref() {
         Ok(space) => space.used_percent,
         Err(reason) => return Measured::Nothing(reason.clone()),
@@ -108,7 +108,7 @@ async fn clock(daemon: &Daemon) -> Measured {
 /// The leader first, then live hosts in an order that differs for each host.
 fn clocks_to_ask(daemon: &Daemon) -> Vec<PeerId> {
     if daemon.agent.has_slice() {
-        return Vec::from_iter(daemon.health.uplink.voter());
+        return Vec::from_iter(daemon.cluster.health.uplink.voter());
     }
     let leader = daemon.raft_status().leader;
     let agent = daemon.agent();
@@ -152,7 +152,8 @@ fn leaders(daemon: &Daemon) -> Measured {
     if !daemon.raft_status().leads {
         return Measured::NotMine;
     }
-    let recent_elections = daemon.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
+    let recent_elections =
+        daemon.monitoring.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
     Measured::Leader { changes: recent_elections.changes(Instant::now()) }
 }
 
@@ -165,7 +166,7 @@ async fn follower(daemon: &Arc<Daemon>) -> Measured {
     }
     // The leader has no time for each member of a large mesh.
     let leader =
-        daemon.health.uplink.voter().filter(|_| daemon.agent.has_slice()).unwrap_or(leader);
+        daemon.cluster.health.uplink.voter().filter(|_| daemon.agent.has_slice()).unwrap_or(leader);
     let ask = codec::encode(&PeerRequest::Time);
     let answer = daemon.net().request(leader, StreamKind::Forward, &ask, TIME_WITHIN).await;
     let applied = match answer.map(|bytes| codec::decode::<PeerResponse>(&bytes)) {
@@ -175,13 +176,13 @@ async fn follower(daemon: &Arc<Daemon>) -> Measured {
     };
     if daemon.agent.has_slice() {
         // A slice advances only with a heartbeat. If that takes too long, the result shows it.
-        daemon.health.uplink.hurry();
-        let mut own = daemon.applied.subscribe();
+        daemon.cluster.health.uplink.hurry();
+        let mut own = daemon.log.applied.subscribe();
         drop(tokio::time::timeout(TIME_WITHIN, own.wait_for(|index| *index >= applied)).await);
     }
     let own = daemon.agent().ledger().position().index;
     let mut recent_elections =
-        daemon.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
+        daemon.monitoring.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
     let (entries, behind) = recent_elections.behind(own, applied, Instant::now());
     Measured::Follower { entries, behind }
 }

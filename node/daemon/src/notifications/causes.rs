@@ -111,12 +111,13 @@ async fn journal(
     let command = Command::Argv(words.map(str::to_owned).to_vec());
     let options = RunOptions { apart: true, ..RunOptions::new(READ_WITHIN) };
     let ran =
-        process::run(&command, &Environment::default(), options, &daemon.cancel_commands).await;
+        process::run(&command, &Environment::default(), options, &daemon.shutdown.cancel_commands)
+            .await;
     if !ran.end.is_success() {
         tracing::info!(end = %ran.end, errors = ran.errors, "the journal can't be read");
         return None;
     }
     // With --since, --lines only takes the newest ones in reverse order.
     let text = ran.output.lines().rev().collect::<Vec<_>>().join("\n");
-    cause::lines(&cause::redacted(incident, &daemon.secrets.mask().apply(text)))
+    cause::lines(&cause::redacted(incident, &daemon.host.secrets.mask().apply(text)))
 }

@@ -34,7 +34,7 @@ pub(crate) async fn heal(
     let ends_at = Instant::now() + timeout;
     for phase in [Phase::Scan, Phase::Analyse] {
         let left = ends_at.saturating_duration_since(Instant::now());
-        if daemon.plugins.answer(&check.name, phase).is_none() {
+        if daemon.host.plugins.answer(&check.name, phase).is_none() {
             let before = run(daemon, phase, (check, probe), environment, left).await;
             if let Err(fault) = before.answer {
                 return ended(&before.end, format!("{}: {fault}\n", phase.as_str()));
@@ -42,7 +42,7 @@ pub(crate) async fn heal(
         }
     }
     let message =
-        [Phase::Analyse, Phase::Scan].map(|phase| daemon.plugins.answer(&check.name, phase));
+        [Phase::Analyse, Phase::Scan].map(|phase| daemon.host.plugins.answer(&check.name, phase));
     if message.into_iter().flatten().find_map(|answer| answer.wants_heal) == Some(false) {
         let text = "the plugin says that healing would not help".to_owned();
         return (Outcome::Failed, None, text);
@@ -93,14 +93,14 @@ async fn run(
     environment: &Environment,
     timeout: Duration,
 ) -> PhaseRun {
-    let mask = daemon.secrets.mask();
+    let mask = daemon.host.secrets.mask();
     run_masked(
         phase,
         subject,
         environment,
         &daemon.tools(),
         timeout,
-        &daemon.cancel_commands,
+        &daemon.shutdown.cancel_commands,
         &mask,
     )
     .await

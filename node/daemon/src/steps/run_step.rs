@@ -37,7 +37,7 @@ pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> 
         Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
     };
     // The check that verifies the step must not use facts from before it.
-    daemon.facts.forget();
+    daemon.host.facts.forget();
     tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
     Some(Input::Finished { incident, attempt, report })
 }
@@ -47,7 +47,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     let environment = &Environment::from(order.variables.clone());
     let secrets = order.secrets.try_map(|name| secret(daemon, name, environment))?;
     // The supervisor can only read the file.
-    let of_mesh = daemon.secrets.of_mesh();
+    let of_mesh = daemon.host.secrets.of_mesh();
     let masked = secrets.all().chain(of_mesh.values().map(|value| &**value)).cloned().collect();
     let (outcome, exit_code, output) = match &order.work {
         Work::Command(command) if ServiceStep::is_meant_by(command) => {
@@ -82,7 +82,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
         Work::Fence { agent, power, params } => {
             let params = reported(daemon, params, environment)?;
             let order = FenceOrder { agent: agent.clone(), power: *power, params, timeout };
-            let fenced = fence::fence(&order, environment, &daemon.cancel_commands).await;
+            let fenced = fence::fence(&order, environment, &daemon.shutdown.cancel_commands).await;
             (fenced.outcome, fenced.exit_code, fenced.output)
         }
         Work::RestartContainer(name) => {
@@ -95,7 +95,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
     };
     let finished_at = daemon.log_now();
     // Reads the secrets again, because one may have changed during the step.
-    let output = daemon.secrets.mask().apply(output);
+    let output = daemon.host.secrets.mask().apply(output);
     let output = beginning(&output, OUTPUT_BYTES_MAX).to_owned();
     let started_at = (outcome != Outcome::Refused).then_some(started_at);
     Ok(Some(AttemptReport { outcome, exit_code, started_at, finished_at, output }))
@@ -110,7 +110,7 @@ fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder
         input: String::new(),
         privileges: (*order.privileges).clone(),
         secrets: StepSecrets::NONE,
-        secrets_file: daemon.secrets.clone(),
+        secrets_file: daemon.host.secrets.clone(),
         masked: Vec::new(),
         timeout: order.timeout,
         started_at: daemon.log_now(),
@@ -126,8 +126,8 @@ async fn request_within(
 ) -> Ended {
     let stopped = "it is unknown whether the request was executed: the agent stopped";
     let called = tokio::select! {
-        called = http_request::call(&daemon.http, request, environment, timeout) => called,
-        () = daemon.cancel_commands.cancelled() => Err((Outcome::Unknown, stopped.to_owned())),
+        called = http_request::call(&daemon.host.http, request, environment, timeout) => called,
+        () = daemon.shutdown.cancel_commands.cancelled() => Err((Outcome::Unknown, stopped.to_owned())),
     };
     match called {
         Ok(answer) => (Outcome::Succeeded, None, answer),
@@ -145,6 +145,7 @@ async fn restart_container(
         node_host::containers::Container::of_incident(name, environment).await?.restart().await
     };
     let (outcome, output) = match daemon
+        .shutdown
         .cancel_commands
         .run_until_cancelled(tokio::time::timeout(timeout, restart))
         .await
@@ -206,6 +207,7 @@ fn secrets_in(
 /// Looks up one of this host's secrets for the affected host.
 fn secret(daemon: &Daemon, name: &Name, environment: &Environment) -> Result<String, Refusal> {
     let peer = environment.get("HEARTEN_HOST").unwrap_or_default();
-    let found = daemon.secrets.load().and_then(|opened| Ok(opened.value(peer, name)?.to_owned()));
+    let found =
+        daemon.host.secrets.load().and_then(|opened| Ok(opened.value(peer, name)?.to_owned()));
     found.map_err(|why| Refusal::NoSecret { name: name.clone(), why: why.to_string() })
 }

@@ -54,7 +54,7 @@ pub(crate) async fn run(
         Ok(output) => (Outcome::Succeeded, output?),
         Err(Failure(outcome, output)) => (outcome, output),
     };
-    let output = beginning(&daemon.secrets.mask().apply(output), OUTPUT_BYTES_MAX).to_owned();
+    let output = beginning(&daemon.host.secrets.mask().apply(output), OUTPUT_BYTES_MAX).to_owned();
     let started_at = (outcome != Outcome::Refused).then_some(started_at);
     Some(AttemptReport { started_at, ..supervised_steps::own_report(daemon, outcome, output) })
 }
@@ -100,7 +100,7 @@ impl Repair<'_> {
         work: impl Future<Output = Result<T, String>>,
     ) -> Result<T, Failure> {
         let work = tokio::time::timeout_at(self.deadline, Box::pin(work));
-        match self.daemon.cancel_commands.run_until_cancelled(work).await {
+        match self.daemon.shutdown.cancel_commands.run_until_cancelled(work).await {
             Some(Ok(result)) => Ok(result?),
             Some(Err(_elapsed)) => Err(Failure(
                 Outcome::TimedOut,
@@ -123,7 +123,7 @@ impl Repair<'_> {
         configuration: &[String],
     ) -> Result<(UnitService, Circumstances), String> {
         let is_named = self.environment.get("HEARTEN_ITEM") != Some(name);
-        let mut unit = UnitService::read(&self.daemon.facts, name, is_named).await?;
+        let mut unit = UnitService::read(&self.daemon.host.facts, name, is_named).await?;
         if action == ServiceAction::Restart {
             let (check, variables) = {
                 let agent = self.daemon.agent();
@@ -169,7 +169,7 @@ impl Repair<'_> {
     }
 
     async fn start_container(&self) -> Result<String, String> {
-        let found = ContainerService::of_incident(&self.daemon.facts, &self.environment).await;
+        let found = ContainerService::of_incident(&self.daemon.host.facts, &self.environment).await;
         let container = found.map_err(|error| error.to_string())?;
         let (facts, history, around) =
             (&container.facts, &container.history, self.circumstances(&container.facts));
@@ -197,7 +197,7 @@ impl Repair<'_> {
         let log = log
             .inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
             .ok()?;
-        cause::excerpt(&self.daemon.secrets.mask().apply(log))
+        cause::excerpt(&self.daemon.host.secrets.mask().apply(log))
     }
 
     /// Returns the output of a step that has succeeded, and notifies people if it may have had a side effect.

@@ -20,7 +20,7 @@ pub(crate) async fn run(daemon: &Daemon, order: StepOrder) -> Option<AttemptRepo
         }
     };
     let Some(report) =
-        daemon.cancel_commands.run_until_cancelled(supervisor.wait_for_report()).await
+        daemon.shutdown.cancel_commands.run_until_cancelled(supervisor.wait_for_report()).await
     else {
         let AttemptFiles { incident, attempt, .. } = order.files;
         tracing::info!(%incident, attempt, "a step continues without the agent");
@@ -36,18 +36,21 @@ pub(crate) fn resume(daemon: &Arc<Daemon>) {
     for files in list(daemon) {
         daemon.agent().detach_attempt(files.incident, files.attempt);
         let collected = collect(Arc::clone(daemon), files);
-        daemon.work.spawn(daemon.cancel_commands.clone().run_until_cancelled_owned(collected));
+        daemon
+            .shutdown
+            .work
+            .spawn(daemon.shutdown.cancel_commands.clone().run_until_cancelled_owned(collected));
     }
 }
 
 async fn collect(daemon: Arc<Daemon>, files: AttemptFiles) {
     // Until then, the replica may not contain the attempt.
-    let mut applied = daemon.applied.subscribe();
+    let mut applied = daemon.log.applied.subscribe();
     while !daemon.agent().context().log_knows_this_start() && applied.changed().await.is_ok() {}
     let report = files.wait_for_report().await;
     let report =
         report.unwrap_or_else(|why| own_report(&daemon, Outcome::Unknown, why.to_string()));
-    daemon.facts.forget();
+    daemon.host.facts.forget();
     daemon.tell(Input::Finished { incident: files.incident, attempt: files.attempt, report }).await;
 }
 

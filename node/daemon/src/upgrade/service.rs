@@ -80,15 +80,16 @@ pub(crate) async fn answer(daemon: &Daemon, from: PeerId, request: UpgradeReques
 }
 
 fn state(daemon: &Daemon) -> UpgradeState {
-    let group = daemon.consensus.status().borrow().clone();
-    let own_problem = daemon.problems.current().values().next().cloned();
+    let group = daemon.log.consensus.status().borrow().clone();
+    let own_problem = daemon.monitoring.problems.current().values().next().cloned();
     let agent = daemon.agent();
     let (ledger, run) = (agent.ledger(), agent.info().run.id);
     let problem = if !agent.context().has_quorum() {
         Some("it knows no leader")
     } else if ledger.roster().member(daemon.me).is_none_or(|own| own.info().run.id != run) {
         Some("its start is not in the log")
-    } else if agent.raft_status().voters.contains_key(&daemon.me) && !daemon.raft.takes_part(&group)
+    } else if agent.raft_status().voters.contains_key(&daemon.me)
+        && !daemon.log.raft.takes_part(&group)
     {
         Some("it does not vote")
     } else {
@@ -102,13 +103,13 @@ fn state(daemon: &Daemon) -> UpgradeState {
     };
     UpgradeState {
         run,
-        binary: daemon.launch.binary.clone(),
-        is_on_trial: daemon.launch.fallback_format.is_some(),
+        binary: daemon.upgrade.launch.binary.clone(),
+        is_on_trial: daemon.upgrade.launch.fallback_format.is_some(),
         is_busy: !agent.has_reported(),
         problem: own_problem.or(problem.map(str::to_owned)),
         passing_checks: checks(&[Verdict::Pass]),
         failing_checks: checks(&[Verdict::Fail, Verdict::Unknown]),
-        failed_trial: daemon.launch.failed_trial.clone(),
+        failed_trial: daemon.upgrade.launch.failed_trial.clone(),
         approval: ledger.approved_upgrade().cloned(),
     }
 }
@@ -116,10 +117,15 @@ fn state(daemon: &Daemon) -> UpgradeState {
 async fn carry_out(daemon: &Daemon, from: PeerId, signed: &SignedInstruction) -> Result<()> {
     let info = daemon.agent().info().clone();
     let binary = signed.verify(&daemon.trust.chain(), &info, daemon.log_now())?;
-    let next = daemon.next_launch.try_lock().ok().filter(|_| !daemon.upgrades.is_cancelled());
+    let next = daemon
+        .upgrade
+        .next_launch
+        .try_lock()
+        .ok()
+        .filter(|_| !daemon.upgrade.requested.is_cancelled());
     let mut next = next.context("another step of an upgrade is in progress: try again later")?;
     let (name, step) = (HEXLOWER.encode(&binary.sha256), signed.instruction.step);
-    let (binaries, own) = (Binaries::of(&daemon.data), &daemon.launch);
+    let (binaries, own) = (Binaries::of(&daemon.data), &daemon.upgrade.launch);
     let is_latest =
         daemon.agent().ledger().approved_upgrade() == Some(&signed.instruction.approval);
     ensure!(
@@ -148,16 +154,16 @@ async fn carry_out(daemon: &Daemon, from: PeerId, signed: &SignedInstruction) ->
         (UpgradeStep::Keep | UpgradeStep::RollBack, None) => bail!("no binary is on trial"),
         (_, Some(_)) => bail!("another binary is on trial"),
     };
-    daemon.upgrades.cancel();
+    daemon.upgrade.requested.cancel();
     Ok(())
 }
 
 /// Waits until a step needs the agent to stop. Returns the role in which this program restarts, or
 /// `None` if its supervisor continues.
 pub(crate) async fn stops(daemon: &Daemon) -> Option<Launch> {
-    daemon.upgrades.cancelled().await;
+    daemon.upgrade.requested.cancelled().await;
     tokio::time::sleep(ANSWER_FIRST).await;
-    daemon.next_launch.lock().await.take()
+    daemon.upgrade.next_launch.lock().await.take()
 }
 
 async fn fetch(daemon: &Daemon, from: PeerId, binary: &Binary) -> Result<()> {
