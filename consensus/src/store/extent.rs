@@ -2,10 +2,8 @@
 //! in sled yet. The writer changes it, and readers use it without a blocking call.
 
 use crate::raft_types::{LogEntry, LogId};
-use std::{
-    ops::Range,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{ops::Range, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Extent {
@@ -33,6 +31,6 @@ pub(crate) struct SharedExtent(Arc<Mutex<Extent>>);
 
 impl SharedExtent {
     pub(crate) fn lock(&self) -> MutexGuard<'_, Extent> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

@@ -8,12 +8,12 @@ use crate::{
     raft_types::{LogId, SnapshotMeta},
     store::{error::Fault, sled_log::sync_dir},
 };
+use parking_lot::Mutex;
 use protocol_types::codec;
 use std::{
     fs::{self, File},
     io::Write,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
 };
 
 const MAGIC: &[u8; 4] = b"HSN1";
@@ -39,8 +39,7 @@ impl Snapshots {
     pub(crate) fn open(dir: &Path) -> Result<(Self, Option<Stored>), Fault> {
         let snapshots = Self { dir: dir.to_owned(), newest: Mutex::new(None) };
         let stored = snapshots.load()?;
-        *snapshots.newest.lock().unwrap_or_else(PoisonError::into_inner) =
-            stored.as_ref().and_then(|stored| stored.meta.last_log_id);
+        *snapshots.newest.lock() = stored.as_ref().and_then(|stored| stored.meta.last_log_id);
         Ok((snapshots, stored))
     }
 
@@ -56,7 +55,7 @@ impl Snapshots {
 
     /// Stores a snapshot durably, unless a newer one exists.
     pub(crate) fn keep(&self, meta: &SnapshotMeta, data: &[u8]) -> Result<(), Fault> {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self.newest.lock();
         if *newest > meta.last_log_id {
             return Ok(());
         }

@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 /// Clones share the agent.
 #[derive(Clone)]
 pub struct SharedAgent {
+    /// Not from `parking_lot`, because the guard is part of released signatures.
     agent: Arc<Mutex<Agent>>,
     clock: Clock,
     inputs: mpsc::Sender<Input>,

@@ -34,6 +34,7 @@ use node_host::{
 };
 use node_net::{Book, Contact, Net, identity::PeerKey};
 use node_setup::pinned_trust::PinnedTrust;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     agent::{Agent, Input, RaftStatus},
     types::{
@@ -45,7 +46,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, AtomicU64},
     },
 };
@@ -194,7 +195,7 @@ impl Daemon {
     }
 
     pub(crate) fn http_problem(&self) -> MutexGuard<'_, Option<String>> {
-        self.monitoring.http_problem.lock().unwrap_or_else(PoisonError::into_inner)
+        self.monitoring.http_problem.lock()
     }
 
     /// Adds a rejected connection or request to the audit log.
@@ -208,7 +209,7 @@ impl Daemon {
     }
 
     /// Locks the agent. Hold the lock only briefly, and never across an await.
-    pub(crate) fn agent(&self) -> MutexGuard<'_, Agent> {
+    pub(crate) fn agent(&self) -> std::sync::MutexGuard<'_, Agent> {
         self.agent.lock()
     }
 

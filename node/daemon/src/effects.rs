@@ -30,10 +30,7 @@ use protocol::{
         outcome::Outcome,
     },
 };
-use std::{
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 /// For how long a leader that has stepped down does not stand for election.
 const STEPPED_DOWN_FOR: Duration = Duration::from_secs(10);
@@ -191,7 +188,7 @@ async fn publish(daemon: &Daemon, report: Report) {
     let signed = SignedReport { report, signature };
     daemon.cluster.health.uplink.report.send_replace(Some(signed.clone()));
     daemon.cluster.gossip.publish(&signed).await;
-    crate::cluster::gossip_queue::lock(&daemon.cluster.gossip.pace).spread_news(daemon.now().mono);
+    daemon.cluster.gossip.pace.lock().spread_news(daemon.now().mono);
     if daemon.cluster.health.uplink.voter().is_none() {
         tell_leader(daemon, &PeerRequest::Hear(signed)).await;
     }
@@ -199,10 +196,7 @@ async fn publish(daemon: &Daemon, report: Report) {
 
 async fn record_start(daemon: &Arc<Daemon>, incident: IncidentId, attempt: u32) -> Input {
     let journal = Arc::clone(&daemon.host.journal);
-    let recorded = run_blocking(move || {
-        journal.lock().unwrap_or_else(PoisonError::into_inner).record(incident, attempt)
-    })
-    .await;
+    let recorded = run_blocking(move || journal.lock().record(incident, attempt)).await;
     let problem = match recorded {
         Ok(Ok(Recorded::Started)) => return Input::StartRecorded { incident, attempt },
         Ok(Ok(Recorded::Already)) => "this attempt was already started".to_owned(),

@@ -4,10 +4,8 @@
 //! resource, two busy clients can use a third each, and there is always some left for a new client.
 
 use crate::client::Sender;
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{client} already uses {used} of {total}; the rest is for other clients")]
@@ -37,7 +35,7 @@ impl ClientQuota {
 
     /// Reserves `count` units until the result is dropped.
     pub(super) fn take(&self, client: &Sender, count: usize) -> Result<Share, QuotaExceeded> {
-        let mut usage = self.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.usage.lock();
         let used = usage.clients.get(client).copied().unwrap_or_default();
         // A new client can use everything that is free. Otherwise, the last unit would stay unused.
         let free = usage.free.checked_sub(count).filter(|free| used == 0 || used + count <= *free);
@@ -60,7 +58,7 @@ pub(super) struct Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        let mut usage = self.quota.usage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut usage = self.quota.usage.lock();
         usage.free += self.count;
         let used = usage.clients.remove(&self.client).unwrap_or_default();
         if used > self.count {
@@ -104,7 +102,7 @@ mod tests {
         let shares: Vec<Share> = (1..=4).map(|n| quota.take(&client(n), 1).unwrap()).collect();
         assert!(quota.take(&client(5), 1).is_err());
         drop(shares);
-        assert!(quota.usage.lock().unwrap().clients.is_empty());
+        assert!(quota.usage.lock().clients.is_empty());
         assert!(quota.take(&client(5), 5).is_err());
         assert_eq!(take_all(&quota, 5).len(), 2);
     }

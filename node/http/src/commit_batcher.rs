@@ -13,6 +13,7 @@ use crate::{
     client_quota::{ClientQuota, Share},
     error::ApiError,
 };
+use parking_lot::Mutex;
 use protocol::{
     codec,
     ledger::{alerts, jobs, outcome::Effect},
@@ -20,11 +21,7 @@ use protocol::{
     types::{alert, job, refusal::Refusal},
 };
 use serde::Serialize;
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, oneshot},
     time::Instant,
@@ -123,12 +120,7 @@ impl<W: Gathered> CommitBatcher<W> {
         let (answer, answered) = oneshot::channel();
         let share = self.room.take(sender, words.len());
         let share = share.map_err(|why| ApiError::too_many(WAIT, &why))?;
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).push_back(Waiting {
-            words,
-            bytes,
-            share,
-            answer,
-        });
+        self.waiting.lock().push_back(Waiting { words, bytes, share, answer });
         self.more.notify_one();
         let stopping = |_gone| ApiError::uncommitted("the agent is stopping");
         answered.await.map_err(stopping)?
@@ -136,7 +128,7 @@ impl<W: Gathered> CommitBatcher<W> {
 
     /// Takes the next requests from the queue, as many as fit into one entry.
     fn next(&self) -> Vec<Waiting<W>> {
-        let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
         let mut taken: Vec<Waiting<W>> = Vec::new();
         let (mut count, mut bytes) = (0, 0);
         while let Some(first) = waiting.front() {

@@ -34,12 +34,8 @@ use node_events::json_mapping::Mapping;
 
 use auth::Authenticator;
 use commit_batcher::CommitBatcher;
-use std::{
-    net::SocketAddr,
-    path::PathBuf,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use tls::Tls;
 use tokio::sync::Semaphore;
 

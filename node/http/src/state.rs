@@ -5,11 +5,9 @@ use crate::{
     commit_batcher::CommitBatcher,
 };
 use node_events::json_mapping::Mapping;
+use parking_lot::Mutex;
 use protocol::types::{alert::AlertEvent, job::JobEvent};
-use std::{
-    sync::{Arc, Mutex},
-    time::Instant,
-};
+use std::{sync::Arc, time::Instant};
 use tokio::sync::Semaphore;
 
 pub struct Shared {

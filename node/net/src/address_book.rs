@@ -7,21 +7,24 @@
 //!
 //! A member of a large mesh has a partial book. It asks its voter about other hosts, and keeps them as guests.
 
-use crate::lock;
-use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
-use protocol::types::{id::PeerId, peer_info::PeerInfo};
-use serde::{Deserialize, Serialize};
-use std::sync::{
-    Mutex,
-    atomic::{AtomicBool, Ordering::Relaxed},
+use parking_lot::Mutex;
+use protocol::{
+    ledger::gossip_cell::SMALL_MESH_MAX,
+    types::{id::PeerId, peer_info::PeerInfo},
 };
+use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     net::{IpAddr, SocketAddr},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
-use tokio::sync::watch;
-use tokio::time::{Duration, Instant};
+use tokio::{
+    sync::watch,
+    time::{Duration, Instant},
+};
 
 /// A guest that was removed from the mesh is disconnected soon after this time.
 const GUEST_FOR: Duration = Duration::from_secs(30);
@@ -50,6 +53,9 @@ pub struct Book {
     guests: Mutex<BTreeMap<PeerId, (Contact, Instant)>>,
 }
 
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for Book {}
+
 impl Book {
     pub fn new(entries: Contacts) -> Self {
         Self {
@@ -73,7 +79,7 @@ impl Book {
     }
 
     pub(crate) fn add_guest(&self, peer: PeerId, contact: Contact) {
-        let (mut guests, now) = (lock(&self.guests), Instant::now());
+        let (mut guests, now) = (self.guests.lock(), Instant::now());
         guests.retain(|_, (_, until)| now < *until);
         guests.insert(peer, (contact, now + GUEST_FOR));
     }
@@ -88,7 +94,7 @@ impl Book {
             differs
         });
         if differs {
-            *lock(&self.by_address) = None;
+            *self.by_address.lock() = None;
         }
     }
 
@@ -102,7 +108,8 @@ impl Book {
 
     pub fn contact(&self, peer: PeerId) -> Option<Contact> {
         let guest = || {
-            lock(&self.guests)
+            self.guests
+                .lock()
                 .get(&peer)
                 .filter(|(_, until)| self.is_partial() && Instant::now() < *until)
                 .map(|(contact, _)| *contact)
@@ -125,7 +132,7 @@ impl Book {
     }
 
     fn find(&self, ip: IpAddr, first_port: u16, last_port: u16) -> Option<PeerId> {
-        let (ip, mut index) = (ip.to_canonical(), lock(&self.by_address));
+        let (ip, mut index) = (ip.to_canonical(), self.by_address.lock());
         let index = index.get_or_insert_with(|| {
             self.entries()
                 .iter()

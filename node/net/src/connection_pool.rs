@@ -7,12 +7,15 @@
 //!
 //! A connection that is no longer preferred is closed when nothing is in progress on it.
 
-use crate::{error::Close, framing, lock, ping_stats::Beat};
+use crate::{error::Close, framing, ping_stats::Beat};
+use parking_lot::Mutex;
 use protocol::types::id::PeerId;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
     time::{Duration, Instant},
 };
 use tokio::sync::Semaphore;
@@ -71,7 +74,7 @@ impl PooledConnection {
 
     /// Marks a request as in progress. Returns `None` if the connection was just closed.
     pub(crate) fn enter(self: &Arc<Self>) -> Option<InFlight> {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if state.shut {
             return None;
         }
@@ -82,7 +85,7 @@ impl PooledConnection {
 
     /// Sends a ping or its answer. It may get lost.
     pub(crate) fn beat(&self, beat: Beat) {
-        lock(&self.state).used = Instant::now();
+        self.state.lock().used = Instant::now();
         let bytes = beat.bytes().to_vec();
         if let Err(error) = self.connection.send_datagram(bytes.into()) {
             tracing::trace!(host = %self.peer, %error, "a beat was not sent");
@@ -91,12 +94,12 @@ impl PooledConnection {
 
     /// Prevents new requests on this connection.
     pub(crate) fn retire(&self) {
-        lock(&self.state).retired.get_or_insert_with(Instant::now);
+        self.state.lock().retired.get_or_insert_with(Instant::now);
     }
 
     /// Retires the connection if its requests have timed out for this long, and nothing has arrived.
     pub(crate) fn time_out(&self, patience: Duration) {
-        let (received, mut state) = (self.packets_received(), lock(&self.state));
+        let (received, mut state) = (self.packets_received(), self.state.lock());
         state.timed_out.take_if(|(_, before)| *before != received);
         if state.timed_out.get_or_insert((Instant::now(), received)).0.elapsed() >= patience {
             state.retired.get_or_insert_with(Instant::now);
@@ -113,16 +116,16 @@ impl PooledConnection {
     }
 
     fn is_open(&self) -> bool {
-        self.connection.close_reason().is_none() && !lock(&self.state).shut
+        self.connection.close_reason().is_none() && !self.state.lock().shut
     }
 
     fn is_retired(&self) -> bool {
-        lock(&self.state).retired.is_some()
+        self.state.lock().retired.is_some()
     }
 
     /// Closes the connection if its time is over and nothing is in progress on it.
     fn close_if_done(&self, now: Instant, unused: Duration) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         if state.in_flight > 0 || state.shut {
             return;
         }
@@ -147,7 +150,7 @@ pub struct InFlight(Arc<PooledConnection>);
 
 impl Drop for InFlight {
     fn drop(&mut self) {
-        let mut state = lock(&self.0.state);
+        let mut state = self.0.state.lock();
         state.in_flight -= 1;
         state.used = Instant::now();
     }
@@ -182,7 +185,7 @@ impl Links {
 
     /// The connection to use for a new request to `peer`.
     pub(crate) fn best(&self, peer: PeerId) -> Option<Arc<PooledConnection>> {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         let usable =
             |link: &&Arc<PooledConnection>| link.purpose == Purpose::Everything && link.is_open();
         let mut links = entries.get(&peer)?.links.iter().rev().filter(usable);
@@ -192,7 +195,7 @@ impl Links {
     /// Adds a connection. Returns the peer's budget, and how many older connections were closed
     /// because there were too many.
     pub(crate) fn add(&self, link: &Arc<PooledConnection>) -> (Arc<Semaphore>, usize) {
-        let mut entries = lock(&self.entries);
+        let mut entries = self.entries.lock();
         let entry = entries.entry(link.peer).or_default();
         if link.purpose == Purpose::Everything {
             for other in entry.links.iter().filter(|other| other.purpose == link.purpose) {
@@ -228,7 +231,7 @@ impl Links {
     }
 
     pub(crate) fn remove(&self, link: &Arc<PooledConnection>) {
-        if let Some(entry) = lock(&self.entries).get_mut(&link.peer) {
+        if let Some(entry) = self.entries.lock().get_mut(&link.peer) {
             self.count.fetch_sub(
                 entry.links.extract_if(.., |other| Arc::ptr_eq(other, link)).count(),
                 Relaxed,
@@ -240,7 +243,7 @@ impl Links {
     /// connection.
     pub(crate) fn cut_off(&self, wanted: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
         let mut cut = Vec::new();
-        lock(&self.entries).retain(|peer, entry| {
+        self.entries.lock().retain(|peer, entry| {
             if wanted(*peer) {
                 return true;
             }
@@ -256,20 +259,20 @@ impl Links {
 
     /// The round trip to the most distant host with a connection.
     pub(crate) fn longest_round_trip(&self) -> Duration {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         let of_peer = |entry: &Entry| entry.links.iter().map(|link| link.round_trip()).min();
         entries.values().filter_map(of_peer).max().unwrap_or_default()
     }
 
     pub(crate) fn has_address(&self, address: std::net::SocketAddr) -> bool {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         entries.values().flat_map(|entry| &entry.links).any(|link| {
             link.is_open() && !link.is_retired() && link.connection.remote_address() == address
         })
     }
 
     pub(crate) fn peers(&self) -> Vec<PeerId> {
-        lock(&self.entries).keys().copied().collect()
+        self.entries.lock().keys().copied().collect()
     }
 
     /// The number of connections in the pool.
@@ -278,7 +281,7 @@ impl Links {
     }
 
     pub(crate) fn tidy(&self, now: Instant, unused: Duration) {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         for link in entries.values().flat_map(|entry| &entry.links) {
             link.close_if_done(now, unused);
         }
@@ -287,7 +290,7 @@ impl Links {
     /// The number of open connections with a peer.
     #[cfg(test)]
     pub(crate) fn open_with(&self, peer: PeerId) -> usize {
-        let entries = lock(&self.entries);
+        let entries = self.entries.lock();
         entries.get(&peer).map_or(0, |entry| entry.links.iter().filter(|l| l.is_open()).count())
     }
 }

@@ -1,14 +1,11 @@
 //! Counts refused and dropped traffic by reason. Warnings about it are rate-limited, so that the
 //! log cannot be flooded from outside.
 
-use crate::lock;
+use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::{
-        Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::atomic::{AtomicU64, Ordering},
     time::{Duration, Instant},
 };
 
@@ -24,6 +21,9 @@ pub struct Counter {
     reported: Mutex<Option<Instant>>,
 }
 
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for Counter {}
+
 impl Counter {
     const fn new(name: &'static str) -> Self {
         Self { name, total: AtomicU64::new(0), reported: Mutex::new(None) }
@@ -38,7 +38,7 @@ impl Counter {
         self.add(1);
         let now = Instant::now();
         let tell = {
-            let mut reported = lock(&self.reported);
+            let mut reported = self.reported.lock();
             let due = reported.is_none_or(|last| now.duration_since(last) >= TELL_EVERY);
             if due {
                 *reported = Some(now);

@@ -7,7 +7,6 @@ use crate::{
     address_book::Contact,
     connection_pool::{PooledConnection, Purpose},
     error::NetError,
-    lock,
     shared::{Dialled, Shared},
     stream_server,
     timing::Timing,
@@ -31,14 +30,14 @@ impl Shared {
             return Ok(link);
         }
         let dial = {
-            let mut dials = lock(&self.dials);
+            let mut dials = self.dials.lock();
             match dials.get(&peer).and_then(WeakShared::upgrade) {
                 Some(dial) => dial,
                 None => {
                     let shared = Arc::clone(self);
                     let dial = async move {
                         let dialled = shared.dial(peer).await;
-                        lock(&shared.dials).remove(&peer);
+                        shared.dials.lock().remove(&peer);
                         dialled
                     };
                     let dial = dial.boxed().shared();

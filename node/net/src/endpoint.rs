@@ -21,13 +21,14 @@ use crate::{
     stream_kind::StreamKind,
     tls,
 };
+use parking_lot::Mutex;
 use protocol::{record::epoch::EpochId, types::id::PeerId};
 use quinn::{AsyncUdpSocket, Endpoint, Runtime};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
     net::SocketAddr,
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::{
@@ -295,7 +296,7 @@ impl Net {
 
     /// The round trip to the most distant host with a connection, as of a few seconds ago.
     pub fn longest_round_trip(&self) -> Duration {
-        *crate::lock(&self.shared.round_trip)
+        *self.shared.round_trip.lock()
     }
 
     /// Time limits add this for each round trip. They cover 50 ms anyway, and no host can add more than 500 ms.

@@ -69,11 +69,3 @@ pub use join_client::{JoinError, ask};
 pub use probe::Probed;
 pub use released::gossip_pace;
 pub use stream_kind::StreamKind;
-
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
-/// Locks a mutex, even if a thread has panicked while holding it. The data in these mutexes is
-/// consistent at every moment.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -5,11 +5,10 @@
 //! sends counts as a sign of life too. Transport acknowledgments do not count, because they arrive
 //! even if the agent is stuck.
 
-use crate::lock;
+use parking_lot::Mutex;
 use protocol::types::id::PeerId;
 use std::{
     collections::BTreeMap,
-    sync::Mutex,
     time::{Duration, Instant},
 };
 
@@ -67,19 +66,19 @@ pub(crate) struct PingStats(Mutex<BTreeMap<PeerId, Pulse>>);
 impl PingStats {
     /// Records that the peer's agent has sent something.
     pub(crate) fn hear(&self, peer: PeerId) {
-        lock(&self.0).entry(peer).or_default().heard = Some(Instant::now());
+        self.0.lock().entry(peer).or_default().heard = Some(Instant::now());
     }
 
     /// Records a connection attempt from exactly the peer's address and port. It is not
     /// authenticated yet, but it shows that a process uses this port.
     pub(crate) fn called(&self, peer: PeerId) {
-        lock(&self.0).entry(peer).or_default().called = Some(Instant::now());
+        self.0.lock().entry(peer).or_default().called = Some(Instant::now());
     }
 
     /// Whether the peer's last sign of life is a recent connection attempt. A successful attempt
     /// does not count: the peer was heard after it, and its state since then is unknown.
     pub(crate) fn has_called(&self, peer: PeerId) -> bool {
-        let Some(pulse) = lock(&self.0).get(&peer).copied() else { return false };
+        let Some(pulse) = self.0.lock().get(&peer).copied() else { return false };
         pulse.called.is_some_and(|at| {
             at.elapsed() < CALLED_WITHIN && pulse.heard.is_none_or(|heard| heard <= at)
         })
@@ -87,7 +86,7 @@ impl PingStats {
 
     pub(crate) fn pong(&self, peer: PeerId, number: u32) {
         let now = Instant::now();
-        let mut pulses = lock(&self.0);
+        let mut pulses = self.0.lock();
         let pulse = pulses.entry(peer).or_default();
         (pulse.heard, pulse.ponged) = (Some(now), Some(now));
         let ago = pulse.number.wrapping_sub(number);
@@ -96,7 +95,7 @@ impl PingStats {
 
     /// Registers the next ping to a peer and returns its number.
     pub(crate) fn next(&self, peer: PeerId) -> u32 {
-        let mut pulses = lock(&self.0);
+        let mut pulses = self.0.lock();
         let pulse = pulses.entry(peer).or_default();
         pulse.number = pulse.number.wrapping_add(1);
         pulse.answered <<= 1;
@@ -104,25 +103,25 @@ impl PingStats {
     }
 
     pub(crate) fn heard(&self, peer: PeerId) -> Option<Instant> {
-        lock(&self.0).get(&peer).and_then(|pulse| pulse.heard)
+        self.0.lock().get(&peer).and_then(|pulse| pulse.heard)
     }
 
     pub(crate) fn has_ponged(&self, peer: PeerId, since: Instant) -> bool {
-        lock(&self.0).get(&peer).and_then(|pulse| pulse.ponged).is_some_and(|at| at >= since)
+        self.0.lock().get(&peer).and_then(|pulse| pulse.ponged).is_some_and(|at| at >= since)
     }
 
     pub(crate) fn is_answered(&self, peer: PeerId) -> bool {
-        lock(&self.0).get(&peer).is_some_and(|pulse| pulse.answered & 1 == 1)
+        self.0.lock().get(&peer).is_some_and(|pulse| pulse.answered & 1 == 1)
     }
 
     /// How many pings in a row may be lost before the peer counts as silent.
     pub(crate) fn allowed_losses(&self, peer: PeerId) -> u32 {
-        let pulse = lock(&self.0).get(&peer).copied().unwrap_or_default();
+        let pulse = self.0.lock().get(&peer).copied().unwrap_or_default();
         patience(pulse.answered, pulse.number)
     }
 
     pub(crate) fn retain(&self, wanted: impl Fn(PeerId) -> bool) {
-        lock(&self.0).retain(|peer, _| wanted(*peer));
+        self.0.lock().retain(|peer, _| wanted(*peer));
     }
 }
 

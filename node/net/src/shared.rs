@@ -12,13 +12,10 @@ use crate::{
     tls,
 };
 use futures::future::{BoxFuture, WeakShared};
+use parking_lot::Mutex;
 use protocol::types::id::PeerId;
 use quinn::Endpoint;
-use std::{
-    collections::BTreeMap,
-    fmt::Display,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 use tokio::sync::{Notify, Semaphore};
 use tokio_util::sync::CancellationToken;
 

@@ -30,7 +30,7 @@ pub(crate) async fn run(shared: Arc<Shared>) {
         let is_partial = shared.book.is_partial();
         if !has_changed {
             shared.links.tidy(Instant::now(), if is_partial { UNUSED_IF_PARTIAL } else { UNUSED });
-            *crate::lock(&shared.round_trip) = shared.links.longest_round_trip();
+            *shared.round_trip.lock() = shared.links.longest_round_trip();
         }
         if !has_changed && is_partial {
             tidy.reset_after(UNUSED_IF_PARTIAL);

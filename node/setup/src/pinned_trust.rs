@@ -6,11 +6,9 @@
 
 use crate::{SetupError, data_dir, spare_copy};
 use node_disk::durable_file::{self, seal, unseal};
+use parking_lot::Mutex;
 use protocol::record::trust_document::TrustChain;
-use std::{
-    path::Path,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{path::Path, sync::Arc};
 
 /// The trust document of a running agent. It only changes to newer versions.
 #[derive(Debug)]
@@ -20,13 +18,16 @@ pub struct PinnedTrust {
     writing: Mutex<()>,
 }
 
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for PinnedTrust {}
+
 impl PinnedTrust {
     pub fn new(chain: TrustChain) -> Self {
         Self { chain: Mutex::new(Arc::new(chain)), writing: Mutex::default() }
     }
 
     pub fn chain(&self) -> Arc<TrustChain> {
-        Arc::clone(&self.chain.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.chain.lock())
     }
 
     /// Takes over what is newer in another copy. It is on the disk before it is used.
@@ -34,7 +35,7 @@ impl PinnedTrust {
     /// # Errors
     /// If the file cannot be written. This host then keeps the older version.
     pub fn learn(&self, data: &Path, other: &TrustChain) -> Result<(), SetupError> {
-        let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _writing = self.writing.lock();
         let mut chain = (*self.chain()).clone();
         match chain.learn(other) {
             Ok(false) => return Ok(()),
@@ -48,7 +49,7 @@ impl PinnedTrust {
         }
         let version = chain.newest().trust.version;
         tracing::info!(version, voters = chain.voters().len(), "the trust document has changed");
-        *self.chain.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(chain);
+        *self.chain.lock() = Arc::new(chain);
         Ok(())
     }
 }

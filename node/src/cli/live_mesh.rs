@@ -5,11 +5,9 @@ use node_api::{
     Exit, Failure, Query,
     views::{PeerRow, PeerState, Role, past::SourcesView},
 };
+use parking_lot::Mutex;
 use protocol::types::id::Name;
-use std::{
-    sync::{Mutex, PoisonError},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 use what_if::{
     catalog::Catalog,
     mesh::{Host, Mesh, Vote},
@@ -56,7 +54,7 @@ pub(super) fn read(session: &Session) -> Result<(Mesh, Catalog, SourcesView), Fa
 pub(super) fn progress(noun: &'static str) -> impl Fn(usize, usize) + Sync {
     let printed = Mutex::new(Instant::now());
     move |done, all| {
-        let mut printed = printed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut printed = printed.lock();
         if printed.elapsed() >= PROGRESS_EVERY {
             *printed = Instant::now();
             format::message(&format!("{done} of {all} {noun} …"));

@@ -16,20 +16,17 @@ use node_api::{
 };
 use node_net::identity::PeerKey;
 use node_setup::data_dir;
+use parking_lot::Mutex;
 use protocol::record::Record;
 use serde_json::Value;
-use std::{
-    collections::BTreeMap,
-    path::Path,
-    sync::{Arc, Mutex},
-};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 struct FakeAgent(Mutex<Sample>);
 
 #[async_trait]
 impl Service for FakeAgent {
     async fn call(&self, request: Request) -> Result<Value, Failure> {
-        let mut sample = self.0.lock().unwrap();
+        let mut sample = self.0.lock();
         let now = sample.now();
         if let Request::Query(query) = &request {
             return queries::answer(&sample.agent, now, &BTreeMap::new(), query);
@@ -89,7 +86,7 @@ impl Host {
     }
 
     fn with<T>(&self, look: impl FnOnce(&Sample) -> T) -> T {
-        look(&self.daemon.0.lock().unwrap())
+        look(&self.daemon.0.lock())
     }
 }
 

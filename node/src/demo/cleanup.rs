@@ -6,12 +6,12 @@
 
 use anyhow::{Context, anyhow, ensure};
 use node_host::system::processes;
+use parking_lot::Mutex;
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
     fs,
     path::Path,
     process::{Child, Command},
-    sync::{Mutex, PoisonError},
     thread,
     time::{Duration, Instant},
 };
@@ -37,18 +37,18 @@ pub(super) struct ProcessCleanup(Mutex<bool>);
 impl ProcessCleanup {
     /// Starts a process, unless the demo is stopping.
     pub(super) fn start(&self, command: &mut Command) -> anyhow::Result<Child> {
-        let fallen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let fallen = self.0.lock();
         ensure!(!*fallen, "the demo is being stopped");
         Ok(command.spawn()?)
     }
 
     pub(super) fn has_fallen(&self) -> bool {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 
     /// Prevents new processes.
     pub(super) fn fall(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        *self.0.lock() = true;
     }
 }
 

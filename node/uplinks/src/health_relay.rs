@@ -2,20 +2,17 @@
 //! its pages or runs a command there. See [`protocol::uplink`].
 
 use crate::{
-    lock,
     slice_server::SliceServer,
     uplink::{ANSWER_WITHIN, Uplink},
 };
 use node_api::peer_messages::{PeerRequest, PeerResponse};
+use parking_lot::Mutex;
 use protocol::{
     agent::{Input, TICK},
     types::{health_report::SignedReport, id::PeerId},
     uplink::{Cursor, HealthTable, suspect_after},
 };
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 use tokio::{
     sync::{Notify, watch},
     task::JoinSet,
@@ -71,15 +68,15 @@ impl HealthRelay {
             .map_err(|error| error.to_string())?;
         let report = report.filter(|signed| signed.report.peer == from).map(Arc::new);
         for table in [&self.own, &self.all] {
-            lock(table).hear(from, Duration::ZERO, self.now());
-            report.iter().for_each(|report| lock(table).add_report(Arc::clone(report)));
+            table.lock().hear(from, Duration::ZERO, self.now());
+            report.iter().for_each(|report| table.lock().add_report(Arc::clone(report)));
         }
         if let Some(report) = report {
             self.new_report.notify_waiters();
             self.uplink.agent.send(Input::ReportReceived(Arc::unwrap_or_clone(report))).await;
         }
         self.slices.wake(from);
-        let has_report = lock(&self.own).has_report(from);
+        let has_report = self.own.lock().has_report(from);
         self.slices
             .is_useful()
             .then_some(PeerResponse::Uplinked { has_report })
@@ -87,7 +84,7 @@ impl HealthRelay {
     }
 
     pub async fn own_page(&self, after: Cursor) -> PeerResponse {
-        let (news, page) = (self.new_report.notified(), || lock(&self.own).page(after, self.now()));
+        let (news, page) = (self.new_report.notified(), || self.own.lock().page(after, self.now()));
         if page().reports.is_empty() {
             // Without a report, the answer has only heartbeats.
             drop(timeout(TICK, news).await);
@@ -97,7 +94,7 @@ impl HealthRelay {
 
     pub fn page(&self, after: Cursor) -> PeerResponse {
         // The only voter has no one to send its own report to.
-        let mut all = lock(&self.all);
+        let mut all = self.all.lock();
         all.hear(self.uplink.me, Duration::ZERO, self.now());
         self.uplink.report.borrow().iter().for_each(|own| all.add_report(Arc::new(own.clone())));
         PeerResponse::Health(all.page(after, self.now()), *self.applied.borrow())
@@ -132,10 +129,10 @@ impl HealthRelay {
                     .ok()?;
             }
             for (peer, ago) in page.heard {
-                lock(&self.all).hear(peer, Duration::from_millis(ago.into()), self.now());
+                self.all.lock().hear(peer, Duration::from_millis(ago.into()), self.now());
             }
             for report in page.reports {
-                lock(&self.all).add_report(Arc::clone(&report));
+                self.all.lock().add_report(Arc::clone(&report));
                 self.uplink.agent.send(Input::ReportReceived(Arc::unwrap_or_clone(report))).await;
             }
             *cursor = page.next;
@@ -150,7 +147,7 @@ impl HealthRelay {
         let changes: Vec<Input> = {
             let (agent, now) = (self.uplink.agent.lock(), self.now());
             let patience = suspect_after(agent.ledger());
-            let (all, running) = (lock(&self.all), agent.ledger().roster().running());
+            let (all, running) = (self.all.lock(), agent.ledger().roster().running());
             let others = running.filter(|(peer, _)| {
                 *peer != self.uplink.me && !agent.context().gossips_with(*peer)
             });
@@ -199,7 +196,7 @@ impl HealthRelay {
     fn forget(&self, cursor: &mut Cursor) {
         *cursor = Cursor::default();
         self.uplink.agent.lock().forget_hosts_out_of_view();
-        [&self.own, &self.all].into_iter().for_each(|table| lock(table).retain(|_| false));
+        [&self.own, &self.all].into_iter().for_each(|table| table.lock().retain(|_| false));
     }
 
     async fn follow(self: Arc<Self>, voter: PeerId) {
@@ -235,7 +232,7 @@ impl HealthRelay {
                     let is_member = |peer| agent.ledger().roster().member(peer).is_some();
                     [&self.own, &self.all]
                         .into_iter()
-                        .for_each(|table| lock(table).retain(is_member));
+                        .for_each(|table| table.lock().retain(is_member));
                 }
                 collects
             };

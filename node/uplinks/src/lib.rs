@@ -14,7 +14,3 @@ pub mod slice_server;
 pub mod uplink;
 
 pub use released::{clock, shared_agent};
-
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

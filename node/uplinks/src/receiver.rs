@@ -2,7 +2,6 @@
 
 use crate::{
     frames::{Frame, Subscription},
-    lock,
     uplink::Uplink,
 };
 use node_net::{FrameSource, NetError};
@@ -62,7 +61,7 @@ impl<'a> Receiver<'a> {
             )
         };
         let wants_whole_ledger = is_large && (may_vote || uplink.demand.is_active());
-        let slice = has_slice.then(|| lock(&uplink.slice).digests());
+        let slice = has_slice.then(|| uplink.slice.lock().digests());
         let request = if is_large {
             codec::encode(&Subscription { after, wants_whole_ledger, slice })
         } else {
@@ -166,7 +165,7 @@ impl<'a> Receiver<'a> {
 
     async fn update_slice(&self, update: SliceUpdate) {
         let (agent, is_empty) = (&self.uplink.agent, update.is_empty());
-        lock(&self.uplink.slice).apply(update);
+        self.uplink.slice.lock().apply(update);
         let slice = self.uplink.slice();
         if is_empty {
             agent.lock().advance_slice(&slice);

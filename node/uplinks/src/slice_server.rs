@@ -1,11 +1,9 @@
 //! Sends each member of a large mesh the changes of its slice.
 
-use crate::{
-    frames::{Frame, PART_BYTES, Subscription, send_in_parts},
-    lock,
-};
+use crate::frames::{Frame, PART_BYTES, Subscription, send_in_parts};
 use node_agent::shared_agent::SharedAgent;
 use node_net::{FrameSink, NetError};
+use parking_lot::Mutex;
 use protocol::{
     agent::{RaftStatus, TICK},
     codec,
@@ -15,7 +13,7 @@ use protocol::{
 };
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 use tokio::{
@@ -39,6 +37,9 @@ pub struct SliceServer {
     large_updates: Semaphore,
 }
 
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for SliceServer {}
+
 impl SliceServer {
     pub fn new(agent: SharedAgent) -> Arc<Self> {
         Arc::new(Self {
@@ -52,7 +53,7 @@ impl SliceServer {
 
     /// Whether members should stay with this host.
     pub fn is_useful(&self) -> bool {
-        let (agent, mut at) = (self.agent.lock(), lock(&self.had_quorum_at));
+        let (agent, mut at) = (self.agent.lock(), self.had_quorum_at.lock());
         if agent.context().has_quorum() {
             *at = Some(Instant::now());
         }
@@ -60,7 +61,7 @@ impl SliceServer {
     }
 
     pub fn has_slice_for(&self, peer: PeerId) -> bool {
-        lock(&self.slicer).as_ref().is_some_and(|slicer| slicer.has_slice(peer))
+        self.slicer.lock().as_ref().is_some_and(|slicer| slicer.has_slice(peer))
     }
 
     /// Like [`Self::has_slice_for`], but also knows a host that has just joined.
@@ -73,18 +74,19 @@ impl SliceServer {
 
     /// Sends this member an update now. After a heartbeat, it shares a packet with the answer.
     pub(crate) fn wake(&self, peer: PeerId) {
-        if let Some(follower) = lock(&self.followers).get(&peer).and_then(Weak::upgrade) {
+        if let Some(follower) = self.followers.lock().get(&peer).and_then(Weak::upgrade) {
             follower.notify_one();
         }
     }
 
     fn wake_all(&self) {
-        lock(&self.followers)
+        self.followers
+            .lock()
             .retain(|_, follower| follower.upgrade().inspect(|it| it.notify_one()).is_some());
     }
 
     fn refresh(&self) {
-        let (agent, mut slicer) = (self.agent.lock(), lock(&self.slicer));
+        let (agent, mut slicer) = (self.agent.lock(), self.slicer.lock());
         let (context, ledger) = (agent.context(), agent.ledger());
         if ledger.is_slice() || context.gossip_cell().is_none() || !ledger.may_vote(agent.info().id)
         {
@@ -103,7 +105,7 @@ impl SliceServer {
         loop {
             let began = Instant::now();
             self.refresh();
-            let is_active = lock(&self.slicer).is_some();
+            let is_active = self.slicer.lock().is_some();
             let now = self.agent.lock().raft_status().leader.or(leader);
             if std::mem::replace(&mut leader, now) != now {
                 self.wake_all();
@@ -125,10 +127,10 @@ impl SliceServer {
         sink: &mut FrameSink,
     ) -> Result<(), NetError> {
         let wake = Arc::new(Notify::new());
-        lock(&self.followers).insert(peer, Arc::downgrade(&wake));
+        self.followers.lock().insert(peer, Arc::downgrade(&wake));
         let (mut sent, mut closed) = (None::<Slice>, std::pin::pin!(sink.closed()));
         while self.is_useful() {
-            let slice = match &mut *lock(&self.slicer) {
+            let slice = match &mut *self.slicer.lock() {
                 Some(slicer) if slicer.has_slice(peer) => {
                     (slicer.position().index >= subscription.after).then(|| slicer.slice_for(peer))
                 }

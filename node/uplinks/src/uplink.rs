@@ -3,7 +3,6 @@
 use crate::{
     backoff,
     demand::{Demand, only_a_slice},
-    lock,
 };
 use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{
@@ -11,6 +10,7 @@ use node_api::{
     peer_messages::{Lookup, PeerRequest, PeerResponse},
 };
 use node_net::{Net, StreamKind};
+use parking_lot::Mutex;
 use protocol::{
     codec,
     ledger::slice::Slice,
@@ -18,10 +18,7 @@ use protocol::{
     types::{health_report::SignedReport, id::PeerId},
     uplink::{HEARTBEAT_EVERY, heartbeat_every, preferred_voters},
 };
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::{Notify, watch};
 
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(4);
@@ -66,7 +63,7 @@ impl Uplink {
     }
 
     pub fn slice(&self) -> Slice {
-        lock(&self.slice).clone()
+        self.slice.lock().clone()
     }
 
     /// `None` in a small mesh.
@@ -111,7 +108,7 @@ impl Uplink {
     }
 
     pub(crate) async fn rested(&self) {
-        let left = lock(&self.rests_until).saturating_sub(self.clock.now().mono);
+        let left = self.rests_until.lock().saturating_sub(self.clock.now().mono);
         if !left.is_zero() {
             tokio::time::sleep(left).await;
         }
@@ -203,7 +200,7 @@ impl Uplink {
                 }
                 let Some(PeerResponse::Uplinked { has_report }) = answer else {
                     (acknowledged_by, failures) = (None, failures + 1);
-                    *lock(&self.rests_until) = self.clock.now().mono + self.pause(failures);
+                    *self.rests_until.lock() = self.clock.now().mono + self.pause(failures);
                     self.give_up(voter);
                     self.rested().await;
                     continue;

@@ -3,6 +3,7 @@
 use super::archive::{Archive, FOLDER};
 use node_api::{Exit, Failure};
 use node_disk::durable_file;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     audit::rejections::Rejections,
     ledger::changes::{Change, Changes},
@@ -14,7 +15,7 @@ use protocol::{
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 use tokio::sync::Notify;
 
@@ -89,7 +90,7 @@ impl Recorder {
     }
 
     pub(super) fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pending.lock()
     }
 
     /// Locks the archive, and works with it in another thread.
@@ -99,7 +100,7 @@ impl Recorder {
     ) -> Result<T, Failure> {
         let recorder = Arc::clone(self);
         self.blocking(move || {
-            let mut slot = recorder.archive.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slot = recorder.archive.lock();
             let archive = slot.take().map_or_else(|| Archive::open(&recorder.folder), Ok)?;
             let archive = slot.insert(archive);
             let result = work(archive);

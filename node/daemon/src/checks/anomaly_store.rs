@@ -4,6 +4,7 @@
 use crate::storage::{saved_state, state_saver::StateSaver};
 use node_agent::shared_agent::SharedAgent;
 use node_host::checks::CheckRun;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     anomaly::CheckModels,
     document::Check,
@@ -12,7 +13,7 @@ use protocol::{
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -48,9 +49,7 @@ pub(crate) struct SharedModels(Arc<Mutex<CheckModels>>);
 impl SharedModels {
     /// Locks the models. Hold the lock only briefly.
     pub(crate) fn lock(&self) -> MutexGuard<'_, CheckModels> {
-        // Each value is added in one step, so the models are intact even if another thread
-        // panicked.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// The ranges that are usual now, for the metrics whose models have learned enough.

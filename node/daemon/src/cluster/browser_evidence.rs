@@ -4,7 +4,6 @@ use super::evidence_reading::{ordered_incident, summary_of, text_of};
 use crate::context::Daemon;
 use node_api::{Exit, Failure, peer_messages::PeerRequest, views::EvidenceTextView};
 use protocol::{record::operator_command::SignedOrder, types::refusal::Refusal};
-use std::sync::PoisonError;
 
 /// The order is in the audit log first.
 pub(crate) async fn read_as_ordered(
@@ -16,7 +15,7 @@ pub(crate) async fn read_as_ordered(
     let (summary, now) = (summary_of(daemon, id)?, daemon.log_now());
     // The audit log shows the signature to others, who must not use it again.
     {
-        let mut shown = daemon.evidence.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shown = daemon.evidence.shown.lock();
         shown.retain(|_, expires| now <= *expires);
         if shown.insert(order.order.nonce, order.order.expires).is_some() {
             return Err(Refusal::OrderSpent.into());

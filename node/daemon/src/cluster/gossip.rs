@@ -11,7 +11,7 @@
 
 use crate::cluster::{
     gossip_filter::generation_id,
-    gossip_queue::{Gossip, REPORT, lock},
+    gossip_queue::{Gossip, REPORT},
     gossip_transport::Streams,
 };
 use chitchat::{
@@ -100,8 +100,8 @@ pub(crate) async fn run(task: Arc<GossipTask>) {
     while !task.stop.is_cancelled() {
         let (began, scope) = (Instant::now(), Scope::of(&task));
         if scope == Scope::NoOne {
-            *lock(&task.gossip.incoming) = None;
-            *lock(&task.gossip.chitchat) = None;
+            *task.gossip.incoming.lock() = None;
+            *task.gossip.chitchat.lock() = None;
             task.stop.run_until_cancelled(task.clock.tick(TICK)).await;
             continue;
         }
@@ -115,7 +115,7 @@ pub(crate) async fn run(task: Arc<GossipTask>) {
         restarts += 1;
         if Scope::of(&task) != scope {
             tracing::info!(scope = ?Scope::of(&task), "the scope of gossip has changed");
-            (heard, *lock(&task.gossip.pace)) = Default::default();
+            (heard, *task.gossip.pace.lock()) = Default::default();
             continue;
         }
         task.gossip.restarts.fetch_add(1, Ordering::Relaxed);
@@ -154,11 +154,11 @@ async fn begin(task: &Arc<GossipTask>, restarts: u64) -> anyhow::Result<Chitchat
         catchup_callback: None,
         extra_liveness_predicate: None,
     };
-    let report = lock(&task.gossip.report).clone();
+    let report = task.gossip.report.lock().clone();
     let values = report.map(|report| (REPORT.to_owned(), report)).into_iter().collect();
     let transport = Streams(Arc::downgrade(task));
     let handle = spawn_chitchat(config, values, &transport).await?;
-    *lock(&task.gossip.chitchat) = Some(handle.chitchat());
+    *task.gossip.chitchat.lock() = Some(handle.chitchat());
     Ok(handle)
 }
 
@@ -198,7 +198,7 @@ async fn watch(task: &Arc<GossipTask>, handle: ChitchatHandle, scope: Scope, hea
         if is_tick {
             start_exchanges(task, &handle, heard);
         }
-        let is_small = !lock(&task.gossip.pace).is_large();
+        let is_small = !task.gossip.pace.lock().is_large();
         is_tick = tokio::select! {
             () = task.stop.cancelled() => return handle.abort(),
             ended = &mut ended => {
@@ -215,8 +215,8 @@ async fn watch(task: &Arc<GossipTask>, handle: ChitchatHandle, scope: Scope, hea
 
 /// Starts the exchanges that chitchat would not start by itself.
 fn start_exchanges(task: &GossipTask, handle: &ChitchatHandle, heard: &Heard) {
-    let peers = if lock(&task.gossip.pace).is_large() {
-        lock(&task.gossip.pace).plan(task.me, task.clock.now().mono)
+    let peers = if task.gossip.pace.lock().is_large() {
+        task.gossip.pace.lock().plan(task.me, task.clock.now().mono)
     } else {
         newcomers(task, heard)
     };
@@ -312,7 +312,7 @@ fn adapt_pace(
             leads: agent.context().led_by() == Some(task.me),
         }
     };
-    let (mut pace, now) = (lock(&task.gossip.pace), task.clock.now().mono);
+    let (mut pace, now) = (task.gossip.pace.lock(), task.clock.now().mono);
     pace.observe(situation, now);
     if has_news {
         pace.spread_news(now);

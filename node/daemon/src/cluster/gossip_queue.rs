@@ -2,9 +2,10 @@
 
 use chitchat::Chitchat;
 use data_encoding::BASE64;
+use parking_lot::Mutex;
 use protocol::types::{health_report::SignedReport, id::PeerId};
 use std::sync::{
-    Arc, Mutex, PoisonError,
+    Arc,
     atomic::{AtomicU64, Ordering},
 };
 use tokio::sync::mpsc;
@@ -32,7 +33,7 @@ pub(crate) struct Gossip {
 
 impl Gossip {
     pub(crate) fn receive(&self, from: PeerId, message: Vec<u8>) {
-        let incoming = lock(&self.incoming).clone();
+        let incoming = self.incoming.lock().clone();
         if incoming.is_none_or(|incoming| incoming.try_send((from, message)).is_err()) {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
@@ -49,14 +50,10 @@ impl Gossip {
 
     pub(crate) async fn publish(&self, report: &SignedReport) {
         let text = BASE64.encode(&report.encode());
-        *lock(&self.report) = Some(text.clone());
-        let chitchat = lock(&self.chitchat).clone();
+        *self.report.lock() = Some(text.clone());
+        let chitchat = self.chitchat.lock().clone();
         if let Some(chitchat) = chitchat {
             chitchat.lock().await.self_node_state().set(REPORT, text);
         }
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

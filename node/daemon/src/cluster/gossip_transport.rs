@@ -3,7 +3,7 @@
 use crate::cluster::{
     gossip::GossipTask,
     gossip_filter::{Filter, Listed, highest},
-    gossip_queue::{WAITING_MAX, lock},
+    gossip_queue::WAITING_MAX,
 };
 use async_trait::async_trait;
 use chitchat::{
@@ -11,11 +11,12 @@ use chitchat::{
     transport::{Socket, Transport},
 };
 use node_net::StreamKind;
+use parking_lot::Mutex;
 use protocol::{agent::Input, types::id::PeerId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 use tokio::sync::mpsc;
@@ -31,9 +32,9 @@ impl Transport for Streams {
     async fn open(&self, _listen: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
         let task = self.0.upgrade().ok_or_else(|| anyhow::anyhow!("the agent is stopping"))?;
         let (sender, incoming) = mpsc::channel(WAITING_MAX);
-        *lock(&task.gossip.incoming) = Some(sender);
+        *task.gossip.incoming.lock() = Some(sender);
         // Messages are checked against what chitchat knows. After a restart, that begins anew.
-        *lock(&task.gossip.chitchat) = None;
+        *task.gossip.chitchat.lock() = None;
         let task = self.0.clone();
         Ok(Box::new(Port { task, incoming, next: None, busy: Arc::default(), round: None }))
     }
@@ -72,7 +73,7 @@ impl Socket for Port {
             let what = format!("its gossip paused for {} ms", since.as_millis());
             task.agent.send(Input::TaskDelayed { what }).await;
         }
-        if begins && !(lock(&task.gossip.pace).allows(peer) && lock(&self.busy).insert(peer)) {
+        if begins && !(task.gossip.pace.lock().allows(peer) && self.busy.lock().insert(peer)) {
             return Ok(());
         }
         let mut bytes = Vec::new();
@@ -87,7 +88,7 @@ impl Socket for Port {
                     tracing::trace!(host = %peer, %error, "a gossip message was not sent");
                 }
                 if begins {
-                    lock(&busy).remove(&peer);
+                    busy.lock().remove(&peer);
                 }
             }
         });
@@ -102,7 +103,7 @@ impl Socket for Port {
             }
             anyhow::ensure!(self.next.is_some(), "the gossip port was closed");
             let task = self.task.upgrade().ok_or_else(|| anyhow::anyhow!("stopping"))?;
-            let current = lock(&task.gossip.chitchat).clone();
+            let current = task.gossip.chitchat.lock().clone();
             let Some(current) = current else {
                 // chitchat is just starting.
                 self.next = None;

@@ -34,10 +34,11 @@ use protocol::{
     },
 };
 
+use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
     path::PathBuf,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio_util::sync::CancellationToken;
@@ -80,11 +81,7 @@ pub(crate) async fn report_raft_status(follower: Arc<LogFollower>) {
     loop {
         let now = follower.raft.status();
         if reported.as_ref() != Some(&now) {
-            follower
-                .recent_elections
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .note_leader(now.leader, Instant::now());
+            follower.recent_elections.lock().note_leader(now.leader, Instant::now());
             follower.agent.send(Input::Standing(now.clone())).await;
             reported = Some(now);
         }

@@ -17,12 +17,9 @@
 //!   alerts of 1.6 kB, which is the largest number of active alerts.
 //! - [`RECORDS_AT_ONCE`] is enough if a host reports the results of hundreds of repairs at once.
 
+use parking_lot::Mutex;
 use protocol::{record::Record, types::id::PeerId};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 const RECORDS_AT_ONCE: u32 = 1_000;
 
@@ -85,7 +82,7 @@ impl LogQuota {
         bytes: usize,
         now: Duration,
     ) -> Result<(), QuotaUsedUp> {
-        let mut members = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut members = self.0.lock();
         let buckets = members.entry((member, Origin::of(record))).or_default();
         let bytes = u64::try_from(bytes).unwrap_or(u64::MAX);
         let records = buckets.records.max(now) + time_for_records(1);

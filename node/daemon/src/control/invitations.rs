@@ -4,12 +4,9 @@
 //! memory, and ends with the command.
 
 use node_api::requests::Acceptance;
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// How long an invitation stays open after its command has last asked for the key.
 const LASTS: Duration = Duration::from_secs(3);
@@ -27,7 +24,7 @@ pub(crate) struct Invitations(Mutex<BTreeMap<[u8; 32], Invitation>>);
 impl Invitations {
     /// Opens an invitation, or keeps it open. Returns the answer of a browser.
     pub(crate) fn renew(&self, code: &str, now: Duration) -> Option<Acceptance> {
-        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.0.lock();
         let invitation = open.entry(Sha256::digest(code).into()).or_default();
         invitation.until = now + LASTS;
         let acceptance = invitation.acceptance.clone();
@@ -37,7 +34,7 @@ impl Invitations {
 
     /// Whether the invitation is open, and no other browser has used it.
     pub(crate) fn accept(&self, code: &str, acceptance: &Acceptance, now: Duration) -> bool {
-        let mut open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.0.lock();
         let invitation = open.get_mut(&<[u8; 32]>::from(Sha256::digest(code)));
         invitation.is_some_and(|it| {
             it.until > now && it.acceptance.get_or_insert_with(|| acceptance.clone()) == acceptance

@@ -6,13 +6,14 @@ use futures::{
 };
 use node_api::Failure;
 use node_http::backend::Fetched;
+use parking_lot::Mutex;
 use protocol::{
     history::{Excerpt, Period},
     types::id::{Name, PeerId},
 };
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -44,7 +45,7 @@ impl PageCache {
         within: Duration,
     ) -> Option<Fetched> {
         let (answer, earlier) = {
-            let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.0.lock();
             all.retain(|_, kept| kept.asked.elapsed() < PAGE_KEPT_FOR * 3);
             if all.len() >= KEPT_MAX && !all.contains_key(&question) {
                 all.pop_first();

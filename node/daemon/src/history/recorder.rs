@@ -5,6 +5,7 @@ use crate::storage::state_saver::StateSaver;
 use node_agent::shared_agent::SharedAgent;
 use node_disk::blocking::run_blocking;
 use node_host::checks::CheckRun;
+use parking_lot::Mutex;
 use protocol::{
     document::Check,
     history::CheckHistory,
@@ -14,7 +15,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::Path,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -42,10 +43,6 @@ pub(crate) struct Recorder {
     recent: Mutex<Recent>,
     /// Locked first. A reader would miss the minutes that are on their way to the disk.
     files: Mutex<Files>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Recent {
@@ -83,7 +80,7 @@ impl Recorder {
         usual: &BTreeMap<String, (f64, f64)>,
         at: Timestamp,
     ) {
-        let mut recent = lock(&self.recent);
+        let mut recent = self.recent.lock();
         if recent.latest.len().max(recent.histories.len()) >= CHECKS_MAX
             && !recent.latest.contains_key(&check.name)
         {
@@ -108,7 +105,7 @@ impl Recorder {
         now: Timestamp,
         visit: impl FnMut(CheckHistory),
     ) -> io::Result<()> {
-        let (files, mut recent) = (lock(&self.files), lock(&self.recent));
+        let (files, mut recent) = (self.files.lock(), self.recent.lock());
         recent.count_all(now);
         let wanted = recent
             .histories
@@ -121,7 +118,7 @@ impl Recorder {
 
     /// `current` are the checks of this host. Some may not have run yet.
     fn save(&self, now: Timestamp, mut current: BTreeSet<Name>) -> io::Result<()> {
-        let (files, mut recent) = (lock(&self.files), lock(&self.recent));
+        let (files, mut recent) = (self.files.lock(), self.recent.lock());
         recent.count_all(now);
         current.extend(recent.latest.keys().cloned());
         let mut unsaved = std::mem::take(&mut recent.histories);
@@ -130,7 +127,7 @@ impl Recorder {
             return Ok(());
         }
         let saved = files.add(&mut unsaved, &current);
-        let mut recent = lock(&self.recent);
+        let mut recent = self.recent.lock();
         for (name, mut older) in unsaved {
             recent.histories.get(&name).into_iter().for_each(|newer| older.merge(newer));
             recent.histories.insert(name, older);

@@ -8,10 +8,11 @@ use super::{
     troubleshooting::{BrokerError, Fault},
 };
 use crate::kafka::StreamReader;
+use parking_lot::Mutex;
 use protocol::{document::Stream, types::time::Timestamp};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -45,10 +46,6 @@ pub(super) struct Client {
     brokers: Mutex<Vec<String>>,
 }
 
-fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Client {
     pub(super) fn new(task: Arc<StreamReader>, stream: Stream) -> Self {
         Self { task, stream, connections: Mutex::default(), brokers: Mutex::default() }
@@ -57,7 +54,7 @@ impl Client {
     /// Asks the first broker that answers. Returns `None` if the topic doesn't exist.
     pub(super) async fn leaders(&self) -> Result<Option<Leaders>, String> {
         let mut seen = BTreeSet::new();
-        let mut brokers = [locked(&self.brokers).clone(), self.stream.brokers.clone()].concat();
+        let mut brokers = [self.brokers.lock().clone(), self.stream.brokers.clone()].concat();
         brokers.retain(|broker| seen.insert(broker.clone()));
         let mut first_error = None;
         for broker in brokers {
@@ -75,7 +72,7 @@ impl Client {
     async fn leaders_from(&self, broker: &str) -> Result<Option<Leaders>, Fault> {
         let Cluster { brokers, leaders } =
             self.call((broker, None), &Metadata(&self.stream.topic)).await?;
-        *locked(&self.brokers) =
+        *self.brokers.lock() =
             [broker.to_owned()].into_iter().chain(brokers.values().cloned()).collect();
         let leaders = leaders.into_iter().filter_map(|(number, leader)| {
             Some((u32::try_from(number).ok()?, brokers.get(&leader).cloned()))
@@ -98,7 +95,7 @@ impl Client {
         request: &R,
     ) -> Result<R::Answer, Fault> {
         let slot =
-            Arc::clone(locked(&self.connections).entry((broker.to_owned(), slot)).or_default());
+            Arc::clone(self.connections.lock().entry((broker.to_owned(), slot)).or_default());
         let mut slot = slot.lock().await;
         let exchange = async {
             loop {

@@ -1,11 +1,9 @@
 //! Remembers why streams cannot be read, so that the leader can report it.
 
 use node_api::stream_problem::StreamProblem;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::types::{id::Name, time::Timestamp};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-};
+use std::collections::BTreeMap;
 
 /// For each stream or partition, the start of the problem and its description.
 type Kept = BTreeMap<(Name, Option<u32>), (Timestamp, String)>;
@@ -16,7 +14,7 @@ pub(crate) struct Troubles(Mutex<Kept>);
 
 impl Troubles {
     fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Records a problem. It is only logged if it is new.

@@ -30,6 +30,7 @@ use node_setup::{
     peer_info,
     pinned_trust::{self, PinnedTrust},
 };
+use parking_lot::Mutex;
 use protocol::{
     agent::{Agent, AgentConfig, Input, RaftStatus, alarms::state::Alarm},
     ledger::Ledger,
@@ -38,7 +39,7 @@ use protocol::{
 use std::{
     path::Path,
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,

@@ -1,4 +1,7 @@
 //! Sends messages to systemd.
+//!
+//! The crate `sd-notify` 0.5 does not fit: it can't reach an abstract socket (`@name`), and it blocks
+//! while the queue of the socket is full.
 
 use std::{
     env,

@@ -13,7 +13,7 @@ use protocol::{
 };
 use std::{
     path::Path,
-    sync::{Arc, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
@@ -152,8 +152,7 @@ fn leaders(daemon: &Daemon) -> Measured {
     if !daemon.raft_status().leads {
         return Measured::NotMine;
     }
-    let recent_elections =
-        daemon.monitoring.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
+    let recent_elections = daemon.monitoring.recent_elections.lock();
     Measured::Leader { changes: recent_elections.changes(Instant::now()) }
 }
 
@@ -181,8 +180,7 @@ async fn follower(daemon: &Arc<Daemon>) -> Measured {
         drop(tokio::time::timeout(TIME_WITHIN, own.wait_for(|index| *index >= applied)).await);
     }
     let own = daemon.agent().ledger().position().index;
-    let mut recent_elections =
-        daemon.monitoring.recent_elections.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut recent_elections = daemon.monitoring.recent_elections.lock();
     let (entries, behind) = recent_elections.behind(own, applied, Instant::now());
     Measured::Follower { entries, behind }
 }

@@ -1,11 +1,11 @@
 //! What this host knows about hosts of other epochs. See [`crate::recovery::epoch_watch`].
 
 use crate::storage::saved_state;
+use parking_lot::{Mutex, MutexGuard};
 use protocol::{record::epoch::EpochId, types::id::PeerId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
 };
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -63,11 +63,11 @@ impl OtherEpochs {
 
     /// The hosts that are asked next.
     pub(crate) fn suspects(&self) -> MutexGuard<'_, BTreeSet<PeerId>> {
-        self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
+        self.suspects.lock()
     }
 
     /// The hosts that stay in another epoch.
     pub(crate) fn conflicts(&self) -> MutexGuard<'_, BTreeMap<PeerId, EpochId>> {
-        self.conflicts.lock().unwrap_or_else(PoisonError::into_inner)
+        self.conflicts.lock()
     }
 }

@@ -1,7 +1,7 @@
 //! The log entries that the journal of the replica still lacks.
 
+use parking_lot::{Mutex, MutexGuard};
 use protocol::record::{Entry, Position};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// If more entries wait, the whole ledger is written instead.
 const ENTRIES_MAX: usize = 5_000;
@@ -14,7 +14,7 @@ pub(crate) struct Unsaved(Mutex<Option<Entries>>);
 
 impl Unsaved {
     pub(crate) fn entries(&self) -> MutexGuard<'_, Option<Entries>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Notes a change of the ledger, with its entry if it has only one. The agent must be locked.

@@ -15,12 +15,12 @@ use crate::{
     namespace::Namespace,
 };
 use axum::http::{HeaderMap, StatusCode, header};
+use parking_lot::Mutex;
 use protocol::types::alert::without_port;
 use std::{
     collections::VecDeque,
     net::SocketAddr,
     path::PathBuf,
-    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 
@@ -50,6 +50,10 @@ pub struct Authenticator {
     requests: ClientQuota,
     recent: Mutex<VecDeque<(Instant, Share)>>,
 }
+
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for Authenticator {}
+impl std::panic::UnwindSafe for Authenticator {}
 
 impl Authenticator {
     pub fn new(at: SocketAddr, tokens: Option<PathBuf>, users: &[String]) -> Self {
@@ -167,7 +171,7 @@ impl Authenticator {
 
     /// Counts a request. Returns `false` if its client has sent too many.
     fn counts(&self, client: &Sender, now: Instant) -> bool {
-        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut recent = self.recent.lock();
         while recent.front().is_some_and(|(at, _)| now.duration_since(*at) >= COUNTED_FOR) {
             recent.pop_front();
         }

@@ -19,7 +19,7 @@ use axum::{
 };
 use node_events::parsed::ParsedEvents;
 use serde_json::{Value, json};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 pub(crate) async fn alertmanager(
     State(shared): State<Arc<Shared>>,
@@ -126,7 +126,7 @@ async fn take(
     {
         let now = shared.backend.log_now();
         let agent = shared.backend.agent();
-        let mut quota = shared.alert_quota.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut quota = shared.alert_quota.lock();
         quota
             .take(sender, &news, agent.ledger().alerts(), now)
             .map_err(|why| ApiError::too_many("active alerts", &why))?;

@@ -18,6 +18,7 @@ use axum::{
 };
 use futures::{StreamExt, stream};
 
+use parking_lot::Mutex;
 use protocol::{
     agent::Agent,
     types::time::{Now, parse_span},
@@ -25,7 +26,7 @@ use protocol::{
 use std::{
     collections::BTreeMap,
     convert::Infallible,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tokio::{
@@ -141,7 +142,7 @@ impl Live {
         uri: Uri,
         current: Arc<Resource>,
     ) -> watch::Receiver<Arc<Resource>> {
-        let mut watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watched = self.watched.lock();
         let versions = watched.entry(uri.to_string()).or_insert_with(|| {
             tokio::spawn(Arc::clone(self).keep_current(render, uri));
             watch::Sender::new(Arc::clone(&current))
@@ -159,7 +160,7 @@ impl Live {
             drop(timeout(REFRESH - PAUSE, applied.changed()).await);
             let _updating = self.updating.lock().await;
             let rendered = self.render(render, uri.clone()).await;
-            let mut watched = self.watched.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut watched = self.watched.lock();
             match (watched.get(&key), rendered) {
                 (Some(versions), Ok(next)) if !versions.is_closed() => publish(versions, next),
                 _ => return drop(watched.remove(&key)),

@@ -4,6 +4,7 @@
 //! No label contains the name of a host, so the number of series does not grow with the mesh.
 
 use node_api::views::{self, IncidentRow, PeerState, StatusView};
+use parking_lot::Mutex;
 use prometheus_client::{
     encoding::text::encode,
     metrics::{
@@ -23,7 +24,6 @@ use serde_json::json;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::{Mutex, PoisonError},
 };
 
 type Labels = Vec<(&'static str, String)>;
@@ -147,8 +147,7 @@ impl Metrics {
     }
 
     fn update(&self, agent: &Agent) {
-        let (finished, counted) =
-            &mut *self.progress.lock().unwrap_or_else(PoisonError::into_inner);
+        let (finished, counted) = &mut *self.progress.lock();
         for incident in finished.since_last_call(agent) {
             self.count_results(incident, counted);
             if incident.closed_at > Some(self.started) {

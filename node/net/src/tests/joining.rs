@@ -23,7 +23,7 @@ async fn join(mesh: [u8; 32], addresses: &[SocketAddr]) -> Result<Vec<u8>, JoinE
 async fn join_request_is_bound_to_its_connection() {
     let b = Peer::start(2);
     assert_eq!(join(MESH, &[b.address()]).await.unwrap(), b"welcome");
-    let (request, binding) = lock(&b.recorder.joins).pop().unwrap();
+    let (request, binding) = b.recorder.joins.lock().pop().unwrap();
     assert_eq!(binding.public_key, key(1).public_key());
     let signature = <[u8; 64]>::try_from(request).unwrap();
     let token = Token::create(1, [5; 32], MESH, 1);
@@ -50,7 +50,7 @@ async fn the_addresses_are_tried_until_one_gives_a_valid_answer() {
     let silent = std::net::UdpSocket::bind(LOOPBACK).unwrap();
     let nobody = silent.local_addr().unwrap();
     join(MESH, &[nobody, liar.address(), b.address()]).await.unwrap();
-    assert_eq!(lock(&b.recorder.joins).len(), 1);
+    assert_eq!(b.recorder.joins.lock().len(), 1);
     let error = join(MESH, &[nobody, liar.address()]).await.unwrap_err().to_string();
     assert!(error.contains(&nobody.to_string()) && error.contains("a false answer"), "{error}");
     assert_eq!(join(MESH, &[]).await.unwrap_err(), JoinError::NoAddress);

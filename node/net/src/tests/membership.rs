@@ -78,7 +78,7 @@ async fn member_missing_from_the_roster_is_refused_with_a_reason() {
     assert!(error.to_string().contains("roster"), "{error}");
     assert!(b.counted("not_in_roster") > 0);
     let at = Timestamp::from_millis(1_795_226_400_000);
-    lock(&b.recorder.removed).insert(a.id, at);
+    b.recorder.removed.lock().insert(a.id, at);
     let error = a.ask(b.id, "hello").await.unwrap_err();
     assert_eq!(error, NetError::Removed { peer: b.id, at });
     assert!(b.recorder.heard_nothing());

@@ -11,15 +11,15 @@ mod talk;
 
 use crate::{
     Book, Contact, FrameSink, Handler, JoinBinding, Net, NetConfig, StreamKind, identity::PeerKey,
-    lock,
 };
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use protocol::types::{id::PeerId, time::Timestamp};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
@@ -84,8 +84,8 @@ struct Recorder {
 
 impl Recorder {
     fn heard_nothing(&self) -> bool {
-        lock(&self.gossip).is_empty()
-            && lock(&self.joins).is_empty()
+        self.gossip.lock().is_empty()
+            && self.joins.lock().is_empty()
             && self.requests.load(Ordering::SeqCst) == 0
     }
 }
@@ -123,7 +123,7 @@ impl Handler for Recorder {
     }
 
     async fn gossip(&self, from: PeerId, message: Vec<u8>) {
-        lock(&self.gossip).push((from, message));
+        self.gossip.lock().push((from, message));
     }
 
     async fn follow(&self, _from: PeerId, request: Vec<u8>, mut sink: FrameSink) {
@@ -138,7 +138,7 @@ impl Handler for Recorder {
     }
 
     async fn join(&self, request: Vec<u8>, binding: JoinBinding, _remote: SocketAddr) -> Vec<u8> {
-        lock(&self.joins).push((request, binding));
+        self.joins.lock().push((request, binding));
         if self.lies.load(Ordering::SeqCst) { b"nonsense".to_vec() } else { b"welcome".to_vec() }
     }
 
@@ -147,7 +147,7 @@ impl Handler for Recorder {
     }
 
     fn removed_at(&self, peer: PeerId) -> Option<Timestamp> {
-        lock(&self.removed).get(&peer).copied()
+        self.removed.lock().get(&peer).copied()
     }
 }
 

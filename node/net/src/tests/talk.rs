@@ -13,7 +13,7 @@ async fn members_exchange_messages_both_ways_over_one_connection() {
         }
         from.net.send(to.id, StreamKind::Gossip, b"psst".to_vec()).await.unwrap();
         let heard = (from.id, b"psst".to_vec());
-        until("the gossip arrives", || lock(&to.recorder.gossip).contains(&heard)).await;
+        until("the gossip arrives", || to.recorder.gossip.lock().contains(&heard)).await;
         let mut frames = from.net.follow(to.id, b"three").await.unwrap();
         for number in 0..3_u8 {
             let frame = frames.next().await.unwrap().unwrap();

@@ -3,6 +3,7 @@
 //! The job writes to files and devices itself, and the end of a file is read afterward. Pipes,
 //! sockets and `/dev/null` can't be read back, so that output passes through the wrapper.
 
+use parking_lot::Mutex;
 use protocol::{text::decode_output, types::job::BODY_BYTES_MAX};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -20,7 +21,7 @@ use std::{
     },
     panic::resume_unwind,
     process::{Command, Stdio},
-    sync::{Arc, Mutex, PoisonError, mpsc},
+    sync::{Arc, mpsc},
     thread::{self, JoinHandle},
     time::Duration,
 };
@@ -94,7 +95,7 @@ impl JobOutput {
                 })
             })
         });
-        let relayed = self.relayed.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let relayed = self.relayed.lock().clone();
         let bytes = [out, relayed, errors, note.as_bytes().to_vec()].concat();
         let text = decode_output(&bytes);
         let text = text.trim_end();
@@ -163,7 +164,7 @@ impl OutputRelay {
     fn copy(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.from.read(buffer)?;
         let mut rest = &buffer[..length];
-        let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tail = self.tail.lock();
         tail.extend_from_slice(rest);
         let excess = tail.len().saturating_sub(TAIL_BYTES.into());
         tail.drain(..excess);

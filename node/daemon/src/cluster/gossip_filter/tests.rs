@@ -1,18 +1,15 @@
 //! Tests for the gossip filter: with real messages from chitchat, and with forged ones.
 
 use super::*;
-use crate::cluster::gossip_queue::lock;
 use async_trait::async_trait;
 use chitchat::{
     Chitchat, ChitchatConfig, ChitchatHandle, FailureDetectorConfig, spawn_chitchat,
     transport::{ChannelTransport, Socket, Transport},
 };
 use node_net::identity::PeerKey;
+use parking_lot::Mutex;
 use protocol::types::health_report::Report;
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 /// How often each agent was started.
 const STARTS: u64 = 3;
@@ -258,7 +255,7 @@ impl Socket for FilteringSocket {
     async fn recv(&mut self) -> anyhow::Result<(SocketAddr, ChitchatMessage)> {
         loop {
             let (from, message) = self.socket.recv().await?;
-            let running = lock(&self.chitchat).clone();
+            let running = self.chitchat.lock().clone();
             let Some(running) = running else { continue };
             let chitchat = running.lock().await;
             return Ok((from, pass(&chitchat, from, message)));
@@ -301,7 +298,7 @@ async fn start(channel: &ChannelTransport, number: u8) -> ChitchatHandle {
     };
     let values = vec![(REPORT.to_owned(), report(number, 1))];
     let handle = spawn_chitchat(config, values, &transport).await.unwrap();
-    *lock(&transport.chitchat) = Some(handle.chitchat());
+    *transport.chitchat.lock() = Some(handle.chitchat());
     handle
 }
 
