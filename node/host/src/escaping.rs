@@ -1,5 +1,11 @@
 //! Escapes values for the place where a template puts them, so that text stays text.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// All but the unreserved characters of RFC 3986.
+pub(super) const ESCAPED_IN_URLS: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
 /// How a value is escaped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Escaping {
@@ -31,7 +37,7 @@ impl Escaping {
     pub(super) fn apply(self, value: &str) -> String {
         match self {
             Self::None => value.to_owned(),
-            Self::Percent => value.bytes().map(percent_encoded).collect(),
+            Self::Percent => utf8_percent_encode(value, ESCAPED_IN_URLS).collect(),
             Self::Json => within_json(value),
             Self::Xml => maud::html! { (value) }.into_string().replace('\'', "&#39;"),
         }
@@ -42,12 +48,4 @@ fn within_json(value: &str) -> String {
     let quoted = serde_json::Value::from(value).to_string();
     let inside = quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
     inside.unwrap_or_default().to_owned()
-}
-
-fn percent_encoded(byte: u8) -> String {
-    if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
-        char::from(byte).into()
-    } else {
-        format!("%{byte:02X}")
-    }
 }

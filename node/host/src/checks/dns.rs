@@ -5,6 +5,7 @@ use protocol::{
     document::network_probes::{DnsProbe, RecordType},
     types::verdict::Verdict,
 };
+use resolv_conf::{Config, ScopedIp};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, rdata::RData};
 use std::{
     io,
@@ -61,15 +62,10 @@ pub(super) async fn probe(probe: &DnsProbe, timeout: Duration) -> CheckRun {
 
 async fn servers(written: Option<&str>) -> Result<Vec<SocketAddr>, String> {
     let Some(server) = written else {
-        let text = tokio::fs::read_to_string("/etc/resolv.conf")
+        let bytes = tokio::fs::read("/etc/resolv.conf")
             .await
             .map_err(|error| format!("/etc/resolv.conf: {error}: set \"server\""))?;
-        let addresses = text.lines().filter_map(|line| {
-            line.strip_prefix("nameserver")?.split_whitespace().next()?.parse::<IpAddr>().ok()
-        });
-        let all: Vec<SocketAddr> =
-            addresses.take(SERVERS_MAX).map(|address| (address, PORT).into()).collect();
-        return Some(all)
+        return Some(name_servers(&bytes))
             .filter(|all| !all.is_empty())
             .ok_or_else(|| "/etc/resolv.conf names no server: set \"server\"".to_owned());
     };
@@ -77,6 +73,18 @@ async fn servers(written: Option<&str>) -> Result<Vec<SocketAddr>, String> {
     let found =
         lookup_host(if has_port { server.to_owned() } else { format!("{server}:{PORT}") }).await;
     Ok(found.map_err(|error| format!("{server}: {error}"))?.take(SERVERS_MAX).collect())
+}
+
+/// The servers in a `resolv.conf`, without those that need the name of an interface.
+fn name_servers(file: &[u8]) -> Vec<SocketAddr> {
+    // The C library ignores indented and invalid lines.
+    let lines = file.split(|byte| *byte == b'\n').filter(|line| line.starts_with(b"nameserver"));
+    lines
+        .flat_map(|line| Config::parse_with_errors(line).0.nameservers)
+        .filter(|server| !matches!(server, ScopedIp::V6(_, Some(_))))
+        .take(SERVERS_MAX)
+        .map(|server| SocketAddr::new(server.into(), PORT))
+        .collect()
 }
 
 async fn ask(server: SocketAddr, query: &[u8], uses_tcp: bool) -> io::Result<Vec<u8>> {
@@ -182,4 +190,18 @@ fn text_of(record: &RData<'_>) -> Option<String> {
         RData::TXT(record) => String::try_from(record.clone()).ok()?,
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unusable_line_hides_no_name_server() {
+        let file = b"# caf\xe9\noptions new\nnameserver x\n nameserver 127.0.0.9\n\
+                     nameserver fe80::1%eth0\nnameserver 127.0.0.1 more\nnameserver ::1\r\n\
+                     nameserver\t127.0.0.3 # third\nnameserver 127.0.0.4\n";
+        let found: Vec<String> = name_servers(file).iter().map(ToString::to_string).collect();
+        assert_eq!(found, ["127.0.0.1:53", "[::1]:53", "127.0.0.3:53"]);
+    }
 }

@@ -1,4 +1,7 @@
 //! Checks of the host itself: memory, load and network interfaces.
+//!
+//! The files are parsed here. procfs refuses `meminfo` and `stat` if one of many lines is missing,
+//! and containers emulate these files. It also reads the load as a float, but thresholds are exact.
 
 use crate::{
     checks::result::CheckRun,

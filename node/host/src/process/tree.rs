@@ -17,6 +17,7 @@
 //! loses its parent, all before the first search. A script does this only on purpose, and an operator
 //! has signed the script.
 
+use procfs_core::FromRead;
 use rustix::{
     io::Errno,
     process::{
@@ -249,18 +250,10 @@ fn read_stat(pid: i32) -> Option<Stat> {
     parse_stat(pid, &String::from_utf8_lossy(&bytes))
 }
 
-/// Parses the line as described in proc(5). The second field, the name, may contain any character
-/// and ends at the last `)`.
 fn parse_stat(pid: i32, line: &str) -> Option<Stat> {
-    let (_, after_name) = line.rsplit_once(')')?;
-    let fields: Vec<&str> = after_name.split_ascii_whitespace().collect();
-    Some(Stat {
-        pid,
-        dead: matches!(*fields.first()?, "Z" | "X" | "x"),
-        parent: fields.get(1)?.parse().ok()?,
-        session: fields.get(3)?.parse().ok()?,
-        started: fields.get(19)?.parse().ok()?,
-    })
+    let stat = procfs_core::process::Stat::from_read(line.as_bytes()).ok()?;
+    let dead = matches!(stat.state, 'Z' | 'X' | 'x');
+    Some(Stat { pid, dead, parent: stat.ppid, session: stat.session, started: stat.starttime })
 }
 
 #[cfg(test)]
@@ -269,7 +262,8 @@ mod tests {
 
     #[test]
     fn proc_stat_is_parsed_despite_parentheses_in_the_process_name() {
-        let line = "77 (a) b (c)) S 5 77 70 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 123456 9 9";
+        let line = "77 (a) b (c)) S 5 77 70 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 123456 9 9 \
+                    0 0 0 0 0 0 0 0 0 0 0 0 0";
         let stat = parse_stat(77, line).unwrap();
         let expected = Stat { pid: 77, dead: false, parent: 5, session: 70, started: 123_456 };
         assert_eq!(stat, expected);

@@ -3,8 +3,9 @@
 //! A program may print a secret unchanged, encoded (for example in base64, in a URL or in a JSON
 //! string), or split over several lines. All these forms are found and replaced.
 
-use crate::process::bounded_output::beginning;
+use crate::{escaping::ESCAPED_IN_URLS, process::bounded_output::beginning};
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER, HEXUPPER};
+use percent_encoding::percent_encode;
 use zeroize::Zeroizing;
 
 /// Replaces each secret.
@@ -262,15 +263,11 @@ fn encoded(value: &str) -> Vec<Vec<u8>> {
 /// URL encoding. A space becomes `%20`, or `+` as in a form.
 fn percent(bytes: &[u8], upper: bool, blanks: bool) -> Vec<u8> {
     let mut text = String::new();
-    for byte in bytes {
-        if byte.is_ascii_alphanumeric() || b"-_.~".contains(byte) {
-            text.push(char::from(*byte));
-        } else if *byte == b' ' && !blanks {
-            text.push('+');
-        } else if upper {
-            text.push_str(&format!("%{byte:02X}"));
-        } else {
-            text.push_str(&format!("%{byte:02x}"));
+    for piece in percent_encode(bytes, ESCAPED_IN_URLS) {
+        match piece {
+            "%20" if !blanks => text.push('+'),
+            _ if piece.starts_with('%') && !upper => text.push_str(&piece.to_ascii_lowercase()),
+            _ => text.push_str(piece),
         }
     }
     text.into_bytes()

@@ -1,5 +1,6 @@
 //! Finds the processes of a service through its cgroup, and their open files.
 
+use crate::system::processes;
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -20,11 +21,11 @@ pub(super) fn in_cgroup(group: &str) -> Vec<i32> {
 
 /// A process, and the others of its cgroup.
 pub(super) fn around(proc: &Path, pid: i32) -> Vec<i32> {
-    let groups = text(proc, pid, "cgroup");
-    let paths = groups.lines().filter_map(|line| {
-        line.strip_prefix("0::").or(line.split_once(":name=systemd:").map(|(_, path)| path))
-    });
-    paths.map(in_cgroup).find(|pids| pids.contains(&pid)).unwrap_or_else(|| vec![pid])
+    processes::cgroups(proc, pid)
+        .iter()
+        .map(|path| in_cgroup(path))
+        .find(|pids| pids.contains(&pid))
+        .unwrap_or_else(|| vec![pid])
 }
 
 fn below(folder: &Path) -> Vec<i32> {

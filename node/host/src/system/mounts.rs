@@ -184,6 +184,7 @@ fn mount_point(proc: &Path, device: &Path, number: u64) -> io::Result<Option<Pat
     Ok(visible.map(|(_, mount)| mount.point.clone()))
 }
 
+/// The parser of procfs needs UTF-8, and does not decode the escapes in paths.
 fn table(proc: &Path) -> io::Result<Vec<Mount>> {
     let mount = |line: &[u8]| {
         let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();

@@ -1,5 +1,8 @@
 //! Reads the process table from `/proc`.
+//!
+//! `status` is searched here, because procfs refuses it if the name of the process is not UTF-8.
 
+use procfs_core::{FromBufRead, FromRead, ProcessCGroups, process::Stat};
 use serde::Serialize;
 use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt, path::Path};
 
@@ -125,30 +128,21 @@ pub(crate) fn one(proc: &Path, pid: i32) -> Option<Process> {
     process(&proc.join(pid.to_string()), pid, &users())
 }
 
-/// A field of `/proc/PID/stat`, by its number in proc(5). The third is the first after the name.
-fn stat_fields<const N: usize>(
-    proc: &Path,
-    pid: i32,
-    numbers: [usize; N],
-) -> Option<[Option<u64>; N]> {
-    let stat = fs::read(proc.join(format!("{pid}/stat"))).ok()?;
-    let stat = String::from_utf8_lossy(&stat);
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_ascii_whitespace().collect();
-    Some(numbers.map(|number| fields.get(number - 3)?.parse().ok()))
+fn stat(folder: &Path) -> Option<Stat> {
+    Stat::from_read(fs::read(folder.join("stat")).ok()?.as_slice()).ok()
 }
 
 /// The processor time that a process has used so far.
 pub(crate) fn cpu_time(proc: &Path, pid: i32) -> Option<std::time::Duration> {
-    let [user, system] = stat_fields(proc, pid, [14, 15])?;
+    let stat = stat(&proc.join(pid.to_string()))?;
     Some(std::time::Duration::from_millis(
-        user?.saturating_add(system?).saturating_mul(1_000) / ticks_per_second(),
+        stat.utime.saturating_add(stat.stime).saturating_mul(1_000) / ticks_per_second(),
     ))
 }
 
 /// The status of a process that has ended, as `wait` returns it. It is known until the parent has fetched it.
 pub(crate) fn exit_status(proc: &Path, pid: i32) -> Option<u32> {
-    let [status] = stat_fields(proc, pid, [52])?;
-    u32::try_from(status?).ok()
+    u32::try_from(stat(&proc.join(pid.to_string()))?.exit_code?).ok()
 }
 
 /// Whether the process is in a PID namespace below that of this host.
@@ -173,44 +167,48 @@ pub(crate) fn handles_sigterm(proc: &Path, pid: i32) -> bool {
     masks.filter_map(|mask| u64::from_str_radix(mask.trim(), 16).ok()).any(|mask| mask & bit != 0)
 }
 
+/// The cgroups of a process in the hierarchies that systemd uses. Empty if the process has ended.
+pub(crate) fn cgroups(proc: &Path, pid: i32) -> Vec<String> {
+    let bytes = fs::read(proc.join(format!("{pid}/cgroup"))).unwrap_or_default();
+    String::from_utf8_lossy(&bytes)
+        .lines()
+        .filter_map(|line| ProcessCGroups::from_buf_read(line.as_bytes()).ok()?.0.pop())
+        .filter(|group| group.hierarchy == 0 || group.controllers == ["name=systemd"])
+        .map(|group| group.pathname)
+        .collect()
+}
+
 /// The system service that a process belongs to.
 pub(crate) fn unit_of(proc: &Path, pid: i32) -> Option<String> {
-    let groups = fs::read_to_string(proc.join(format!("{pid}/cgroup"))).ok()?;
-    let mut paths = groups.lines().filter_map(|line| {
-        line.strip_prefix("0::").or(line.split_once(":name=systemd:").map(|(_, path)| path))
-    });
-    let unit = |path: &str| {
+    let unit = |path: String| {
         path.split('/')
             .find(|part| !part.is_empty() && !part.ends_with(".slice"))
             .map(str::to_owned)
     };
-    paths.find_map(unit).filter(|unit| unit.ends_with(".service") && !unit.starts_with("user@"))
+    cgroups(proc, pid)
+        .into_iter()
+        .find_map(unit)
+        .filter(|unit| unit.ends_with(".service") && !unit.starts_with("user@"))
 }
 
 fn process(folder: &Path, pid: i32, users: &BTreeMap<u32, String>) -> Option<Process> {
-    let stat = fs::read(folder.join("stat")).ok()?;
-    let stat = String::from_utf8_lossy(&stat);
-    // See proc(5): the second field, the name, may contain any character and ends at the last `)`.
-    let (head, after_name) = stat.rsplit_once(')')?;
-    let (_, name) = head.split_once('(')?;
-    let fields: Vec<&str> = after_name.split_ascii_whitespace().collect();
-    let number = |place: usize| fields.get(place)?.parse::<u64>().ok();
+    let stat = stat(folder)?;
     let uid = fs::metadata(folder).ok()?.uid();
     let line = fs::read(folder.join("cmdline")).unwrap_or_default();
     let line = &line[..line.len().min(COMMAND_BYTES_MAX)];
     let command = String::from_utf8_lossy(line).replace('\0', " ").trim_end().to_owned();
     Some(Process {
         pid,
-        parent: fields.get(1)?.parse().ok()?,
-        name: name.to_owned(),
-        state: fields.first()?.chars().next()?,
+        parent: stat.ppid,
+        name: stat.comm,
+        state: stat.state,
         user: users.get(&uid).cloned().unwrap_or_else(|| uid.to_string()),
         uid,
         command,
-        threads: fields.get(17)?.parse().ok()?,
-        cpu_seconds: number(11)?.saturating_add(number(12)?) / ticks_per_second(),
-        rss_bytes: number(21)?.saturating_mul(page_bytes()),
-        started_after_seconds: number(19)? / ticks_per_second(),
+        threads: stat.num_threads.try_into().ok()?,
+        cpu_seconds: stat.utime.saturating_add(stat.stime) / ticks_per_second(),
+        rss_bytes: stat.rss.saturating_mul(page_bytes()),
+        started_after_seconds: stat.starttime / ticks_per_second(),
     })
 }
 

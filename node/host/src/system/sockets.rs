@@ -1,11 +1,17 @@
 //! Reads the TCP and UDP sockets from `/proc`.
+//!
+//! `net/unix` is parsed here, because procfs leaves out the flag of a listening socket.
 
+use procfs_core::{
+    ExplicitSystemInfo, FromBufReadSI,
+    net::{TcpNetEntries, TcpNetEntry, TcpState},
+};
 use serde::Serialize;
 use std::{
     collections::BTreeMap,
     fs,
-    io::{self, BufRead},
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    io::{self, BufRead, Read},
+    net::SocketAddr,
     path::Path,
 };
 
@@ -34,7 +40,7 @@ pub(crate) fn read(proc: &Path) -> Result<Vec<Socket>, String> {
         // Without IPv6, the kernel has no such file.
         let text = fs::read_to_string(proc.join("net").join(file)).unwrap_or_default();
         let lines = text.lines().skip(1);
-        sockets.extend(lines.filter_map(|line| socket(protocol, line)));
+        sockets.extend(lines.filter_map(entry).map(|entry| socket(protocol, &entry)));
     }
     sockets.truncate(SOCKETS_MAX);
     Ok(sockets)
@@ -50,9 +56,7 @@ pub(crate) fn holders(proc: &Path) -> BTreeMap<u64, String> {
             continue;
         };
         for target in files.flatten().filter_map(|file| fs::read_link(file.path()).ok()) {
-            let target = target.to_string_lossy();
-            let inode = target.strip_prefix("socket:[").and_then(|rest| rest.strip_suffix(']'));
-            let Some(inode) = inode.and_then(|inode| inode.parse().ok()) else { continue };
+            let Some(inode) = inode_of(&target) else { continue };
             let held = holders.entry(inode).or_default();
             if !held.split(' ').any(|known| known == name) {
                 *held = format!("{held} {name}").trim_start().to_owned();
@@ -73,10 +77,8 @@ pub(crate) fn listening_on(proc: &Path, address: SocketAddr) -> Vec<u64> {
 
 /// The TCP sockets that listen, each with the number of connections that it has not accepted yet.
 pub(crate) fn listeners(proc: &Path) -> Vec<(Socket, u32)> {
-    let with_queue = |line: String| {
-        let (_, waiting) = line.split_ascii_whitespace().nth(4)?.split_once(':')?;
-        Some((socket("tcp", &line)?, u32::from_str_radix(waiting, 16).ok()?))
-    };
+    let with_queue =
+        |line: String| entry(&line).map(|entry| (socket("tcp", &entry), entry.rx_queue));
     let listening = |file| {
         let lines = fs::File::open(proc.join("net").join(file))
             .into_iter()
@@ -141,49 +143,40 @@ pub(crate) fn is_held_by(proc: &Path, pid: i32, inodes: &[u64]) -> bool {
     held_by(proc, pid).any(|inode| inodes.contains(&inode))
 }
 
-fn socket(protocol: &'static str, line: &str) -> Option<Socket> {
-    let fields: Vec<&str> = line.split_ascii_whitespace().collect();
-    let state = match (protocol, *fields.get(3)?) {
-        ("udp", _) => "open",
-        (_, "01") => "established",
-        (_, "02") => "syn_sent",
-        (_, "03") => "syn_received",
-        (_, "04") => "fin_wait_1",
-        (_, "05") => "fin_wait_2",
-        (_, "06") => "time_wait",
-        (_, "07") => "closed",
-        (_, "08") => "close_wait",
-        (_, "09") => "last_ack",
-        (_, "0A") => "listen",
-        (_, "0B") => "closing",
-        (_, _) => "unknown",
+/// Parses one line of a TCP or UDP table. Given a whole table, procfs stops at the first bad line.
+fn entry(line: &str) -> Option<TcpNetEntry> {
+    // Only the byte order matters for sockets.
+    let system = ExplicitSystemInfo {
+        boot_time_secs: 0,
+        ticks_per_second: 0,
+        page_size: 0,
+        is_little_endian: cfg!(target_endian = "little"),
     };
-    Some(Socket {
-        protocol,
-        local: address(fields.get(1)?)?,
-        remote: address(fields.get(2)?)?,
-        state,
-        uid: fields.get(7)?.parse().ok()?,
-        inode: fields.get(9)?.parse().ok()?,
-    })
+    let heading = b"\n".as_slice();
+    TcpNetEntries::from_buf_read(heading.chain(line.as_bytes()), &system).ok()?.0.pop()
 }
 
-/// Parses an address such as `0100007F:1F90`: 32-bit words in host byte order, then the port, both
-/// in hexadecimal.
-fn address(text: &str) -> Option<SocketAddr> {
-    let (host, port) = text.split_once(':')?;
-    let port = u16::from_str_radix(port, 16).ok()?;
-    let words: Option<Vec<[u8; 4]>> = (0..host.len() / 8)
-        .map(|place| {
-            let word = host.get(place * 8..place * 8 + 8)?;
-            Some(u32::from_str_radix(word, 16).ok()?.to_ne_bytes())
-        })
-        .collect();
-    let bytes = words?.concat();
-    let ip: IpAddr = match bytes.len() {
-        4 => Ipv4Addr::from(<[u8; 4]>::try_from(bytes).ok()?).into(),
-        16 => Ipv6Addr::from(<[u8; 16]>::try_from(bytes).ok()?).into(),
-        _ => return None,
+fn socket(protocol: &'static str, entry: &TcpNetEntry) -> Socket {
+    let state = match entry.state {
+        TcpState::Established => "established",
+        TcpState::SynSent => "syn_sent",
+        TcpState::SynRecv => "syn_received",
+        TcpState::FinWait1 => "fin_wait_1",
+        TcpState::FinWait2 => "fin_wait_2",
+        TcpState::TimeWait => "time_wait",
+        TcpState::Close => "closed",
+        TcpState::CloseWait => "close_wait",
+        TcpState::LastAck => "last_ack",
+        TcpState::Listen => "listen",
+        TcpState::Closing => "closing",
+        TcpState::NewSynRecv => "unknown",
     };
-    Some(SocketAddr::new(ip, port))
+    Socket {
+        protocol,
+        local: entry.local_address,
+        remote: entry.remote_address,
+        state: if protocol == "udp" { "open" } else { state },
+        uid: entry.uid,
+        inode: entry.inode,
+    }
 }

@@ -122,3 +122,33 @@ async fn units_come_from_systemctl_and_are_an_error_without_systemd() {
     let none = Facts::of(elsewhere).as_json(FactKind::Units).await;
     assert_eq!(none, serde_json::json!({ "error": "this host is not run by systemd" }));
 }
+
+#[test]
+fn process_is_found_whatever_bytes_its_name_and_cgroups_have() {
+    let proc = tempfile::tempdir().unwrap();
+    let own = proc.path().join("7");
+    fs::create_dir(&own).unwrap();
+    // Each field has its number in proc(5).
+    let fields: Vec<String> = (4..=52).map(|number| number.to_string()).collect();
+    fs::write(own.join("stat"), [b"7 (a\xff) \nb) S ", fields.join(" ").as_bytes()].concat())
+        .unwrap();
+    fs::write(own.join("cgroup"), b"2:cpu:/\xff\nbad\n1:name=systemd:/a\n0::/b:c\n").unwrap();
+    let found = processes::one(proc.path(), 7).unwrap();
+    assert_eq!((found.name.as_str(), found.parent, found.threads), ("a\u{fffd}) \nb", 4, 20));
+    assert_eq!(processes::exit_status(proc.path(), 7), Some(52));
+    assert_eq!(processes::cgroups(proc.path(), 7), ["/a", "/b:c"]);
+}
+
+#[test]
+fn bad_line_hides_no_other_socket() {
+    let proc = tempfile::tempdir().unwrap();
+    fs::create_dir(proc.path().join("net")).unwrap();
+    for (file, state) in [("net/tcp", "0A"), ("net/udp", "07")] {
+        let line = format!("0: 00000000:0035 00000000:0000 {state} 0:3 0:0 0 33 0 99");
+        fs::write(proc.path().join(file), format!("heading\nbad\n{line}\n")).unwrap();
+    }
+    let all = sockets::read(proc.path()).unwrap();
+    let found: Vec<_> = all.iter().map(|one| (one.state, one.local.port(), one.inode)).collect();
+    assert_eq!(found, [("listen", 53, 99), ("open", 53, 99)]);
+    assert_eq!(sockets::listeners(proc.path()), [(all[0].clone(), 3)]);
+}
