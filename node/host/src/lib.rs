@@ -27,6 +27,7 @@ pub mod inventory;
 pub mod notifiers;
 pub mod plugins;
 pub mod process;
+mod released;
 pub mod secrets;
 pub mod service_watch;
 #[doc(hidden)]

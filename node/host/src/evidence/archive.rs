@@ -7,11 +7,12 @@
 use super::store::{self, Bundle, Retention};
 use crate::evidence::error::EvidenceError;
 use node_disk::blocking::run_blocking;
+use parking_lot::Mutex;
 use protocol::types::id::{IncidentId, PeerId};
 use std::{
     num::NonZeroU32,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -126,8 +127,7 @@ impl Archive {
             BundleKind::Text => &self.texts,
             BundleKind::FilePart => &self.files,
         });
-        let done =
-            run_blocking(move || work(&folder.lock().unwrap_or_else(PoisonError::into_inner)));
+        let done = run_blocking(move || work(&folder.lock()));
         done.await.unwrap_or(Err(EvidenceError::Stopped))
     }
 }

@@ -24,6 +24,7 @@ use lettre::{
         extension::ClientId,
     },
 };
+use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     agent::{DeliveryError, Notification, RetryAfter},
     document::{Mail, Security, smtp::JobRecipients, template::MESH_ID},
@@ -33,7 +34,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
@@ -58,7 +58,7 @@ const UNFINISHED_MAX: usize = 1_000;
 /// them, and sends them a second copy with the same `Message-ID`.
 fn unfinished() -> MutexGuard<'static, BTreeMap<String, BTreeSet<String>>> {
     static SERVED: Mutex<BTreeMap<String, BTreeSet<String>>> = Mutex::new(BTreeMap::new());
-    SERVED.lock().unwrap_or_else(PoisonError::into_inner)
+    SERVED.lock()
 }
 
 /// The server's answer, and the recipients that it refuses for now.

@@ -6,12 +6,10 @@
 
 use super::Answer;
 use crate::plugins::phase::Phase;
+use parking_lot::Mutex;
 use protocol::types::id::Name;
 use serde_json::{Map, Value};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 /// The answers of earlier phases, by check. Clones share the same data.
 #[derive(Debug, Clone, Default)]
@@ -22,7 +20,7 @@ type Known = BTreeMap<Name, BTreeMap<Phase, Answer>>;
 impl Plugins {
     /// Stores an answer. If it is new, the answers of later phases are outdated and removed.
     pub(super) fn remember(&self, check: &Name, phase: Phase, answer: &Answer) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         let phases = known.entry(check.clone()).or_default();
         // If a scan repeats its findings, the analysis is still valid.
         let same = phases.get(&phase).is_some_and(|before| before.findings == answer.findings);
@@ -34,18 +32,18 @@ impl Plugins {
 
     /// Removes all answers of a check, because its last scan failed.
     pub(super) fn forget(&self, check: &Name) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(check);
+        self.0.lock().remove(check);
     }
 
     /// Returns the latest answer of a phase.
     pub fn answer(&self, check: &Name, phase: Phase) -> Option<Answer> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         known.get(check)?.get(&phase).cloned()
     }
 
     /// Returns the lines of all earlier phases.
     pub(super) fn earlier(&self, check: &Name, phase: Phase) -> Value {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.0.lock();
         let phases = known.get(check).into_iter().flatten().filter(|(other, _)| **other < phase);
         let lines = |(phase, answer): (&Phase, &Answer)| {
             (phase.as_str().to_owned(), Value::Array(answer.lines.clone()))

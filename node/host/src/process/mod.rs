@@ -32,6 +32,7 @@ use crate::{
 };
 use output_reader::{DRAIN, Reader};
 pub(crate) use output_reader::{SharedOutput, shared_output};
+use parking_lot::Mutex;
 use process_wrap::tokio::{ChildWrapper, CommandWrap, ProcessSession};
 use protocol::document::command::Command;
 use rustix::{fs::Mode, process::Pid};
@@ -39,7 +40,7 @@ use std::{
     io,
     os::{fd::OwnedFd, unix::process::ExitStatusExt},
     process::{ExitStatus, Stdio},
-    sync::{Arc, Mutex, Once, PoisonError},
+    sync::{Arc, Once},
     time::{Duration, Instant},
 };
 use tokio::{io::AsyncWriteExt, net::unix::pipe, time};
@@ -310,9 +311,7 @@ async fn with_tree<T: Send + 'static>(
     work: impl FnOnce(&mut Tree) -> T + Send + 'static,
 ) -> Option<T> {
     let tree = Arc::clone(tree);
-    let task = tokio::task::spawn_blocking(move || {
-        work(&mut tree.lock().unwrap_or_else(PoisonError::into_inner))
-    });
+    let task = tokio::task::spawn_blocking(move || work(&mut tree.lock()));
     task.await.ok()
 }
 
@@ -325,7 +324,7 @@ struct Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         if self.armed {
-            let mut tree = self.tree.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut tree = self.tree.lock();
             let (_, survivors) = tree.kill(KILL_WITHIN_ON_DROP);
             if !survivors.is_empty() {
                 tracing::warn!(?survivors, "processes of a dropped command are still running");

@@ -2,8 +2,9 @@
 //! running.
 
 use crate::process::bounded_output::Output;
+use parking_lot::Mutex;
 use std::{
-    sync::{Arc, LazyLock, Mutex, PoisonError},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 use tokio::{io::AsyncReadExt, net::unix::pipe, sync::Semaphore, task::JoinHandle, time};
@@ -64,7 +65,7 @@ impl Reader {
         // If this times out, a service that the command started holds the pipe.
         drop(time::timeout(DRAIN, &mut self.task).await);
         let empty = Output::new(0);
-        let kept = &mut *self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = &mut *self.kept.lock();
         std::mem::replace(kept, empty).into_text()
     }
 }
@@ -85,7 +86,7 @@ async fn read(
             },
         };
         let overflows = {
-            let mut output = kept.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut output = kept.lock();
             output.push(&buffer[..bytes]);
             output.overflows()
         };

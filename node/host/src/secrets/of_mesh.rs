@@ -1,10 +1,7 @@
 //! The decrypted secrets of the mesh. They are never written to a disk.
 
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, PoisonError, RwLock},
-};
+use parking_lot::RwLock;
+use std::{collections::BTreeMap, fmt, sync::Arc};
 use zeroize::Zeroizing;
 
 /// Values by their names.
@@ -16,11 +13,11 @@ pub struct MeshSecrets(Arc<RwLock<Texts>>);
 
 impl MeshSecrets {
     pub fn replace(&self, values: Texts) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = values;
+        *self.0.write() = values;
     }
 
     pub fn values(&self) -> Texts {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.read().clone()
     }
 }
 

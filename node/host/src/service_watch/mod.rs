@@ -21,6 +21,7 @@ use crate::{
 };
 use exits::Watched;
 use kill_events::KillEvents;
+use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
     document::{Check, Probe, host_probes::ContainerProbe},
@@ -28,7 +29,7 @@ use protocol::{
 };
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 use tokio::{sync::mpsc, time::sleep};
@@ -84,10 +85,6 @@ struct Service {
     were_found: bool,
 }
 
-fn locked<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl ServiceWatch {
     pub fn new(facts: Facts) -> (Self, mpsc::UnboundedReceiver<Ended>) {
         let (ended, receiver) = mpsc::unbounded_channel();
@@ -97,7 +94,7 @@ impl ServiceWatch {
 
     /// Stops watching for the other checks.
     pub fn retain(&self, is_wanted: impl Fn(&Name) -> bool) {
-        locked(&self.watches).retain(|name, _| is_wanted(name));
+        self.watches.lock().retain(|name, _| is_wanted(name));
         // That also closes the log of a removed check.
         self.sources.facts.run_memory().expire();
     }
@@ -110,7 +107,7 @@ impl ServiceWatch {
         if kind != "unit" && !(is_up && ["process", "http", "tcp", "container"].contains(&kind)) {
             return;
         }
-        let mut watches = locked(&self.watches);
+        let mut watches = self.watches.lock();
         let known = watches.get(&check.name).filter(|watch| watch.probe == check.probe);
         if known.is_some_and(|watch| !watch.task.is_finished()) {
             return;
@@ -126,7 +123,7 @@ impl ServiceWatch {
                 sleep(PAUSE).await;
             }
             let end = sources.wait(&owned, &of_task).await;
-            let were_found = std::mem::replace(&mut locked(&of_task).were_found, end.is_some());
+            let were_found = std::mem::replace(&mut of_task.lock().were_found, end.is_some());
             match end {
                 Some(is_crash) => sources.report(&owned.name, is_crash),
                 // The last ones have ended since the run.
@@ -143,9 +140,11 @@ impl ServiceWatch {
 
     /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
     pub async fn explain(&self, check: &Check, run: &mut CheckRun) -> Option<Observation> {
-        let unit = locked(&self.watches)
+        let unit = self
+            .watches
+            .lock()
             .get(&check.name)
-            .and_then(|watch| locked(&watch.service).unit.clone());
+            .and_then(|watch| watch.service.lock().unit.clone());
         let unit = unit.filter(|_| run.verdict == Verdict::Fail)?;
         let state = systemd_units::state(self.sources.facts.places(), &unit).await.ok()??;
         if (state.has_job() || state.unit.active == "activating") && !state.is_crash_loop() {
@@ -186,7 +185,7 @@ impl Sources {
                 }
             }
         }
-        locked(service).unit.clone_from(&all.first()?.unit);
+        service.lock().unit.clone_from(&all.first()?.unit);
         let ends = all.iter().map(|one| {
             Box::pin(async move {
                 one.end().await;
@@ -196,7 +195,7 @@ impl Sources {
         let (ended, ..) = futures::future::select_all(ends).await;
         let is_crash = ended.has_crashed(&self.facts, kills).await;
         if is_crash {
-            locked(service).unit = None;
+            service.lock().unit = None;
         }
         Some(is_crash)
     }

@@ -34,7 +34,6 @@ use rustix::fs::{FlockOperation, flock, fstat};
 use serde::{Deserialize, Serialize};
 use std::{
     io::{self, Write},
-    sync::PoisonError,
     time::Duration,
 };
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -192,7 +191,7 @@ async fn publish(order: &StepOrder, output: process::SharedOutput) -> std::conve
     let given = Mask::of(order.masked.iter().map(String::as_str));
     loop {
         tokio::time::sleep(PUBLISH_EVERY).await;
-        let text = output.lock().unwrap_or_else(PoisonError::into_inner).clone().into_text();
+        let text = output.lock().clone().into_text();
         if text == saved {
             continue;
         }

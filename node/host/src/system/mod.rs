@@ -22,6 +22,7 @@ pub mod systemd_units;
 
 use cached::Shared;
 use filesystems::{Filesystem, Space};
+use parking_lot::Mutex;
 use places::why;
 use processes::Process;
 use protocol::document::FactKind;
@@ -32,7 +33,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, SystemTime},
@@ -89,7 +90,7 @@ impl Facts {
 
     /// Marks all cached facts as outdated. Call this after a change to the host.
     pub fn forget(&self) {
-        *self.0.changed.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.changed.lock() = Some(Instant::now());
     }
 
     pub(crate) fn has_just_changed(&self) -> bool {
@@ -176,7 +177,7 @@ impl Facts {
     }
 
     fn changed(&self) -> Option<Instant> {
-        *self.0.changed.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.changed.lock()
     }
 
     /// Collects facts on a blocking thread.
@@ -210,7 +211,7 @@ fn or_why<T>(found: Option<Found<T>>) -> Found<T> {
 }
 
 fn slot<T>(slots: &Slots<T>, path: &Path) -> Arc<Shared<Result<T, String>>> {
-    let mut slots = slots.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut slots = slots.lock();
     Arc::clone(slots.entry(path.to_owned()).or_default())
 }
 

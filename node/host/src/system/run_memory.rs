@@ -1,12 +1,8 @@
 //! The state that a check keeps from one run to the next, such as its place in a log.
 
+use parking_lot::Mutex;
 use protocol::document::Check;
-use std::{
-    any::Any,
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-    time::Instant,
-};
+use std::{any::Any, collections::BTreeMap, sync::Arc, time::Instant};
 use tokio::sync::OwnedMutexGuard;
 
 #[derive(Debug, Default)]
@@ -25,7 +21,7 @@ impl RunMemory {
         check: &Check,
     ) -> OwnedMutexGuard<T> {
         let value = {
-            let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut slots = self.0.lock();
             let key = format!("{} {} {:?}", check.name, std::any::type_name::<T>(), check.probe);
             let known = slots.remove(&key).and_then(|slot| slot.value.downcast().ok());
             let value: Arc<tokio::sync::Mutex<T>> = known.unwrap_or_default();
@@ -53,6 +49,6 @@ impl RunMemory {
     /// Forgets the checks that no longer run.
     pub(crate) fn expire(&self) {
         let now = Instant::now();
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|_, slot| now < slot.until);
+        self.0.lock().retain(|_, slot| now < slot.until);
     }
 }

@@ -6,6 +6,7 @@ use node_disk::{
     blocking::run_blocking,
     durable_file::{PRIVATE, read_if_present, write_durably},
 };
+use parking_lot::Mutex;
 use protocol::service::ServiceHistory;
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,6 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tokio::sync::Notify;
@@ -51,12 +51,8 @@ struct Stored {
 }
 
 impl ServiceMemory {
-    fn stored(&self) -> MutexGuard<'_, Stored> {
-        self.stored.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn get(&self, service: &str) -> ServiceHistory {
-        self.stored().services.get(service).cloned().unwrap_or_default()
+        self.stored.lock().services.get(service).cloned().unwrap_or_default()
     }
 
     pub(crate) fn update(
@@ -64,7 +60,7 @@ impl ServiceMemory {
         service: &str,
         change: impl FnOnce(&mut ServiceHistory),
     ) -> ServiceHistory {
-        let Stored { services, used, listening, .. } = &mut *self.stored();
+        let Stored { services, used, listening, .. } = &mut *self.stored.lock();
         used.insert(service.to_owned(), uptime());
         if services.len() > SERVICES_MAX
             && let Some(oldest) = services.keys().min_by_key(|name| used.get(*name)).cloned()
@@ -84,7 +80,8 @@ impl ServiceMemory {
 
     /// Returns whether this is the first call for this run.
     pub(crate) fn claim_listening(&self, unit: &str, run: &str) -> bool {
-        self.stored()
+        self.stored
+            .lock()
             .listening
             .insert(unit.to_owned(), run.to_owned())
             .is_none_or(|known| known != run)
@@ -99,7 +96,7 @@ impl ServiceMemory {
 
     /// The containers that should still run, without the prefix that names their engine.
     pub(crate) fn expected(&self, prefix: &str) -> Vec<String> {
-        let stored = self.stored();
+        let stored = self.stored.lock();
         let running = stored.services.iter().filter(|(_, history)| history.was_seen_running);
         running.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
     }
@@ -114,7 +111,7 @@ impl ServiceMemory {
         if stored.boot != boot.trim() || boot.is_empty() {
             stored.services.values_mut().for_each(|history| *history = history.after_reboot());
         }
-        *self.stored() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
+        *self.stored.lock() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
     }
 
     /// Writes the file after each change. Never returns.
@@ -130,7 +127,7 @@ impl ServiceMemory {
     }
 
     async fn save(&self, file: PathBuf) -> anyhow::Result<()> {
-        let bytes = serde_json::to_vec(&*self.stored())?;
+        let bytes = serde_json::to_vec(&*self.stored.lock())?;
         Ok(run_blocking(move || write_durably(&file, &bytes, PRIVATE)).await??)
     }
 }

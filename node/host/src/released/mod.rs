@@ -1,0 +1,3 @@
+//! What exists only because a release has offered it.
+
+mod unwind_safety;
