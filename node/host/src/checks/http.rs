@@ -11,7 +11,7 @@ use super::{
     tls,
 };
 use crate::{
-    checks::result::CheckRun,
+    checks::result::{CheckRun, Unanswered},
     environment::Environment,
     escaping::Escaping,
     http_client::{HttpClient, parse_url, root_cause},
@@ -42,19 +42,14 @@ pub(super) async fn probe(
     (probe, options): (&HttpProbe, &RequestOptions),
     environment: &Environment,
     timeout: Duration,
-) -> CheckRun {
-    let (request, redirects) = match request(http, &probe.url, options, environment).await {
-        Ok(request) => request,
-        Err((verdict, why)) => return CheckRun::new(verdict, why),
-    };
+) -> Result<CheckRun, Unanswered> {
+    let (request, redirects) = request(http, &probe.url, options, environment).await?;
     let began = Instant::now();
-    match redirects.fetch(request).await {
-        Ok(fetched) => judge(probe, options, fetched, began, timeout).await,
-        Err((verdict, why)) => {
-            let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
-            CheckRun::new(verdict, socket.unwrap_or_default() + &why)
-        }
-    }
+    let fetched = redirects.fetch(request).await.map_err(|error| {
+        let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
+        Unanswered { why: socket.unwrap_or_default() + &error.why, ..error }
+    })?;
+    Ok(judge(probe, options, fetched, began, timeout).await)
 }
 
 /// The socket and the path in `unix:///run/app.sock:/health`.

@@ -3,7 +3,10 @@
 //! The HTTP client could do that, but it only shows the last certificate. It also sends the `Host`
 //! header of the first server to all others.
 
-use super::tls;
+use super::{
+    result::{Unanswered, is_refusal},
+    tls,
+};
 use crate::http_client::root_cause;
 use protocol::types::verdict::Verdict;
 use reqwest::{
@@ -31,10 +34,7 @@ pub(super) struct Fetched {
 }
 
 impl Redirects {
-    pub(super) async fn fetch(
-        &self,
-        request: RequestBuilder,
-    ) -> Result<Fetched, (Verdict, String)> {
+    pub(super) async fn fetch(&self, request: RequestBuilder) -> Result<Fetched, Unanswered> {
         let (client, request) = request.build_split();
         let mut request = request.map_err(|error| explained(&error, None))?;
         let (first, host) = (request.url().clone(), request.headers().get(header::HOST).cloned());
@@ -59,7 +59,7 @@ impl Redirects {
                 request.headers_mut().insert(header::HOST, host.clone());
             }
         }
-        Err((Verdict::Fail, format!("more than {REDIRECTS_MAX} redirects")))
+        Err((Verdict::Fail, format!("more than {REDIRECTS_MAX} redirects")).into())
     }
 
     /// The next request, by the rules of RFC 9110, section 15.4. `None` if this answer is the last.
@@ -121,12 +121,12 @@ fn referer(last: &Url, next: &Url) -> Option<HeaderValue> {
         .filter(|_| last.scheme() == "http" || next.scheme() == "https")
 }
 
-fn explained(error: &reqwest::Error, moved_to: Option<&str>) -> (Verdict, String) {
+fn explained(error: &reqwest::Error, moved_to: Option<&str>) -> Unanswered {
     let (verdict, why) = if error.is_builder() {
         (Verdict::Unknown, root_cause(error))
     } else {
         tls::explained(error)
     };
     let place = moved_to.map(|origin| format!("after a redirect to {origin}: "));
-    (verdict, place.unwrap_or_default() + &why)
+    Unanswered { verdict, why: place.unwrap_or_default() + &why, is_refused: is_refusal(error) }
 }

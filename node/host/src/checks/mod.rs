@@ -52,7 +52,7 @@ use protocol::{
     },
     types::verdict::Verdict,
 };
-use result::timed_out;
+use result::{Unanswered, timed_out};
 use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
@@ -92,9 +92,6 @@ pub async fn observe(
         },
         None => Box::pin(probe(check, environment, tools, &mask)).await,
     };
-    let refusal = std::io::Error::from(rustix::io::Errno::CONNREFUSED).to_string();
-    let is_refused =
-        ["http", "tcp"].contains(&check.probe.kind()) && run.summary.ends_with(&refusal);
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }
@@ -103,8 +100,8 @@ pub async fn observe(
     {
         run = CheckRun::new(Verdict::Unknown, format!("{why}: {}", run.summary));
     }
-    if run.verdict == Verdict::Fail && is_refused {
-        observation = Some(Observation::Refusal);
+    if run.verdict != Verdict::Fail && observation == Some(Observation::Refusal) {
+        observation = None;
     }
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
@@ -133,7 +130,7 @@ async fn probe(
 ) -> (CheckRun, Option<Observation>) {
     let (limit, facts) = (check.timeout, &tools.facts);
     let request = async |probe, options: &RequestOptions| {
-        in_time(limit, http::probe(&tools.http, (probe, options), environment, limit)).await
+        ask_server(limit, http::probe(&tools.http, (probe, options), environment, limit)).await
     };
     let run = match &check.probe {
         Probe::Command(command) => {
@@ -142,16 +139,16 @@ async fn probe(
         Probe::CommandWith(command, codes) => {
             command::run(command, *codes, environment, limit, mask).await
         }
-        Probe::Http(probe) => request(probe, &RequestOptions::default()).await,
+        Probe::Http(probe) => return request(probe, &RequestOptions::default()).await,
         Probe::HttpWith(probe, tls) => {
             let mut options = RequestOptions::default();
             options.tls.clone_from(tls);
-            request(probe, &options).await
+            return request(probe, &options).await;
         }
-        Probe::Request(probe, options) => request(probe, options).await,
-        Probe::Tcp { address } => in_time(limit, tcp::probe(address, limit)).await,
+        Probe::Request(probe, options) => return request(probe, options).await,
+        Probe::Tcp { address } => return ask_server(limit, tcp::probe(address, limit)).await,
         Probe::Socket(probe) => {
-            in_time(limit, tcp::exchange(&tools.http, probe, environment, limit)).await
+            return ask_server(limit, tcp::exchange(&tools.http, probe, environment, limit)).await;
         }
         Probe::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
         Probe::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
@@ -227,6 +224,20 @@ async fn probe(
         },
     };
     (run, None)
+}
+
+/// For a probe that connects to a server.
+async fn ask_server(
+    timeout: Duration,
+    probe: impl Future<Output = Result<CheckRun, Unanswered>>,
+) -> (CheckRun, Option<Observation>) {
+    match time::timeout(timeout, probe).await {
+        Ok(Ok(run)) => (run, None),
+        Ok(Err(Unanswered { verdict, why, is_refused })) => {
+            (CheckRun::new(verdict, why), is_refused.then_some(Observation::Refusal))
+        }
+        Err(_elapsed) => (CheckRun::new(Verdict::Fail, timed_out(timeout)), None),
+    }
 }
 
 /// For a probe whose own trouble says nothing about its service.

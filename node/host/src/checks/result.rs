@@ -7,7 +7,7 @@ use protocol::types::{
     time::format_span,
     verdict::Verdict,
 };
-use std::time::Duration;
+use std::{error::Error, io, time::Duration};
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct CheckRun {
@@ -88,6 +88,26 @@ impl CheckRun {
         self.data.push(Datum { label, value, unit, warn, crit, min, max: None });
         self
     }
+}
+
+/// Why a check has no answer from its server.
+pub(super) struct Unanswered {
+    pub(super) verdict: Verdict,
+    pub(super) why: String,
+    /// The connection was refused, so nothing listens there.
+    pub(super) is_refused: bool,
+}
+
+impl From<(Verdict, String)> for Unanswered {
+    fn from((verdict, why): (Verdict, String)) -> Self {
+        Self { verdict, why, is_refused: false }
+    }
+}
+
+/// Whether a refused connection has caused this error.
+pub(super) fn is_refusal(error: &(dyn Error + 'static)) -> bool {
+    error.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::ConnectionRefused)
+        || error.source().is_some_and(is_refusal)
 }
 
 pub(super) fn limits_of(thresholds: Thresholds) -> [Option<f64>; 2] {

@@ -2,7 +2,7 @@
 
 use super::{http::describe, tls};
 use crate::{
-    checks::result::{CheckRun, OUTPUT_MAX_BYTES, timed_out},
+    checks::result::{CheckRun, OUTPUT_MAX_BYTES, Unanswered, is_refusal, timed_out},
     environment::Environment,
     escaping::Escaping,
     http_client::HttpClient,
@@ -29,15 +29,11 @@ const ANSWER_BYTES_MAX: usize = 64 << 10;
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
-type Failure = (Verdict, String);
-
-pub(super) async fn probe(address: &str, timeout: Duration) -> CheckRun {
+pub(super) async fn probe(address: &str, timeout: Duration) -> Result<CheckRun, Unanswered> {
     let began = Instant::now();
-    match connect(address, timeout).await {
-        Ok((_, peer)) => CheckRun::new(Verdict::Pass, format!("connected to {peer}"))
-            .timed(began.elapsed(), Thresholds::default()),
-        Err((verdict, why)) => CheckRun::new(verdict, why),
-    }
+    let (_, peer) = connect(address, timeout).await?;
+    Ok(CheckRun::new(Verdict::Pass, format!("connected to {peer}"))
+        .timed(began.elapsed(), Thresholds::default()))
 }
 
 pub(super) async fn exchange(
@@ -45,18 +41,7 @@ pub(super) async fn exchange(
     probe: &SocketProbe,
     environment: &Environment,
     timeout: Duration,
-) -> CheckRun {
-    talk(http, probe, environment, timeout)
-        .await
-        .unwrap_or_else(|(verdict, why)| CheckRun::new(verdict, why))
-}
-
-async fn talk(
-    http: &HttpClient,
-    probe: &SocketProbe,
-    environment: &Environment,
-    timeout: Duration,
-) -> Result<CheckRun, Failure> {
+) -> Result<CheckRun, Unanswered> {
     let unknown = |why: String| (Verdict::Unknown, why);
     // Ends a little before the check does, so that the result can say what has arrived.
     let deadline = Instant::now() + timeout - timeout / 50;
@@ -143,16 +128,20 @@ async fn read_until(
 
 /// Tries each address of the name. Each gets an equal share of the timeout, so that an address that
 /// never answers does not use it up.
-async fn connect(address: &str, timeout: Duration) -> Result<(Box<dyn Stream>, String), Failure> {
+async fn connect(
+    address: &str,
+    timeout: Duration,
+) -> Result<(Box<dyn Stream>, String), Unanswered> {
     if let Some(path) = address.strip_prefix(UNIX) {
         return match UnixStream::connect(path).await {
             Ok(stream) => Ok((Box::new(stream), path.to_owned())),
             Err(error) => {
                 let is_forbidden = error.kind() == std::io::ErrorKind::PermissionDenied;
-                Err((
-                    if is_forbidden { Verdict::Unknown } else { Verdict::Fail },
-                    format!("{path}: {error}"),
-                ))
+                Err(Unanswered {
+                    verdict: if is_forbidden { Verdict::Unknown } else { Verdict::Fail },
+                    why: format!("{path}: {error}"),
+                    is_refused: is_refusal(&error),
+                })
             }
         };
     }
@@ -161,9 +150,11 @@ async fn connect(address: &str, timeout: Duration) -> Result<(Box<dyn Stream>, S
     let addresses: Vec<_> =
         addresses.map_err(|error| (Verdict::Fail, format!("{address}: {error}")))?.collect();
     let share = timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
-    let mut reasons = Vec::new();
+    let (mut reasons, mut is_refused) = (Vec::new(), false);
     for candidate in addresses {
-        match time::timeout(share, TcpStream::connect(candidate)).await {
+        let connected = time::timeout(share, TcpStream::connect(candidate)).await;
+        is_refused = matches!(&connected, Ok(Err(error)) if is_refusal(error));
+        match connected {
             Ok(Ok(stream)) => return Ok((Box::new(stream), candidate.to_string())),
             Ok(Err(error)) => reasons.push(format!("{candidate}: {error}")),
             Err(_elapsed) => reasons.push(format!("{candidate}: {}", timed_out(share))),
@@ -172,5 +163,5 @@ async fn connect(address: &str, timeout: Duration) -> Result<(Box<dyn Stream>, S
     if reasons.is_empty() {
         reasons.push(format!("{address} does not resolve to an IP address"));
     }
-    Err((Verdict::Fail, reasons.join("; ")))
+    Err(Unanswered { verdict: Verdict::Fail, why: reasons.join("; "), is_refused })
 }

@@ -72,6 +72,11 @@ pub struct Fenced {
 enum Seen {
     On,
     Off,
+    /// The exit code says off, but no output confirms it.
+    SilentOff,
+    NoAnswer {
+        within: Duration,
+    },
     Neither(String),
     Cancelled,
 }
@@ -82,6 +87,8 @@ impl Seen {
         match self {
             Self::On => "says on".to_owned(),
             Self::Off => "says off".to_owned(),
+            Self::SilentOff => SILENT_OFF.to_owned(),
+            Self::NoAnswer { within } => format!("does not answer within {}", seconds(*within)),
             Self::Neither(why) => why.clone(),
             Self::Cancelled => "was not waited for".to_owned(),
         }
@@ -189,12 +196,12 @@ impl Calls<'_> {
         self.answer_within = Some(began.elapsed() * 2 + SLACK);
         match seen {
             // Switching on does no harm, so it needs no proof that the host is off.
-            Seen::Neither(why) if self.order.power == Power::On && why == SILENT_OFF => Ok(false),
+            Seen::SilentOff if self.order.power == Power::On => Ok(false),
             Seen::On => Ok(true),
             Seen::Off => Ok(false),
             Seen::Cancelled => Err(failed("the agent stopped before anything was done".to_owned())),
-            Seen::Neither(why) => {
-                let why = self.reason(why).await;
+            Seen::SilentOff | Seen::NoAnswer { .. } | Seen::Neither(_) => {
+                let why = self.reason(&seen).await;
                 Err(failed(format!("nothing was switched: {} {why}", self.order.agent)))
             }
         }
@@ -202,8 +209,9 @@ impl Calls<'_> {
 
     /// Asks once more, with verbose output, to learn why the status is unclear. Most agents print
     /// little by default.
-    async fn reason(&mut self, why: String) -> String {
-        if self.left() < Duration::from_millis(500) || why.starts_with("does not answer") {
+    async fn reason(&mut self, seen: &Seen) -> String {
+        let why = seen.as_text();
+        if self.left() < Duration::from_millis(500) || matches!(seen, Seen::NoAnswer { .. }) {
             return why;
         }
         let (end, output) = self.call("status", true, self.answer_within.unwrap_or(SLACK)).await;
@@ -246,7 +254,14 @@ impl Calls<'_> {
                     );
                     return Err((Outcome::Unknown, text));
                 }
-                (Seen::On | Seen::Off | Seen::Neither(_), _) => {}
+                (
+                    Seen::On
+                    | Seen::Off
+                    | Seen::SilentOff
+                    | Seen::NoAnswer { .. }
+                    | Seen::Neither(_),
+                    _,
+                ) => {}
             }
             // Ignore a status call that the time limit cut short.
             if self.left() > Duration::ZERO || seen.is_none() {
@@ -261,9 +276,12 @@ impl Calls<'_> {
                 Outcome::Failed,
                 format!("its status still {} {after} after \"{word}\"", seen.as_text()),
             ),
-            Some(seen @ (Seen::Neither(_) | Seen::Cancelled)) => {
-                (Outcome::TimedOut, format!("its status {} after \"{word}\"", seen.as_text()))
-            }
+            Some(
+                seen @ (Seen::SilentOff
+                | Seen::NoAnswer { .. }
+                | Seen::Neither(_)
+                | Seen::Cancelled),
+            ) => (Outcome::TimedOut, format!("its status {} after \"{word}\"", seen.as_text())),
             None => (
                 Outcome::TimedOut,
                 format!("there was no time to check its status after \"{word}\""),
@@ -286,13 +304,9 @@ impl Calls<'_> {
                 Seen::On
             }
             ExitReason::Exited(2) if self.proves_off(&output) => Seen::Off,
-            ExitReason::Exited(2) if output.trim().is_empty() => {
-                Seen::Neither(SILENT_OFF.to_owned())
-            }
+            ExitReason::Exited(2) if output.trim().is_empty() => Seen::SilentOff,
             ExitReason::Cancelled => Seen::Cancelled,
-            ExitReason::TimedOut => {
-                Seen::Neither(format!("does not answer within {}", seconds(within)))
-            }
+            ExitReason::TimedOut => Seen::NoAnswer { within },
             ExitReason::NotStarted(why) => Seen::Neither(format!("cannot be started: {why}")),
             end @ (ExitReason::Exited(_) | ExitReason::Signalled(_)) => {
                 let message = last_words(&output)

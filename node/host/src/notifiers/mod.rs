@@ -62,17 +62,12 @@ pub async fn send(
         Way::Post(request) => {
             let mask = mask_for(&notifier.channel, &request.post.url);
             let sent = webhook::send_request(http, request, webhook::TIMEOUT).await;
-            let answer = mask.apply(
-                sent.map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })?,
-            );
+            let accepted =
+                sent.map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })?;
+            let answer = mask.apply(accepted.to_string());
             // Only a webhook of the operator's own may answer with a page.
             let is_own = notifier.channel.kind() == "webhook";
-            let body = answer.split_once(": ").map(|(_, body)| body.to_ascii_lowercase());
-            if !is_own
-                && body.is_some_and(|body| {
-                    body.starts_with("<!doctype html") || body.starts_with("<html")
-                })
-            {
+            if !is_own && accepted.is_web_page() {
                 let why = format!(
                     "the answer is a web page, so the URL may be wrong or need a login: {answer}"
                 );

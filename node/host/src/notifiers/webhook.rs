@@ -10,7 +10,7 @@ use crate::{
     process::bounded_output::beginning,
 };
 use protocol::agent::{DeliveryError, RetryAfter};
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 /// How long a receiver may take to answer. A queue behind a busy proxy takes seconds, not minutes.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,20 +63,41 @@ impl From<Post> for Request {
     }
 }
 
+/// The answer of a receiver that has accepted a request.
+pub(super) struct Accepted {
+    status: reqwest::StatusCode,
+    /// Only its beginning.
+    body: String,
+}
+
+impl Accepted {
+    pub(super) fn is_web_page(&self) -> bool {
+        let body = self.body.to_ascii_lowercase();
+        body.starts_with("<!doctype html") || body.starts_with("<html")
+    }
+}
+
+impl fmt::Display for Accepted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { status, body } = self;
+        if body.is_empty() { write!(f, "{status}") } else { write!(f, "{status}: {body}") }
+    }
+}
+
 /// Posts a message and returns the status and the beginning of the answer.
 pub async fn send(
     http: &HttpClient,
     post: Post,
     timeout: Duration,
 ) -> Result<String, DeliveryError> {
-    send_request(http, post.into(), timeout).await
+    Ok(send_request(http, post.into(), timeout).await?.to_string())
 }
 
 pub(super) async fn send_request(
     http: &HttpClient,
     Request { post, method, headers, shortest_wait }: Request,
     timeout: Duration,
-) -> Result<String, DeliveryError> {
+) -> Result<Accepted, DeliveryError> {
     let mut request = http.request(method.clone(), url(&post.url)?);
     let ours = [("content-type", post.media_type.to_owned())].into_iter().chain(post.headers);
     for (name, value) in ours.filter(|(name, _)| !headers.iter().any(|(own, _)| own == name)) {
@@ -109,7 +130,7 @@ pub async fn call(
     to: &str,
     timeout: Duration,
 ) -> Result<String, DeliveryError> {
-    exchange(http.request(method, url(to)?), PERMANENT_ERRORS, timeout).await
+    Ok(exchange(http.request(method, url(to)?), PERMANENT_ERRORS, timeout).await?.to_string())
 }
 
 fn url(text: &str) -> Result<reqwest::Url, DeliveryError> {
@@ -121,7 +142,7 @@ async fn exchange(
     request: reqwest::RequestBuilder,
     permanent_errors: &[u16],
     timeout: Duration,
-) -> Result<String, DeliveryError> {
+) -> Result<Accepted, DeliveryError> {
     let exchange = async {
         let response = request.send().await.map_err(|error| DeliveryError {
             perhaps: !(error.is_connect() || error.is_builder()),
@@ -134,11 +155,7 @@ async fn exchange(
         let answer = beginning(answer.trim(), ANSWER_MAX_BYTES);
         let hidden = status.is_success().then(|| hidden_error(answer)).flatten();
         if status.is_success() && hidden.is_none() {
-            return Ok(if answer.is_empty() {
-                status.to_string()
-            } else {
-                format!("{status}: {answer}")
-            });
+            return Ok(Accepted { status, body: answer.to_owned() });
         }
         let code = hidden.unwrap_or_else(|| status.as_u16());
         let again = match after.or_else(|| wait_in_body(answer)) {

@@ -190,3 +190,33 @@ async fn plain_exit_codes_only_pass_or_fail() {
         );
     }
 }
+
+#[tokio::test]
+async fn refusal_is_told_from_an_answer_that_quotes_one() {
+    let observed = async |lines: String| {
+        let check = Check { timeout: LONG, ..written(&lines) };
+        let (run, observation) = observe(&check, &Environment::default(), &tools(), None).await;
+        assert_eq!(run.verdict, Verdict::Fail, "{}", run.summary);
+        observation
+    };
+    // A socket that is only bound refuses connections, and so does an ordinary file.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let (address, path) = (socket.local_addr().unwrap(), file.path().display());
+    for lines in [
+        format!("tcp = '{address}'"),
+        format!("http = 'http://{address}/'"),
+        format!("tcp = 'unix://{path}'"),
+        format!("http = 'unix://{path}'"),
+    ] {
+        assert_eq!(observed(lines.clone()).await, Some(Observation::Refusal), "{lines}");
+    }
+    let listener = socket.listen(1).unwrap();
+    let answer = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(b"upstream: Connection refused (os error 111)\n").await.unwrap();
+    };
+    let quoted = observed(format!("tcp = '{address}'\nexpect = 'ready'"));
+    assert_eq!(tokio::join!(quoted, answer).0, None);
+}
