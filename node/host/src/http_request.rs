@@ -227,7 +227,7 @@ mod tests {
     async fn variables_are_escaped_in_url_and_json_body() {
         let (address, server) = server().await;
         let http = HttpClient::new().unwrap();
-        let limit = Duration::from_secs(5);
+        let limit = Duration::from_secs(60);
         let shard = request("GET", format!("http://{address}/hosts/${{HEARTEN_LABEL_SHARD}}"));
         let answer = call(&http, &shard, &environment(), limit).await.unwrap();
         assert_eq!(answer, "200 OK\na/b \"c\"");

@@ -141,10 +141,11 @@ fn analysis_section(analysis: &str, items: &[EvidenceItem], secrets: &Mask) -> S
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::tests::{HOUR, skip_an_hour_when};
     use protocol::document::command::Command;
     use std::{collections::BTreeMap, time::Duration};
 
-    const LONG: Duration = Duration::from_secs(10);
+    const LONG: Duration = Duration::from_secs(60);
 
     fn item(script: &str, timeout: Duration) -> EvidenceItem {
         let collect = Collect::Run(Command::Script(script.to_owned()));
@@ -201,13 +202,23 @@ mod tests {
             "==== item 2 of 4: exit code 3 after ",
             "\nhalf\n",
             "==== item 3 of 4: timed out after ",
-            " of 300ms ====\n$ echo slow; sleep 60\n\nslow\n",
+            " of 300ms ====\n$ echo slow; sleep 60\n",
             "bytes left out …]",
         ] {
             assert!(bundle.contains(part), "{part:?} is not in {bundle:.900}");
         }
         assert!(bundle.len() < ITEM_MAX_BYTES + 2_000, "{}", bundle.len());
         assert!(taken.bundle.bytes.len() < 20_000, "{}", taken.bundle.bytes.len());
+    }
+
+    #[tokio::test]
+    async fn output_of_an_item_that_times_out_is_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let ready = folder.path().join("ready");
+        let items = [item(&format!("echo slow; : > {}; sleep 600", ready.display()), HOUR)];
+        let taken = skip_an_hour_when(|| ready.exists(), taken(&items)).await;
+        let bundle = taken.bundle.text().unwrap();
+        assert!(bundle.contains("timed out") && bundle.contains("sleep 600\n\nslow\n"), "{bundle}");
     }
 
     #[tokio::test]

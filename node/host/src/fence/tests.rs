@@ -2,7 +2,7 @@
 //! refuse or hang.
 
 use super::*;
-use crate::process::tests::must_end;
+use crate::process::tests::{HOUR, must_end, skip_an_hour_when};
 use std::{fs, os::unix::fs::PermissionsExt};
 
 /// A fake fence agent: a shell script in its own folder.
@@ -27,18 +27,26 @@ impl Agent {
         Self { folder }
     }
 
-    fn order(&self, power: Power, millis: u64) -> FenceOrder {
+    fn order(&self, power: Power) -> FenceOrder {
         FenceOrder {
             agent: self.folder.path().join("agent").display().to_string(),
             power,
             params: BTreeMap::from([("ip".to_owned(), "10.0.1.5".to_owned())]),
-            timeout: Duration::from_millis(millis),
+            timeout: HOUR,
         }
     }
 
-    async fn fence(&self, power: Power, millis: u64) -> Fenced {
+    async fn fence(&self, power: Power) -> Fenced {
         let environment = Environment::default();
-        fence(&self.order(power, millis), &environment, &CancellationToken::new()).await
+        must_end(fence(&self.order(power), &environment, &CancellationToken::new())).await
+    }
+
+    /// The time limit is reached as soon as this many calls have begun.
+    async fn time_out_at_call(&self, power: Power, calls: usize) -> Fenced {
+        let (order, cancel) = (self.order(power), CancellationToken::new());
+        let (environment, last) = (Environment::default(), self.actions().len() + calls);
+        skip_an_hour_when(|| self.actions().len() >= last, fence(&order, &environment, &cancel))
+            .await
     }
 
     fn actions(&self) -> Vec<String> {
@@ -58,7 +66,7 @@ esac";
 #[tokio::test]
 async fn power_off_succeeds_when_the_status_confirms_it() {
     let agent = Agent::new(HONEST);
-    let fenced = agent.fence(Power::Off, 10_000).await;
+    let fenced = agent.fence(Power::Off).await;
     assert_eq!(fenced.outcome, Outcome::Succeeded, "{}", fenced.output);
     assert!(fenced.output.starts_with("the host is off: "), "{}", fenced.output);
     assert_eq!(fenced.exit_code, Some(2), "the status is the last word");
@@ -66,11 +74,11 @@ async fn power_off_succeeds_when_the_status_confirms_it() {
     let answer = fs::read_to_string(agent.folder.path().join("told")).unwrap();
     assert!(answer.contains("ip=10.0.1.5\n"), "{answer}");
     // The host is already off, so nothing is switched.
-    let fenced = agent.fence(Power::Off, 10_000).await;
+    let fenced = agent.fence(Power::Off).await;
     assert_eq!(fenced.outcome, Outcome::Succeeded);
     assert!(fenced.output.contains("off already"), "{}", fenced.output);
     assert_eq!(agent.actions().len(), 4);
-    let fenced = agent.fence(Power::On, 10_000).await;
+    let fenced = agent.fence(Power::On).await;
     assert_eq!(fenced.outcome, Outcome::Succeeded, "{}", fenced.output);
     assert!(fenced.output.starts_with("the host is on: "), "{}", fenced.output);
 }
@@ -79,27 +87,27 @@ async fn power_off_succeeds_when_the_status_confirms_it() {
 async fn broken_fence_agent_does_not_prove_that_the_power_is_off() {
     for body in ["if then", ". ./missing", "exec python3 missing.py", "ls off", "exit 2"] {
         for power in [Power::Off, Power::Reboot] {
-            let fenced = Agent::new(body).fence(power, 10_000).await;
+            let fenced = Agent::new(body).fence(power).await;
             assert_eq!(fenced.outcome, Outcome::Failed, "{body}: {}", fenced.output);
             assert!(fenced.output.starts_with("nothing was switched"), "{}", fenced.output);
         }
     }
     let breaks = Agent::new("[ -e off ] && . ./missing\n[ $action = off ] && touch off\nexit 0");
-    let fenced = breaks.fence(Power::Off, 2_000).await;
+    let fenced = breaks.time_out_at_call(Power::Off, 4).await;
     assert!(fenced.output.starts_with("the host is not known to be off"), "{}", fenced.output);
 }
 
 #[tokio::test]
 async fn silent_fence_agent_is_believed_after_it_has_switched_the_host_off() {
     let agent = Agent::new("[ $action = off ] && echo 2 > power || exit $(cat power)");
-    let fenced = agent.fence(Power::Off, 10_000).await;
+    let fenced = agent.fence(Power::Off).await;
     assert_eq!(fenced.outcome, Outcome::Succeeded, "{}", fenced.output);
 }
 
 #[tokio::test]
 async fn reboot_verifies_power_off_and_power_on() {
     let agent = Agent::new(HONEST);
-    let fenced = agent.fence(Power::Reboot, 10_000).await;
+    let fenced = agent.fence(Power::Reboot).await;
     assert_eq!(fenced.outcome, Outcome::Succeeded, "{}", fenced.output);
     assert!(fenced.output.starts_with("the host was off and is on again"), "{}", fenced.output);
     assert_eq!(agent.actions(), ["status", "off", "status", "on", "status"]);
@@ -109,13 +117,13 @@ async fn reboot_verifies_power_off_and_power_on() {
 async fn power_off_fails_if_the_status_stays_on() {
     // The agent reports success, but the status stays on.
     let agent = Agent::new("[ $action = status ] && exit 0\necho 'Success: Powered OFF'");
-    let fenced = agent.fence(Power::Off, 2_000).await;
+    let fenced = agent.time_out_at_call(Power::Off, 4).await;
     assert_eq!(fenced.outcome, Outcome::Failed, "{}", fenced.output);
     let first = fenced.output.lines().next().unwrap();
     assert!(first.contains("the host is not known to be off"), "{first}");
     assert!(first.contains("its status still says on"), "{first}");
     // A reboot stops if the power-off is not confirmed.
-    let rebooted = agent.fence(Power::Reboot, 2_000).await;
+    let rebooted = agent.time_out_at_call(Power::Reboot, 4).await;
     assert_eq!(rebooted.outcome, Outcome::Failed, "{}", rebooted.output);
     assert!(!agent.actions().contains(&"on".to_owned()), "{:?}", agent.actions());
 }
@@ -124,12 +132,11 @@ async fn power_off_fails_if_the_status_stays_on() {
 async fn fencing_waits_for_a_slow_power_off() {
     let agent = Agent::new(
         "case $action in
-        off) date +%s%N > since; exit 1;;
-        status) [ -e since ] || exit 0
-          [ $(($(date +%s%N) - $(cat since))) -gt 900000000 ] && echo off && exit 2; exit 0;;
+        off) exit 1;;
+        status) [ $(wc -l < actions) -gt 4 ] && echo off && exit 2; exit 0;;
         esac",
     );
-    let fenced = agent.fence(Power::Off, 20_000).await;
+    let fenced = agent.fence(Power::Off).await;
     // The agent reported that "off" failed, but only the status counts.
     assert_eq!(fenced.outcome, Outcome::Succeeded, "{}", fenced.output);
     assert!(agent.actions().len() > 3, "{:?}", agent.actions());
@@ -141,7 +148,7 @@ async fn login_failure_is_reported_and_nothing_is_switched() {
         "[ \"$verbose\" ] && echo 'Error: Unable to establish IPMI v2 / RMCP+ session'
         echo 'Failed: Unable to obtain correct plug status' >&2; exit 1",
     );
-    let fenced = agent.fence(Power::Off, 10_000).await;
+    let fenced = agent.fence(Power::Off).await;
     assert_eq!((fenced.outcome, fenced.exit_code), (Outcome::Failed, Some(1)));
     let first = fenced.output.lines().next().unwrap();
     assert!(first.starts_with("nothing was switched: "), "{first}");
@@ -153,7 +160,7 @@ async fn login_failure_is_reported_and_nothing_is_switched() {
 #[tokio::test]
 async fn unresponsive_fence_agent_fails_at_the_time_limit() {
     let agent = Agent::new("sleep 100");
-    let fenced = agent.fence(Power::Off, 2_000).await;
+    let fenced = agent.time_out_at_call(Power::Off, 1).await;
     assert_eq!(fenced.outcome, Outcome::Failed, "{}", fenced.output);
     assert!(fenced.output.contains("does not answer within"), "{}", fenced.output);
     assert_eq!(agent.actions(), ["status"], "nothing was switched");
@@ -161,17 +168,10 @@ async fn unresponsive_fence_agent_fails_at_the_time_limit() {
 
 #[tokio::test]
 async fn fence_agent_that_hangs_after_power_off_times_out() {
-    // On a slow machine, a short time limit can expire before the agent hangs.
-    for millis in [2_000, 8_000, 32_000] {
-        let agent = Agent::new("[ -e off ] && sleep 600\n[ $action = off ] && touch off\nexit 0");
-        let fenced = must_end(agent.fence(Power::Off, millis)).await;
-        if agent.folder.path().join("off").exists() {
-            assert_eq!(fenced.outcome, Outcome::TimedOut, "{}", fenced.output);
-            assert!(fenced.output.contains("not known to be off"), "{}", fenced.output);
-            return;
-        }
-    }
-    panic!("the agent never switched the power off");
+    let agent = Agent::new("[ -e off ] && sleep 600\n[ $action = off ] && touch off\nexit 0");
+    let fenced = agent.time_out_at_call(Power::Off, 3).await;
+    assert_eq!(fenced.outcome, Outcome::TimedOut, "{}", fenced.output);
+    assert!(fenced.output.contains("not known to be off"), "{}", fenced.output);
 }
 
 #[tokio::test]
@@ -193,7 +193,7 @@ async fn missing_fence_agent_is_refused() {
 async fn fencing_cancelled_during_power_off_has_an_unknown_outcome() {
     let agent = Agent::new("[ $action = off ] && { touch switching; sleep 100; }\nexit 0");
     let cancel = CancellationToken::new();
-    let order = agent.order(Power::Off, 30_000);
+    let order = agent.order(Power::Off);
     let environment = Environment::default();
     let switching = agent.folder.path().join("switching");
     let stop = async {

@@ -256,8 +256,8 @@ mod tests {
         let body = json!({"incident": "INC-42", "text": "ä"});
         let send = async |path: &str| {
             let url = format!("http://{address}{path}");
-            send(&http, Post::json(&url, body.to_string().into_bytes()), Duration::from_millis(500))
-                .await
+            let limit = Duration::from_millis(if path == "/hangs" { 500 } else { 60_000 });
+            send(&http, Post::json(&url, body.to_string().into_bytes()), limit).await
         };
 
         assert_eq!(send("/hook").await, Ok("204 No Content".to_owned()));

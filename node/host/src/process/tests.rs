@@ -23,7 +23,7 @@ async fn run_script(script: &str, limits: RunOptions) -> CommandResult {
 
 async fn run_argv(argv: &[&str]) -> CommandResult {
     let command = Command::Argv(argv.iter().map(|&element| element.to_owned()).collect());
-    run(&command, &environment(), seconds(10), &CancellationToken::new()).await
+    run(&command, &environment(), seconds(60), &CancellationToken::new()).await
 }
 
 const fn seconds(seconds: u64) -> RunOptions {
@@ -40,10 +40,19 @@ async fn time_out_when_ready(script: &str, grace: Duration) -> CommandResult {
     let folder = tempfile::tempdir().unwrap();
     let ready = folder.path().join("ready");
     let script = script.replace("READY", ready.to_str().unwrap());
-    let mut running = pin!(run_script(&script, RunOptions { grace, ..RunOptions::new(HOUR) }));
+    let running = run_script(&script, RunOptions { grace, ..RunOptions::new(HOUR) });
+    skip_an_hour_when(|| ready.exists(), running).await
+}
+
+/// Lets work with a limit of an [`HOUR`] time out at a known point, however busy the machine is.
+pub(crate) async fn skip_an_hour_when<T: std::fmt::Debug>(
+    is_ready: impl FnMut() -> bool,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut running = pin!(work);
     tokio::select! {
-        ran = &mut running => panic!("{} before the time limit: {}", ran.end, ran.output),
-        () = until("the script is ready", || ready.exists()) => {}
+        result = &mut running => panic!("it ended before the time limit: {result:?}"),
+        () = until("the work is ready", is_ready) => {}
     }
     time::pause();
     time::advance(HOUR).await;
@@ -79,19 +88,19 @@ pub(crate) async fn until(what: &str, mut condition: impl FnMut() -> bool) {
 
 #[tokio::test]
 async fn exit_code_and_ordered_output_of_both_streams_are_returned() {
-    let ran = run_script("echo one; echo two >&2; echo three; exit 7", seconds(10)).await;
+    let ran = run_script("echo one; echo two >&2; echo three; exit 7", seconds(60)).await;
     assert_eq!(ran.end, ExitReason::Exited(7));
     assert_eq!(ran.output, "one\ntwo\nthree\n");
     assert!(ran.pid.is_some() && ran.survivors.is_empty());
-    assert!(run_script("true", seconds(10)).await.end.is_success());
-    assert_eq!(run_script("kill -9 $$", seconds(10)).await.end, ExitReason::Signalled(9));
+    assert!(run_script("true", seconds(60)).await.end.is_success());
+    assert_eq!(run_script("kill -9 $$", seconds(60)).await.end, ExitReason::Signalled(9));
 }
 
 #[tokio::test]
 async fn command_does_not_inherit_the_environment_of_the_agent() {
     // The variables that Cargo sets for this process stand for the agent's secrets.
     assert!(std::env::var_os("CARGO_MANIFEST_DIR").is_some());
-    let ran = run_script("env; echo \"in $(pwd) $(umask)\"; cat", seconds(10)).await;
+    let ran = run_script("env; echo \"in $(pwd) $(umask)\"; cat", seconds(60)).await;
     assert_eq!(ran.end, ExitReason::Exited(0), "{}", ran.output);
     assert!(ran.output.contains("HEARTEN_HOST=web-1\n"), "{}", ran.output);
     assert!(ran.output.ends_with("in / 0077\n"), "{}", ran.output);
@@ -159,7 +168,7 @@ async fn two_hundred_children_are_killed_with_their_parent() {
     );
     let command = Command::Script(script);
     let (environment, cancel) = (environment(), CancellationToken::new());
-    let running = run(&command, &environment, seconds(20), &cancel);
+    let running = run(&command, &environment, RunOptions::new(HOUR), &cancel);
     let (ran, ()) = tokio::join!(running, async {
         until("all are up", || alive_with(&word).len() > 200).await;
         cancel.cancel();
@@ -182,7 +191,7 @@ async fn process_in_its_own_session_is_killed_too() {
     );
     let command = Command::Script(script);
     let (environment, cancel) = (environment(), CancellationToken::new());
-    let running = run(&command, &environment, seconds(20), &cancel);
+    let running = run(&command, &environment, RunOptions::new(HOUR), &cancel);
     let (ran, ()) = tokio::join!(running, async {
         // The shell is the fourth, because its command line contains the script.
         until("all are up", || alive_with(&word).len() == 4).await;
@@ -254,7 +263,7 @@ async fn command_cancelled_before_its_start_does_not_run() {
     let cancel = CancellationToken::new();
     cancel.cancel();
     let script = Command::Script(format!("touch {}/begun", folder.path().display()));
-    let ran = run(&script, &environment(), seconds(10), &cancel).await;
+    let ran = run(&script, &environment(), seconds(60), &cancel).await;
     assert_eq!((ran.end, ran.pid), (ExitReason::Cancelled, None));
     assert!(!folder.path().join("begun").exists());
 }

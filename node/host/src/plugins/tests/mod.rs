@@ -209,6 +209,7 @@ async fn background_processes_are_killed_after_a_scan_but_not_after_healing() {
     );
     assert!(alive_with(&word).is_empty());
     assert!(bench.phase(Phase::Heal).await.answer.is_ok());
+    process::tests::until("the service runs", || alive_with(&word).len() >= 2).await;
     let alive = alive_with(&word);
     assert!(!alive.is_empty(), "the heal phase may start a service");
     for pid in alive {

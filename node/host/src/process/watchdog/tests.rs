@@ -24,12 +24,13 @@ fn scene(script: &str, within: Duration, leftovers_end: bool) -> Scene {
     let run = format!("{:032x}", rand::random::<u128>());
     let (theirs, ours) = io::pipe().unwrap();
     let charge = WatchdogConfig { run: run.clone(), within, leftovers_end };
-    let guard = thread::spawn(move || guard(&charge, theirs).unwrap());
     let child = Command::new("/bin/sh")
         .args(["-c", &script.replace("WORD", &word)])
         .env(tree::MARKER, run)
         .spawn()
         .unwrap();
+    // The time limit must not pass before the command exists.
+    let guard = thread::spawn(move || guard(&charge, theirs).unwrap());
     Scene { word, child, daemon: Some(Watchdog(ours)), guard }
 }
 
