@@ -2,6 +2,9 @@
 //!
 //! Every host reads a document itself. So a mesh must refuse all other schedules until it has
 //! format 6.
+//!
+//! These releases parse cron lines with `cronexpr`. Their log entries must replay with its results,
+//! even the wrong ones, so it stays for them. Later formats use the parser in `cron.rs`.
 
 use super::{Calendar, Schedule};
 use cronexpr::{Crontab, MakeTimestamp};
