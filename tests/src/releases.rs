@@ -5,8 +5,8 @@ use anyhow::{Context, Result, ensure};
 use node::setup::release::Release;
 use protocol::types::format::Format;
 use std::{
-    fs::{self, File, Permissions},
-    os::unix::fs::{FileExt, PermissionsExt},
+    fs::{self, File},
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -51,9 +51,7 @@ pub fn faulty(path: &Path, host: &str, fault: &str) -> Result<()> {
         "#!/bin/sh\ncase \"$*\" in */{host}\\ run) {fault};; esac\nexec {} \"$@\"\n",
         real.display()
     );
-    fs::write(path, script)?;
-    fs::set_permissions(path, Permissions::from_mode(0o755))?;
-    crate::until("the script runs", || describe(path).ok()).map(drop)
+    Ok(test_support::write_script(path, &script)?)
 }
 
 pub fn describe(binary: &Path) -> Result<Release> {

@@ -8,9 +8,8 @@ use super::bed::{Bed, feed};
 use crate::{Host, hearten};
 use anyhow::{Context, Result};
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     net::Ipv4Addr,
-    os::unix::fs::PermissionsExt,
     path::PathBuf,
     process::{Child, Command, Stdio},
 };
@@ -50,8 +49,7 @@ impl Bmc {
         fs::write(folder.join("power"), "1\n")?;
         fs::write(folder.join("orders"), "")?;
         let chassis = folder.join("chassis");
-        fs::write(&chassis, chassis_program(bed, host, place, manner, &folder)?)?;
-        fs::set_permissions(&chassis, Permissions::from_mode(0o755))?;
+        test_support::write_script(&chassis, &chassis_program(bed, host, place, manner, &folder)?)?;
         let password = if manner == Manner::Refuses { "something-else" } else { PASSWORD };
         let levels = ["callback", "user", "operator", "admin"];
         let auths =

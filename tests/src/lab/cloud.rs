@@ -9,9 +9,8 @@ use super::{
 use crate::{Host, Mesh, until};
 use anyhow::{Context, Result};
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     net::{SocketAddr, TcpStream},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::{Child, Command},
 };
@@ -117,6 +116,5 @@ impl Drop for Cloud {
 }
 
 fn script(file: &Path, text: &str) -> Result<()> {
-    fs::write(file, format!("#!/bin/sh\n{text}"))?;
-    Ok(fs::set_permissions(file, Permissions::from_mode(0o755))?)
+    Ok(test_support::write_script(file, &format!("#!/bin/sh\n{text}"))?)
 }

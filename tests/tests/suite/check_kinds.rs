@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::fs;
 use tests::{
     Host, Lab, Mesh,
     lab::{
@@ -48,11 +48,10 @@ timeout = "100ms"
     assert!(missing.starts_with("unknown") && missing.contains("smartmontools"), "{missing}");
 
     let program = folder.join("smartctl");
-    fs::write(
+    test_support::write_script(
         &program,
         "#!/bin/sh\n[ $6 = --device=sat ] || exec /bin/sleep 60\n/bin/cat $7\nexit 64\n",
     )?;
-    fs::set_permissions(&program, fs::Permissions::from_mode(0o755))?;
     let passed =
         |key: &str, value: Value| json!({ "smart_status": { "passed": true }, key: value });
     let ata = |reallocated: &str, pending: &str| {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use std::{
     fs::{self, File},
     io::Read,
-    os::unix::fs::{FileExt, PermissionsExt},
+    os::unix::fs::FileExt,
 };
 use tests::Mesh;
 
@@ -111,8 +111,7 @@ fn snapshot_has_all_other_sections_if_the_journal_hangs() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;
     for (program, script) in [("journalctl", "sleep 600"), ("dpkg-query", "echo nginx 1.22")] {
         let file = mesh.folder().join(program);
-        fs::write(&file, format!("#!/bin/sh\n{script}\n"))?;
-        fs::set_permissions(file, fs::Permissions::from_mode(0o755))?;
+        test_support::write_script(&file, &format!("#!/bin/sh\n{script}\n"))?;
     }
     let path = format!("{}:/usr/bin:/bin", mesh.folder().display());
     mesh.hosts[0].stop()?;

@@ -84,8 +84,7 @@ fn neighbor_fences_a_host_without_leaking_the_password() {
         text.replace("FOLDER", &folder.to_string_lossy()).replace("URL", &http_mock.url())
     };
     let agent = folder.join("agent");
-    fs::write(&agent, place(AGENT)).unwrap();
-    fs::set_permissions(&agent, Permissions::from_mode(0o755)).unwrap();
+    test_support::write_script(&agent, &place(AGENT)).unwrap();
     fs::write(folder.join("power"), "0").unwrap();
     mesh.apply(&place(RUNBOOK)).unwrap();
 
@@ -159,8 +158,7 @@ fn neighbors_ignore_the_power_controller_that_a_host_names_itself() -> anyhow::R
     let mut mesh = Mesh::of(&["", "", "bmc=10.9.9.9"])?;
     let folder = mesh.folder();
     let place = |text: &str| text.replace("FOLDER", &folder.to_string_lossy());
-    fs::write(folder.join("agent"), place(AGENT))?;
-    fs::set_permissions(folder.join("agent"), Permissions::from_mode(0o755))?;
+    test_support::write_script(&folder.join("agent"), &place(AGENT))?;
     mesh.apply(&place(
         "[[runbook]]\nname = 'fence'\non = { host = 'silent' }\n[[runbook.step]]\nname = 'off'\n\
          fence = { agent = 'FOLDER/agent', action = 'off', params = { ip = 'label:bmc' } }\n",

@@ -170,9 +170,8 @@ fn hanging_step_is_killed_and_the_last_step_notifies_a_person() {
     let hook = Hook::listen().unwrap();
     let mesh = Mesh::sized(3).unwrap();
     let folder = mesh.folder();
-    let free = TcpListener::bind("127.0.0.1:0").unwrap();
-    let (port, other) = (free.local_addr().unwrap(), hook.url());
-    drop(free);
+    let closed_port = test_support::ClosedPort::reserve().unwrap();
+    let (port, other) = (closed_port.address(), hook.url());
     // The marker identifies the processes in /proc: a shell that ignores SIGTERM, its child, and a
     // grandchild in its own session.
     let marker = format!("{}/marker", folder.display());

@@ -3,7 +3,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
-use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt};
+use std::{fs, os::unix::fs::PermissionsExt};
 use tests::{Hook, Mesh, until};
 
 const DOCUMENTS: &str = r#"
@@ -103,7 +103,8 @@ fn notification_and_resolution_reach_pagerduty_and_slack() -> Result<()> {
 
 #[test]
 fn undelivered_notification_is_shown_in_status_and_incidents() -> Result<()> {
-    let pager = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let closed = test_support::ClosedPort::reserve()?;
+    let pager = closed.address();
     let mesh = Mesh::of(&["", ""])?;
     let (runbooks, _) = DOCUMENTS.split_once("[[notifier]]").unwrap_or_default();
     let mut documents = runbooks.replace("FOLDER", &mesh.folder().to_string_lossy());

@@ -56,7 +56,8 @@ fn recipe_of_the_agent_passes_on_a_single_host() -> Result<()> {
 #[test]
 fn imported_monit_file_is_applied_and_its_check_sees_the_service() -> Result<()> {
     let mesh = Mesh::of(&[""])?;
-    let (file, server) = (mesh.folder().join("monitrc"), TcpListener::bind("127.0.0.1:0")?);
+    let reserved = test_support::ClosedPort::reserve()?;
+    let (file, server) = (mesh.folder().join("monitrc"), TcpListener::bind(reserved.address())?);
     let port = server.local_addr()?.port();
     fs::write(
         &file,
@@ -65,7 +66,8 @@ fn imported_monit_file_is_applied_and_its_check_sees_the_service() -> Result<()>
     mesh.apply(&mesh[0].ok(&["import", "monit", &file.to_string_lossy()])?)?;
     let run = ["check", "run", &format!("shop-port-{port}")];
     mesh[0].ok(&run)?;
-    drop(server);
+    // Closing is not enough, because a child of a parallel test can have a copy.
+    socket2::SockRef::from(&server).shutdown(std::net::Shutdown::Both)?;
     ensure!(mesh[0].fails(&run)?.0 == 7);
     fs::write(&file, "\ncheck host shop\n")?;
     mesh[0].refused(&["import", "monit", &file.to_string_lossy()], 1, &["monitrc:2: mistake"])?;

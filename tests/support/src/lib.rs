@@ -1,0 +1,10 @@
+//! Ports and scripts that parallel tests can't disturb.
+//!
+//! Tests are threads of one process. A child of one test has a copy of all open files until it starts
+//! its program. So a socket or a file can stay open after another test has closed it.
+
+mod closed_port;
+mod script;
+
+pub use closed_port::ClosedPort;
+pub use script::write_script;
