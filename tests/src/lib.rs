@@ -50,6 +50,12 @@ use std::{
 /// Successful tests do not wait longer because of it.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+
+/// Benchmarks measure how long they wait, so their pauses don't grow.
+const PAUSE_MAX: Duration =
+    if cfg!(debug_assertions) { Duration::from_millis(100) } else { PAUSE_MIN };
+
 /// Waits until `look` returns a value. Fails after `patience` with `what` in the error.
 pub fn until_within<T>(
     patience: Duration,
@@ -58,13 +64,16 @@ pub fn until_within<T>(
 ) -> Result<T> {
     let began = Instant::now();
     loop {
+        let looking = Instant::now();
         if let Some(found) = look() {
             return Ok(found);
         }
         if began.elapsed() > patience {
             bail!("waited {patience:?} in vain until {what}");
         }
-        std::thread::sleep(Duration::from_millis(20));
+        // A look that runs a command costs more than the whole mesh, so a long wait takes fewer.
+        let pause = (looking.elapsed() * 8).min(began.elapsed() / 10);
+        std::thread::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX));
     }
 }
 
