@@ -266,7 +266,9 @@ mod tests {
         assert_eq!(ask("GET", "/hangs").await.unwrap_err().0, Outcome::TimedOut);
         assert_eq!(ask("POST", "/hangs").await.unwrap_err().0, Outcome::Unknown);
         server.abort();
-        assert!(server.await.is_err());
-        assert_eq!(ask("POST", "/tickets").await.unwrap_err().0, Outcome::Failed);
+        let closed = test_support::ClosedPort::reserve().unwrap();
+        let ticket = request("POST", format!("http://{}/tickets", closed.address()));
+        let refused = call(&http, &ticket, &environment(), Duration::from_secs(60)).await;
+        assert_eq!(refused.unwrap_err().0, Outcome::Failed);
     }
 }

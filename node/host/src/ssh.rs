@@ -153,7 +153,8 @@ mod tests {
         }
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name).display().to_string();
-        let port = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let reserved = test_support::ClosedPort::reserve().unwrap();
+        let port = reserved.address().port();
         let ssh = Ssh {
             user: "root".to_owned(),
             command: r#"printf %s "$WORD"; cat $FILE; stat -c '<%a %n>' $FILE

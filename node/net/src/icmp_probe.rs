@@ -175,7 +175,8 @@ mod tests {
             knocker.knock().await;
             let taken = timeout(Duration::from_millis(100), knocker.refused()).await;
             assert!(taken.is_err(), "a process listens at {address}");
-            drop(socket);
+            // A connected socket refuses all other senders, and no other test can take its port.
+            socket.connect(address).await.unwrap();
             knocker.knock().await;
             timeout(SOON, knocker.refused()).await.expect("the kernel says so");
             knocker.knock().await;
@@ -192,7 +193,7 @@ mod tests {
         knocker.socket.send(b"two").await.unwrap();
         let mut got = [0; 9];
         assert_eq!(socket.recv(&mut got).unwrap(), 3, "only the datagram after the knock arrives");
-        drop(socket);
+        socket.connect(socket.local_addr().unwrap()).unwrap();
         knocker.knock().await;
         timeout(SOON, knocker.refused()).await.expect("the kernel says so none the less");
     }

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::process::tests::{HOUR, must_end, skip_an_hour_when};
-use std::{fs, os::unix::fs::PermissionsExt};
+use std::fs;
 
 /// A fake fence agent: a shell script in its own folder.
 struct Agent {
@@ -21,8 +21,7 @@ impl Agent {
              echo \"$action\" >> actions\n{body}\n",
             folder.path().display()
         );
-        fs::write(&path, script).unwrap();
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
+        test_support::write_script(&path, &script).unwrap();
         fs::write(folder.path().join("power"), "0").unwrap();
         Self { folder }
     }

@@ -278,8 +278,9 @@ mod tests {
         assert_eq!(serde_json::from_str::<serde_json::Value>(&got[0]).unwrap(), body);
 
         server.abort();
-        assert!(server.await.is_err());
-        let refused = send("/hook").await.unwrap_err();
+        let closed = test_support::ClosedPort::reserve().unwrap();
+        let url = format!("http://{}/hook", closed.address());
+        let refused = super::send(&http, Post::json(&url, Vec::new()), TIMEOUT).await.unwrap_err();
         assert!(!refused.perhaps && refused.why.contains("Connection refused"), "{refused:?}");
         let mail = super::send(&http, Post::json("mailto:x", Vec::new()), TIMEOUT).await;
         assert!(mail.unwrap_err().why.starts_with("not a valid webhook URL"));

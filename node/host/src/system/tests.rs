@@ -1,7 +1,7 @@
 //! Tests with facts of this host and of a fake one.
 
 use super::*;
-use std::{net::TcpListener, os::unix::fs::PermissionsExt};
+use std::net::TcpListener;
 
 #[tokio::test]
 async fn this_process_is_in_the_process_table() {
@@ -97,20 +97,15 @@ async fn timed_out_collection_is_reused_by_the_next_query() {
     assert_eq!(found.as_ref(), &Ok("back".to_owned()));
 }
 
-fn script(path: &Path, text: &str) {
-    fs::write(path, text).unwrap();
-    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
-}
-
 #[tokio::test]
 async fn units_come_from_systemctl_and_are_an_error_without_systemd() {
     let folder = tempfile::tempdir().unwrap();
     let systemctl = folder.path().join("systemctl");
-    script(
+    test_support::write_script(
         &systemctl,
         "#!/bin/sh\nprintf 'Id=a.service\\nLoadState=loaded\\nActiveState=active\\nSubState=running\\n\
          \\nId=b.timer\\nLoadState=loaded\\nActiveState=failed\\nSubState=failed\\n'\n",
-    );
+    ).unwrap();
     let systemctl = systemctl.to_string_lossy().into_owned();
     let places = Places { systemd: folder.path().into(), systemctl, ..Places::default() };
     let units = Facts::of(places.clone()).units().await;

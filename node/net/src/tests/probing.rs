@@ -30,7 +30,10 @@ async fn probe_succeeds_when_the_open_connection_is_dead() {
 async fn probe_of_a_stopped_agent_is_refused_by_the_kernel() {
     let (a, b) = two();
     a.ask(b.id, "hello").await.unwrap();
-    let vacant = std::net::UdpSocket::bind(LOOPBACK).unwrap().local_addr().unwrap();
+    let socket = std::net::UdpSocket::bind(LOOPBACK).unwrap();
+    let vacant = socket.local_addr().unwrap();
+    // A connected socket refuses all other senders, and no other test can take its port.
+    socket.connect(vacant).unwrap();
     a.book.set(BTreeMap::from([b.contact(), contact(3, vacant)]));
     let started = Instant::now();
     let probed = tokio::time::timeout(PATIENCE, a.net.probe(id(3), PATIENCE * 60)).await;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::system::{Facts, places::Places};
-use std::{fs, os::unix::fs::PermissionsExt, path::Path, process::Child};
+use std::{fs, path::Path, process::Child};
 
 /// A process with a unique name. It is killed when the test ends.
 struct Sleeper {
@@ -172,8 +172,7 @@ esac
 async fn unit_check_passes_only_for_active_units() {
     let folder = tempfile::tempdir().unwrap();
     let systemctl = folder.path().join("systemctl");
-    fs::write(&systemctl, SYSTEMCTL).unwrap();
-    fs::set_permissions(&systemctl, fs::Permissions::from_mode(0o755)).unwrap();
+    test_support::write_script(&systemctl, SYSTEMCTL).unwrap();
     let systemctl = systemctl.to_string_lossy().into_owned();
     let places = Places { systemd: folder.path().into(), systemctl, ..Places::default() };
     let tools = Tools { facts: Facts::of(places), ..tools() };

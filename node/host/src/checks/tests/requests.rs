@@ -176,7 +176,9 @@ async fn tcp_check_needs_the_expected_answer() {
     }
     // The kernel still accepts connections for a frozen server.
     assert_eq!(run_with(&tools(), &lines, SHORT).await.verdict, Verdict::Fail);
-    drop(listener);
+    let closed = test_support::ClosedPort::reserve().unwrap();
+    let lines =
+        lines.replace(&listener.local_addr().unwrap().to_string(), &closed.address().to_string());
     let (_, observation) = observe(&written(&lines), &Environment::default(), &tools(), None).await;
     assert_eq!(observation, Some(Observation::Refusal));
 }

@@ -70,10 +70,8 @@ async fn tcp_check_fails_when_the_connection_is_refused() {
     let address = listener.local_addr().unwrap().to_string();
     let ran = run(&format!("tcp = \"{address}\"")).await;
     assert_eq!((ran.verdict, ran.summary), (Verdict::Pass, format!("connected to {address}")));
-    // A socket that doesn't listen keeps other tests from taking its port.
-    let closed = tokio::net::TcpSocket::new_v4().unwrap();
-    closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    let ran = run(&format!("tcp = \"{}\"", closed.local_addr().unwrap())).await;
+    let closed = test_support::ClosedPort::reserve().unwrap();
+    let ran = run(&format!("tcp = \"{}\"", closed.address())).await;
     assert_eq!(ran.verdict, Verdict::Fail);
     assert!(ran.summary.contains("Connection refused"), "{}", ran.summary);
     // No name server is asked for a name that is too long.
@@ -139,9 +137,8 @@ async fn http_check_compares_the_response_body() {
 
 #[tokio::test]
 async fn http_check_fails_when_the_connection_is_refused() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
-    drop(listener);
+    let closed = test_support::ClosedPort::reserve().unwrap();
+    let address = closed.address();
     let ran = run(&format!("http = \"http://{address}/\"")).await;
     assert_eq!(ran.verdict, Verdict::Fail);
     assert!(ran.summary.contains("Connection refused"), "{}", ran.summary);

@@ -42,7 +42,7 @@ impl Bench {
     }
 
     fn file(&self, text: &str, mode: u32) {
-        fs::write(self.path(), text).unwrap();
+        test_support::write_script(&self.path(), text).unwrap();
         fs::set_permissions(self.path(), fs::Permissions::from_mode(mode)).unwrap();
     }
 
