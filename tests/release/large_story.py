@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from host import HTTP_PORT, PORT, Failure, until
+from host import PORT, Failure, until
 
 # The oldest member of a zone keeps the whole ledger. So the second one gets a slice.
 LABELS = {"voter": "role=web,zone=a", "member": "role=db,zone=b", "sliced": "role=shop,zone=b"}
@@ -45,13 +45,11 @@ def play(mesh):
 def found_mesh(mesh):
     (mesh.folder / "large.toml").write_text(Path(__file__).with_name("large.toml").read_text())
     for host in mesh.hosts:
-        address = f"{host.address}:{PORT}"
-        options = ["--name", host.name, "--listen", address, "--advertise", address]
-        options += ["--http", f"{host.address}:{HTTP_PORT}", "--label", LABELS[host.name]]
+        options = ["--label", LABELS[host.name]]
         if host is mesh.voter:
-            host.ok("init", "--mesh", "large", "--operator", "anna", *options)
+            host.set_up(None, "--mesh", "large", "--operator", "anna", *options)
         else:
-            host.ok("join", mesh.voter.ok("token", "create", "--member").strip(), *options)
+            host.set_up(mesh.voter.token("--member"), *options)
         host.start()
     wait_for_hosts(mesh)
 

@@ -4,7 +4,7 @@ import shutil
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from host import HTTP_PORT, PORT, until
+from host import until
 
 DOCUMENTS = Path(__file__).parent / "documents"
 LABELS = {"voter": "role=web,zone=a", "member": "role=db,zone=b", "lost": "role=spare,zone=b"}
@@ -49,13 +49,11 @@ class Story:
 
     def found_mesh(self):
         for host in self.mesh.hosts:
-            address = f"{host.address}:{PORT}"
-            options = ["--name", host.name, "--listen", address, "--advertise", address]
-            options += ["--http", f"{host.address}:{HTTP_PORT}", "--label", LABELS[host.name]]
+            options = ["--label", LABELS[host.name]]
             if host is self.voter:
-                host.ok("init", "--mesh", "pinned", "--operator", "anna", *options)
+                host.set_up(None, "--mesh", "pinned", "--operator", "anna", *options)
             else:
-                host.ok("join", self.voter.ok("token", "create", "--member").strip(), *options)
+                host.set_up(self.voter.token("--member"), *options)
             secrets = host.data / "secrets.toml"
             secrets.touch(0o600)
             secrets.write_text('hook = "a secret for tests"\n')

@@ -12,6 +12,10 @@ import tempfile
 import time
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "python"))
+
+from real_agent import Background, Failure, RealAgent, wait
+
 # Each run has its own file system here.
 MEMORY = "/dev/shm"
 
@@ -19,23 +23,11 @@ MEMORY = "/dev/shm"
 ENVIRONMENT = {"MALLOC_ARENA_MAX": "1", "MALLOC_MMAP_THRESHOLD_": "131072"}
 
 
-class Process:
+class Process(Background):
     """Runs the hosts in `names`."""
 
-    process = None
-
     def spawn(self, words, environment):
-        with open(f"{self.names[0]}.log", "a") as log:
-            self.process = subprocess.Popen(words, env=environment, stdout=log, stderr=log, process_group=0)
-
-    def kill(self):
-        if self.process and self.process.poll() is None:
-            os.killpg(self.process.pid, signal.SIGKILL)
-            self.process.wait()
-
-    def stop(self):
-        self.process.terminate()
-        self.process.wait()
+        self.launch(words, environment, f"{self.names[0]}.log", process_group=0)
 
     def cpu_seconds(self):
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(") ", 1)[1].split()
@@ -56,24 +48,14 @@ class Group(Process):
         self.spawn([self.binary, self.kind, str(pause_millis), *map(str, self.members.values())], os.environ)
 
 
-class Agent(Process):
-    # A program that runs the agent.
-    wrapper = ()
-
+class Agent(RealAgent, Process):
     def __init__(self, binary, number, site, zone, network=1, folder="."):
-        self.name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
-        self.data = Path(folder, self.name).absolute()
-        self.names, self.command = [self.name], [binary, "--data-dir", self.data]
-        self.environment = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
-        self.options = ["--name", self.name, "--listen", f"{self.ip}:{4327 + number}", "--http", f"{self.ip}:4327",
+        name, self.ip = f"h{number}", f"127.{network}.{200 + number // 250}.{number % 250 + 1}"
+        self.names, self.data = [name], Path(folder, name).absolute()
+        env = {**os.environ, **ENVIRONMENT, "HEARTEN_OPERATOR_KEY": os.path.abspath("operator.key")}
+        super().__init__(name, [binary, "--data-dir", self.data], env, Path(f"{name}.log"))
+        self.options = [f"{self.ip}:{4327 + number}", f"{self.ip}:4327",
                         "--label", f"site={site}", "--label", f"zone={zone}", "--label", "kind=whole"]
-
-    def run(self, *words):
-        done = subprocess.run([*self.command, *words], env=self.environment, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True)
-        if done.returncode:
-            raise OSError(f"hearten {words[0]} on {self.name}: {done.stderr}")
-        return done.stdout.strip()
 
     def ask(self, request):
         """Uses the control socket, because the command line would take the agents' processor time."""
@@ -88,7 +70,7 @@ class Agent(Process):
         return answer["Ok"]
 
     def start(self):
-        self.spawn([*self.wrapper, *self.command, "run"], self.environment)
+        self.start_agent(process_group=0)
 
 
 def isolate():
@@ -117,13 +99,7 @@ def firewall(*rules):
 
 
 def seconds_until(holds, limit, pause=0.5):
-    """Raises TimeoutError with the latest error of a command, if there was one."""
-    began, problem = time.monotonic(), ""
-    while time.monotonic() < began + limit:
-        try:
-            if holds():
-                return time.monotonic() - began
-        except (OSError, json.JSONDecodeError) as error:
-            problem = f": {error}"
-        time.sleep(pause)
-    raise TimeoutError(f"not within {limit} s{problem}")
+    """Raises Failure with the latest error of a command, if there was one."""
+    began = time.monotonic()
+    wait(holds, limit, pause, f"not within {limit} s", (Failure, OSError, json.JSONDecodeError))
+    return time.monotonic() - began

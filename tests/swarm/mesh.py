@@ -96,22 +96,22 @@ class Mesh:
     def enroll(self, file_checks):
         """Only the first host runs afterward."""
         first = self.agents[0]
-        first.run("init", *first.options)
+        first.enroll(None, *first.options)
         first.start()
         seconds_until(lambda: first.ask("status")["quorum"], 30)
-        token = first.run("token", "create", "--member", "--uses", str(self.size - self.options.light))
+        token = first.token("--member", "--uses", str(self.size - self.options.light))
         for agent in self.agents[1:] + self.firsts + self.complete:
-            seconds_until(lambda: [agent.run("join", token, *agent.options)], 60)
+            seconds_until(lambda: [agent.enroll(token, *agent.options)], 60)
         checks = "".join(CHECK.format(number=number) for number in range(file_checks))
         Path("all.toml").write_text(DOCUMENTS.format(at_once=AT_ONCE, folder=os.getcwd()) + checks)
-        first.run("apply", "all.toml")
+        first.ok("apply", "all.toml")
 
     def add_voters(self):
         first, *others = self.voters
         for voter in others:
             voter.start()
         for voter in others:
-            seconds_until(lambda: [first.run("host", "promote", voter.name)], self.options.patience)
+            seconds_until(lambda: [first.ok("host", "promote", voter.name)], self.options.patience)
         seconds_until(lambda: sum(row["role"] in ("voter", "leader") for row in first.ask("status")["hosts"]) == 5,
                       self.options.patience, 2)
 

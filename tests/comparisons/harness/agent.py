@@ -1,21 +1,15 @@
 """One real agent, which is a mesh of its own. Use it in a `with` statement."""
 
 import http.client
-import json
 import os
 import pathlib
 import socket
-import subprocess
+import sys
 import tempfile
-import time
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "python"))
 
-def until(condition, seconds=60):
-    """The first true value of `condition()`, or its last value when the time is over."""
-    end = time.monotonic() + seconds
-    while not (value := condition()) and time.monotonic() < end:
-        time.sleep(0.05)
-    return value
+from real_agent import NotStarted, RealAgent, exchange, poll as until
 
 
 def free_port(kind=socket.SOCK_STREAM):
@@ -24,37 +18,31 @@ def free_port(kind=socket.SOCK_STREAM):
         return probe.getsockname()[1]
 
 
-class Agent:
+class Agent(RealAgent):
     def __init__(self, name="web-1", env=None, settings="", secrets="", init=(), join=None):
         """`settings` are appended to `hearten.toml`. `init` has more flags for `hearten init`.
 
         With the token `join`, the agent joins a mesh instead of being one.
         """
-        self.name = name
         self.home = pathlib.Path(tempfile.mkdtemp())
-        self.data, self.log, self.port = self.home / "data", self.home / "log", free_port()
-        self.env = {"PATH": os.environ["PATH"], "HOME": str(self.home), **(env or {})}
-        self.command = [os.environ["HEARTEN_BIN"], "--data-dir", self.data]
+        self.data, self.port = self.home / "data", free_port()
+        env = {"PATH": os.environ["PATH"], "HOME": str(self.home), **(env or {})}
+        command = [os.environ["HEARTEN_BIN"], "--data-dir", self.data]
+        super().__init__(name, command, env, self.home / "log", errors="replace")
         address = f"127.0.0.1:{free_port(socket.SOCK_DGRAM)}"
-        first = ["join", join] if join else ["init"]
-        self.ok(*first, "--name", name, "--listen", address, "--http", f"127.0.0.1:{self.port}", *init)
+        self.enroll(join, address, f"127.0.0.1:{self.port}", *init)
         with open(self.data / "hearten.toml", "a") as file:
             file.write(settings)
         (self.data / "secrets.toml").touch(0o600)
         (self.data / "secrets.toml").write_text(secrets)
 
     def __enter__(self):
-        with open(self.log, "a") as log:
-            self.process = subprocess.Popen([*self.command, "run"], env=self.env, stdout=log, stderr=log)
-        until(lambda: self.process.poll() is not None or self.is_ready())
-        if not self.is_ready():
-            self.process.kill()
-            raise RuntimeError(f"the agent did not start:\n{self.log.read_text()}")
+        self.start_agent()
+        self.wait_until_ready(self.is_ready)
         return self
 
     def __exit__(self, *_):
-        self.process.terminate()
-        self.process.wait()
+        self.stop()
 
     def is_ready(self):
         try:
@@ -62,19 +50,8 @@ class Agent:
         except OSError:
             return False
 
-    def cli(self, *words):
-        pipes = {"stdin": subprocess.DEVNULL, "capture_output": True}
-        return subprocess.run([*self.command, *words], env=self.env, text=True, errors="replace", **pipes)
-
-    def ok(self, *words):
-        done = self.cli(*words)
-        assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
-        return done.stdout
-
     def json(self, *words):
-        done = self.cli(*words, "--json")
-        assert done.stdout, f"{words}: {done.stderr}"
-        return json.loads(done.stdout)
+        return super().json(*words, codes=None)
 
     def try_apply(self, text, *flags):
         (self.home / "documents.toml").write_text(text)
@@ -98,13 +75,6 @@ class Agent:
 
     def http(self, method, path, body=None, headers=None):
         """Returns the status, the text and the headers of the answer."""
-        if isinstance(body, (dict, list)):
-            body = json.dumps(body)
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
-        try:
-            connection.request(method, path, body.encode() if isinstance(body, str) else body, headers or {})
-            answer = connection.getresponse()
-            headers = {key.lower(): value for key, value in answer.getheaders()}
-            return answer.status, answer.read().decode(errors="replace"), headers
-        finally:
-            connection.close()
+        status, headers, content = exchange(connection, method, path, body, headers)
+        return status, content.decode(errors="replace"), {key.lower(): value for key, value in headers.items()}

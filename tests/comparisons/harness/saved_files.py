@@ -4,7 +4,7 @@ import codecs
 import itertools
 import re
 
-from harness.agent import until
+from harness.agent import NotStarted, until
 from harness.case import Case
 
 # Hearten has to read each of these forms like the clean text.
@@ -106,5 +106,5 @@ def started(agent, look):
     try:
         with agent:
             return look(), ""
-    except RuntimeError:
+    except NotStarted:
         return None, agent.log.read_text()

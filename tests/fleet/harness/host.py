@@ -9,7 +9,7 @@ import threading
 import time
 
 from . import image
-from .system import Wrong, attempt, run, socket_in, wait_for
+from .system import Wrong, attempt, exchange, run, socket_in, wait_for
 
 GATEWAY = "10.0.0.254"
 # systemd-nspawn ends with this code if its container wants to reboot.
@@ -127,9 +127,8 @@ class Host:
             connection.sock = socket_in(self.name)
             connection.sock.settimeout(5)
             connection.sock.connect(("127.0.0.1", 4328))
-            connection.request("GET", path, headers={"Accept": accept})
-            answer = connection.getresponse()
-            return answer.read().decode() if answer.status == 200 else None
+            status, _, content = exchange(connection, "GET", path, headers={"Accept": accept})
+            return content.decode() if status == 200 else None
         except (OSError, http.client.HTTPException):
             return None
         finally:

@@ -4,8 +4,12 @@ import ctypes
 import os
 import socket
 import subprocess
-import time
+import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "python"))
+
+from real_agent import Failure as Wrong, exchange, wait
 
 FLEET = Path(__file__).resolve().parent.parent
 REPOSITORY = FLEET.parent.parent
@@ -13,10 +17,6 @@ REPOSITORY = FLEET.parent.parent
 CLONE_NEWNS = 0x00020000
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
-
-
-class Wrong(Exception):
-    """Something did not go as the situation says."""
 
 
 def run(*command, **options):
@@ -37,12 +37,7 @@ def attempt(*command, input="", timeout=180, **options):
 
 def wait_for(what, condition, seconds=90, pause=0.3):
     """Returns the first value of the condition that is true."""
-    deadline = time.monotonic() + seconds
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise Wrong(f"waited {seconds} s for {what}")
-        time.sleep(pause)
-    return value
+    return wait(condition, seconds, pause, f"waited {seconds} s for {what}")
 
 
 def check_call(result):
