@@ -34,6 +34,9 @@ EVIDENCE_FILE = "/proc/sys/kernel/ostype"
 # These questions have the same answer at any time. So have those about finished incidents.
 LASTING = re.compile(r"document |runbook show|check list|operator list|audit |incident evidence")
 
+# The data comes from an earlier boot of this machine, or from another one. So a failing check says this at first.
+AFTER_BOOT = "starting: it has 2m for its first pass; "
+
 
 def voter(mesh, judge):
     """The voter starts after a crash, with the member stopped."""
@@ -66,6 +69,7 @@ def upgrade(mesh, judge):
     for host in hosts:
         start(host)
     until("the member is up", lambda: mesh.voter.json("host", "show", "member")["state"] == "up")
+    until("the member is past its boot", lambda: skip_start_delay(mesh.member, judge))
     for host in hosts:
         judge.everything(f"{host.name} in the mesh", host)
     # A host with the old release holds the format back.
@@ -117,6 +121,21 @@ def start(host):
     until(f"{host.name} has a leader", lambda: host.status()["quorum"])
 
 
+def skip_start_delay(host, judge):
+    """Returns whether the queue fails. Once the log has the boot, a restart ends the delay."""
+    checks = host.json("host", "show", host.name)["checks"]
+    if any(map(is_after_boot, checks)):
+        host.stop()
+        start(host)
+        judge.count_restart(host)
+        return False
+    return any(check["name"] == "queue" and check["verdict"] == "fail" for check in checks)
+
+
+def is_after_boot(check):
+    return check["verdict"] == "unknown" and (check["summary"] or "").startswith(AFTER_BOOT)
+
+
 def verify_audit_log(host):
     until(f"the audit log of {host.name} is valid", lambda: host.json("audit", "verify"))
 
@@ -136,12 +155,20 @@ class Checker:
         lasting = [question for question in answers if question in about or LASTING.match(question)]
         self.compare({question: answers[question] for question in lasting}, host)
 
+    def count_restart(self, host):
+        """Expects one more start than the release has recorded."""
+        for name in ["voter in the mesh", "member in the mesh"]:
+            self.answers[name][f"host show {host.name}"]["generation"] += 1
+
     def compare(self, recorded, host):
         """A host that has just started needs some time, for example to run its checks."""
         unsettled = list(recorded)
 
         def is_equal():
             found = questions.ask_all(host, unsettled)
+            # A member that runs alone can't write its boot to the log, so its delay can't be skipped.
+            for check in filter(is_after_boot, found.get("host show member", {}).get("checks", [])):
+                check.update(verdict="fail", summary=check["summary"].removeprefix(AFTER_BOOT))
             lines = {key: list(differences(recorded[key], found[key], f"{key}: ")) for key in found}
             unsettled[:] = [question for question in found if lines[question]]
             if unsettled:
