@@ -13,6 +13,56 @@ use protocol_types::{
     time::Timestamp,
 };
 
+impl Ledger {
+    /// Whether a check includes this alert, and the alert is about this host.
+    pub fn alert_fits(&self, probe: &AlertProbe, alert: &Alert, member: &Member) -> bool {
+        if !self.has(Feature::NoHiddenFailure) || probe.host == HostLabel::Any {
+            return probe.fits(alert, member);
+        }
+        if let Some(outline) = &self.outline {
+            // Another label may name a host that the slice lacks.
+            return outline.alerts.get(&alert.id()).is_some_and(|probes| probes.contains(probe));
+        }
+        // Most alerts are about other hosts, and need no search.
+        let may_name =
+            |text: &&str| alert::names(bare(text), member) || is_short_name(bare(text), member);
+        probe.labels.fits(&alert.labels)
+            && probe.host_texts(alert).iter().any(may_name)
+            && hosts_of(self, probe, alert).iter().any(|host| host.info().id == member.info().id)
+    }
+
+    /// A check that selects this alert, if no such check knows its host.
+    pub fn lacks_host(&self, alert: &Alert) -> Option<(&Name, &AlertProbe)> {
+        let mut lacking = None;
+        for check in self.documents.checks() {
+            if let Probe::Alert(probe) = &check.probe
+                && probe.labels.fits(&alert.labels)
+            {
+                if probe.host == HostLabel::Any || !hosts_of(self, probe, alert).is_empty() {
+                    return None;
+                }
+                lacking = lacking.or(Some((&check.name, probe)));
+            }
+        }
+        lacking
+    }
+
+    /// The number of active alerts that make no check fail on any host.
+    pub fn unmatched_alerts(&self, at: Timestamp) -> usize {
+        let is_matched = |alert: &Alert| {
+            self.documents.checks().any(|check| {
+                let Probe::Alert(probe) = &check.probe else { return false };
+                let mut hosts = self.roster.hosts().map(|(_, host)| host);
+                probe.labels.fits(&alert.labels)
+                    && hosts.any(|host| {
+                        check.selector.fits(&host.labels) && self.alert_fits(probe, alert, host)
+                    })
+            })
+        };
+        self.alerts.firing(at).filter(|(_, firing)| !is_matched(&firing.alert)).count()
+    }
+}
+
 /// Whether the text is this host's name without its domain.
 fn is_short_name(text: &str, member: &Member) -> bool {
     let names =
@@ -52,57 +102,4 @@ pub(crate) fn hosts_of<'a>(
 ) -> Vec<&'a Member> {
     let mut found = probe.host_texts(alert).into_iter().map(|text| hosts_named(ledger, bare(text)));
     found.find(|hosts| !hosts.is_empty()).unwrap_or_default()
-}
-
-pub(crate) fn alert_fits(
-    ledger: &Ledger,
-    probe: &AlertProbe,
-    alert: &Alert,
-    member: &Member,
-) -> bool {
-    if !ledger.has(Feature::NoHiddenFailure) || probe.host == HostLabel::Any {
-        return probe.fits(alert, member);
-    }
-    if let Some(outline) = &ledger.outline {
-        // Another label may name a host that the slice lacks.
-        return outline.alerts.get(&alert.id()).is_some_and(|probes| probes.contains(probe));
-    }
-    // Most alerts are about other hosts, and need no search.
-    let may_name =
-        |text: &&str| alert::names(bare(text), member) || is_short_name(bare(text), member);
-    probe.labels.fits(&alert.labels)
-        && probe.host_texts(alert).iter().any(may_name)
-        && hosts_of(ledger, probe, alert).iter().any(|host| host.info().id == member.info().id)
-}
-
-pub(crate) fn lacks_host<'a>(
-    ledger: &'a Ledger,
-    alert: &Alert,
-) -> Option<(&'a Name, &'a AlertProbe)> {
-    let mut lacking = None;
-    for check in ledger.documents.checks() {
-        if let Probe::Alert(probe) = &check.probe
-            && probe.labels.fits(&alert.labels)
-        {
-            if probe.host == HostLabel::Any || !hosts_of(ledger, probe, alert).is_empty() {
-                return None;
-            }
-            lacking = lacking.or(Some((&check.name, probe)));
-        }
-    }
-    lacking
-}
-
-pub(crate) fn unmatched_alerts(ledger: &Ledger, at: Timestamp) -> usize {
-    let is_matched = |alert: &Alert| {
-        ledger.documents.checks().any(|check| {
-            let Probe::Alert(probe) = &check.probe else { return false };
-            let mut hosts = ledger.roster.hosts().map(|(_, host)| host);
-            probe.labels.fits(&alert.labels)
-                && hosts.any(|host| {
-                    check.selector.fits(&host.labels) && ledger.alert_fits(probe, alert, host)
-                })
-        })
-    };
-    ledger.alerts.firing(at).filter(|(_, firing)| !is_matched(&firing.alert)).count()
 }

@@ -37,6 +37,33 @@ struct Counted<'a> {
     peers: &'a dyn Fn() -> &'a BTreeSet<PeerId>,
 }
 
+impl Ledger {
+    /// The other hosts of its runbook that keep the minimum of healthy hosts from being reached.
+    pub fn unhealthy_siblings(&self, incident: &Incident) -> BTreeSet<PeerId> {
+        let Some(plan) = &incident.plan else { return BTreeSet::new() };
+        let group = peers_in_scope(self, plan);
+        let mut unhealthy = default_limits::unhealthy(self, incident, &group);
+        if !self.has_default_limits() || plan.bounds.min_healthy_percent.is_some() {
+            let ill = self.open_incidents().flat_map(|other| ill_peers(self, other));
+            unhealthy.extend(ill.filter(|peer| group.contains(peer)));
+        }
+        unhealthy.remove(&incident.peer);
+        unhealthy
+    }
+
+    /// The other repairs that count toward the limits.
+    pub fn competing_repairs(&self, incident: &Incident, at: Timestamp) -> Vec<&Incident> {
+        let counts = |other: &&Incident| {
+            !self.has_default_limits() || default_limits::competes(incident, other)
+        };
+        self.incidents
+            .under_repair(at)
+            .filter(|other| other.id != incident.id)
+            .filter(counts)
+            .collect()
+    }
+}
+
 /// Checks whether one more repair stays within the limits of the mesh, of the runbook and of each
 /// label.
 pub(super) fn within_bounds(
@@ -259,34 +286,6 @@ fn needs_no_minimum(ledger: &Ledger, incident: &Incident, group: &BTreeSet<PeerI
     // A canary rollout exists for the case that most hosts have the same fault.
     let is_canary = incident.plan.as_ref().is_some_and(|plan| plan.rollout == Rollout::Canary);
     is_small || is_wanted || has_begun || is_for_group || has_own || is_canary
-}
-
-pub(crate) fn unhealthy_siblings(ledger: &Ledger, incident: &Incident) -> BTreeSet<PeerId> {
-    let Some(plan) = &incident.plan else { return BTreeSet::new() };
-    let group = peers_in_scope(ledger, plan);
-    let mut unhealthy = default_limits::unhealthy(ledger, incident, &group);
-    if !ledger.has_default_limits() || plan.bounds.min_healthy_percent.is_some() {
-        let ill = ledger.open_incidents().flat_map(|other| ill_peers(ledger, other));
-        unhealthy.extend(ill.filter(|peer| group.contains(peer)));
-    }
-    unhealthy.remove(&incident.peer);
-    unhealthy
-}
-
-pub(crate) fn competing_repairs<'a>(
-    ledger: &'a Ledger,
-    incident: &Incident,
-    at: Timestamp,
-) -> Vec<&'a Incident> {
-    let counts = |other: &&Incident| {
-        !ledger.has_default_limits() || default_limits::competes(incident, other)
-    };
-    ledger
-        .incidents
-        .under_repair(at)
-        .filter(|other| other.id != incident.id)
-        .filter(counts)
-        .collect()
 }
 
 /// The peers that do not work according to an incident. A warning, a job that runs elsewhere, a

@@ -5,7 +5,7 @@
 
 use crate::{Ledger, documents::DocumentStore};
 use protocol_documents::{
-    Document, Probe,
+    Check, Document, Probe,
     bundle::{Bundle, Canary},
     diff::difference,
     validate::parse_bundle,
@@ -29,22 +29,31 @@ impl DocumentStore {
     }
 }
 
+impl Ledger {
+    /// The checks and runbooks of this host.
+    pub fn documents_for(&self, peer: PeerId) -> &DocumentStore {
+        if keeps_stable(self, peer) { stable_documents(self) } else { &self.documents }
+    }
+
+    /// A check as this host runs it.
+    pub fn check_for(&self, peer: PeerId, name: &Name) -> Option<&Check> {
+        let check = self.documents_for(peer).check(name)?;
+        Some(self.roster.current_or_former(peer).map_or(check, |host| check.for_host(&host.labels)))
+    }
+
+    pub fn revision_for(&self, peer: PeerId) -> u64 {
+        if keeps_stable(self, peer) {
+            self.documents.stable_revision()
+        } else {
+            self.documents.revision()
+        }
+    }
+}
+
 fn keeps_stable(ledger: &Ledger, peer: PeerId) -> bool {
     ledger.documents.canary().is_some_and(|canary| {
         ledger.roster.member(peer).is_none_or(|one| !canary.hosts.contains(&one.info().name))
     })
-}
-
-pub(crate) fn documents_for(ledger: &Ledger, peer: PeerId) -> &DocumentStore {
-    if keeps_stable(ledger, peer) { stable_documents(ledger) } else { &ledger.documents }
-}
-
-pub(crate) fn revision_for(ledger: &Ledger, peer: PeerId) -> u64 {
-    if keeps_stable(ledger, peer) {
-        ledger.documents.stable_revision()
-    } else {
-        ledger.documents.revision()
-    }
 }
 
 pub(crate) fn stable_documents(ledger: &Ledger) -> &DocumentStore {

@@ -7,7 +7,13 @@ use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::chec
 use protocol_documents::Bounds;
 use protocol_records::Trigger;
 use protocol_types::{
-    id::PeerId, incident_state::IncidentState, refusal::Refusal, time::Timestamp, verdict::Verdict,
+    fault_injection::{self, InjectedBug},
+    format::Feature,
+    id::PeerId,
+    incident_state::IncidentState,
+    refusal::Refusal,
+    time::Timestamp,
+    verdict::Verdict,
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -16,6 +22,15 @@ const SLOW_AFTER: u32 = 2;
 
 /// The first wait after them. It doubles with each further one, up to an hour.
 const SLOW_WAIT: Duration = Duration::from_secs(300);
+
+impl Ledger {
+    /// Whether the rules of this module replace the minimum of healthy hosts.
+    pub fn has_default_limits(&self) -> bool {
+        self.has(Feature::OneAtATime)
+            && !self.documents.has_limits()
+            && !fault_injection::is_active(InjectedBug::DeadServiceWaits)
+    }
+}
 
 const fn still_serves(incident: &Incident) -> bool {
     matches!(incident.trigger, Trigger::Check { verdict: Verdict::Warn, .. })

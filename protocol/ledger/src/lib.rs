@@ -23,7 +23,7 @@
 //! - [`apply`]: passes each record to its feature, and applies those about incidents.
 //!
 //! In the folder of a feature, `mod.rs` has its state, `rules.rs` its queries, and `apply.rs` its records.
-//! They are functions that take the ledger. `public_methods` offers some of them as methods.
+//! Each method of [`Ledger`] is in the module of its feature.
 
 pub mod agentless_hosts;
 mod alert_hosts;
@@ -55,7 +55,6 @@ pub mod past;
 pub mod pauses;
 mod permissions;
 pub mod proposals;
-mod public_methods;
 pub mod recent_repairs;
 pub mod record_limits;
 pub mod renames;

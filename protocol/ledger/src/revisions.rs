@@ -15,6 +15,22 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How many revisions can be compared and restored. Memory would otherwise grow with each one.
 pub const REVISIONS_KEPT: u64 = 100;
 
+impl Ledger {
+    /// The revisions whose signatures hosts still verify: those of the current documents, and those of
+    /// open incidents.
+    pub fn revisions_in_use(&self) -> Vec<SignedRevision> {
+        let documents = &self.documents;
+        let mut numbers: BTreeSet<u64> =
+            self.open_incidents().map(|incident| incident.revision).collect();
+        numbers.extend([documents.revision(), documents.stable_revision()]);
+        for number in numbers.clone() {
+            numbers.extend(documents.valid_at(number).by_revision().into_keys());
+        }
+        let in_use = documents.revisions().iter().filter(|one| numbers.contains(&one.number));
+        in_use.map(|one| one.bundle.without_texts()).collect()
+    }
+}
+
 /// Drops old revisions, unless a recent revision, a canary or an open incident needs their texts.
 pub(crate) fn drop_old_revisions(ledger: &mut Ledger) {
     let oldest = (ledger.documents.revision() + 1).saturating_sub(REVISIONS_KEPT);
@@ -31,18 +47,6 @@ pub(crate) fn drop_old_revisions(ledger: &mut Ledger) {
         needed.extend(valid.by_revision().into_keys());
     }
     documents.revisions.retain(|one| one.number > oldest || needed.contains(&one.number));
-}
-
-pub(crate) fn revisions_in_use(ledger: &Ledger) -> Vec<SignedRevision> {
-    let documents = &ledger.documents;
-    let mut numbers: BTreeSet<u64> =
-        ledger.open_incidents().map(|incident| incident.revision).collect();
-    numbers.extend([documents.revision(), documents.stable_revision()]);
-    for number in numbers.clone() {
-        numbers.extend(documents.valid_at(number).by_revision().into_keys());
-    }
-    let in_use = documents.revisions().iter().filter(|one| numbers.contains(&one.number));
-    in_use.map(|one| one.bundle.without_texts()).collect()
 }
 
 impl DocumentStore {

@@ -7,7 +7,7 @@
 use crate::{Ledger, documents::DocumentStore, incident::Incident};
 use protocol_documents::{Check, Probe};
 use protocol_records::Trigger;
-use protocol_types::{refusal::Refusal, time::Timestamp};
+use protocol_types::{id::PeerId, refusal::Refusal, time::Timestamp};
 
 impl DocumentStore {
     /// When the service hours of a check begin, if `at` is outside of them. An aggregate also
@@ -16,6 +16,19 @@ impl DocumentStore {
         let own = |check: &Check| check.service_hours.as_ref()?.closed_until(at);
         let Probe::Aggregate(aggregate) = &check.probe else { return own(check) };
         own(check).max(self.check(&aggregate.check).and_then(own))
+    }
+}
+
+impl Ledger {
+    /// Whether a check is suspended on a host. `host` is `None` for an aggregate.
+    pub fn is_suspended(&self, check: &Check, host: Option<PeerId>, at: Timestamp) -> bool {
+        let mut open = self.open_incidents().flat_map(|one| one.trigger.checks(one.peer));
+        self.documents().closed_until(check, at).is_some()
+            && !open.any(|(peer, name)| {
+                name.base() == check.name
+                    && (host.is_none_or(|host| host == peer)
+                        || matches!(check.probe, Probe::Remote(..)))
+            })
     }
 }
 

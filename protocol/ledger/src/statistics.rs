@@ -110,36 +110,40 @@ impl Incident {
     }
 }
 
-pub(crate) fn statistics(
-    ledger: &Ledger,
-    by: Grouping,
-    at: Timestamp,
-    days: u32,
-) -> BTreeMap<String, Tally> {
-    let mut groups: BTreeMap<String, Tally> = BTreeMap::new();
-    for incident in ledger.recent_incidents(at, days) {
-        let notified = incident.has_notified();
-        for name in groups_of(ledger, incident, by) {
-            let span = (incident.opened_at, incident.closed_at);
-            groups.entry(name).or_default().add(span, incident.was_repaired(), notified);
-        }
-        let Some(plan) = &incident.plan else { continue };
-        let ran = |one: &&Attempt| one.part == Part::Act && one.outcome() != Some(Outcome::Refused);
-        for attempt in incident.attempts.iter().filter(ran) {
-            let Some(step) = incident.step(attempt.step) else { continue };
-            let name = match (by, &step.action, incident.trigger.check()) {
-                (Grouping::Step, _, _) => format!("{}/{}", plan.name, step.name),
-                (Grouping::Plugin, Action::Heal, Some(check)) => check.to_string(),
-                _ => continue,
-            };
-            groups.entry(name).or_default().add(
-                (attempt.assigned_at, attempt.ended_at),
-                incident.was_helped_by(attempt),
-                notified,
-            );
-        }
+impl Ledger {
+    /// The incidents that were opened in the last days, newest first.
+    pub fn recent_incidents(&self, at: Timestamp, days: u32) -> impl Iterator<Item = &Incident> {
+        self.incidents().values().rev().take_while(move |one| at.since(one.opened_at) < DAY * days)
     }
-    groups
+
+    /// The figures of the last days. Zones and labels are those that the hosts have now.
+    pub fn statistics(&self, by: Grouping, at: Timestamp, days: u32) -> BTreeMap<String, Tally> {
+        let mut groups: BTreeMap<String, Tally> = BTreeMap::new();
+        for incident in self.recent_incidents(at, days) {
+            let notified = incident.has_notified();
+            for name in groups_of(self, incident, by) {
+                let span = (incident.opened_at, incident.closed_at);
+                groups.entry(name).or_default().add(span, incident.was_repaired(), notified);
+            }
+            let Some(plan) = &incident.plan else { continue };
+            let ran =
+                |one: &&Attempt| one.part == Part::Act && one.outcome() != Some(Outcome::Refused);
+            for attempt in incident.attempts.iter().filter(ran) {
+                let Some(step) = incident.step(attempt.step) else { continue };
+                let name = match (by, &step.action, incident.trigger.check()) {
+                    (Grouping::Step, _, _) => format!("{}/{}", plan.name, step.name),
+                    (Grouping::Plugin, Action::Heal, Some(check)) => check.to_string(),
+                    _ => continue,
+                };
+                groups.entry(name).or_default().add(
+                    (attempt.assigned_at, attempt.ended_at),
+                    incident.was_helped_by(attempt),
+                    notified,
+                );
+            }
+        }
+        groups
+    }
 }
 
 fn groups_of(ledger: &Ledger, incident: &Incident, by: Grouping) -> Vec<String> {

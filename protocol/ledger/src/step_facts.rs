@@ -5,19 +5,22 @@ use protocol_documents::{Action, By, HostFacts, Step, command::Command};
 use protocol_records::Trigger;
 use protocol_types::{id::PeerId, job::is_host, refusal::Refusal};
 
-pub(crate) fn facts(
-    ledger: &Ledger,
-    target: PeerId,
-    runs_there: bool,
-) -> Result<HostFacts<'_>, Refusal> {
-    let known = ledger.roster().current_or_former(target);
-    let member = known.ok_or_else(|| Refusal::UnknownPeer { peer: target.to_string() })?;
-    let info = member.info();
-    Ok(if runs_there {
-        HostFacts::reported(&info.name, &member.labels, info.address.ip())
-    } else {
-        HostFacts::signed(ledger.documents().documents(), &info.name)
-    })
+impl Ledger {
+    /// What a step can use about a host. If another host runs it, only documents count, because a
+    /// compromised host could report the address or the BMC of a healthy one.
+    ///
+    /// # Errors
+    /// [`Refusal::UnknownPeer`]
+    pub fn facts(&self, target: PeerId, runs_there: bool) -> Result<HostFacts<'_>, Refusal> {
+        let known = self.roster().current_or_former(target);
+        let member = known.ok_or_else(|| Refusal::UnknownPeer { peer: target.to_string() })?;
+        let info = member.info();
+        Ok(if runs_there {
+            HostFacts::reported(&info.name, &member.labels, info.address.ip())
+        } else {
+            HostFacts::signed(self.documents().documents(), &info.name)
+        })
+    }
 }
 
 /// Every parameter of the runbook must have a valid value.

@@ -2,7 +2,7 @@
 
 use crate::{
     Ledger,
-    agentless_hosts::{HANDING_OVER, hash_of},
+    agentless_hosts::{AgentlessHosts, HANDING_OVER, hash_of},
     apply::after_attempt::{after_attempt, skip_to_next_step},
     incident::{ATTEMPT_MARGIN, Attempt, Fact},
     outcome::{Context, Effect, Outcome},
@@ -11,33 +11,40 @@ use protocol_records::attempt_report::AttemptReport;
 use protocol_types::{id::IncidentId, refusal::Refusal, time::Timestamp};
 use std::time::Duration;
 
-pub(crate) fn claimable(
-    ledger: &Ledger,
-    id: IncidentId,
-    number: u32,
-    at: Timestamp,
-) -> Result<&Attempt, Refusal> {
-    let incident = ledger.incidents.known(id)?;
-    if incident.state.is_over() {
-        return Err(Refusal::IncidentOver { incident: id });
+impl Ledger {
+    pub const fn agentless_hosts(&self) -> &AgentlessHosts {
+        &self.agentless_hosts
     }
-    let attempt = incident.in_flight().filter(|attempt| attempt.number == number);
-    let Some(attempt) = attempt.filter(|_| ledger.agentless_hosts.has(id, number)) else {
-        let why = format!("attempt {number} does not wait for a surgeon");
-        return Err(Refusal::WrongState { incident: id, why });
-    };
-    if !ledger.agentless_hosts.waits(id, number) {
-        return Err(Refusal::Claimed { incident: id, attempt: number });
+
+    /// Checks whether a surgeon may receive this attempt now.
+    pub fn claimable(
+        &self,
+        id: IncidentId,
+        number: u32,
+        at: Timestamp,
+    ) -> Result<&Attempt, Refusal> {
+        let incident = self.incidents.known(id)?;
+        if incident.state.is_over() {
+            return Err(Refusal::IncidentOver { incident: id });
+        }
+        let attempt = incident.in_flight().filter(|attempt| attempt.number == number);
+        let Some(attempt) = attempt.filter(|_| self.agentless_hosts.has(id, number)) else {
+            let why = format!("attempt {number} does not wait for a surgeon");
+            return Err(Refusal::WrongState { incident: id, why });
+        };
+        if !self.agentless_hosts.waits(id, number) {
+            return Err(Refusal::Claimed { incident: id, attempt: number });
+        }
+        if at > attempt.start_by {
+            return Err(Refusal::TooLate { start_by: attempt.start_by });
+        }
+        if let Some(freeze) = self.frozen() {
+            let (since, reason) = (freeze.since, freeze.reason.clone());
+            return Err(Refusal::Frozen { since, reason });
+        }
+        self.unbraked(incident)?;
+        Ok(attempt)
     }
-    if at > attempt.start_by {
-        return Err(Refusal::TooLate { start_by: attempt.start_by });
-    }
-    if let Some(freeze) = ledger.frozen() {
-        let (since, reason) = (freeze.since, freeze.reason.clone());
-        return Err(Refusal::Frozen { since, reason });
-    }
-    ledger.unbraked(incident)?;
-    Ok(attempt)
 }
 
 pub(crate) fn claim(

@@ -2,6 +2,7 @@
 
 use crate::{
     Ledger,
+    alert_silences::StoredSilence,
     incident::{Incident, Subject},
     shared_check::check_of_others,
 };
@@ -15,79 +16,87 @@ use protocol_types::{
     refusal::Refusal,
     time::Timestamp,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Limits the matching for one incident or alert, because the leader repeats it at every tick. See
 /// `AlertSilence::matches`.
 const MATCHING_BUDGET: usize = 16 << 10;
 
+impl Ledger {
+    /// By ID, including pending and recently expired ones.
+    pub const fn silences(&self) -> &BTreeMap<Name, StoredSilence> {
+        &self.silences
+    }
+
+    /// The maintenance window of a silence that covers this incident.
+    pub fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
+        // A step that has run is still verified or undone.
+        active_silences(self, at).next().filter(|_| incident.next_part == Part::Act)?;
+        let labels = labels_for_silences(self, incident)?;
+        let mut budget = MATCHING_BUDGET;
+        let mut matching = |sets: Vec<Labels>| {
+            active_silences(self, at)
+                .find(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
+        };
+        let check =
+            incident.trigger.check().and_then(|name| self.documents_for(incident.peer).check(name));
+        let silence = if let Some(check) = check
+            && let Probe::Alert(probe) = &check.probe
+        {
+            let host = self.roster.current_or_former(incident.peer)?;
+            let mut found = None;
+            // One alert without a silence is enough for a repair.
+            for (_, firing) in
+                self.alerts.firing(at).filter(|(_, one)| self.alert_fits(probe, &one.alert, host))
+            {
+                found = Some(matching(alert_labels(&firing.alert, &check.name, host))?);
+            }
+            // The alerts have ended. The repair must not start in the moment until the check passes.
+            let is_holding = |one: &&AlertSilence| matches!(&incident.held, Some(Refusal::Maintenance { name, .. }) if *name == one.id);
+            found
+                .or_else(|| active_silences(self, at).find(is_holding))
+                .or_else(|| matching(labels))
+        } else {
+            matching(labels)
+        }?;
+        let (name, until) = (silence.id.clone(), silence.ends_at);
+        Some(Refusal::Maintenance { name, until, reason: silence.reason() })
+    }
+
+    /// The silences that cover an alert. There are none if it can still start a repair on some host.
+    pub fn silences_of(&self, alert: &Alert, at: Timestamp) -> BTreeSet<&Name> {
+        let mut found = BTreeSet::new();
+        let policy = active_silences(self, at).next().and_then(|_| self.settings().silences);
+        let Some(policy) = policy else { return found };
+        let matching = |sets: &[Labels]| -> BTreeSet<&Name> {
+            let mut budget = MATCHING_BUDGET;
+            active_silences(self, at)
+                .filter(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
+                .map(|one| &one.id)
+                .collect()
+        };
+        for check in self.documents.checks() {
+            let Probe::Alert(probe) = &check.probe else { continue };
+            if !probe.labels.fits(&alert.labels) {
+                continue;
+            }
+            let is_affected = |host: &&Member| {
+                check.selector.fits(&host.labels) && self.alert_fits(probe, alert, host)
+            };
+            for host in self.roster.hosts().map(|(_, host)| host).filter(is_affected) {
+                let ids = matching(&alert_labels(alert, &check.name, host));
+                if ids.is_empty() || !policy.selector.fits(&host.labels) {
+                    return BTreeSet::new();
+                }
+                found.extend(ids);
+            }
+        }
+        if found.is_empty() { matching(std::slice::from_ref(&alert.labels)) } else { found }
+    }
+}
+
 fn active_silences(ledger: &Ledger, at: Timestamp) -> impl Iterator<Item = &AlertSilence> {
     ledger.silences.values().map(|stored| &stored.silence).filter(move |one| one.is_active(at))
-}
-
-pub(crate) fn silenced(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Option<Refusal> {
-    // A step that has run is still verified or undone.
-    active_silences(ledger, at).next().filter(|_| incident.next_part == Part::Act)?;
-    let labels = labels_for_silences(ledger, incident)?;
-    let mut budget = MATCHING_BUDGET;
-    let mut matching = |sets: Vec<Labels>| {
-        active_silences(ledger, at).find(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
-    };
-    let check =
-        incident.trigger.check().and_then(|name| ledger.documents_for(incident.peer).check(name));
-    let silence = if let Some(check) = check
-        && let Probe::Alert(probe) = &check.probe
-    {
-        let host = ledger.roster.current_or_former(incident.peer)?;
-        let mut found = None;
-        // One alert without a silence is enough for a repair.
-        for (_, firing) in
-            ledger.alerts.firing(at).filter(|(_, one)| ledger.alert_fits(probe, &one.alert, host))
-        {
-            found = Some(matching(alert_labels(&firing.alert, &check.name, host))?);
-        }
-        // The alerts have ended. The repair must not start in the moment until the check passes.
-        let is_holding = |one: &&AlertSilence| matches!(&incident.held, Some(Refusal::Maintenance { name, .. }) if *name == one.id);
-        found.or_else(|| active_silences(ledger, at).find(is_holding)).or_else(|| matching(labels))
-    } else {
-        matching(labels)
-    }?;
-    let (name, until) = (silence.id.clone(), silence.ends_at);
-    Some(Refusal::Maintenance { name, until, reason: silence.reason() })
-}
-
-pub(crate) fn silences_of<'a>(
-    ledger: &'a Ledger,
-    alert: &Alert,
-    at: Timestamp,
-) -> BTreeSet<&'a Name> {
-    let mut found = BTreeSet::new();
-    let policy = active_silences(ledger, at).next().and_then(|_| ledger.settings().silences);
-    let Some(policy) = policy else { return found };
-    let matching = |sets: &[Labels]| -> BTreeSet<&Name> {
-        let mut budget = MATCHING_BUDGET;
-        active_silences(ledger, at)
-            .filter(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
-            .map(|one| &one.id)
-            .collect()
-    };
-    for check in ledger.documents.checks() {
-        let Probe::Alert(probe) = &check.probe else { continue };
-        if !probe.labels.fits(&alert.labels) {
-            continue;
-        }
-        let is_affected = |host: &&Member| {
-            check.selector.fits(&host.labels) && ledger.alert_fits(probe, alert, host)
-        };
-        for host in ledger.roster.hosts().map(|(_, host)| host).filter(is_affected) {
-            let ids = matching(&alert_labels(alert, &check.name, host));
-            if ids.is_empty() || !policy.selector.fits(&host.labels) {
-                return BTreeSet::new();
-            }
-            found.extend(ids);
-        }
-    }
-    if found.is_empty() { matching(std::slice::from_ref(&alert.labels)) } else { found }
 }
 
 /// The labels that matchers see. `None` if the incident cannot be silenced.

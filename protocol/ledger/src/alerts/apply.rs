@@ -2,7 +2,7 @@
 
 use crate::{
     Ledger,
-    alerts::{Firing, REPORTED_WITHIN},
+    alerts::{Alerts, Firing, REPORTED_WITHIN},
     apply::severity,
     incident::{Fact, Incident},
     outcome::{Context, Effect, Outcome},
@@ -13,6 +13,12 @@ use protocol_types::{
     id::IncidentId,
     refusal::Refusal,
 };
+
+impl Ledger {
+    pub const fn alerts(&self) -> &Alerts {
+        &self.alerts
+    }
+}
 
 /// An operator clears an alert that its senders do not clear. If a sender reports the alert
 /// again, it is active again.

@@ -127,6 +127,23 @@ impl IncidentStore {
     }
 }
 
+impl Ledger {
+    /// Returns a copy of the ledger in which an operator has ordered this runbook, and the id of
+    /// the new incident.
+    pub fn as_if_ordered(
+        &self,
+        runbook: &Name,
+        peer: PeerId,
+        at: Timestamp,
+    ) -> Result<(Self, IncidentId), Refusal> {
+        let mut copy = self.clone();
+        let position = Position { index: self.position.index + 1, term: self.position.term };
+        let context = Context { position, at, by: peer };
+        run_runbook(&mut copy, &context, runbook, peer, "as a trial")?;
+        Ok((copy, IncidentId(position.index)))
+    }
+}
+
 /// Opens an approval request. The leader holds the incident back until it is answered.
 pub(crate) fn ask(ledger: &mut Ledger, context: &Context, id: IncidentId) -> Result<(), Refusal> {
     let reported = notification_routing::recipients(ledger, id);
@@ -168,19 +185,6 @@ pub(crate) fn run_runbook(
         return Err(Refusal::AlreadyOpen { incident: other.id });
     }
     incident_lifecycle::open(ledger, context, peer, &trigger)
-}
-
-pub(crate) fn as_if_ordered(
-    ledger: &Ledger,
-    runbook: &Name,
-    peer: PeerId,
-    at: Timestamp,
-) -> Result<(Ledger, IncidentId), Refusal> {
-    let mut copy = ledger.clone();
-    let position = Position { index: ledger.position.index + 1, term: ledger.position.term };
-    let context = Context { position, at, by: peer };
-    run_runbook(&mut copy, &context, runbook, peer, "as a trial")?;
-    Ok((copy, IncidentId(position.index)))
 }
 
 impl DocumentStore {

@@ -30,14 +30,18 @@ pub(crate) struct Assignment {
     pub(crate) until: Timestamp,
 }
 
-pub(crate) fn assignable(
-    ledger: &Ledger,
-    id: IncidentId,
-    worker: PeerId,
-    leader: PeerId,
-    at: Timestamp,
-) -> Result<&Step, Refusal> {
-    may_assign(ledger, id, worker, leader, at, true)
+impl Ledger {
+    /// Checks whether the next step may be assigned to this worker now. The leader asks before it
+    /// proposes the assignment, and [`Ledger::apply`] asks again when it is committed.
+    pub fn assignable(
+        &self,
+        id: IncidentId,
+        worker: PeerId,
+        leader: PeerId,
+        at: Timestamp,
+    ) -> Result<&Step, Refusal> {
+        may_assign(self, id, worker, leader, at, true)
+    }
 }
 
 fn may_assign(

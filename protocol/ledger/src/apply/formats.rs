@@ -7,22 +7,52 @@ use protocol_documents::{
     problem::{Problem, Problems},
 };
 use protocol_records::{Record, proposal::Proposal};
-use protocol_types::{format::Feature, refusal::Refusal};
+use protocol_types::{
+    format::{Feature, Format},
+    refusal::Refusal,
+    schedule::{Schedule, older_formats},
+};
 
-pub(crate) fn check_readable(ledger: &Ledger, record: &Record) -> Result<(), Refusal> {
-    let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
-        || matches!(record, Record::Proposed { proposal }
-            if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
-    if has_later_action {
-        ledger.check_feature(Feature::FleetCommands)
-    } else if let Record::HostPaused { .. } = record {
-        ledger.check_feature(Feature::LocalPause)
-    } else if let Record::ReplacementOffered { .. } | Record::PeerReplaced { .. } = record {
-        ledger.check_feature(Feature::StepOptions)
-    } else if let Record::ClockCorrected { .. } = record {
-        ledger.check_feature(Feature::ClockCorrection)
-    } else {
-        Ok(())
+impl Ledger {
+    /// The format that the mesh uses. It never goes back.
+    pub const fn format(&self) -> Format {
+        self.format
+    }
+
+    /// Whether the format of the mesh has this feature.
+    pub const fn has(&self, feature: Feature) -> bool {
+        self.format.has(feature)
+    }
+
+    /// Refuses what not all hosts of the mesh understand yet.
+    pub fn check_feature(&self, feature: Feature) -> Result<(), Refusal> {
+        let format = self.format;
+        let why = || format!("the mesh still uses format {format}: upgrade all hosts first");
+        self.has(feature).then_some(()).ok_or_else(|| Refusal::Forbidden { why: why() })
+    }
+
+    /// Refuses a schedule for which an older leader in the mesh would find no deadline.
+    pub fn check_schedule(&self, schedule: &Schedule) -> Result<(), Refusal> {
+        self.check_feature(Feature::MoreForms)
+            .or_else(|refusal| older_formats::accept(schedule).then_some(()).ok_or(refusal))
+    }
+
+    /// Refuses a record that an older release in the mesh could not read.
+    pub fn check_readable(&self, record: &Record) -> Result<(), Refusal> {
+        let has_later_action = matches!(record, Record::Ordered { order } if order.order.action.is_later())
+            || matches!(record, Record::Proposed { proposal }
+                if matches!(&**proposal, Proposal::Order(order) if order.order.action.is_later()));
+        if has_later_action {
+            self.check_feature(Feature::FleetCommands)
+        } else if let Record::HostPaused { .. } = record {
+            self.check_feature(Feature::LocalPause)
+        } else if let Record::ReplacementOffered { .. } | Record::PeerReplaced { .. } = record {
+            self.check_feature(Feature::StepOptions)
+        } else if let Record::ClockCorrected { .. } = record {
+            self.check_feature(Feature::ClockCorrection)
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use crate::{
 };
 use protocol_documents::{Channel, Notifier, Runbook, Severity, Step};
 use protocol_types::{
+    format::Feature,
     id::{IncidentId, Labels, Name},
     refusal::Refusal,
     time::Timestamp,
@@ -23,6 +24,66 @@ pub const CALLS_MAX: usize = 200;
 impl Incident {
     pub fn is_acknowledged(&self) -> bool {
         self.timeline.iter().any(|line| matches!(line.fact, Fact::Acknowledged(_)))
+    }
+}
+
+impl Ledger {
+    /// Whether the notifications of this incident name the ID of the mesh. Those of an older
+    /// incident don't, so that its end still resolves the alert that an older release has opened.
+    pub const fn has_unique_key(&self, incident: IncidentId) -> bool {
+        self.has(Feature::LaterState) && incident.0 > self.later.since_index
+    }
+
+    /// Resolves the name of a notifier. A route is replaced by the notifiers that it selects for
+    /// this incident.
+    pub fn routed(&self, name: &Name, incident: &Incident) -> BTreeSet<Name> {
+        let labels = self.roster.labels_of(incident);
+        self.documents.routed(name, &labels, incident.severity, incident.plan.as_ref())
+    }
+
+    /// The notifications to repeat or escalate while no one acknowledges the incident, and when
+    /// they are due. Includes those that have to report now, at `now`, that a repair is on hold.
+    pub fn calls_to_come(&self, incident: &Incident, now: Timestamp) -> Vec<(Name, Timestamp)> {
+        if incident.state.is_over()
+            || incident.is_acknowledged()
+            || (self.brake.is_some() && incident.trigger.is_silence())
+        {
+            return Vec::new();
+        }
+        let calls = |name: &Name| {
+            let calls =
+                incident.notices.iter().filter(|notice| notice.news == NotificationKind::Called);
+            let name = name.clone();
+            calls.filter(move |notice| notice.notifier == name)
+        };
+        let called: BTreeSet<&Name> = incident
+            .notices
+            .iter()
+            .filter(|notice| notice.news == NotificationKind::Called)
+            .map(|notice| &notice.notifier)
+            .collect();
+        let mut to_come = Vec::new();
+        for name in &called {
+            let Some(notifier) = self.documents.notifier(name) else { continue };
+            let latest = calls(name).next_back().and_then(|notice| notice.done.as_ref());
+            if let (Some(every), Some((at, ..))) = (notifier.policy.repeat, latest)
+                && calls(name).count() < CALLS_MAX
+            {
+                to_come.push(((*name).clone(), at.plus(every)));
+            }
+            if let (Some(escalate), Some(first)) = (&notifier.policy.escalate, calls(name).next()) {
+                let due = notified_by(notifier, first, incident.severity).plus(escalate.after);
+                let others = self.routed(&escalate.to, incident);
+                let others = others.into_iter().filter(|other| !called.contains(other));
+                to_come.extend(others.map(|other| (other, due)));
+            }
+        }
+        let of_hold = hold_notifications::recipients_of_hold(self, incident, now);
+        to_come.extend(of_hold.into_iter().map(|name| (name, now)));
+        if !to_come.is_empty() && self.silenced(incident, now).is_some() {
+            to_come.clear();
+        }
+        to_come
     }
 }
 
@@ -56,53 +117,6 @@ pub(crate) fn recipients_of_repair(ledger: &Ledger, incident: &Incident) -> BTre
     let wanted = ledger.documents.notifiers().filter(|notifier| notifier.policy.repairs);
     let ways = wanted.flat_map(|notifier| ledger.routed(&notifier.name, incident));
     ways.filter(|name| takes(name) && !hears(name)).collect()
-}
-
-pub(crate) fn calls_to_come(
-    ledger: &Ledger,
-    incident: &Incident,
-    now: Timestamp,
-) -> Vec<(Name, Timestamp)> {
-    if incident.state.is_over()
-        || incident.is_acknowledged()
-        || (ledger.brake.is_some() && incident.trigger.is_silence())
-    {
-        return Vec::new();
-    }
-    let calls = |name: &Name| {
-        let calls =
-            incident.notices.iter().filter(|notice| notice.news == NotificationKind::Called);
-        let name = name.clone();
-        calls.filter(move |notice| notice.notifier == name)
-    };
-    let called: BTreeSet<&Name> = incident
-        .notices
-        .iter()
-        .filter(|notice| notice.news == NotificationKind::Called)
-        .map(|notice| &notice.notifier)
-        .collect();
-    let mut to_come = Vec::new();
-    for name in &called {
-        let Some(notifier) = ledger.documents.notifier(name) else { continue };
-        let latest = calls(name).next_back().and_then(|notice| notice.done.as_ref());
-        if let (Some(every), Some((at, ..))) = (notifier.policy.repeat, latest)
-            && calls(name).count() < CALLS_MAX
-        {
-            to_come.push(((*name).clone(), at.plus(every)));
-        }
-        if let (Some(escalate), Some(first)) = (&notifier.policy.escalate, calls(name).next()) {
-            let due = notified_by(notifier, first, incident.severity).plus(escalate.after);
-            let others = ledger.routed(&escalate.to, incident);
-            let others = others.into_iter().filter(|other| !called.contains(other));
-            to_come.extend(others.map(|other| (other, due)));
-        }
-    }
-    let of_hold = hold_notifications::recipients_of_hold(ledger, incident, now);
-    to_come.extend(of_hold.into_iter().map(|name| (name, now)));
-    if !to_come.is_empty() && ledger.silenced(incident, now).is_some() {
-        to_come.clear();
-    }
-    to_come
 }
 
 /// Repeats a notification, escalates it to another notifier, or reports that the repair is on

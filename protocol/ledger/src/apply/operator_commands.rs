@@ -16,7 +16,7 @@ use protocol_records::{
 };
 use protocol_types::{
     format::Feature,
-    id::{Name, PeerId},
+    id::{IncidentId, Name, PeerId},
     operators::Scope,
     refusal::Refusal,
 };
@@ -25,6 +25,19 @@ pub const REASON_BYTES_MAX: usize = 1_000;
 
 /// The ledger remembers each order until it expires.
 const BROWSER_ORDER_LIFETIME: std::time::Duration = std::time::Duration::from_secs(600);
+
+impl Ledger {
+    /// Whether the order with this nonce was carried out. Nonces are kept until the order has
+    /// expired.
+    pub fn has_carried_out(&self, nonce: u64) -> bool {
+        self.spent_orders.contains_key(&nonce)
+    }
+
+    /// The hosts that an incident concerns. That can be more than its own host.
+    pub fn scope_of_incident(&self, incident: IncidentId) -> Scope {
+        scope_of(self, &Action::Acknowledge { incident })
+    }
+}
 
 pub(crate) fn order(ledger: &mut Ledger, context: &Context, signed: &SignedOrder) -> Outcome {
     let mesh = ledger.mesh.as_ref().ok_or(Refusal::NotFounded)?;
@@ -90,10 +103,9 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
             Some(window(name).into_iter().fold(hosts(peers, selector), Scope::union))
         }
         Action::EndMaintenance { name } => window(name),
-        Action::RejectProposal { proposal, .. } => ledger
-            .proposals
-            .get(proposal)
-            .map(|open| reviews::scope_of_proposal(ledger, &open.proposal)),
+        Action::RejectProposal { proposal, .. } => {
+            ledger.proposals.get(proposal).map(|open| ledger.scope_of(&open.proposal))
+        }
         Action::CreateToken(_)
         | Action::RemovePeer { .. }
         | Action::Upgrade(_)

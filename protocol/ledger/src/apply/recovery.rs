@@ -42,35 +42,38 @@ pub struct Recovery {
     pub reason: String,
 }
 
-pub(crate) fn recover(ledger: &mut Ledger, recovery: Recovery) {
-    let Recovery { trust, endorsed, reached, at, host, reason } = recovery;
-    let after = |number: u64, gap: u64| (number + gap).next_multiple_of(gap);
-    ledger.position = Position {
-        index: after(reached.index.max(ledger.position.index), SKIPPED.index),
-        term: after(reached.term.max(ledger.position.term), SKIPPED.term),
-    };
-    let at = at.max(ledger.last_at);
-    ledger.job_store.pass(ledger.last_at, at, ledger.position.term);
-    ledger.last_at = at;
-    let context = Context { position: ledger.position, at, by: host };
-    for version in trust.after(0) {
-        catch_up(ledger, &context, version, &reason);
+impl Ledger {
+    /// Turns this ledger into the first state of a new Raft group.
+    pub fn recover(&mut self, recovery: Recovery) {
+        let Recovery { trust, endorsed, reached, at, host, reason } = recovery;
+        let after = |number: u64, gap: u64| (number + gap).next_multiple_of(gap);
+        self.position = Position {
+            index: after(reached.index.max(self.position.index), SKIPPED.index),
+            term: after(reached.term.max(self.position.term), SKIPPED.term),
+        };
+        let at = at.max(self.last_at);
+        self.job_store.pass(self.last_at, at, self.position.term);
+        self.last_at = at;
+        let context = Context { position: self.position, at, by: host };
+        for version in trust.after(0) {
+            catch_up(self, &context, version, &reason);
+        }
+        if let Some(mesh) = &mut self.mesh
+            && let Some(valid) = endorsed.iter().find(|one| one.hash() == mesh.operators().endorsed)
+        {
+            mesh.endorsed.clone_from(valid);
+        }
+        // They may be used up or rejected.
+        self.tokens.clear();
+        self.proposals.clear();
+        let repairs = self.open_incidents().filter(|incident| {
+            incident.plan.is_some() && incident.state != IncidentState::HandedOver
+        });
+        for id in repairs.map(|incident| incident.id).collect::<Vec<_>>() {
+            hand_over_unknown(self, &context, id, &reason);
+        }
+        self.frozen = Some(Freeze { since: at, reason });
     }
-    if let Some(mesh) = &mut ledger.mesh
-        && let Some(valid) = endorsed.iter().find(|one| one.hash() == mesh.operators().endorsed)
-    {
-        mesh.endorsed.clone_from(valid);
-    }
-    // They may be used up or rejected.
-    ledger.tokens.clear();
-    ledger.proposals.clear();
-    let repairs = ledger
-        .open_incidents()
-        .filter(|incident| incident.plan.is_some() && incident.state != IncidentState::HandedOver);
-    for id in repairs.map(|incident| incident.id).collect::<Vec<_>>() {
-        hand_over_unknown(ledger, &context, id, &reason);
-    }
-    ledger.frozen = Some(Freeze { since: at, reason });
 }
 
 /// Takes over a version of the trust document, unless it is known already. The audit log needs

@@ -18,45 +18,60 @@ use protocol_types::{
     time::Timestamp,
 };
 
+impl Ledger {
+    /// The hosts that a proposal affects.
+    pub fn scope_of(&self, proposal: &Proposal) -> Scope {
+        match proposal {
+            Proposal::Documents(signed) => signed.bundle.terms.scope.clone(),
+            Proposal::Order(signed) => operator_commands::scope_of(self, &signed.order.action),
+            Proposal::Trust(_) => Scope::MESH,
+        }
+    }
+
+    pub fn proposals(&self) -> impl Iterator<Item = &OpenProposal> {
+        self.proposals.values()
+    }
+
+    /// Checks that more signatures can still complete this proposal.
+    ///
+    /// # Errors
+    /// [`Refusal::ProposalRefused`] if it was rejected, or is out of date.
+    pub fn check_open(&self, open: &OpenProposal, at: Timestamp) -> Result<(), Refusal> {
+        let mesh = self.mesh.as_ref().ok_or(Refusal::NotFounded)?;
+        if let Some((name, reason)) = &open.rejected {
+            return refused(format!("{name} rejected it ({reason}): propose another change"));
+        }
+        let revision = self.documents.revision();
+        let why = match &open.proposal {
+            Proposal::Documents(signed) if signed.bundle.revision != revision + 1 => {
+                format!("revision {revision} was applied meanwhile")
+            }
+            Proposal::Trust(signed)
+                if signed.document.trust.version != mesh.operators().version.saturating_add(1) =>
+            {
+                "the trust document has changed meanwhile".to_owned()
+            }
+            Proposal::Order(signed) if signed.order.expires < at => "it has expired".to_owned(),
+            Proposal::Order(signed) if self.has_carried_out(signed.order.nonce) => {
+                "it was carried out".to_owned()
+            }
+            _ if at.since(open.at) > PROPOSAL_LIFETIME => "it has expired".to_owned(),
+            proposal if check_signers(self, proposal).is_err() => {
+                "a signer has lost the right to sign it".to_owned()
+            }
+            Proposal::Documents(_) | Proposal::Trust(_) | Proposal::Order(_) => return Ok(()),
+        };
+        refused(format!("it is out of date ({why}): propose the change again"))
+    }
+}
+
 fn refused<T>(why: impl Into<String>) -> Result<T, Refusal> {
     Err(Refusal::ProposalRefused { why: why.into() })
 }
 
-pub(crate) fn check_open(
-    ledger: &Ledger,
-    open: &OpenProposal,
-    at: Timestamp,
-) -> Result<(), Refusal> {
-    let mesh = ledger.mesh.as_ref().ok_or(Refusal::NotFounded)?;
-    if let Some((name, reason)) = &open.rejected {
-        return refused(format!("{name} rejected it ({reason}): propose another change"));
-    }
-    let revision = ledger.documents.revision();
-    let why = match &open.proposal {
-        Proposal::Documents(signed) if signed.bundle.revision != revision + 1 => {
-            format!("revision {revision} was applied meanwhile")
-        }
-        Proposal::Trust(signed)
-            if signed.document.trust.version != mesh.operators().version.saturating_add(1) =>
-        {
-            "the trust document has changed meanwhile".to_owned()
-        }
-        Proposal::Order(signed) if signed.order.expires < at => "it has expired".to_owned(),
-        Proposal::Order(signed) if ledger.has_carried_out(signed.order.nonce) => {
-            "it was carried out".to_owned()
-        }
-        _ if at.since(open.at) > PROPOSAL_LIFETIME => "it has expired".to_owned(),
-        proposal if check_signers(ledger, proposal).is_err() => {
-            "a signer has lost the right to sign it".to_owned()
-        }
-        Proposal::Documents(_) | Proposal::Trust(_) | Proposal::Order(_) => return Ok(()),
-    };
-    refused(format!("it is out of date ({why}): propose the change again"))
-}
-
 fn check_signers(ledger: &Ledger, proposal: &Proposal) -> Result<(), Refusal> {
     let mesh = ledger.mesh.as_ref().ok_or(Refusal::NotFounded)?;
-    let scope = scope_of_proposal(ledger, proposal);
+    let scope = ledger.scope_of(proposal);
     proposal.signatures().iter().try_for_each(|one| match proposal {
         Proposal::Documents(_) => mesh.check_role(&one.key, Role::Author, &scope),
         Proposal::Order(signed) => {
@@ -65,14 +80,6 @@ fn check_signers(ledger: &Ledger, proposal: &Proposal) -> Result<(), Refusal> {
         // Every operator can ask the admins for a new key.
         Proposal::Trust(_) => mesh.operator(&one.key).map(drop),
     })
-}
-
-pub(crate) fn scope_of_proposal(ledger: &Ledger, proposal: &Proposal) -> Scope {
-    match proposal {
-        Proposal::Documents(signed) => signed.bundle.terms.scope.clone(),
-        Proposal::Order(signed) => operator_commands::scope_of(ledger, &signed.order.action),
-        Proposal::Trust(_) => Scope::MESH,
-    }
 }
 
 pub(crate) fn propose(ledger: &mut Ledger, context: &Context, proposal: &Proposal) -> Outcome {

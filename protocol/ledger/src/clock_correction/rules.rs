@@ -13,6 +13,12 @@ use std::time::Duration;
 /// A leader learns within this time that its correction is committed.
 const LEARNED_WITHIN: Duration = Duration::from_secs(5);
 
+impl Ledger {
+    pub const fn correction(&self) -> Option<Correction> {
+        self.later.correction
+    }
+}
+
 /// Documents, signed orders and the audit log keep their times.
 pub(crate) fn correct_clock(ledger: &mut Ledger, context: &Context, by: Duration) -> Outcome {
     ledger.open_incidents().try_for_each(|incident| incident.is_idle())?;

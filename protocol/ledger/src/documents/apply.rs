@@ -23,14 +23,20 @@ use protocol_types::{
 };
 use std::collections::BTreeMap;
 
-pub(crate) fn read_documents(
-    ledger: &Ledger,
-    bundle: &Bundle,
-) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
-    let parsed = formats::in_own_format(ledger, parse_bundle(bundle)?)?;
-    let after = validate(&ledger.documents.documents, &parsed)?;
-    let unknown = parsed.iter().filter_map(|one| host_problem(ledger, one, &after));
-    Problems::of(unknown.collect()).map_or(Ok(after), Err)
+impl Ledger {
+    /// Reads a bundle and returns the complete set of documents after the change.
+    ///
+    /// # Errors
+    /// All mistakes in the texts, all conflicts between documents, and unknown hosts.
+    pub fn read_documents(
+        &self,
+        bundle: &Bundle,
+    ) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
+        let parsed = formats::in_own_format(self, parse_bundle(bundle)?)?;
+        let after = validate(&self.documents.documents, &parsed)?;
+        let unknown = parsed.iter().filter_map(|one| host_problem(self, one, &after));
+        Problems::of(unknown.collect()).map_or(Ok(after), Err)
+    }
 }
 
 /// Reports a new or changed job that names an unknown host. Otherwise, another host would be

@@ -22,12 +22,36 @@ use std::time::Duration;
 /// A restarted agent reports its pause again, with an end that differs by less than this.
 const SAME_END: Duration = Duration::from_secs(5);
 
-pub(crate) fn pauses_of(
-    ledger: &Ledger,
-    peer: PeerId,
-    at: Timestamp,
-) -> impl Iterator<Item = (&Pause, Timestamp)> {
-    latest_pauses(ledger, peer).filter(move |(_, until)| at < *until)
+impl Ledger {
+    /// The active pauses of a host, with their ends.
+    pub fn pauses_of(
+        &self,
+        peer: PeerId,
+        at: Timestamp,
+    ) -> impl Iterator<Item = (&Pause, Timestamp)> {
+        latest_pauses(self, peer).filter(move |(_, until)| at < *until)
+    }
+
+    /// Refuses the next step of an incident if this pause of `peer` holds it.
+    pub fn check_pause(
+        &self,
+        incident: &Incident,
+        peer: PeerId,
+        (pause, until): (&Pause, Timestamp),
+    ) -> Result<(), Refusal> {
+        let is_about_checks = matches!(
+            incident.trigger,
+            Trigger::Check { .. } | Trigger::Job { .. } | Trigger::Ladder { .. }
+        );
+        let holds = is_about_checks
+            && [incident.peer, incident.next_target()].contains(&peer)
+            && pause.except != Some(incident.id)
+            && check_of_others(self, incident).is_none();
+        if !holds {
+            return Ok(());
+        }
+        Err(Refusal::Paused { host: self.roster.name(peer), until, reason: pause.reason.clone() })
+    }
 }
 
 fn latest_pauses(ledger: &Ledger, peer: PeerId) -> impl Iterator<Item = (&Pause, Timestamp)> {
@@ -105,26 +129,6 @@ pub(crate) fn pause_by_order(
         own.by_source.insert(pause.source, (pause, until));
     }
     Ok(Effect::Done)
-}
-
-pub(crate) fn check_pause(
-    ledger: &Ledger,
-    incident: &Incident,
-    peer: PeerId,
-    (pause, until): (&Pause, Timestamp),
-) -> Result<(), Refusal> {
-    let is_about_checks = matches!(
-        incident.trigger,
-        Trigger::Check { .. } | Trigger::Job { .. } | Trigger::Ladder { .. }
-    );
-    let holds = is_about_checks
-        && [incident.peer, incident.next_target()].contains(&peer)
-        && pause.except != Some(incident.id)
-        && check_of_others(ledger, incident).is_none();
-    if !holds {
-        return Ok(());
-    }
-    Err(Refusal::Paused { host: ledger.roster.name(peer), until, reason: pause.reason.clone() })
 }
 
 pub(crate) fn not_paused(

@@ -21,43 +21,50 @@ use protocol_types::{
 };
 use std::collections::BTreeMap;
 
-pub(crate) fn check_not_replaced(
-    ledger: &Ledger,
-    peer: PeerId,
-    at: Timestamp,
-) -> Result<(), Refusal> {
-    let of_host = ledger.incidents.under_repair(at).filter(|one| one.latest_target() == peer);
-    match of_host.filter_map(Incident::awaits_host_until).find(|until| at < *until) {
-        Some(until) => Err(Refusal::AwaitingHost { host: ledger.roster.name(peer), until }),
-        None => Ok(()),
+impl Ledger {
+    /// Refuses to treat a host as silent while a step replaces it.
+    pub fn check_not_replaced(&self, peer: PeerId, at: Timestamp) -> Result<(), Refusal> {
+        let of_host = self.incidents.under_repair(at).filter(|one| one.latest_target() == peer);
+        match of_host.filter_map(Incident::awaits_host_until).find(|until| at < *until) {
+            Some(until) => Err(Refusal::AwaitingHost { host: self.roster.name(peer), until }),
+            None => Ok(()),
+        }
     }
-}
 
-pub(crate) fn replaceable(
-    ledger: &Ledger,
-    token: TokenId,
-    name: &Name,
-    at: Timestamp,
-) -> Result<(PeerId, IncidentId), Refusal> {
-    let (host, offer) = ledger.replacement(token).ok_or(Refusal::TokenUnknown)?;
-    if offer.is_used {
-        return Err(Refusal::TokenUsed);
+    /// The host that this token replaces, or has replaced.
+    pub fn replacement(&self, token: TokenId) -> Option<(PeerId, &Replacement)> {
+        let found = self.later.replacements.iter().find(|(_, one)| one.token == token);
+        found.map(|(host, replacement)| (*host, replacement))
     }
-    let incident = ledger.incidents.all.get(&offer.incident).ok_or(Refusal::TokenUnknown)?;
-    let attempt = incident.attempts.iter().find(|one| one.number == offer.attempt);
-    let attempt = attempt.ok_or(Refusal::TokenUnknown)?;
-    let expired = incident.joins_until(attempt).ok_or(Refusal::TokenUnknown)?;
-    // A step that still runs may already have wiped the host.
-    let closed = incident.closed_at.filter(|_| attempt.ended_at.is_some());
-    let expired = closed.map_or(expired, |closed| closed.min(expired));
-    if at >= expired {
-        return Err(Refusal::TokenExpired { expired });
+
+    /// Checks whether a machine with this name can use the token now. Returns the host that it
+    /// replaces, and the incident.
+    pub fn replaceable(
+        &self,
+        token: TokenId,
+        name: &Name,
+        at: Timestamp,
+    ) -> Result<(PeerId, IncidentId), Refusal> {
+        let (host, offer) = self.replacement(token).ok_or(Refusal::TokenUnknown)?;
+        if offer.is_used {
+            return Err(Refusal::TokenUsed);
+        }
+        let incident = self.incidents.all.get(&offer.incident).ok_or(Refusal::TokenUnknown)?;
+        let attempt = incident.attempts.iter().find(|one| one.number == offer.attempt);
+        let attempt = attempt.ok_or(Refusal::TokenUnknown)?;
+        let expired = incident.joins_until(attempt).ok_or(Refusal::TokenUnknown)?;
+        // A step that still runs may already have wiped the host.
+        let closed = incident.closed_at.filter(|_| attempt.ended_at.is_some());
+        let expired = closed.map_or(expired, |closed| closed.min(expired));
+        if at >= expired {
+            return Err(Refusal::TokenExpired { expired });
+        }
+        let bound_to = self.roster.known(host)?.info().name.clone();
+        if bound_to != *name {
+            return Err(Refusal::TokenBound { bound_to });
+        }
+        Ok((host, incident.id))
     }
-    let bound_to = ledger.roster.known(host)?.info().name.clone();
-    if bound_to != *name {
-        return Err(Refusal::TokenBound { bound_to });
-    }
-    Ok((host, incident.id))
 }
 
 pub(crate) fn offer_replacement(

@@ -6,7 +6,7 @@ use crate::{
         incident_closing,
         notification_routing::{self, notify_people},
     },
-    incident::{Fact, NotificationKind},
+    incident::{Fact, Incident, NotificationKind},
     outcome::Context,
     storm_brake::{Brake, Extent, ZONE_PEERS_MIN},
 };
@@ -20,92 +20,119 @@ use protocol_types::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) fn silent_since_unfreeze(ledger: &Ledger) -> BTreeSet<PeerId> {
-    ledger
-        .incidents
-        .silences()
-        .filter(|(_, at)| *at > ledger.storm_reset_at)
-        .map(|(peer, _)| peer)
-        .collect()
-}
+impl Ledger {
+    pub const fn brake(&self) -> Option<&Brake> {
+        self.brake.as_ref()
+    }
 
-pub(crate) fn fallen(ledger: &Ledger, at: Timestamp) -> BTreeSet<PeerId> {
-    let window = ledger.documents.settings().storm_window;
-    ledger
-        .incidents
-        .silences()
-        .filter(|(_, fell)| *fell > ledger.storm_reset_at && fell.plus(window) >= at)
-        .map(|(peer, _)| peer)
-        .collect()
-}
+    /// When the brake is released, unless another peer falls silent.
+    pub fn calm_at(&self) -> Option<Timestamp> {
+        self.brake.map(|brake| brake.latest.plus(self.documents.settings().storm_calm))
+    }
 
-pub(crate) fn storm_among(ledger: &Ledger, silent: &BTreeSet<PeerId>) -> Option<Extent> {
-    let settings = ledger.documents.settings();
-    let topology = ledger.roster.topology();
-    let running = u64::try_from(topology.running).unwrap_or(u64::MAX);
-    // Per zone: the number of peers, and how many of them are silent.
-    let mut zones: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
-    for ((_, zone), hosts) in &topology.zones {
-        zones.entry(zone).or_default().0 += hosts.len();
+    /// When an operator last unfroze the mesh or closed a storm. Peers that were silent then do not
+    /// count as a new storm.
+    pub const fn unfrozen_at(&self) -> Timestamp {
+        self.storm_reset_at
     }
-    for member in silent
-        .iter()
-        .filter_map(|peer| ledger.roster.member(*peer))
-        .filter(|member| member.status() == MemberStatus::Running)
-    {
-        zones.entry(member.zone()).or_default().1 += 1;
+
+    /// The silent peers, according to the log, that fell silent after an operator last unfroze the
+    /// mesh.
+    pub fn silent_since_unfreeze(&self) -> BTreeSet<PeerId> {
+        self.incidents
+            .silences()
+            .filter(|(_, at)| *at > self.storm_reset_at)
+            .map(|(peer, _)| peer)
+            .collect()
     }
-    let gone: usize = zones.values().map(|(_, gone)| gone).sum();
-    // Hosts without a zone label do not form a zone, because nothing says what they have in
-    // common.
-    let whole: Vec<&str> = zones
-        .iter()
-        .filter(|(zone, (all, gone))| !zone.is_empty() && *all >= ZONE_PEERS_MIN && all == gone)
-        .map(|(zone, _)| *zone)
-        .collect();
-    let gone_count = u64::try_from(gone).unwrap_or(u64::MAX);
-    let share = gone_count >= u64::from(settings.storm_at_least)
-        && gone_count.saturating_mul(100)
-            > running.saturating_mul(u64::from(settings.storm_share_percent));
-    // If there is only one zone, it cannot be compared with another.
-    let of_zone = zones.len() > 1 && !whole.is_empty();
-    if !share && !of_zone {
-        return None;
+
+    /// The peers that fell silent within the storm window before `at`, according to the log.
+    pub fn fallen(&self, at: Timestamp) -> BTreeSet<PeerId> {
+        let window = self.documents.settings().storm_window;
+        self.incidents
+            .silences()
+            .filter(|(_, fell)| *fell > self.storm_reset_at && fell.plus(window) >= at)
+            .map(|(peer, _)| peer)
+            .collect()
     }
-    match whole.as_slice() {
-        [zone] if zones.len() > 1 && zones.get(zone).is_some_and(|(_, of)| *of == gone) => {
-            Some(Extent::Zone((*zone).to_owned()))
+
+    /// Whether these silent peers are enough for a storm, and how far it reaches.
+    ///
+    /// Only peers that are expected to answer count.
+    pub fn storm_among(&self, silent: &BTreeSet<PeerId>) -> Option<Extent> {
+        let settings = self.documents.settings();
+        let topology = self.roster.topology();
+        let running = u64::try_from(topology.running).unwrap_or(u64::MAX);
+        // Per zone: the number of peers, and how many of them are silent.
+        let mut zones: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+        for ((_, zone), hosts) in &topology.zones {
+            zones.entry(zone).or_default().0 += hosts.len();
         }
-        _ => Some(Extent::Share),
+        for member in silent
+            .iter()
+            .filter_map(|peer| self.roster.member(*peer))
+            .filter(|member| member.status() == MemberStatus::Running)
+        {
+            zones.entry(member.zone()).or_default().1 += 1;
+        }
+        let gone: usize = zones.values().map(|(_, gone)| gone).sum();
+        // Hosts without a zone label do not form a zone, because nothing says what they have in
+        // common.
+        let whole: Vec<&str> = zones
+            .iter()
+            .filter(|(zone, (all, gone))| !zone.is_empty() && *all >= ZONE_PEERS_MIN && all == gone)
+            .map(|(zone, _)| *zone)
+            .collect();
+        let gone_count = u64::try_from(gone).unwrap_or(u64::MAX);
+        let share = gone_count >= u64::from(settings.storm_at_least)
+            && gone_count.saturating_mul(100)
+                > running.saturating_mul(u64::from(settings.storm_share_percent));
+        // If there is only one zone, it cannot be compared with another.
+        let of_zone = zones.len() > 1 && !whole.is_empty();
+        if !share && !of_zone {
+            return None;
+        }
+        match whole.as_slice() {
+            [zone] if zones.len() > 1 && zones.get(zone).is_some_and(|(_, of)| *of == gone) => {
+                Some(Extent::Zone((*zone).to_owned()))
+            }
+            _ => Some(Extent::Share),
+        }
     }
-}
 
-pub(crate) fn likely_cause(
-    ledger: &Ledger,
-    silent: &BTreeSet<PeerId>,
-) -> (StormCause, Option<String>) {
-    let zone = match ledger.storm_among(silent) {
-        Some(Extent::Zone(zone)) => Some(zone),
-        Some(Extent::Share) | None => None,
-    };
-    let (heard, of) = ledger.roster.heard(silent);
-    if heard * 2 < of {
-        // A leader that hears fewer than half of the mesh suspects its own network first.
-        return (StormCause::Leader, zone);
+    /// The most likely cause of the silence, and the affected zone.
+    pub fn likely_cause(&self, silent: &BTreeSet<PeerId>) -> (StormCause, Option<String>) {
+        let zone = match self.storm_among(silent) {
+            Some(Extent::Zone(zone)) => Some(zone),
+            Some(Extent::Share) | None => None,
+        };
+        let (heard, of) = self.roster.heard(silent);
+        if heard * 2 < of {
+            // A leader that hears fewer than half of the mesh suspects its own network first.
+            return (StormCause::Leader, zone);
+        }
+        let cause = if zone.is_some() { StormCause::Zone } else { StormCause::Network };
+        (cause, zone)
     }
-    let cause = if zone.is_some() { StormCause::Zone } else { StormCause::Network };
-    (cause, zone)
-}
 
-pub(crate) fn braking(ledger: &Ledger, brake: &Brake) -> Refusal {
-    let told = brake.incident.and_then(|id| ledger.incidents.all.get(&id));
-    let mut silent: BTreeSet<PeerId> = ledger.silent_since_unfreeze();
-    if let Some(Trigger::Storm { silent: named, .. }) = told.map(|told| &told.trigger) {
-        silent.extend(named);
+    /// Refuses to act on a silent peer, or to notify people about one, while the brake is engaged.
+    pub fn unbraked(&self, incident: &Incident) -> Result<(), Refusal> {
+        match (&self.brake, &incident.trigger) {
+            (Some(brake), Trigger::Silent { .. }) => Err(self.braking(brake)),
+            (_, _) => Ok(()),
+        }
     }
-    let until = brake.latest.plus(ledger.documents.settings().storm_calm);
-    let silent = u32::try_from(silent.len()).unwrap_or(u32::MAX);
-    Refusal::StormBrake { since: brake.since, silent, until }
+
+    pub fn braking(&self, brake: &Brake) -> Refusal {
+        let told = brake.incident.and_then(|id| self.incidents.all.get(&id));
+        let mut silent: BTreeSet<PeerId> = self.silent_since_unfreeze();
+        if let Some(Trigger::Storm { silent: named, .. }) = told.map(|told| &told.trigger) {
+            silent.extend(named);
+        }
+        let until = brake.latest.plus(self.documents.settings().storm_calm);
+        let silent = u32::try_from(silent.len()).unwrap_or(u32::MAX);
+        Refusal::StormBrake { since: brake.since, silent, until }
+    }
 }
 
 /// Counts a new silent peer. This restarts the calm period, or engages the brake if too many

@@ -4,13 +4,19 @@ use crate::{
     Ledger,
     apply::severity,
     outcome::{Context, Effect, Outcome},
-    stream_offsets::{PARTITIONS_MAX, is_read},
+    stream_offsets::{PARTITIONS_MAX, Streams, is_read},
 };
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     refusal::Refusal,
     stream_batch::Batch,
 };
+
+impl Ledger {
+    pub const fn streams(&self) -> &Streams {
+        &self.streams
+    }
+}
 
 /// Applies the events of a batch together with its new offset, or neither.
 pub(crate) fn take_batch(ledger: &mut Ledger, context: &Context, batch: &Batch) -> Outcome {
