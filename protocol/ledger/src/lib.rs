@@ -18,7 +18,7 @@
 //! - [`alert_silences`]: which incidents a silence covers.
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
-//! - [`topology`], [`gossip_cell`], [`mod@slice`]: how a large mesh is divided, and what its members know.
+//! - [`topology`], `gossip_core`, [`mod@slice`]: how a large mesh is divided, and what its members know.
 //! - `snapshot`: how the ledger is stored in each format.
 //! - [`apply`]: passes each record to its feature, and applies those about incidents.
 //!
@@ -39,12 +39,14 @@ pub mod changes;
 pub mod clock_correction;
 pub(crate) mod default_limits;
 pub mod documents;
-pub mod gossip_cell;
+mod gossip_core;
 pub mod history_size;
 mod host_names;
 mod host_table;
 pub mod incident;
 pub mod incident_store;
+#[doc(hidden)]
+pub mod internal;
 pub mod jobs;
 mod later_state;
 mod locks;
@@ -57,6 +59,7 @@ mod permissions;
 pub mod proposals;
 pub mod recent_repairs;
 pub mod record_limits;
+mod released;
 pub mod renames;
 pub mod repair_results;
 pub mod repair_rules;
@@ -97,6 +100,7 @@ use std::collections::BTreeMap;
 pub use outline::Outline;
 pub use permissions::Mesh;
 pub use record_limits::may_forward;
+pub use released::gossip_cell;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {

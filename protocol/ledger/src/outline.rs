@@ -13,7 +13,7 @@ pub struct Outline {
     pub members: usize,
     /// The running hosts in the cell of the slice's host.
     pub cell: Vec<PeerId>,
-    pub(crate) gossip_cell: BTreeSet<PeerId>,
+    pub(crate) gossip_core: BTreeSet<PeerId>,
     pub(crate) viewpoints: BTreeMap<Name, Vec<PeerId>>,
     /// The probes for which each alert is about the slice's host.
     pub(crate) alerts: BTreeMap<AlertId, Vec<AlertProbe>>,

@@ -25,7 +25,7 @@ use std::{
 pub(super) enum Key {
     Trust,
     State,
-    GossipCell,
+    GossipCore,
     Cell,
     Host(PeerId),
     Document(DocumentKey),
@@ -43,7 +43,7 @@ pub(super) enum Key {
 pub(super) enum Item {
     Trust(Box<Mesh>),
     State(Box<MeshState>),
-    GossipCell(BTreeSet<PeerId>),
+    GossipCore(BTreeSet<PeerId>),
     Cell(Vec<PeerId>),
     Host {
         member: Arc<Member>,
@@ -93,7 +93,7 @@ impl Item {
         match self {
             Self::Trust(_) => Key::Trust,
             Self::State(_) => Key::State,
-            Self::GossipCell(_) => Key::GossipCell,
+            Self::GossipCore(_) => Key::GossipCore,
             Self::Cell(_) => Key::Cell,
             Self::Host { member, .. } => Key::Host(member.info().id),
             Self::Document { document, .. } => Key::Document(document.key()),
@@ -124,7 +124,7 @@ impl Item {
                 ledger.later.correction = state.correction;
                 ledger.later.remote_operators = state.remote_operators;
             }
-            Self::GossipCell(hosts) => outline.gossip_cell = hosts,
+            Self::GossipCore(hosts) => outline.gossip_core = hosts,
             Self::Cell(hosts) => outline.cell = hosts,
             Self::Host { member, is_silent } => {
                 ledger.incidents.silent_in_slice.extend(is_silent.then_some(member.info().id));

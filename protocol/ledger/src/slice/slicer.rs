@@ -8,7 +8,7 @@ use super::{
     item::{Item, Key, Part},
 };
 use crate::{
-    Ledger, alert_hosts::hosts_of, alerts::Firing, gossip_cell, host_table::HostTable,
+    Ledger, alert_hosts::hosts_of, alerts::Firing, gossip_core, host_table::HostTable,
     incident::Incident, pauses::HostPauses, viewpoints,
 };
 use protocol_documents::{AlertProbe, Check, HostLabel, Probe};
@@ -142,13 +142,13 @@ impl Slicer {
         }
     }
 
-    /// Returns whether the change is urgent. The gossip cell is not: it changes many times while a site fails.
+    /// Returns whether the change is urgent. The gossip core is not: it changes many times while a site fails.
     fn follow_mesh(&mut self, ledger: &Ledger, probes: &[&AlertProbe]) -> bool {
-        let gossip_cell = gossip_cell::of(ledger).unwrap_or_default();
+        let gossip_core = gossip_core::of(ledger).unwrap_or_default();
         self.without_slice =
-            ledger.budgets.keys().map(|(peer, _)| peer).chain(&gossip_cell).copied().collect();
-        let mut items: Vec<Item> = gossip_cell.iter().filter_map(|peer| self.host(*peer)).collect();
-        items.extend([Item::state(ledger), Item::GossipCell(gossip_cell)]);
+            ledger.budgets.keys().map(|(peer, _)| peer).chain(&gossip_core).copied().collect();
+        let mut items: Vec<Item> = gossip_core.iter().filter_map(|peer| self.host(*peer)).collect();
+        items.extend([Item::state(ledger), Item::GossipCore(gossip_core)]);
         items.extend(ledger.mesh.clone().map(|mesh| Item::Trust(mesh.into())));
         for probe in probes.iter().filter(|probe| probe.host == HostLabel::Any) {
             let fitting =
@@ -160,7 +160,7 @@ impl Slicer {
         self.mesh
             .changes_since(&before)
             .iter()
-            .any(|(key, _)| !matches!(key, Key::Host(_) | Key::GossipCell))
+            .any(|(key, _)| !matches!(key, Key::Host(_) | Key::GossipCore))
     }
 
     fn follow_outages(&mut self, ledger: &Ledger) {

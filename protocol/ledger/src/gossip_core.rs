@@ -1,4 +1,4 @@
-//! Chooses the hosts of a large mesh that still gossip, and always keep the whole ledger.
+//! The gossip core: the hosts of a large mesh that still gossip, and always keep the whole ledger.
 //!
 //! Gossip costs each host more the larger the mesh is. While there is a quorum, uplinks do its work at a
 //! constant cost. Without one, a few hosts in each site are enough to notify people.
@@ -17,16 +17,16 @@ const CANDIDATES_MAX: usize = 8;
 /// Besides the hosts that may vote. Hosts choose their own labels, so sites can be many.
 const OTHERS_MAX: usize = 24;
 
-/// `None` if all hosts gossip. The oldest hosts come first, so that a join rarely changes the cell.
+/// `None` if all hosts gossip. The oldest hosts come first, so that a join rarely changes the core.
 pub fn of(ledger: &Ledger) -> Option<BTreeSet<PeerId>> {
     if let Some(outline) = &ledger.outline {
-        return Some(outline.gossip_cell.clone());
+        return Some(outline.gossip_core.clone());
     }
     (ledger.rough_size() > SMALL_MESH_MAX && ledger.has(Feature::Uplinks)).then_some(())?;
-    let mut cell: BTreeSet<PeerId> = ledger.mesh()?.trust.voters().into_keys().collect();
+    let mut core: BTreeSet<PeerId> = ledger.mesh()?.trust.voters().into_keys().collect();
     let mut sites: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for ((site, zone), hosts) in &ledger.roster.topology().zones {
-        let oldest = hosts.iter().filter(|(_, peer)| !cell.contains(peer)).take(CANDIDATES_MAX);
+        let oldest = hosts.iter().filter(|(_, peer)| !core.contains(peer)).take(CANDIDATES_MAX);
         let up = oldest.filter(|(_, peer)| !ledger.incidents.is_silent(*peer));
         sites
             .entry(site)
@@ -35,6 +35,6 @@ pub fn of(ledger: &Ledger) -> Option<BTreeSet<PeerId>> {
     }
     let ranked: BTreeSet<_> =
         sites.values().flat_map(|hosts| hosts.iter().take(PER_SITE).enumerate()).collect();
-    cell.extend(ranked.into_iter().take(OTHERS_MAX).map(|(_, (_, peer))| peer));
-    Some(cell)
+    core.extend(ranked.into_iter().take(OTHERS_MAX).map(|(_, (_, peer))| peer));
+    Some(core)
 }

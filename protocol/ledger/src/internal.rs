@@ -1,0 +1,5 @@
+//! What only Hearten's own crates share. It can change in any release.
+
+pub mod gossip_core {
+    pub use crate::gossip_core::{SMALL_MESH_MAX, of};
+}
