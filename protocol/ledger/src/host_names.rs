@@ -23,7 +23,7 @@ impl Ledger {
             .keys()
             .filter(|key| matches!(key.kind, DocumentKind::Host | DocumentKind::AgentlessHost));
         let invited = self
-            .tokens()
+            .tokens
             .values()
             .filter(|token| token.used < token.grant.uses && self.last_at() <= token.grant.expires);
         let mut names: BTreeSet<&str> = described.map(|key| key.name.as_str()).collect();

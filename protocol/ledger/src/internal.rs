@@ -1,5 +1,7 @@
 //! What only Hearten's own crates share. It can change in any release.
 
+pub use crate::whole::WholeLedger;
+
 pub mod gossip_core {
     pub use crate::gossip_core::{SMALL_MESH_MAX, of};
 }

@@ -19,6 +19,7 @@
 //! - [`Mesh`], [`proposals`]: what each operator may do, and changes that wait for a review.
 //! - [`record_limits`]: how large the records of members can be.
 //! - [`topology`], `gossip_core`, [`mod@slice`]: how a large mesh is divided, and what its members know.
+//!   `whole` lists what they don't know.
 //! - `snapshot`: how the ledger is stored in each format.
 //! - [`apply`]: passes each record to its feature, and applies those about incidents.
 //!
@@ -79,6 +80,7 @@ pub mod topology;
 pub mod track_record;
 pub mod viewpoints;
 mod voting;
+mod whole;
 
 use crate::incident_store::IncidentStore;
 use documents::DocumentStore;
@@ -213,11 +215,6 @@ impl Ledger {
         self.documents()
     }
 
-    /// The tokens that allow peers to join.
-    pub const fn tokens(&self) -> &BTreeMap<TokenId, Token> {
-        &self.tokens
-    }
-
     /// Every incident, oldest first.
     pub const fn incidents(&self) -> &BTreeMap<IncidentId, Incident> {
         &self.incidents.all
@@ -254,11 +251,6 @@ impl Ledger {
     /// Set while the mesh is frozen.
     pub const fn frozen(&self) -> Option<&Freeze> {
         self.frozen.as_ref()
-    }
-
-    /// The maintenance windows that operators started, including expired ones.
-    pub const fn windows(&self) -> &BTreeMap<Name, MaintenanceWindow> {
-        &self.windows
     }
 
     /// What operators have done recently.

@@ -23,6 +23,8 @@ use protocol_types::{
 };
 use std::time::Duration;
 
+pub use crate::released::maintenance;
+
 pub use crate::shared_check::check_of_others;
 
 /// Checks whether the next step of an incident may be assigned at a given time.
@@ -117,7 +119,7 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
         return under_maintenance(ledger, incident, at);
     };
     let hosts = ledger.roster().hosts().filter(|(_, host)| check.selector.fits(&host.labels));
-    let windows = hosts.map(|(peer, host)| maintenance(ledger, (peer, &host.labels), at));
+    let windows = hosts.map(|(peer, host)| active_maintenance(ledger, (peer, &host.labels), at));
     // `None` if a host is not under maintenance.
     let windows: Option<Vec<Refusal>> = windows.collect();
     match windows
@@ -138,7 +140,7 @@ fn not_frozen(ledger: &Ledger, _incident: &Incident, _at: Timestamp) -> Result<(
 
 /// Neighbors do not act on silent peers while too many peers are silent at once.
 fn storm_brake_off(ledger: &Ledger, incident: &Incident, _at: Timestamp) -> Result<(), Refusal> {
-    ledger.unbraked(incident)
+    ledger.check_brake(incident)
 }
 
 /// A failed step is tried again only after a wait.
@@ -192,12 +194,12 @@ fn needed(_ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
 }
 
 /// The active maintenance for a peer with these labels, if there is one.
-pub fn maintenance(
+pub(crate) fn active_maintenance(
     ledger: &Ledger,
     (peer, labels): (PeerId, &Labels),
     at: Timestamp,
 ) -> Option<Refusal> {
-    let started = ledger.windows().iter().find_map(|(name, window)| {
+    let started = ledger.windows.iter().find_map(|(name, window)| {
         let covers = window.since <= at && at < window.until && window.is_for(peer, labels);
         covers.then(|| (name.clone(), window.until, window.reason.clone()))
     });
@@ -221,7 +223,7 @@ fn under_maintenance(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Res
     for member in
         targets.into_iter().flatten().filter_map(|peer| ledger.roster().current_or_former(peer))
     {
-        if let Some(refusal) = maintenance(ledger, (member.info().id, &member.labels), at) {
+        if let Some(refusal) = active_maintenance(ledger, (member.info().id, &member.labels), at) {
             return Err(refusal);
         }
     }

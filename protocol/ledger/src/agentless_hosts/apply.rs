@@ -42,7 +42,7 @@ impl Ledger {
             let (since, reason) = (freeze.since, freeze.reason.clone());
             return Err(Refusal::Frozen { since, reason });
         }
-        self.unbraked(incident)?;
+        self.check_brake(incident)?;
         Ok(attempt)
     }
 }

@@ -2,7 +2,6 @@
 
 use crate::{
     Ledger,
-    alert_silences::StoredSilence,
     incident::{Incident, Subject},
     shared_check::check_of_others,
 };
@@ -16,18 +15,13 @@ use protocol_types::{
     refusal::Refusal,
     time::Timestamp,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Limits the matching for one incident or alert, because the leader repeats it at every tick. See
 /// `AlertSilence::matches`.
 const MATCHING_BUDGET: usize = 16 << 10;
 
 impl Ledger {
-    /// By ID, including pending and recently expired ones.
-    pub const fn silences(&self) -> &BTreeMap<Name, StoredSilence> {
-        &self.silences
-    }
-
     /// The maintenance window of a silence that covers this incident.
     pub fn silenced(&self, incident: &Incident, at: Timestamp) -> Option<Refusal> {
         // A step that has run is still verified or undone.

@@ -174,7 +174,7 @@ pub(crate) fn run_runbook(
     // order. The same rules apply to the order.
     let begins = |other: &Incident| {
         other.is_under_repair()
-            || (other.state == IncidentState::Open && ledger.unbraked(other).is_ok())
+            || (other.state == IncidentState::Open && ledger.check_brake(other).is_ok())
     };
     let climbs = ledger.incidents.open_incidents().find(|other| {
         other.peer == peer

@@ -147,7 +147,7 @@ pub(crate) fn draft(
                 return Err(Refusal::PeerNotRunning);
             }
             if let Some(refusal) =
-                repair_rules::maintenance(ledger, (peer, &member.labels), context.at)
+                repair_rules::active_maintenance(ledger, (peer, &member.labels), context.at)
             {
                 return Err(refusal);
             }
@@ -356,7 +356,7 @@ pub(crate) fn hand_over(
 }
 
 fn unbraked_by_id(ledger: &Ledger, id: IncidentId) -> Result<(), Refusal> {
-    ledger.incidents.all.get(&id).map_or(Ok(()), |incident| ledger.unbraked(incident))
+    ledger.incidents.all.get(&id).map_or(Ok(()), |incident| ledger.check_brake(incident))
 }
 
 pub(crate) fn skip_step(

@@ -27,12 +27,6 @@ pub const REASON_BYTES_MAX: usize = 1_000;
 const BROWSER_ORDER_LIFETIME: std::time::Duration = std::time::Duration::from_secs(600);
 
 impl Ledger {
-    /// Whether the order with this nonce was carried out. Nonces are kept until the order has
-    /// expired.
-    pub fn has_carried_out(&self, nonce: u64) -> bool {
-        self.spent_orders.contains_key(&nonce)
-    }
-
     /// The hosts that an incident concerns. That can be more than its own host.
     pub fn scope_of_incident(&self, incident: IncidentId) -> Scope {
         scope_of(self, &Action::Acknowledge { incident })

@@ -28,10 +28,6 @@ impl Ledger {
         }
     }
 
-    pub fn proposals(&self) -> impl Iterator<Item = &OpenProposal> {
-        self.proposals.values()
-    }
-
     /// Checks that more signatures can still complete this proposal.
     ///
     /// # Errors
@@ -52,7 +48,7 @@ impl Ledger {
                 "the trust document has changed meanwhile".to_owned()
             }
             Proposal::Order(signed) if signed.order.expires < at => "it has expired".to_owned(),
-            Proposal::Order(signed) if self.has_carried_out(signed.order.nonce) => {
+            Proposal::Order(signed) if self.spent_orders.contains_key(&signed.order.nonce) => {
                 "it was carried out".to_owned()
             }
             _ if at.since(open.at) > PROPOSAL_LIFETIME => "it has expired".to_owned(),
@@ -161,7 +157,7 @@ pub(crate) fn check_not_closed(
 
 /// Refuses an order that would use up the nonce of a proposed one.
 pub(crate) fn check_nonce_is_free(ledger: &Ledger, order: &Order) -> Result<(), Refusal> {
-    let is_taken = ledger.proposals().any(|open| {
+    let is_taken = ledger.proposals.values().any(|open| {
             matches!(&open.proposal, Proposal::Order(other) if other.order.nonce == order.nonce && other.order != *order)
         });
     if is_taken { refused("another proposal has its nonce") } else { Ok(()) }
@@ -175,7 +171,7 @@ pub(crate) fn check_not_suspended(
     at: Timestamp,
 ) -> Result<(), Refusal> {
     let trust = ledger.mesh.as_ref().ok_or(Refusal::NotFounded)?.operators();
-    let revocation = ledger.proposals().find(|open| {
+    let revocation = ledger.proposals.values().find(|open| {
             matches!(&open.proposal, Proposal::Trust(next) if next.document.trust.operator(key).is_none())
                 && trust.permits(&open.by, Role::Admin, &Scope::MESH)
                 && ledger.check_open(open, at).is_ok()

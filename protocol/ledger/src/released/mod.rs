@@ -1,5 +1,9 @@
 //! Names and signatures that a release has published, and that Hearten itself no longer needs.
 
+mod unchecked;
+
+pub use unchecked::maintenance;
+
 /// The hosts of a large mesh that gossip. They are called the gossip core.
 pub mod gossip_cell {
     pub use crate::gossip_core::{SMALL_MESH_MAX, of};

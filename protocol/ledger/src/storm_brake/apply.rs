@@ -21,15 +21,6 @@ use protocol_types::{
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Ledger {
-    pub const fn brake(&self) -> Option<&Brake> {
-        self.brake.as_ref()
-    }
-
-    /// When the brake is released, unless another peer falls silent.
-    pub fn calm_at(&self) -> Option<Timestamp> {
-        self.brake.map(|brake| brake.latest.plus(self.documents.settings().storm_calm))
-    }
-
     /// When an operator last unfroze the mesh or closed a storm. Peers that were silent then do not
     /// count as a new storm.
     pub const fn unfrozen_at(&self) -> Timestamp {
@@ -116,7 +107,7 @@ impl Ledger {
     }
 
     /// Refuses to act on a silent peer, or to notify people about one, while the brake is engaged.
-    pub fn unbraked(&self, incident: &Incident) -> Result<(), Refusal> {
+    pub(crate) fn check_brake(&self, incident: &Incident) -> Result<(), Refusal> {
         match (&self.brake, &incident.trigger) {
             (Some(brake), Trigger::Silent { .. }) => Err(self.braking(brake)),
             (_, _) => Ok(()),

@@ -1,0 +1,80 @@
+//! Questions that a [slice](crate::slice) can't answer.
+//!
+//! - A slice has all of these: the format, the trust document, the current documents, the freeze,
+//!   the approved upgrade, the clock correction, and the remote operators.
+//! - It has some hosts, incidents, alerts, pauses, renames and revisions: those that its host needs.
+//! - It lacks the storm brake, ordered maintenance, silences, tokens, proposals and spent orders.
+//!   "None" would be a wrong answer, so ask a [`WholeLedger`].
+//! - It also lacks jobs, stream offsets, claims of surgeons, the audit chain, budgets, replacements,
+//!   past repairs, and the times of the last unfreeze and of the change to format 6. [`Ledger`] shows
+//!   them as empty. So rules, explanations and statistics hold only if [`Ledger::whole`] is `Some`.
+
+use crate::{
+    Ledger, MaintenanceWindow, Token, alert_silences::StoredSilence, incident::Incident,
+    proposals::OpenProposal, repair_rules::active_maintenance, storm_brake::Brake,
+};
+use protocol_records::token::TokenId;
+use protocol_types::{
+    id::{Labels, Name, PeerId},
+    refusal::Refusal,
+    time::Timestamp,
+};
+use std::collections::BTreeMap;
+
+/// A ledger that is not a slice.
+#[derive(Debug, Clone, Copy)]
+pub struct WholeLedger<'a>(pub(crate) &'a Ledger);
+
+impl Ledger {
+    /// `None` for a slice. The caller then asks a voter, or says that it doesn't know.
+    #[doc(hidden)]
+    pub const fn whole(&self) -> Option<WholeLedger<'_>> {
+        if self.is_slice() { None } else { Some(WholeLedger(self)) }
+    }
+}
+
+impl<'a> WholeLedger<'a> {
+    pub const fn brake(self) -> Option<&'a Brake> {
+        self.0.brake.as_ref()
+    }
+
+    /// When the brake is released, unless another peer falls silent.
+    pub fn calm_at(self) -> Option<Timestamp> {
+        self.0.brake.map(|brake| brake.latest.plus(self.0.documents.settings().storm_calm))
+    }
+
+    /// Refuses to act on a silent peer, or to notify people about one, while the brake is engaged.
+    pub fn unbraked(self, incident: &Incident) -> Result<(), Refusal> {
+        self.0.check_brake(incident)
+    }
+
+    /// The maintenance windows that operators started, including expired ones.
+    pub const fn windows(self) -> &'a BTreeMap<Name, MaintenanceWindow> {
+        &self.0.windows
+    }
+
+    /// The active maintenance for a peer with these labels, if there is one.
+    pub fn maintenance(self, host: (PeerId, &Labels), at: Timestamp) -> Option<Refusal> {
+        active_maintenance(self.0, host, at)
+    }
+
+    /// The tokens that allow peers to join.
+    pub const fn tokens(self) -> &'a BTreeMap<TokenId, Token> {
+        &self.0.tokens
+    }
+
+    /// By ID, including pending and recently expired ones.
+    pub const fn silences(self) -> &'a BTreeMap<Name, StoredSilence> {
+        &self.0.silences
+    }
+
+    pub fn proposals(self) -> impl Iterator<Item = &'a OpenProposal> {
+        self.0.proposals.values()
+    }
+
+    /// Whether the order with this nonce was carried out. Nonces are kept until the order has
+    /// expired.
+    pub fn has_carried_out(self, nonce: u64) -> bool {
+        self.0.spent_orders.contains_key(&nonce)
+    }
+}
