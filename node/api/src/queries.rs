@@ -28,6 +28,9 @@ use std::collections::BTreeMap;
 /// People copy this address, so it is short. A connected machine learns more hosts.
 const VOTERS_NAMED: usize = 5;
 
+const ONLY_A_SLICE: &str =
+    "this host keeps only its own part of a large mesh's data: run this command on a voter";
+
 pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: &Query) -> Answer {
     let (ledger, at) = (agent.ledger(), agent.log_now(now));
     let latest = ledger.documents().revision();
@@ -51,6 +54,10 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
     let incident = |id: IncidentId| -> Result<&Incident, Refusal> {
         ledger.incidents().get(&id).ok_or(Refusal::UnknownIncident { incident: id })
     };
+    let whole = || ledger.whole().ok_or_else(|| Failure::unavailable(ONLY_A_SLICE));
+    if needs_whole_ledger(query) {
+        whole()?;
+    }
     Ok(match query {
         Query::Status => json(&views::full_status::FullStatus::of(agent, now))?,
         Query::Peers => views::peers(agent),
@@ -92,7 +99,7 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
         Query::RevisionsInUse => json(&ledger.revisions_in_use())?,
         Query::Proposals => {
             let with_state =
-                ledger.proposals().map(|open| (open, ledger.check_open(open, at).err()));
+                whole()?.proposals().map(|open| (open, ledger.check_open(open, at).err()));
             json(&with_state.collect::<Vec<_>>())?
         }
         Query::Preview { sources } => json(&PreviewView::of(agent, sources))?,
@@ -119,6 +126,24 @@ pub fn answer(agent: &Agent, now: Now, counters: &BTreeMap<String, u64>, query: 
     })
 }
 
+/// Whether the answer depends on state of which a slice has nothing.
+const fn needs_whole_ledger(query: &Query) -> bool {
+    matches!(
+        query,
+        Query::Explain { .. }
+            | Query::WhyNot { .. }
+            | Query::Plan { .. }
+            | Query::Maintenances
+            | Query::Proposals
+            | Query::Jobs
+            | Query::Job { .. }
+            | Query::AgentlessHosts
+            | Query::Past { .. }
+            | Query::TrackRecord { .. }
+            | Query::Stats { .. }
+    )
+}
+
 /// Converts a view to JSON. It can only fail because of a bug.
 pub fn json(view: &impl Serialize) -> Answer {
     serde_json::to_value(view).map_err(|error| Failure::new(Exit::Failed, error.to_string()))
@@ -131,4 +156,47 @@ fn known_peer(agent: &Agent, name: &str) -> Option<PeerId> {
         let mut affected = agent.ledger().incidents().values().rev().map(|incident| incident.peer);
         affected.find(|peer| roster.name(*peer) == name || peer.to_string() == name)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::views::{StatusView, test_fixtures::Sample};
+    use protocol::ledger::slice::Slicer;
+
+    fn ask(sample: &Sample, query: &Query) -> Answer {
+        answer(&sample.agent, sample.now(), &BTreeMap::new(), query)
+    }
+
+    fn keep_only_a_slice(sample: &mut Sample) {
+        let mut slicer = Slicer::default();
+        slicer.follow(sample.agent.ledger());
+        sample.restart_with(slicer.slice_for(sample.agent.info().id).to_ledger());
+    }
+
+    #[test]
+    fn slice_does_not_claim_that_there_is_no_maintenance() {
+        let mut sample = Sample::quiet();
+        sample.maintain("kernel", "web");
+        assert!(ask(&sample, &Query::Maintenances).unwrap().to_string().contains("kernel"));
+        keep_only_a_slice(&mut sample);
+        for query in [Query::Maintenances, Query::Proposals, Query::Jobs] {
+            assert_eq!(ask(&sample, &query).unwrap_err().message, ONLY_A_SLICE);
+        }
+        assert!(ask(&sample, &Query::Mesh).is_ok(), "operators can still sign");
+    }
+
+    #[test]
+    fn status_from_a_slice_is_a_warning_even_if_all_known_hosts_are_well() {
+        let status = |sample: &Sample| StatusView {
+            quorum: true,
+            hosts: Vec::new(),
+            ..serde_json::from_value(ask(sample, &Query::Status).unwrap()).unwrap()
+        };
+        let mut sample = Sample::quiet();
+        assert_eq!(status(&sample).plugin_code(), 0);
+        keep_only_a_slice(&mut sample);
+        assert_eq!(status(&sample).plugin_code(), 1);
+        assert!(status(&sample).headline().contains("db-1: the storm brake, maintenance"));
+    }
 }

@@ -129,7 +129,8 @@ impl RemoteOperator {
             keep(&mut answer["runbooks"], &|row| has("runbook", row));
         } else if *query == Query::Maintenances {
             let covers = |row: &Value| {
-                let window = ledger.windows().iter().find(|(name, _)| row["name"] == name.as_str());
+                let mut windows = ledger.whole().into_iter().flat_map(|whole| whole.windows());
+                let window = windows.find(|(name, _)| row["name"] == name.as_str());
                 let mut hosts = ledger
                     .roster()
                     .hosts()

@@ -69,8 +69,14 @@ impl PauseRow {
 impl FullStatus {
     pub fn of(agent: &Agent, now: Now) -> Self {
         let at = agent.log_now(now);
+        let mut mesh = StatusView::of(agent, at);
+        if agent.ledger().is_slice() {
+            // `hearten status --check` prints no notes, and must not call an unknown state OK.
+            let unknown = "the storm brake, maintenance and proposals are unknown without a voter";
+            mesh.host_problems.push(format!("{}: {unknown}", mesh.own));
+        }
         Self {
-            mesh: StatusView::of(agent, at),
+            mesh,
             pauses: PauseRow::all(agent, now),
             unmatched_alerts: agent.ledger().unmatched_alerts(at),
             unwatched_jobs: agent.context().unwatched_jobs().count(),

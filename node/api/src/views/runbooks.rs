@@ -187,13 +187,15 @@ impl MaintenanceRow {
             row(&window.name, when, "document", until, &window.reason)
                 .covering(agent, |_, labels| window.selector.fits(labels))
         });
-        let ordered = ledger.windows().iter().filter(|(_, window)| window.until > at);
+        let ordered = ledger.whole().into_iter().flat_map(|whole| whole.windows());
+        let ordered = ordered.filter(|(_, window)| window.until > at);
         let ordered = ordered.map(|(name, window)| {
             row(name, "once".to_owned(), "order", Some(window.until), &window.reason)
                 .covering(agent, |peer, labels| window.is_for(peer, labels))
         });
         let policy = ledger.settings().silences;
-        let silences = ledger.silences().values().map(|stored| &stored.silence);
+        let silences = ledger.whole().into_iter().flat_map(|whole| whole.silences().values());
+        let silences = silences.map(|stored| &stored.silence);
         let silences = silences.filter(|silence| silence.ends_at > at).map(|silence| {
             let when = format!("{} to {}", silence.starts_at, silence.ends_at);
             let until = silence.is_active(at).then_some(silence.ends_at);

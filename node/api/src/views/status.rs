@@ -39,7 +39,7 @@ pub struct BrakeView {
 
 impl BrakeView {
     fn of(ledger: &Ledger) -> Option<Self> {
-        let brake = ledger.brake()?;
+        let brake = ledger.whole()?.brake()?;
         let Refusal::StormBrake { since, silent, until } = ledger.braking(brake) else {
             return None;
         };
@@ -129,7 +129,9 @@ impl StatusView {
                 .map(ToString::to_string)
                 .collect(),
             proposals: ledger
-                .proposals()
+                .whole()
+                .into_iter()
+                .flat_map(|whole| whole.proposals())
                 .filter(|open| ledger.check_open(open, at).is_ok())
                 .count(),
             format: ledger.format().0,

@@ -297,11 +297,15 @@ impl Sample {
 
     /// Starts this agent again, as if it had lost its Raft store.
     pub fn restart_with_new_store(&mut self) {
+        self.restart_with(self.agent.ledger().clone());
+    }
+
+    pub(crate) fn restart_with(&mut self, ledger: Ledger) {
         self.agent = Agent::new(AgentConfig {
             card: PeerInfo { raft_id: RaftId(99), generation: 2, ..self.agent.info().clone() },
             trust: Trust::of_admin(&self.operator),
             policy: LocalPolicy::default(),
-            ledger: self.agent.ledger().clone(),
+            ledger,
             started: BTreeSet::new(),
         });
     }
