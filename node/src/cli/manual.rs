@@ -19,71 +19,84 @@ macro_rules! pages {
 
 pub(super) static PAGES: &[Page] = &pages![
     "README.md"
-    "tutorials/first-mesh.md"
-    "tutorials/first-runbook.md"
-    "tutorials/silent-host.md"
-    "tutorials/first-drill.md"
-    "guides/drills.md"
-    "guides/rehearsals.md"
     "guides/installation.md"
-    "guides/discovery.md"
-    "guides/recipes.md"
-    "guides/applications.md"
-    "guides/import.md"
-    "guides/secrets.md"
-    "guides/troubleshooting.md"
-    "guides/vulnerabilities.md"
-    "guides/packages.md"
-    "guides/backup.md"
-    "guides/upgrades.md"
-    "guides/first-release.md"
-    "changelog.md"
-    "guides/checks.md"
-    "guides/check-history.md"
-    "guides/crashes.md"
-    "guides/containers.md"
-    "guides/patterns.md"
-    "guides/remote-checks.md"
     "guides/notifications.md"
-    "guides/approvals.md"
-    "guides/operators.md"
-    "guides/reviews.md"
-    "guides/remote-access.md"
-    "guides/ci.md"
-    "guides/audit.md"
-    "guides/web-interface.md"
-    "guides/metrics.md"
-    "guides/limits-and-maintenance.md"
-    "guides/rollouts.md"
-    "guides/without-quorum.md"
-    "guides/fencing.md"
-    "guides/address-takeover.md"
+    "guides/services.md"
+    "guides/applications.md"
+    "guides/troubleshooting.md"
+    "guides/migrating.md"
+    "guides/checks.md"
     "guides/jobs.md"
     "guides/alerts.md"
-    "guides/silences.md"
-    "guides/agentless-hosts.md"
-    "guides/kafka.md"
-    "guides/plugins.md"
+    "guides/runbooks.md"
     "guides/evidence.md"
-    "guides/privileges.md"
+    "guides/limits-and-maintenance.md"
+    "guides/silent-hosts.md"
     "guides/ladders.md"
-    "guides/migrating.md"
+    "guides/drills.md"
+    "guides/web-interface.md"
+    "guides/metrics.md"
+    "guides/team.md"
+    "guides/hosts.md"
+    "guides/upgrades.md"
+    "changelog.md"
     "reference/documents.md"
-    "reference/hearten-toml.md"
     "reference/commands.md"
-    "reference/exit-codes.md"
+    "reference/check-kinds.md"
+    "reference/channels.md"
+    "reference/settings.md"
     "reference/http-api.md"
     "reference/access.md"
-    "reference/variables.md"
     "explanation/architecture.md"
-    "explanation/incidents.md"
-    "explanation/storms.md"
-    "explanation/large-meshes.md"
-    "explanation/learned-thresholds.md"
-    "explanation/known-limits.md"
     "explanation/security.md"
-    "glossary.md"
+    "explanation/known-limits.md"
     "contributing.md"
+    "guides/vulnerabilities.md"
+];
+
+/// Further topics, each with its page and the heading of its section. Releases and messages name
+/// them, so none may be removed.
+const ALIASES: &[(&str, &str, Option<&str>)] = &[
+    ("address-takeover", "silent-hosts", Some("Move a service address to another host")),
+    ("agentless-hosts", "silent-hosts", Some("Repair hosts without an agent")),
+    ("approvals", "runbooks", Some("Ask before a repair")),
+    ("audit", "team", Some("Find out who did what")),
+    ("backup", "hosts", Some("Back up and recover a mesh")),
+    ("check-history", "web-interface", Some("See how a check did over time")),
+    ("ci", "team", Some("Apply documents from CI")),
+    ("containers", "check-kinds", Some("Check and restart containers")),
+    ("crashes", "checks", Some("Repair a crash at once")),
+    ("discovery", "services", None),
+    ("exit-codes", "settings", Some("Exit codes")),
+    ("fencing", "silent-hosts", None),
+    ("first-drill", "drills", None),
+    ("first-mesh", "installation", None),
+    ("first-release", "upgrades", Some("Upgrade from the first release")),
+    ("first-runbook", "runbooks", None),
+    ("glossary", "README", Some("Glossary")),
+    ("hearten-toml", "settings", None),
+    ("import", "migrating", Some("Import from Monit, cron and NRPE")),
+    ("incidents", "runbooks", Some("The life of an incident")),
+    ("kafka", "alerts", Some("Read alerts from Kafka")),
+    ("large-meshes", "architecture", Some("Large meshes")),
+    ("learned-thresholds", "checks", Some("Detect unusual values and full disks early")),
+    ("operators", "team", Some("Operators")),
+    ("packages", "hosts", Some("Packages")),
+    ("patterns", "checks", Some("Cover many things with one check")),
+    ("plugins", "check-kinds", Some("Write a plugin")),
+    ("privileges", "runbooks", Some("Limit what a step can do")),
+    ("recipes", "services", None),
+    ("rehearsals", "drills", Some("Learn from past incidents")),
+    ("remote-access", "team", Some("Work from a laptop")),
+    ("remote-checks", "checks", Some("Check from several places")),
+    ("reviews", "team", Some("Review a change")),
+    ("rollouts", "limits-and-maintenance", Some("Repair many hosts")),
+    ("secrets", "settings", Some("Secrets")),
+    ("silences", "alerts", Some("Silence problems with amtool")),
+    ("silent-host", "silent-hosts", None),
+    ("storms", "silent-hosts", Some("Storms")),
+    ("variables", "settings", Some("Variables")),
+    ("without-quorum", "limits-and-maintenance", Some("Repair a host without a quorum")),
 ];
 
 impl Page {
@@ -98,8 +111,8 @@ impl Page {
 pub(super) fn help(topic: Option<&str>) -> Result<(), Failure> {
     let Some(topic) = topic else { return format::page(&for_terminal(PAGES[0].text)) };
     let wanted = topic.trim_matches(['[', ']']);
-    if let Some(page) = PAGES.iter().find(|page| page.topic() == wanted) {
-        return format::page(&for_terminal(page.text));
+    if let Some(text) = text_of(wanted) {
+        return format::page(&for_terminal(text));
     }
     if let Some(table) =
         ALL_TABLES.iter().copied().find(|table| reference::word_of(table) == wanted)
@@ -110,10 +123,25 @@ pub(super) fn help(topic: Option<&str>) -> Result<(), Failure> {
         .iter()
         .skip(1)
         .map(Page::topic)
+        .chain(ALIASES.iter().map(|(alias, ..)| *alias))
         .chain(ALL_TABLES.iter().copied().map(reference::word_of));
     let near = did_you_mean(wanted, topics);
     let hint = near.unwrap_or_else(|| "`hearten help` lists all topics".to_owned());
     Err(Failure::new(Exit::NotFound, format!("there is no topic \"{topic}\"; {hint}")))
+}
+
+/// The page or the section that a topic stands for.
+fn text_of(topic: &str) -> Option<&'static str> {
+    let alias = ALIASES.iter().find(|(alias, ..)| *alias == topic);
+    let (name, heading) = alias.map_or((topic, None), |(_, name, heading)| (*name, *heading));
+    let text = PAGES.iter().find(|page| page.topic() == name)?.text;
+    heading.map_or(Some(text), |heading| section(text, heading))
+}
+
+/// The section with this heading of the second level, including its subsections.
+fn section<'a>(markdown: &'a str, heading: &str) -> Option<&'a str> {
+    let start = markdown.find(&format!("\n## {heading}\n"))? + 1;
+    markdown.get(start..)?.split("\n## ").next()
 }
 
 /// Replaces links to other pages by the command that shows them.
@@ -138,6 +166,22 @@ mod tests {
         let error = help(Some("notification")).unwrap_err();
         assert_eq!(error.exit_code, Exit::NotFound);
         assert!(error.message.contains("did you mean \"notifications\""), "{error}");
+    }
+
+    #[test]
+    fn every_alias_has_a_text_and_hides_no_page() {
+        for (alias, ..) in ALIASES {
+            assert!(text_of(alias).is_some(), "{alias}");
+            assert!(PAGES.iter().all(|page| page.topic() != *alias), "{alias}");
+        }
+    }
+
+    #[test]
+    fn section_includes_its_subsections_and_ends_at_the_next_one() {
+        let page = "# Page\n\n## A\n\n### B\n\none\n\n## B\n\ntwo\n";
+        assert_eq!(section(page, "A"), Some("## A\n\n### B\n\none\n"));
+        assert_eq!(section(page, "B"), Some("## B\n\ntwo\n"));
+        assert_eq!(section(page, "C"), None);
     }
 
     #[test]

@@ -145,7 +145,7 @@ fn every_local_link_in_the_manual_has_an_existing_target() {
             text.lines().filter(keep).collect::<Vec<_>>().join("\n")
         };
         for target in link.captures_iter(&prose).map(|found| found[1].to_owned()) {
-            if target.starts_with("http") || target.starts_with("mailto:") {
+            if target.contains("://") || target.starts_with("mailto:") {
                 continue;
             }
             let (file, anchor) = target.split_once('#').unwrap_or((&target, ""));

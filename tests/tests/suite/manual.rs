@@ -70,7 +70,7 @@ const WEB: &str = "[[check]]\nname = \"web\"\nhttp = \"http://127.0.0.1:1/\"\n";
 fn pages() -> Result<Vec<PathBuf>> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut pages = vec![root.join("README.md")];
-    for folder in ["tutorials", "guides", "reference", "explanation"] {
+    for folder in ["guides", "reference", "explanation"] {
         for page in fs::read_dir(root.join("node/book").join(folder))? {
             pages.push(page?.path());
         }
@@ -212,12 +212,6 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
         let (documents, commands) = read(&page)?;
         // No message may leave this machine.
         let documents = address.replace_all(&documents, format!("$1 \"{server}"));
-        // The tutorial lets its test fail first, and then asks the reader to add this line.
-        let documents = if page.ends_with("first-runbook.md") {
-            documents.replacen("[[check]]", "[[check]]\nevery = \"5s\"", 1).into()
-        } else {
-            documents
-        };
         fs::write(&file, if documents.is_empty() { WEB } else { &documents })?;
         let applied = mesh[0]
             .json(&["apply", "--prune", &file.to_string_lossy()])
