@@ -119,7 +119,7 @@ pub fn main() -> ExitCode {
         format::use_old_answers(line.command);
     }
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let matches = Cli::command().get_matches_from(line.arguments);
+    let matches = overview::with_grouped_help(Cli::command()).get_matches_from(line.arguments);
     let Cli { data_dir, log_format, command } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let later = Later::of(&matches);

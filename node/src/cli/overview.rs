@@ -1,4 +1,6 @@
-//! `hearten` without a command: all commands on one screen, grouped by task.
+//! All commands, grouped by task: on one screen for `hearten`, and described for `hearten --help`.
+
+use clap::Command;
 
 const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
@@ -26,6 +28,28 @@ pub(super) fn text() -> String {
     )
 }
 
+/// Groups the commands in the help of `root`. clap has only one heading for all of them.
+pub(super) fn with_grouped_help(root: Command) -> Command {
+    let groups = TASKS.map(|(task, names)| group(&root, task, names)).join("\n");
+    root.help_template(format!(
+        "{{about}}\n\nUsage: {{usage}}\n\n{groups}\nOptions:\n{{options}}{{after-help}}"
+    ))
+}
+
+/// Lets clap align and wrap the descriptions of these commands.
+fn group(root: &Command, task: &str, names: &'static str) -> String {
+    let described = names.split(' ').map(|name| {
+        let about = root.find_subcommand(name).and_then(Command::get_about);
+        Command::new(name).about(about.cloned().unwrap_or_default())
+    });
+    Command::new("hearten")
+        .disable_help_subcommand(true)
+        .subcommands(described)
+        .help_template(format!("{task}:\n{{subcommands}}"))
+        .render_help()
+        .to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -36,11 +60,25 @@ mod tests {
     fn overview_names_each_command_once_and_fits_on_a_small_screen() {
         let root = Cli::command();
         let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
-        let mut commands: Vec<&str> = visible.map(clap::Command::get_name).collect();
+        let mut commands: Vec<&str> = visible.map(Command::get_name).collect();
         let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, names)| names.split(' ')).collect();
         commands.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, commands);
         assert!(text().lines().count() < 24 && text().lines().all(|line| line.len() <= 80));
+    }
+
+    #[test]
+    fn help_describes_the_commands_under_their_tasks() {
+        let help = with_grouped_help(Cli::command()).render_long_help().to_string();
+        let words = help.split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in [
+            "Try it: demo Run a small mesh",
+            "Hold repairs: maintenance Put",
+            "Options: --data-dir",
+            "Exit codes:",
+        ] {
+            assert!(words.contains(part), "{part}: {help}");
+        }
     }
 }
