@@ -1,3 +1,5 @@
 //! What only Hearten's own crates share. It can change in any release.
 
+pub mod envelope;
+pub mod numbered;
 pub mod since;

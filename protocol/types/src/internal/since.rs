@@ -5,3 +5,9 @@ use crate::format::Format;
 
 /// A revision changes a document if its spec differs, even if its stored form stays the same.
 pub const SPECS: Format = Format(7);
+
+/// The log, the messages, the snapshot and the health report can hold new values.
+pub const ENVELOPES: Format = Format(7);
+
+/// A health report has fields for the states that older ones only put into words.
+pub const CHECK_DETAILS: Format = Format(7);
