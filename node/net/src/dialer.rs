@@ -59,7 +59,7 @@ impl Shared {
         let dialled = timeout(limit, self.connect(contact, tls::MEMBER)).await;
         let connection = match dialled {
             Ok(Ok(connection)) => connection,
-            Ok(Err(reason)) => {
+            Ok(Err(ConnectFailure { reason, .. })) => {
                 self.counters.dial_failed.refused(peer, &reason);
                 return Err(NetError::Unreachable { peer, address, reason });
             }
@@ -96,13 +96,30 @@ impl Shared {
         &self,
         to: Contact,
         protocol: &[u8],
-    ) -> Result<quinn::Connection, String> {
+    ) -> Result<quinn::Connection, ConnectFailure> {
         let config = self.identity.client(protocol, Some(to.public_key));
-        let config = config.map_err(|error| error.to_string())?;
+        let config = config.map_err(ConnectFailure::local)?;
         let connecting = self
             .endpoint
             .connect_with(config, to.address, tls::SERVER_NAME)
-            .map_err(|error| error.to_string())?;
-        connecting.await.map_err(|error| error.to_string())
+            .map_err(ConnectFailure::local)?;
+        connecting.await.map_err(|error| ConnectFailure {
+            reason: error.to_string(),
+            is_refused: matches!(error, quinn::ConnectionError::ConnectionClosed(close)
+                if close.error_code == quinn::TransportErrorCode::CONNECTION_REFUSED),
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct ConnectFailure {
+    pub(crate) reason: String,
+    /// The other endpoint has answered, but accepts no connection.
+    pub(crate) is_refused: bool,
+}
+
+impl ConnectFailure {
+    fn local(error: impl ToString) -> Self {
+        Self { reason: error.to_string(), is_refused: false }
     }
 }

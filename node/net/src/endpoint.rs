@@ -214,8 +214,11 @@ impl Net {
         let message = &*epoch_tag::tag(self.epoch, message);
         let asking = async {
             let connection = self.shared.connect(to, tls::MEMBER).await;
-            let connection =
-                connection.map_err(|reason| NetError::Unreachable { peer, address, reason })?;
+            let connection = connection.map_err(|failure| NetError::Unreachable {
+                peer,
+                address,
+                reason: failure.reason,
+            })?;
             let link = PooledConnection::new(peer, connection, Purpose::Everything, true);
             let answer = self.shared.exchange(&link, StreamKind::Forward, message).await;
             Close::Done.close(&link.connection);

@@ -16,6 +16,7 @@ use crate::timing::Timing;
 use crate::{
     address_book::Contact,
     connection_pool::{PooledConnection, Purpose},
+    dialer::ConnectFailure,
     error::Close,
     icmp_probe::IcmpProbe,
     kernel_probe,
@@ -164,11 +165,10 @@ async fn on_new_connection(
 ) -> Option<Duration> {
     let connection = match shared.connect(contact, tls::PROBE).await {
         Ok(connection) => connection,
-        Err(reason) => {
+        Err(ConnectFailure { reason, is_refused }) => {
             tracing::debug!(host = %peer, address = %contact.address, reason, "a probe could not connect");
             // The host of an agent that is shutting down is alive, and must not be fenced.
-            let refusal = quinn::TransportErrorCode::CONNECTION_REFUSED.to_string();
-            refused.fetch_or(reason.contains(&refusal), Ordering::Relaxed);
+            refused.fetch_or(is_refused, Ordering::Relaxed);
             return None;
         }
     };
