@@ -16,7 +16,7 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use openraft::error::{ClientWriteError, ForwardToLeader, InitializeError, RaftError};
 use protocol_ledger::{Ledger, outcome::Outcome};
-use protocol_records::{Entry, Position};
+use protocol_records::{Entry, Position, internal::AnyEntry};
 use protocol_types::{
     codec,
     id::{PeerId, RaftId},
@@ -195,7 +195,17 @@ impl Consensus {
     /// Returns a [`ProposeError`]. After [`ProposeError::Unknown`], the entry may still be
     /// committed.
     pub async fn propose(&self, entry: Entry) -> Result<(Position, Outcome), ProposeError> {
+        self.propose_any(entry.into()).await
+    }
+
+    /// Like [`Self::propose`], for an entry of any format.
+    #[doc(hidden)]
+    pub async fn propose_any(&self, entry: AnyEntry) -> Result<(Position, Outcome), ProposeError> {
         let inner = &self.inner;
+        // Callers check this first. An older host could never read past such an entry.
+        entry
+            .check_format(self.ledger().format())
+            .map_err(|refusal| ProposeError::Fatal(refusal.to_string()))?;
         let bytes = codec::encode(&entry).len();
         if bytes > ENTRY_BYTES_MAX {
             return Err(ProposeError::TooLarge { bytes });

@@ -20,6 +20,8 @@ mod delays;
 mod disk_hook;
 mod election;
 mod fuzz_targets;
+#[doc(hidden)]
+pub mod internal;
 mod ledger_readers;
 mod log_subscription;
 mod majority;

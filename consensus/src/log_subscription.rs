@@ -5,6 +5,7 @@
 //! for a subscriber, it gets a snapshot of the ledger and continues from there.
 
 use crate::{
+    internal::AnyFeedItem,
     raft_types::State,
     raft_types::{LogEntry, position},
     store::log::Log,
@@ -16,7 +17,7 @@ use futures::{
 use node_disk::blocking::run_blocking;
 use openraft::EntryPayload;
 use protocol_records::{Entry, Position};
-use protocol_types::codec;
+use protocol_types::{codec, internal::envelope::Envelope};
 use std::sync::{Mutex, PoisonError};
 use std::{collections::VecDeque, sync::Arc};
 use tokio::sync::watch;
@@ -100,6 +101,30 @@ impl Feed {
 
     /// Like [`Self::next`], without a copy of a snapshot.
     pub async fn next_shared(&mut self) -> Option<SharedFeedItem> {
+        let (position, entry) = match self.next_any().await? {
+            AnyFeedItem::Snapshot(position, ledger) => {
+                return Some(SharedFeedItem::Snapshot(position, ledger));
+            }
+            AnyFeedItem::Committed(position, entry) => (position, entry),
+        };
+        match entry.map(|entry| entry.narrow()) {
+            None => Some(SharedFeedItem::Committed(position, None)),
+            Some(Envelope::Released(entry)) => {
+                Some(SharedFeedItem::Committed(position, Some(Box::new(entry))))
+            }
+            // The released type can't hold this entry, but a snapshot has its effect.
+            Some(Envelope::New(_)) => {
+                self.ahead.clear();
+                self.reached = position.index - 1;
+                let (position, ledger) = self.encoded_ledger().await?;
+                Some(SharedFeedItem::Snapshot(position, ledger))
+            }
+        }
+    }
+
+    /// Like [`Self::next_shared`], with the entries of all formats.
+    #[doc(hidden)]
+    pub async fn next_any(&mut self) -> Option<AnyFeedItem> {
         self.encoding.take_if(|(position, _)| position.index <= self.reached);
         if self.encoding.is_some() {
             return self.snapshot().await;
@@ -136,12 +161,17 @@ impl Feed {
         }
     }
 
-    async fn snapshot(&mut self) -> Option<SharedFeedItem> {
+    async fn snapshot(&mut self) -> Option<AnyFeedItem> {
+        let (position, ledger) = self.encoded_ledger().await?;
+        Some(AnyFeedItem::Snapshot(position, ledger))
+    }
+
+    async fn encoded_ledger(&mut self) -> Option<(Position, Arc<Vec<u8>>)> {
         self.encoding = self.encoding.take().or_else(|| self.begin_encoding());
         let (position, encoding) = self.encoding.clone()?;
         let ledger = encoding.await?;
         self.reached = position.index;
-        Some(SharedFeedItem::Snapshot(position, ledger))
+        Some((position, ledger))
     }
 
     fn begin_encoding(&self) -> Option<(Position, Shared<Encoding>)> {
@@ -161,11 +191,11 @@ impl Feed {
     }
 }
 
-fn committed(entry: LogEntry) -> SharedFeedItem {
+fn committed(entry: LogEntry) -> AnyFeedItem {
     let position = position(&entry.log_id);
     let entry = match entry.payload {
         EntryPayload::Normal(entry) => Some(entry),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     };
-    SharedFeedItem::Committed(position, entry.map(Box::new))
+    AnyFeedItem::Committed(position, entry.map(Box::new))
 }

@@ -64,7 +64,7 @@ fn apply(state: &mut State, entry: LogEntry) -> Answer {
             ledger.skip(at);
             Answer(None)
         }
-        EntryPayload::Normal(entry) => Answer(Some(ledger.apply(at, &entry))),
+        EntryPayload::Normal(entry) => Answer(Some(ledger.apply_any(at, &entry))),
         EntryPayload::Membership(membership) => {
             ledger.skip(at);
             state.membership = StoredMembership::new(Some(entry.log_id), membership);

@@ -29,6 +29,9 @@ pub mod drill_report;
 pub mod explain;
 pub mod history;
 #[doc(hidden)]
+pub mod internal;
+mod released;
+#[doc(hidden)]
 pub mod service;
 pub mod uplink;
 

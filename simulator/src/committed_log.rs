@@ -35,6 +35,9 @@ pub fn play(
     if let Some(broken) = world.violation {
         return Err(format!("{}: {}", broken.invariant, broken.what));
     }
+    if let Some(index) = world.raft.new_entries.keys().next() {
+        return Err(format!("entry {index} has a record that `Entry` cannot hold"));
+    }
     let log = world.raft.log.into_iter();
     Ok(log.map(|logged| Committed { position: logged.position, entry: logged.entry }).collect())
 }

@@ -16,6 +16,8 @@ pub mod exit_code;
 mod failures;
 pub mod finding;
 pub mod forward_error;
+#[doc(hidden)]
+pub mod internal;
 pub mod job_socket;
 pub mod peer_messages;
 pub mod queries;

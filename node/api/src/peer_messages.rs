@@ -30,7 +30,7 @@ use protocol::{
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
-/// One request on a `Forward` stream. Sent over the network: add new variants only at the end.
+/// One request on a `Forward` stream. Further requests are in the module `internal`.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum PeerRequest {
     /// Append an entry to the log. For the leader.

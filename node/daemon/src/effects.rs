@@ -23,6 +23,7 @@ use node_host::{
 use protocol::{
     agent::{DeliveryError, Input, Notification, Output, RetryAfter, voters::MemberChange},
     document::{CheckIn, CheckInMethod, Notifier},
+    internal::{Envelope, NewInput, NewOutput},
     record::attempt_report::AttemptReport,
     types::{
         health_report::{Report, SignedReport},
@@ -38,15 +39,46 @@ const STEPPED_DOWN_FOR: Duration = Duration::from_secs(10);
 /// How long a record is retried until it reaches the leader.
 const FORWARD_WITHIN: Duration = Duration::from_secs(5);
 
-pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Output) {
+pub(super) fn carry_out(daemon: &Arc<Daemon>, output: Envelope<Output, NewOutput>) {
     let shared = Arc::clone(daemon);
     daemon.shutdown.work.spawn(async move {
+        let output = match output {
+            Envelope::Released(output) => output,
+            Envelope::New(output) => return perform_new(&shared, output).await,
+        };
         if let Some(input) = result_of(&shared, output).await {
             shared.tell(input).await;
         }
     });
 }
 
+async fn perform_new(daemon: &Daemon, output: NewOutput) {
+    let input = match output {
+        NewOutput::Propose { proposal, entry } => {
+            let result = daemon.log.consensus.propose_any(entry).await;
+            if let Ok((_, Err(refusal))) = &result {
+                tracing::info!(?proposal, %refusal, "the log refused a proposal");
+            }
+            NewInput::Proposed { proposal, result: result.map_err(|error| error.to_string()) }
+        }
+        NewOutput::Forward { forwarding, entry } => {
+            let within = if daemon.agent.has_slice() {
+                protocol::uplink::RELAYED_WITHIN
+            } else {
+                FORWARD_WITHIN
+            };
+            let result = leader_client::to_leader(daemon, entry, within).await;
+            if let Ok((_, Err(refusal))) = &result {
+                tracing::warn!(?forwarding, %refusal, "the log refused a record from this host");
+            }
+            let result = result.map(|(_, outcome)| outcome).map_err(|error| error.to_string());
+            NewInput::Forwarded { forwarding, result }
+        }
+    };
+    daemon.agent.send_any(Envelope::New(input)).await;
+}
+
+/// Returns the result if it is a released input. A new one is already sent.
 async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     if let Some(effects) =
         daemon.test_hooks.effects().as_ref().filter(|_| test_hooks::is_by_hand(&output))
@@ -55,7 +87,9 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     }
     match output {
         Output::RunCheck { check, variables } => {
-            crate::checks::check_runner::run_scheduled(daemon, check, variables).await
+            let ran = crate::checks::check_runner::run_scheduled(daemon, check, variables).await?;
+            daemon.agent.send_any(Envelope::New(ran)).await;
+            None
         }
         Output::Publish(report) => {
             publish(daemon, report).await;
@@ -91,24 +125,17 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             Some(Input::WitnessAnswered { witness, peer, seen })
         }
         Output::Propose { proposal, entry } => {
-            let result = daemon.log.consensus.propose(entry).await;
-            if let Ok((_, Err(refusal))) = &result {
-                tracing::info!(?proposal, %refusal, "the log refused a proposal");
-            }
-            Some(Input::Proposed { proposal, result: result.map_err(|error| error.to_string()) })
+            perform_new(
+                daemon,
+                NewOutput::Propose { proposal: proposal.into(), entry: entry.into() },
+            )
+            .await;
+            None
         }
         Output::Forward { forwarding, entry } => {
-            let within = if daemon.agent.has_slice() {
-                protocol::uplink::RELAYED_WITHIN
-            } else {
-                FORWARD_WITHIN
-            };
-            let result = leader_client::to_leader(daemon, entry, within).await;
-            if let Ok((_, Err(refusal))) = &result {
-                tracing::warn!(?forwarding, %refusal, "the log refused a record from this host");
-            }
-            let result = result.map(|(_, outcome)| outcome).map_err(|error| error.to_string());
-            Some(Input::Forwarded { forwarding, result })
+            let (forwarding, entry) = (forwarding.into(), entry.into());
+            perform_new(daemon, NewOutput::Forward { forwarding, entry }).await;
+            None
         }
         Output::RecordStart { incident, attempt } => {
             Some(record_start(daemon, incident, attempt).await)

@@ -31,7 +31,7 @@ impl Subscription {
     }
 }
 
-/// Sent over the network: add new variants only at the end.
+/// Further frames are in the module `internal`.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Frame {
     Committed(Position, Option<Box<Entry>>),

@@ -5,7 +5,8 @@ use protocol_types::id::{Name, PeerId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The state that format 6 adds. It stays empty in older formats.
+/// The state that format 6 adds. It stays empty in older formats. Further state goes
+/// into `NewState`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LaterState {
     pub(super) results: crate::repair_results::RepairResults,

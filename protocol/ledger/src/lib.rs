@@ -52,6 +52,7 @@ pub mod jobs;
 mod later_state;
 mod locks;
 pub mod members;
+mod new_state;
 pub mod outcome;
 mod outline;
 pub mod past;
@@ -166,6 +167,7 @@ pub struct Ledger {
     /// By host and check.
     budgets: BTreeMap<(PeerId, Name), budgets::Budget>,
     later: later_state::LaterState,
+    new: new_state::NewState,
     /// Only a slice has one.
     outline: Option<Box<Outline>>,
 }

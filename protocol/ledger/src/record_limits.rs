@@ -11,6 +11,7 @@ use protocol_documents::{
 use protocol_records::{
     Author, Entry, Record,
     budget::{JOURNAL_OUTPUT_BYTES_MAX, Journal},
+    internal::{AnyEntry, NewRecord},
     proposal::Proposal,
 };
 use protocol_types::{
@@ -18,6 +19,7 @@ use protocol_types::{
     codec,
     health_report::SUMMARY_BYTES_MAX,
     id::{LABEL_BYTES_MAX, LABELS_MAX, PeerId},
+    internal::envelope::Envelope,
     peer_info::PeerInfo,
     refusal::Refusal,
 };
@@ -35,6 +37,9 @@ pub enum LimitError {
 
 /// The maximum length of the version that a host reports.
 pub const VERSION_BYTES_MAX: usize = 64;
+
+/// The maximum size of all further fields of a released record.
+const FIELDS_BYTES_MAX: usize = 4 << 10;
 
 const CLIENT_BYTES_MAX: usize = 200;
 
@@ -219,18 +224,36 @@ fn limit(
 /// itself. Documents and orders carry the signature of their operator. Only the leader itself makes
 /// decisions. No field may be larger than [`check_limits`] allows.
 pub fn may_forward(from: PeerId, entry: &Entry) -> Result<(), Refusal> {
+    may_forward_any(from, &entry.clone().into())
+}
+
+/// Like [`may_forward`], for an entry of any format.
+#[doc(hidden)]
+pub fn may_forward_any(from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
     let refused = |why: &str| Err(Refusal::NotAllowed { by: from, why: why.to_owned() });
     if entry.by != from {
         return refused("a host writes in its own name only");
     }
-    match entry.record.author() {
+    match entry.author() {
         Author::Anyone | Author::Operators => {}
         Author::Peer(peer) if peer == from => {}
         Author::Peer(_) => return refused("only the host itself can report this"),
         Author::Founder => return refused("a mesh can be founded only once"),
         Author::Leader => return refused("only the leader decides"),
     }
-    check_limits(&entry.record).or_else(|why| refused(&why.to_string()))
+    let checked = match &entry.record {
+        Envelope::Released(record) => check_limits(record),
+        Envelope::New(NewRecord::Extended(record, fields)) => {
+            let bytes = codec::encode(fields).len();
+            check_limits(record).and(limit(
+                "the record's extension",
+                bytes,
+                "bytes",
+                FIELDS_BYTES_MAX,
+            ))
+        }
+    };
+    checked.or_else(|why| refused(&why.to_string()))
 }
 
 /// The maximum output that is stored per attempt.

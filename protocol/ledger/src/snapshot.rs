@@ -1,11 +1,14 @@
 //! The stored form of the ledger.
 //!
 //! A snapshot begins with its format, and has no field names. The fields of formats 4 and 5 come
-//! first, unchanged. `LaterState` follows only if the format has it. So an older release can read
-//! our snapshots until the whole mesh is upgraded.
+//! first, unchanged. `LaterState` and `NewState` follow only if the format has them. So an older
+//! release can read our snapshots until the whole mesh is upgraded.
 
-use crate::{Ledger, apply::formats, later_state::LaterState};
-use protocol_types::format::{Feature, Format};
+use crate::{Ledger, apply::formats, later_state::LaterState, new_state::NewState};
+use protocol_types::{
+    format::{Feature, Format},
+    internal::since,
+};
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
     de::{Error, SeqAccess, Visitor},
@@ -16,16 +19,21 @@ use std::fmt;
 /// Implements both directions from one list of fields, in their stored order.
 macro_rules! stored {
     ($($field:ident)+) => {
-        const FIELDS_MAX: usize = ["format", $(stringify!($field),)+ "later"].len();
+        const FIELDS_MAX: usize = ["format", $(stringify!($field),)+ "later", "new"].len();
 
         impl Serialize for Ledger {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 let has_later = self.format.has(Feature::LaterState);
-                let mut fields = serializer.serialize_tuple(FIELDS_MAX - usize::from(!has_later))?;
+                let has_new = self.format >= since::ENVELOPES;
+                let missing = usize::from(!has_later) + usize::from(!has_new);
+                let mut fields = serializer.serialize_tuple(FIELDS_MAX - missing)?;
                 fields.serialize_element(&self.format)?;
                 $(fields.serialize_element(&self.$field)?;)+
                 if has_later {
                     fields.serialize_element(&self.later)?;
+                }
+                if has_new {
+                    fields.serialize_element(&self.new)?;
                 }
                 fields.end()
             }
@@ -39,6 +47,7 @@ macro_rules! stored {
                 outline: None,
                 $($field: next(fields)?,)+
                 later: if has_later { next(fields)? } else { LaterState::default() },
+                new: if format >= since::ENVELOPES { next(fields)? } else { NewState::default() },
             })
         }
     };

@@ -6,6 +6,8 @@ pub mod budget;
 pub mod check_request;
 pub mod epoch;
 pub mod evidence_request;
+#[doc(hidden)]
+pub mod internal;
 pub mod operator_command;
 pub mod pause;
 pub mod proposal;
@@ -55,7 +57,7 @@ pub struct Entry {
 
 /// A fact that changes the ledger.
 ///
-/// Records are stored and sent, so add new variants only at the end.
+/// This enum is frozen. Further records and fields are in the module `internal`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
     Founded(Founding),

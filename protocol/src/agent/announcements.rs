@@ -4,7 +4,8 @@
 use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
 use crate::types::verdict::Verdict;
 use crate::{
-    record::Record,
+    internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput},
+    record::{Entry, Record},
     types::{health_report::Report, member::MemberStatus as Running, time::Now},
 };
 use std::time::Duration;
@@ -55,7 +56,7 @@ impl Agent {
             None if member.status() == Running::Running && *member.info() == self.context.info => {
                 self.announced = place;
                 self.was_announced = true;
-                self.forwarded.remove(&PendingFact::Start);
+                self.forwarded.remove(&PendingFact::Start.into());
                 return;
             }
             None if self.context.info.is_outdated_by(member.info()) => {
@@ -82,7 +83,7 @@ impl Agent {
             member.filter(|member| member.info().generation == self.context.info.generation);
         if known.is_none_or(|known| known.boot_id.as_ref() == Some(boot_id)) {
             self.announced_boot = place;
-            self.forwarded.remove(&PendingFact::Boot);
+            self.forwarded.remove(&PendingFact::Boot.into());
             return;
         }
         let record = Record::HostRebooted { peer: self.context.info.id, boot_id: boot_id.clone() };
@@ -109,8 +110,9 @@ impl Agent {
             checks: self.checks.states(),
             facts,
         };
-        self.context.view.hear_own(report.clone());
-        out.push(Output::Publish(self.context.shortened(report)));
+        let details = self.checks.report_details();
+        self.context.view.keep(report.clone().into(), details.clone());
+        out.push(Output::Publish(self.context.for_sending(report, details)));
     }
 
     /// Sends a fact to the leader, unless it was sent a moment ago. Callers repeat this until the
@@ -118,10 +120,11 @@ impl Agent {
     pub(crate) fn forward(
         &mut self,
         now: Now,
-        forwarding: PendingFact,
-        record: Record,
+        forwarding: impl Into<AnyPendingFact>,
+        record: impl Into<AnyRecord>,
         out: &mut Vec<Output>,
     ) {
+        let forwarding = forwarding.into();
         if self.forwarded.get(&forwarding).is_some_and(|due| *due > now.mono) {
             return;
         }
@@ -132,34 +135,50 @@ impl Agent {
             FORWARD_AGAIN
         };
         self.forwarded.insert(forwarding.clone(), now.mono + wait);
-        let entry = self.context.entry(now, record);
-        out.push(Output::Forward { forwarding, entry });
+        let entry = self.context.entry(now, record.into());
+        match (forwarding, entry.record) {
+            (Envelope::Released(forwarding), Envelope::Released(record)) => {
+                let entry = Entry { at: entry.at, by: entry.by, term: entry.term, record };
+                out.push(Output::Forward { forwarding, entry });
+            }
+            (forwarding, record) => {
+                let entry = self.context.entry(now, record);
+                self.new_outputs.push(NewOutput::Forward { forwarding, entry });
+            }
+        }
     }
 
     pub(super) fn forwarded_back(
         &mut self,
         now: Now,
-        forwarding: &PendingFact,
+        forwarding: &AnyPendingFact,
         result: &Result<crate::ledger::outcome::Outcome, String>,
     ) {
-        if let (PendingFact::Pause(number), Ok(_answered)) = (forwarding, result) {
+        if let (Envelope::Released(PendingFact::Pause(number)), Ok(_answered)) =
+            (forwarding, result)
+        {
             self.context.pauses.logged(*number);
         }
         match result {
             // The log has accepted it, and the replica will soon show it.
             Ok(Ok(_)) => {}
             Ok(Err(_refusal)) => match forwarding {
-                PendingFact::Report(incident, attempt) => {
+                Envelope::Released(PendingFact::Report(incident, attempt)) => {
                     self.worker.drop_report(*incident, *attempt);
                 }
-                PendingFact::Evidence(incident) => self.worker.drop_evidence(*incident),
-                PendingFact::Start
-                | PendingFact::Stop
-                | PendingFact::Leave
-                | PendingFact::Boot
-                | PendingFact::Pause(_)
-                | PendingFact::BudgetRequest(_)
-                | PendingFact::BudgetReturn(_) => {}
+                Envelope::Released(PendingFact::Evidence(incident)) => {
+                    self.worker.drop_evidence(*incident)
+                }
+                Envelope::Released(
+                    PendingFact::Start
+                    | PendingFact::Stop
+                    | PendingFact::Leave
+                    | PendingFact::Boot
+                    | PendingFact::Pause(_)
+                    | PendingFact::BudgetRequest(_)
+                    | PendingFact::BudgetReturn(_),
+                )
+                | Envelope::New(_) => {}
             },
             Err(_not_reached) => {
                 let again = now.mono + FORWARD_AGAIN / 4;
@@ -171,6 +190,6 @@ impl Agent {
     }
 
     pub(crate) fn forget_forwarding(&mut self, forwarding: &PendingFact) {
-        self.forwarded.remove(forwarding);
+        self.forwarded.remove(&forwarding.clone().into());
     }
 }

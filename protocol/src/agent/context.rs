@@ -13,7 +13,10 @@ use crate::{
     },
     document::{Document, HostFacts},
     ledger::Ledger,
-    record::{Entry, ProbeResult, Record},
+    record::{
+        ProbeResult,
+        internal::{AnyEntry, AnyRecord},
+    },
     types::{
         id::{IncidentId, Labels, Name, PeerId},
         operators::Trust,
@@ -224,7 +227,7 @@ impl AgentContext {
     }
 
     /// Creates a log entry from this agent, stamped with the log's time.
-    pub(crate) fn entry(&self, now: Now, record: Record) -> Entry {
-        Entry { at: self.clock.now(now), by: self.info.id, term: self.raft_status.term, record }
+    pub(crate) fn entry(&self, now: Now, record: AnyRecord) -> AnyEntry {
+        AnyEntry { at: self.clock.now(now), by: self.info.id, term: self.raft_status.term, record }
     }
 }

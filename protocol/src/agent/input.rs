@@ -176,6 +176,9 @@ pub enum Observation {
     Refusal,
     /// All that the pattern of the check covers now.
     Items(Vec<String>),
+    /// The service is not ready yet. The driver passes this on with the result of the run.
+    #[doc(hidden)]
+    Starting,
 }
 
 #[derive(Debug, Clone)]

@@ -61,6 +61,7 @@ pub use output::{
 };
 
 use crate::{
+    internal::{AnyInput, AnyPendingFact, Envelope, NewInput, NewOutput},
     ledger::{Ledger, clock_correction::Correction},
     record::Position,
     types::{
@@ -105,7 +106,9 @@ pub struct Agent {
     /// When the latest report was published, and whether a newer result waits for the next one.
     published: (Duration, bool),
     /// Facts that were forwarded to the leader, and when each is sent again.
-    forwarded: BTreeMap<PendingFact, Duration>,
+    forwarded: BTreeMap<AnyPendingFact, Duration>,
+    /// See [`Self::take_new_outputs`].
+    new_outputs: Vec<NewOutput>,
     stopping: Option<bool>,
     /// The log position at which this agent's start was last found in the log. `announced_boot` is
     /// the same for the host's boot id.
@@ -165,6 +168,7 @@ impl Agent {
             sequence: 0,
             published: (Duration::ZERO, false),
             forwarded: BTreeMap::new(),
+            new_outputs: Vec::new(),
             stopping: None,
             announced: None,
             was_announced: false,
@@ -248,6 +252,12 @@ impl Agent {
 
     /// Handles one input and returns what the driver has to do.
     pub fn handle(&mut self, now: Now, input: Input) -> Vec<Output> {
+        self.handle_any(now, input.into())
+    }
+
+    /// Like [`Self::handle`]. Call [`Self::take_new_outputs`] next.
+    #[doc(hidden)]
+    pub fn handle_any(&mut self, now: Now, input: AnyInput) -> Vec<Output> {
         let (mut out, is_newly_degraded) = self.take_in(now, input);
         self.after_input(now, is_newly_degraded, &mut out);
         out
@@ -255,6 +265,19 @@ impl Agent {
 
     /// Like [`Self::handle`], but leaves the duties to the next call of that method, which must follow within a [`TICK`].
     pub fn handle_one_of_many(&mut self, now: Now, input: Input) -> Vec<Output> {
+        self.handle_any_of_many(now, input.into())
+    }
+
+    /// The outputs of the latest input that [`Output`] has no variant for. The next input drops them.
+    #[doc(hidden)]
+    pub fn take_new_outputs(&mut self) -> Vec<NewOutput> {
+        self.new_outputs.append(&mut self.leader.proposals.new_outputs);
+        std::mem::take(&mut self.new_outputs)
+    }
+
+    /// Like [`Self::handle_one_of_many`]. Call [`Self::take_new_outputs`] next.
+    #[doc(hidden)]
+    pub fn handle_any_of_many(&mut self, now: Now, input: AnyInput) -> Vec<Output> {
         let (mut out, is_newly_degraded) = self.take_in(now, input);
         self.update_self_health(now, is_newly_degraded, &mut out);
         self.context.self_health.sleeps(now.mono + TICK);
@@ -273,21 +296,49 @@ impl Agent {
         stale.into_iter().for_each(|peer| self.context.view.forget(peer));
     }
 
+    fn take_in_new(&mut self, now: Now, input: NewInput, out: &mut Vec<Output>) {
+        match input {
+            NewInput::Committed { position, entry } => self.commit(now, position, entry.as_deref()),
+            NewInput::CheckRan { check, verdict, summary, details } => {
+                if self.check_ran(now, &check, verdict, &summary, details) {
+                    self.publish_result(now, verdict, out);
+                }
+            }
+            NewInput::Proposed { proposal, result } => {
+                self.leader.proposals.proposed(now, &proposal, &result)
+            }
+            NewInput::Forwarded { forwarding, result } => {
+                self.forwarded_back(now, &forwarding, &result)
+            }
+        }
+    }
+
     /// Also returns whether this agent has begun to distrust itself.
-    fn take_in(&mut self, now: Now, input: Input) -> (Vec<Output>, bool) {
+    fn take_in(&mut self, now: Now, input: AnyInput) -> (Vec<Output>, bool) {
+        // They would pile up under a driver that knows only released outputs.
+        self.take_new_outputs();
         let mut out = Vec::new();
         let mut is_newly_degraded = self.context.before_input(now);
+        let input = match input {
+            Envelope::Released(input) => input,
+            Envelope::New(input) => {
+                self.take_in_new(now, input, &mut out);
+                return (out, is_newly_degraded);
+            }
+        };
         match input {
             Input::Tick => {}
             Input::Standing(raft_status) => {
                 self.leader.set_raft_status(&mut self.context, raft_status)
             }
-            Input::Committed { position, entry } => self.commit(now, position, entry.as_ref()),
+            Input::Committed { position, entry } => {
+                self.commit(now, position, entry.map(Into::into).as_ref())
+            }
             Input::Restored(ledger) => self.restored(now, (*ledger).into()),
             Input::CheckRan { check, verdict, summary } => {
-                if self.check_ran(now, &check, verdict, &summary) {
-                    self.publish_result(now, verdict, &mut out);
-                }
+                let details = self.checks.details_in_words(&check, verdict, &summary);
+                let input = NewInput::CheckRan { check, verdict, summary, details };
+                self.take_in_new(now, input, &mut out);
             }
             Input::CheckObserved { check, observation } => {
                 self.check_observed(now, &check, observation)
@@ -336,10 +387,10 @@ impl Agent {
                 self.leader.suspicions.testify(peer, witness, seen, at);
             }
             Input::Proposed { proposal, result } => {
-                self.leader.proposals.proposed(now, &proposal, &result)
+                self.leader.proposals.proposed(now, &proposal.into(), &result)
             }
             Input::Forwarded { forwarding, result } => {
-                self.forwarded_back(now, &forwarding, &result)
+                self.forwarded_back(now, &forwarding.into(), &result)
             }
             Input::StartRecorded { incident, attempt } => {
                 self.start_recorded(incident, attempt);

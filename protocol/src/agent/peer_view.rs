@@ -4,9 +4,11 @@
 use crate::{
     agent::shared_replica::Verified,
     ledger::Ledger,
+    released::wording,
     types::{
         health_report::{CheckState, Report, SignedReport},
         id::{Name, PeerId},
+        internal::report::{CheckDetails, ReportDetails},
         time::Timestamp,
         verdict::Verdict,
     },
@@ -19,6 +21,7 @@ use std::{
 #[derive(Debug, Clone, Default)]
 struct Seen {
     report: Option<Arc<Report>>,
+    details: ReportDetails,
     alive: Option<bool>,
     since: Timestamp,
     /// Whether gossip has ever reported this host as unheard.
@@ -33,7 +36,7 @@ pub struct View {
     ailing: BTreeMap<PeerId, BTreeSet<Name>>,
     /// The hosts that gossip does not hear, so that the leader does not have to scan all others.
     unheard: BTreeSet<PeerId>,
-    /// The number of rejected reports: the sender is not a member, or its signature is invalid.
+    /// The number of rejected reports: the sender is not a member, or its signature or content is invalid.
     pub dropped: u64,
 }
 
@@ -45,7 +48,7 @@ impl View {
         }
         let member = ledger.roster().member(signed.report.peer);
         if member.is_some_and(|member| signed.is_by(&member.info().public_key)) {
-            self.keep(Arc::new(signed.report));
+            self.open(Arc::new(signed.report), Some(ledger));
         } else {
             self.dropped += 1;
         }
@@ -59,7 +62,7 @@ impl View {
         }
         let member = ledger.roster().member(report.peer);
         if member.is_some_and(|member| verified.is_by(&member.info().public_key)) {
-            self.keep(Arc::clone(report));
+            self.open(Arc::clone(report), Some(ledger));
         } else {
             self.dropped += 1;
         }
@@ -86,10 +89,20 @@ impl View {
     }
 
     pub fn hear_own(&mut self, report: Report) {
-        self.keep(Arc::new(report));
+        self.open(Arc::new(report), None);
     }
 
-    fn keep(&mut self, report: Arc<Report>) {
+    fn open(&mut self, mut report: Arc<Report>, ledger: Option<&Ledger>) {
+        match ReportDetails::take_from(&mut report) {
+            Ok(details) => {
+                let details = details.unwrap_or_else(|| wording::of_report(&report, ledger));
+                self.keep(report, details);
+            }
+            Err(_malformed) => self.dropped += 1,
+        }
+    }
+
+    pub(super) fn keep(&mut self, report: Arc<Report>, details: ReportDetails) {
         let ails = |(name, state): &(&Name, &CheckState)| {
             !name.is_remote() && (state.verdict != Verdict::Pass || state.unstable_since.is_some())
         };
@@ -102,6 +115,7 @@ impl View {
         }
         let seen = self.peers.entry(report.peer).or_default();
         seen.report = Some(report);
+        seen.details = details;
     }
 
     /// The hosts with checks that fail, warn, flap or cannot run, with their reports and the names of
@@ -151,6 +165,13 @@ impl View {
 
     pub fn check(&self, peer: PeerId, check: &Name) -> Option<&CheckState> {
         self.report(peer).and_then(|report| report.checks.get(check))
+    }
+
+    /// The further fields of [`Self::check`].
+    #[doc(hidden)]
+    pub fn details(&self, peer: PeerId, check: &Name) -> CheckDetails {
+        let details = self.peers.get(&peer).and_then(|seen| seen.details.checks.get(check));
+        details.cloned().unwrap_or_default()
     }
 
     /// The worst known verdict of a host as a number, from 0 (all checks pass) to 3 (a check

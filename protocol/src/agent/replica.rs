@@ -4,7 +4,7 @@ use super::{Agent, failure_detector, shared_replica};
 use crate::{
     document::Probe,
     ledger::{Ledger, slice::Slice},
-    record::{Entry, Position, Record},
+    record::{Position, Record, internal::AnyEntry},
     types::time::Now,
 };
 use std::sync::{Arc, OnceLock};
@@ -15,7 +15,7 @@ impl Agent {
         slice.advance(Arc::make_mut(&mut self.context.ledger));
     }
 
-    pub(super) fn commit(&mut self, now: Now, position: Position, entry: Option<&Entry>) {
+    pub(super) fn commit(&mut self, now: Now, position: Position, entry: Option<&AnyEntry>) {
         if position.index <= self.context.ledger.position().index || self.context.ledger.is_slice()
         {
             return;
@@ -31,25 +31,26 @@ impl Agent {
     pub(super) fn on_applied(
         &mut self,
         now: Now,
-        entry: &Entry,
+        entry: &AnyEntry,
         applied: &crate::ledger::outcome::Outcome,
     ) {
         self.context.clock.observe(now, self.context.ledger.last_at());
-        if applied.is_ok() && failure_detector::watched_peers::is_touched_by(&entry.record) {
+        let Some(record) = entry.released_record() else { return };
+        if applied.is_ok() && failure_detector::watched_peers::is_touched_by(record) {
             self.context.watched.changed();
             self.context.expected = OnceLock::new();
         }
-        if applied.is_ok() && matches!(entry.record, Record::DocumentsApplied { .. }) {
+        if applied.is_ok() && matches!(record, Record::DocumentsApplied { .. }) {
             self.context.let_incidents_finish();
             self.context.authorise_new_revisions();
         }
-        if applied.is_ok() && matches!(entry.record, Record::OperatorsChanged { .. }) {
+        if applied.is_ok() && matches!(record, Record::OperatorsChanged { .. }) {
             // This host may have learned the new key before the signatures arrived.
             self.context.authorise_new_revisions();
             self.checks_of = None;
         }
         if matches!(
-            entry.record,
+            record,
             Record::DocumentsApplied { .. }
                 | Record::TrustChanged { .. }
                 | Record::OperatorsChanged { .. }
@@ -57,14 +58,14 @@ impl Agent {
             // The cell depends on labels and votes.
             self.context.expected = OnceLock::new();
         }
-        if applied.is_ok() && matches!(entry.record, Record::Assigned { .. }) {
+        if applied.is_ok() && matches!(record, Record::Assigned { .. }) {
             self.leader.watch_attempts(&self.context, now);
         }
-        if applied.is_ok() && matches!(entry.record, Record::BudgetRequested { .. }) {
+        if applied.is_ok() && matches!(record, Record::BudgetRequested { .. }) {
             self.leader.budget_timers.watch_budgets(&self.context, now);
         }
         if applied.is_ok() {
-            self.look_at_alerts(&entry.record, now);
+            self.look_at_alerts(record, now);
         }
     }
 

@@ -5,9 +5,15 @@ use super::context::AgentContext;
 use crate::{
     codec,
     document::Probe,
+    released::wording,
     types::{
         health_report::{CHECKS_OMITTED, CheckState, Report},
         id::Name,
+        internal::{
+            numbered::{Numbered, is_default},
+            report::ReportDetails,
+            since,
+        },
         verdict::Verdict,
     },
 };
@@ -20,10 +26,36 @@ const BYTES_MAX: usize = 32 << 10;
 const SPARE_BYTES: usize = 64;
 
 impl AgentContext {
+    /// The report as all hosts of the mesh can read it.
+    pub(super) fn for_sending(&self, mut report: Report, mut details: ReportDetails) -> Report {
+        let format = self.ledger.format();
+        if format < since::CHECK_DETAILS {
+            wording::escape(&mut report, &details);
+            return self.shortened(report, &details);
+        }
+        let mut report = self.shortened(report, &details);
+        details.checks.retain(|name, check| {
+            *check = std::mem::take(check).limited_to(format);
+            report.checks.contains_key(name) && !is_default(check)
+        });
+        let details = details.limited_to(format);
+        if !is_default(&details) || wording::suggests_details(&report) {
+            details.put_into(&mut report);
+        }
+        report
+    }
+
     /// Keeps as many verdicts as fit, the most important ones first. Summaries get the space that is
     /// left, in the same order.
-    pub(super) fn shortened(&self, mut report: Report) -> Report {
-        if codec::encode(&report).len() <= BYTES_MAX {
+    fn shortened(&self, mut report: Report, details: &ReportDetails) -> Report {
+        let has_details = self.ledger.format() >= since::CHECK_DETAILS;
+        // Details are sent in Base64.
+        let bytes_of_details = |name: &Name| {
+            let sent = details.checks.get_key_value(name).filter(|_| has_details);
+            sent.map_or(0, |check| codec::encode(&check).len() * 4 / 3)
+        };
+        let added: usize = details.checks.keys().map(bytes_of_details).sum();
+        if codec::encode(&report).len() + added <= BYTES_MAX {
             return report;
         }
         let mut checks: Vec<(Name, CheckState)> =
@@ -41,13 +73,14 @@ impl AgentContext {
         let mut take = |bytes: usize| room.checked_sub(bytes).map(|left| room = left).is_some();
         let (mut summaries, all) = (Vec::new(), checks.len());
         for (name, mut state) in checks {
-            // The beginning of this summary is part of the verdict.
-            let summary = if state.is_starting() {
+            // Without details, the beginning of this summary is part of the verdict.
+            let is_starting = details.checks.get(&name).is_some_and(|check| check.is_starting);
+            let summary = if is_starting && !has_details {
                 String::new()
             } else {
                 std::mem::take(&mut state.summary)
             };
-            if take(codec::encode(&(&name, &state)).len()) {
+            if take(codec::encode(&(&name, &state)).len() + bytes_of_details(&name)) {
                 summaries.push((name.clone(), summary));
                 report.checks.insert(name, state);
             }

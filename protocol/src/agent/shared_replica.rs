@@ -2,7 +2,7 @@
 
 use crate::{
     ledger::{Ledger, outcome::Effect},
-    record::{Entry, Position},
+    record::{Position, internal::AnyEntry},
     types::health_report::{Report, SignedReport},
 };
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use std::sync::Arc;
 pub(super) fn apply(
     ledger: &mut Ledger,
     position: Position,
-    entry: Option<&Entry>,
+    entry: Option<&AnyEntry>,
 ) -> crate::ledger::outcome::Outcome {
     match entry {
-        Some(entry) => ledger.apply(position, entry),
+        Some(entry) => ledger.apply_any(position, entry),
         None => {
             ledger.skip(position);
             Ok(Effect::Done)

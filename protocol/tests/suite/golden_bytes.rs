@@ -420,8 +420,9 @@ fn refusals_and_outcomes_keep_their_numbers() {
 
 #[test]
 fn slice_keeps_its_format() {
-    let (mut mesh, mut slicer) =
-        (Mesh::newest(4, DOCUMENTS), protocol::ledger::slice::Slicer::default());
+    let (mut mesh, mut slicer) = (Mesh::of(4), protocol::ledger::slice::Slicer::default());
+    mesh.upgrade_to(protocol::types::format::Format(6));
+    mesh.documents(DOCUMENTS).expect("valid documents");
     mesh.open(2);
     slicer.follow(&mesh.ledger);
     let stored = codec::encode(&slicer.slice_for(id(2)));

@@ -64,11 +64,6 @@ pub struct CheckState {
 }
 
 impl CheckState {
-    /// Whether the service is not ready yet, which does not mean that it is broken.
-    pub fn is_starting(&self) -> bool {
-        self.verdict == Verdict::Unknown && self.summary.starts_with(STARTING)
-    }
-
     /// Whether the verdict is reported, but opens no incident.
     pub const fn is_left_alone(&self) -> bool {
         self.flapping || self.muted_by.is_some()

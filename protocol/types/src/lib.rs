@@ -19,6 +19,7 @@ pub mod outcome;
 pub mod peer_info;
 pub mod perfdata;
 pub mod refusal;
+mod released;
 pub mod rendezvous_hash;
 pub mod schedule;
 pub mod silence;

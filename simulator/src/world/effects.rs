@@ -9,8 +9,9 @@ use super::{
 };
 use crate::{coverage::CoverageGoal, invariants::AttemptKey, scenario::Moment};
 use protocol::{
-    agent::{Assignment, DeliveryError, Input, Output, PendingFact, Proposal},
-    record::{Entry, attempt_report::AttemptReport},
+    agent::{Assignment, DeliveryError, Input, Output},
+    internal::{AnyEntry, AnyPendingFact, AnyProposal, Envelope, NewInput, NewOutput},
+    record::attempt_report::AttemptReport,
     types::{
         id::{IncidentId, PeerId},
         outcome::Outcome,
@@ -38,9 +39,9 @@ impl World<'_> {
                     let reported = Input::Suspected { peer: *peer, seen: *seen };
                     let to = self.hosts[&to].daemon();
                     if self.network.doubled(&mut self.random) {
-                        self.after(delay * 2, Event::Give(to, Box::new(reported.clone())));
+                        self.after(delay * 2, Event::Give(to, Box::new(reported.clone().into())));
                     }
-                    self.after(delay, Event::Give(to, Box::new(reported)));
+                    self.after(delay, Event::Give(to, Box::new(reported.into())));
                 }
             }
             Output::StepDown { .. } => self.step_down(daemon.peer),
@@ -49,17 +50,11 @@ impl World<'_> {
                 self.ask_witness(daemon, *witness, *peer)
             }
             Output::Propose { proposal, entry } => {
-                let what = Box::new((proposal.clone(), entry.clone()));
-                // A busy host proposes late, perhaps only in a later term.
-                let busy = self.scenario.chaos.is_some() && self.random.percent(BUSY_PERCENT);
-                if busy {
-                    let late = self.random.between(Duration::ZERO, BUSY_MAX);
-                    self.after(late, Event::Proposed(daemon, what));
-                } else {
-                    self.proposed(daemon, *what);
-                }
+                self.decide(daemon, proposal.clone().into(), entry.clone().into());
             }
-            Output::Forward { forwarding, entry } => self.forward(daemon, forwarding, entry),
+            Output::Forward { forwarding, entry } => {
+                self.forward(daemon, &forwarding.clone().into(), &entry.clone().into())
+            }
             Output::RecordStart { incident, attempt } => {
                 self.record_start(daemon, (*incident, *attempt));
             }
@@ -82,7 +77,7 @@ impl World<'_> {
                 }
             }
             Output::CheckIn(_) => {
-                let answer = Event::Give(daemon, Box::new(Input::CheckedIn(Ok(()))));
+                let answer = Event::Give(daemon, Box::new(Input::CheckedIn(Ok(())).into()));
                 let back = self.random.millis(20, 200);
                 self.after(back, answer);
             }
@@ -93,13 +88,30 @@ impl World<'_> {
         }
     }
 
-    pub(super) fn proposed(&mut self, daemon: Daemon, (proposal, entry): (Proposal, Entry)) {
+    pub(super) fn carry_new(&mut self, daemon: Daemon, output: NewOutput) {
+        match output {
+            NewOutput::Propose { proposal, entry } => self.decide(daemon, proposal, entry),
+            NewOutput::Forward { forwarding, entry } => self.forward(daemon, &forwarding, &entry),
+        }
+    }
+
+    fn decide(&mut self, daemon: Daemon, proposal: AnyProposal, entry: AnyEntry) {
+        // A busy host proposes late, perhaps only in a later term.
+        if self.scenario.chaos.is_some() && self.random.percent(BUSY_PERCENT) {
+            let late = self.random.between(Duration::ZERO, BUSY_MAX);
+            self.after(late, Event::Proposed(daemon, Box::new((proposal, entry))));
+        } else {
+            self.proposed(daemon, (proposal, entry));
+        }
+    }
+
+    pub(super) fn proposed(&mut self, daemon: Daemon, (proposal, entry): (AnyProposal, AnyEntry)) {
         if self.is_up(daemon) {
             self.propose(daemon.peer, entry, Client::Decision(daemon, proposal));
         }
     }
 
-    fn forward(&mut self, daemon: Daemon, forwarding: &PendingFact, entry: &Entry) {
+    fn forward(&mut self, daemon: Daemon, forwarding: &AnyPendingFact, entry: &AnyEntry) {
         let process = &self.hosts[&daemon.peer].process;
         let leader = process.as_ref().and_then(|process| process.raft_status.leader);
         match leader.filter(|leader| self.network.open(daemon.peer, *leader)) {
@@ -123,9 +135,9 @@ impl World<'_> {
             }
             None => {
                 let result = Err("the leader is not reached".to_owned());
-                let input = Input::Forwarded { forwarding: forwarding.clone(), result };
+                let input = NewInput::Forwarded { forwarding: forwarding.clone(), result };
                 let delay = self.random.millis(1, 500);
-                self.after(delay, Event::Give(daemon, Box::new(input)));
+                self.after(delay, Event::Give(daemon, Box::new(Envelope::New(input))));
             }
         }
     }
@@ -144,7 +156,7 @@ impl World<'_> {
             let answer = answer.map_err(|refusal| refusal.to_string());
             let input = Input::Confirmed { voter, incident, attempt, answer };
             let delay = self.network.reliable_delay(&mut self.random);
-            self.after(delay, Event::Give(worker, Box::new(input)));
+            self.after(delay, Event::Give(worker, Box::new(input.into())));
         }
     }
 
@@ -172,7 +184,7 @@ impl World<'_> {
             output: "the start could not be written to disk: no space left".to_owned(),
         };
         let input = Input::Finished { incident: key.0, attempt: key.1, report };
-        self.after(after, Event::Give(daemon, Box::new(input)));
+        self.after(after, Event::Give(daemon, Box::new(input.into())));
     }
 
     pub(super) fn start_on_disk(&mut self, daemon: Daemon, (incident, attempt): AttemptKey) {
@@ -189,7 +201,7 @@ impl World<'_> {
         self.note(daemon.peer, &format!("has {incident}/{attempt} on disk as started"));
         let heard = self.random.between(Duration::from_micros(100), Duration::from_millis(2));
         let input = Input::StartRecorded { incident, attempt };
-        self.after(heard, Event::Give(daemon, Box::new(input)));
+        self.after(heard, Event::Give(daemon, Box::new(input.into())));
         self.moment(Moment::Recorded, daemon.peer);
     }
 
@@ -211,6 +223,6 @@ impl World<'_> {
         };
         let back = self.random.millis(1, 100);
         let input = Input::NoticeSent { incident, notice, result };
-        self.after(back, Event::Give(daemon, Box::new(input)));
+        self.after(back, Event::Give(daemon, Box::new(input.into())));
     }
 }

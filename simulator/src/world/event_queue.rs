@@ -7,9 +7,10 @@ use super::{
 };
 use crate::{invariants::AttemptKey, scenario::ScenarioAction};
 use protocol::{
-    agent::{Assignment, Input, PendingFact, Proposal},
+    agent::Assignment,
+    internal::{AnyEntry, AnyInput, AnyPendingFact, AnyProposal},
     ledger::outcome::Outcome,
-    record::{Entry, ProbeResult},
+    record::ProbeResult,
     types::{
         alert::{AlertEvent, AlertId},
         id::{IncidentId, Name, PeerId},
@@ -39,7 +40,7 @@ pub(crate) struct JobPing {
 
 #[derive(Debug)]
 pub(crate) enum Event {
-    Give(Daemon, Box<Input>),
+    Give(Daemon, Box<AnyInput>),
     /// Wakes an agent, unless it has set a new timer since.
     Wake(Daemon, u64),
     /// The start of an attempt is now durable. The agent is notified a little later.
@@ -72,11 +73,11 @@ pub(crate) enum Event {
         from: Option<Daemon>,
         by: PeerId,
         to: PeerId,
-        forwarding: PendingFact,
-        entry: Box<Entry>,
+        forwarding: AnyPendingFact,
+        entry: Box<AnyEntry>,
     },
     /// A delayed proposal of an agent reaches its Raft group.
-    Proposed(Daemon, Box<(Proposal, Entry)>),
+    Proposed(Daemon, Box<(AnyProposal, AnyEntry)>),
     /// Tries to commit the entries that are due.
     Commit,
     /// Sends the next log entry to a replica.

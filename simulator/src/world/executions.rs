@@ -49,7 +49,7 @@ impl World<'_> {
                 own.filter_map(|(_, name)| name.item().map(str::to_owned)).collect(),
             );
             let input = Input::CheckObserved { check: check.name.clone(), observation };
-            self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input)));
+            self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input.into())));
         }
         let service = if check.name.is_remote() { check.name.base() } else { check.name.clone() };
         let verdict = self.verdict_of(&(daemon.peer, service));
@@ -62,7 +62,7 @@ impl World<'_> {
         let (check, summary) = (check.name.clone(), summary.to_owned());
         let input = Input::CheckRan { check, verdict, summary };
         let takes = self.random.millis(2, 30);
-        self.after(takes, Event::Give(daemon, Box::new(input)));
+        self.after(takes, Event::Give(daemon, Box::new(input.into())));
     }
 
     /// Evaluates alerts of external systems, as they are in the agent's own ledger.
@@ -71,7 +71,7 @@ impl World<'_> {
         let Some(process) = &host.process else { return };
         let (verdict, summary) = process.agent.context().judge_alerts(probe, host.now(self.time));
         let input = Input::CheckRan { check: check.name.clone(), verdict, summary };
-        self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input)));
+        self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input.into())));
     }
 
     pub(super) fn execute(&mut self, daemon: Daemon, order: &WorkOrder) {
@@ -204,7 +204,7 @@ impl World<'_> {
                     output: String::new(),
                 };
                 let input = Input::Finished { incident: key.0, attempt: key.1, report };
-                self.after(Duration::from_millis(1), Event::Give(worker, Box::new(input)));
+                self.after(Duration::from_millis(1), Event::Give(worker, Box::new(input.into())));
             }
             Worker::Surgeon(surgery) => self.surgery_ends(surgery, outcome),
         }

@@ -3,7 +3,8 @@
 use crate::scenario::{Disk as DiskHealth, Peer};
 use ed25519_dalek::{Signer, SigningKey};
 use protocol::{
-    agent::{Agent, Input, RaftStatus, shared_replica::Verified},
+    agent::{Agent, RaftStatus, shared_replica::Verified},
+    internal::AnyInput,
     ledger::Ledger,
     record::ProbeResult,
     types::{
@@ -112,7 +113,7 @@ pub(crate) struct Process {
     pub(crate) wake: u64,
     pub(crate) wakes_at: Duration,
     /// The inputs that arrived while the agent is paused.
-    pub(crate) inbox: Vec<Input>,
+    pub(crate) inbox: Vec<AnyInput>,
     /// Whether the next log entry is already on its way to the agent.
     pub(crate) feeding: bool,
     /// The last status of the Raft group that the agent got.
@@ -223,6 +224,13 @@ impl Host {
         };
         let signature = self.key.sign(&self.info.signed_start());
         self.info.run.signature = signature.to_bytes().to_vec();
+    }
+
+    /// A start of this host as the digest covers it. The format is fixed there, so that a new format
+    /// only changes the digests of the runs that it affects.
+    pub(crate) fn start_for_digest(&self, start: &mut PeerInfo) {
+        start.run.format = Format(6);
+        start.run.signature = self.key.sign(&start.signed_start()).to_bytes().to_vec();
     }
 
     /// Returns the agent's current run, or its last one.

@@ -5,8 +5,8 @@
 //! thousands, this would create thousands of equal ledgers. A replica whose ledger differs does not
 //! use the cache. The shared ledgers are compared with that of the Raft group, like all others.
 
-use crate::invariants::{Logged, observation::fingerprint};
-use protocol::{agent::simulation::Applied, ledger::Ledger};
+use crate::invariants::observation::fingerprint;
+use protocol::{agent::simulation::Applied, internal::AnyEntry, ledger::Ledger, record::Position};
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
@@ -34,15 +34,19 @@ pub(crate) struct LedgerCache {
 impl LedgerCache {
     /// Returns the result of applying this entry to a ledger. Returns `None` if the cached result
     /// belongs to a different ledger.
-    pub(crate) fn apply(&mut self, before: &Arc<Ledger>, logged: &Logged) -> Option<Rc<Applied>> {
-        let index = logged.position.index;
+    pub(crate) fn apply(
+        &mut self,
+        before: &Arc<Ledger>,
+        position: Position,
+        entry: impl FnOnce() -> Option<AnyEntry>,
+    ) -> Option<Rc<Applied>> {
+        let index = position.index;
         if let Some(known) = self.kept.get(&index) {
             let same = Arc::ptr_eq(known.before(), before);
             self.taken_over += u64::from(same);
             return same.then(|| Rc::clone(known));
         }
-        let (before, entry) = (Arc::clone(before), logged.entry.clone());
-        let applied = Rc::new(Applied::new(before, logged.position, entry));
+        let applied = Rc::new(Applied::of_any(Arc::clone(before), position, entry()));
         self.kept.insert(index, Rc::clone(&applied));
         self.tidy();
         Some(applied)

@@ -3,7 +3,7 @@
 
 use super::{event_queue::Event, host::Daemon, state::World};
 use crate::coverage::CoverageGoal;
-use protocol::{agent::Input, ledger::Ledger, types::id::PeerId};
+use protocol::{internal, ledger::Ledger, types::id::PeerId};
 use std::{sync::Arc, time::Duration};
 
 /// If a replica lacks more entries than this, a voter can send a snapshot.
@@ -80,10 +80,12 @@ impl World<'_> {
             }
             None => {
                 let Some(logged) = self.raft.logged(applied + 1) else { return };
+                let (position, entry) = (logged.position, || self.raft.whole_entry(logged));
                 let large = self.raft.is_large;
                 let stands_on = self.hosts[&daemon.peer].process.as_ref().filter(|_| large);
                 let stands_on = stands_on.map(|process| process.agent.context().shared_ledger());
-                match stands_on.and_then(|before| self.ledger_cache.apply(before, logged)) {
+                match stands_on.and_then(|before| self.ledger_cache.apply(before, position, entry))
+                {
                     Some(applied) => {
                         let text = format!("committed {}", logged.position.index);
                         self.step(daemon, &text, |agent, now| {
@@ -94,8 +96,8 @@ impl World<'_> {
                         });
                     }
                     None => {
-                        let (position, entry) = (logged.position, logged.entry.clone());
-                        self.give(daemon, Input::Committed { position, entry });
+                        let input = internal::committed(position, entry());
+                        self.give(daemon, input);
                     }
                 }
             }

@@ -141,7 +141,7 @@ impl World<'_> {
                     let delay = self.network.reliable_delay(&mut self.random);
                     let testimony =
                         Input::WitnessAnswered { witness: from.peer, peer, seen: Some(seen) };
-                    self.after(delay, Event::Give(asker, Box::new(testimony)));
+                    self.after(delay, Event::Give(asker, Box::new(testimony.into())));
                 }
             }
         }
@@ -154,7 +154,10 @@ impl World<'_> {
             self.after(delay, Event::WitnessAsked { asker, witness, peer });
         } else if self.random.percent(50) {
             let unreachable = Input::WitnessAnswered { witness, peer, seen: None };
-            self.after(Duration::from_millis(700), Event::Give(asker, Box::new(unreachable)));
+            self.after(
+                Duration::from_millis(700),
+                Event::Give(asker, Box::new(unreachable.into())),
+            );
         }
     }
 

@@ -9,7 +9,8 @@
 use super::{agentless_hosts::surgeons::Request, host::Daemon};
 use crate::invariants::{Logged, able_to_attest, observation::fingerprint};
 use protocol::{
-    agent::{PendingFact, Proposal, voters::MemberChange},
+    agent::voters::MemberChange,
+    internal::{AnyEntry, AnyPendingFact, AnyProposal, Envelope},
     ledger::{
         Ledger,
         outcome::{Effect, Outcome},
@@ -34,6 +35,8 @@ pub(crate) struct Raft {
     /// Whether the mesh is so large that replicas share ledgers.
     pub(crate) is_large: bool,
     pub(crate) log: Vec<Logged>,
+    /// By index: the entries of which `log` has only the released part.
+    pub(crate) new_entries: BTreeMap<u64, AnyEntry>,
     pub(crate) truth: Ledger,
     pub(crate) term: u64,
     pub(crate) leader: Option<PeerId>,
@@ -85,15 +88,15 @@ pub(super) struct Pending {
 
 #[derive(Debug)]
 pub(super) enum What {
-    Entry(Box<Entry>),
+    Entry(Box<AnyEntry>),
     Members(MemberChange),
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum Client {
-    Decision(Daemon, Proposal),
+    Decision(Daemon, AnyProposal),
     /// An agent that forwarded a fact.
-    Fact(Daemon, PendingFact),
+    Fact(Daemon, AnyPendingFact),
     /// The leader's agent, which changes the members.
     Members(Daemon),
     /// An agent that sent a request for a surgeon.
@@ -114,6 +117,7 @@ impl Raft {
         let mut raft = Self {
             is_large,
             log: Vec::new(),
+            new_entries: BTreeMap::new(),
             truth: Ledger::default(),
             term: 1,
             leader: None,
@@ -134,7 +138,7 @@ impl Raft {
             assert!(outcome.is_ok(), "the ledger cannot reject a blank entry");
         }
         for entry in entries {
-            let (_, outcome) = raft.write(1, Some(entry));
+            let (_, outcome) = raft.write(1, Some(entry.into()));
             assert!(
                 outcome.is_ok(),
                 "the ledger must accept the first entries of a scenario: {outcome:?}"
@@ -155,6 +159,12 @@ impl Raft {
         self.log.get(usize::try_from(index.checked_sub(1)?).ok()?)
     }
 
+    /// The entry as replicas get it.
+    pub(crate) fn whole_entry(&self, logged: &Logged) -> Option<AnyEntry> {
+        let new = self.new_entries.get(&logged.position.index).cloned();
+        new.or_else(|| logged.entry.clone().map(Into::into))
+    }
+
     /// Hashes the current ledger, if this has not been done yet.
     pub(super) fn take_last_fingerprint(&mut self) {
         if let Some(last) = self.log.last_mut() {
@@ -170,7 +180,7 @@ impl Raft {
         }
     }
 
-    pub(super) fn append(&mut self, term: u64, entry: Option<Entry>) -> (Position, Outcome) {
+    pub(super) fn append(&mut self, term: u64, entry: Option<AnyEntry>) -> (Position, Outcome) {
         let (position, outcome) = self.write(term, entry);
         if !self.is_large || position.index.is_multiple_of(FINGERPRINT_EVERY) {
             self.take_last_fingerprint();
@@ -178,19 +188,23 @@ impl Raft {
         (position, outcome)
     }
 
-    fn write(&mut self, term: u64, entry: Option<Entry>) -> (Position, Outcome) {
+    fn write(&mut self, term: u64, entry: Option<AnyEntry>) -> (Position, Outcome) {
         let position = Position { index: self.committed() + 1, term };
-        if let Some(able) = entry.as_ref().and_then(|entry| able_to_attest(&self.truth, entry)) {
+        let released = entry.as_ref().and_then(AnyEntry::released_part);
+        if let Some(able) = released.as_ref().and_then(|entry| able_to_attest(&self.truth, entry)) {
             self.able.insert(IncidentId(position.index), able);
         }
         let outcome = match &entry {
-            Some(entry) => self.truth.apply(position, entry),
+            Some(entry) => self.truth.apply_any(position, entry),
             None => {
                 self.truth.skip(position);
                 Ok(Effect::Done)
             }
         };
-        self.log.push(Logged { position, entry, ledger: None });
+        if let Some(Envelope::New(entry)) = entry.map(AnyEntry::narrow) {
+            self.new_entries.insert(position.index, entry);
+        }
+        self.log.push(Logged { position, entry: released, ledger: None });
         (position, outcome)
     }
 

@@ -61,6 +61,7 @@ mod mesh_itself;
 mod mesh_secrets;
 mod metrics;
 mod namespaces;
+mod new_records;
 mod nginx;
 mod notices;
 mod old_copies;

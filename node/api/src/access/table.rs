@@ -11,6 +11,7 @@ use super::rule::{
     },
 };
 use crate::{
+    internal::{AnyRequest, NewRequest},
     peer_messages::PeerRequest,
     requests::{Query, Request},
 };
@@ -44,6 +45,17 @@ macro_rules! calls {
             }
         })+
     };
+}
+
+impl Listed for AnyRequest {
+    fn call(&self) -> Call {
+        let (name, who) = match self {
+            Self::Released(request) => return request.call(),
+            Self::New(NewRequest::Propose(_)) => ("Propose", Member),
+            Self::New(NewRequest::ProposeFor(..)) => ("ProposeFor", Voter),
+        };
+        Call { interface: Interface::Peer, name, who }
+    }
 }
 
 calls! {

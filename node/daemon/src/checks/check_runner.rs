@@ -11,6 +11,7 @@ use node_host::{
 use protocol::{
     agent::{Input, Observation, output::Variables},
     document::Check,
+    internal::{CheckDetails, NewInput},
     types::{id::Name, verdict::Verdict},
 };
 use std::time::Duration;
@@ -28,7 +29,7 @@ pub(crate) async fn run_scheduled(
     daemon: &Daemon,
     check: Check,
     variables: Variables,
-) -> Option<Input> {
+) -> Option<NewInput> {
     if starts_process(&check.probe) {
         let _turn = daemon.checks.starts.lock().await;
         tokio::time::sleep(BETWEEN_STARTS).await;
@@ -47,10 +48,17 @@ pub(crate) async fn run_scheduled(
     if check.probe.items().is_none() {
         daemon.history.recorder.record(&check, &run, &usual, daemon.log_now());
     }
+    let is_starting = observation == Some(Observation::Starting);
+    let details = CheckDetails { is_starting, ..CheckDetails::default() };
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
     }
-    Some(Input::CheckRan { check: check.name, verdict: run.verdict, summary: run.summary })
+    Some(NewInput::CheckRan {
+        check: check.name,
+        verdict: run.verdict,
+        summary: run.summary,
+        details,
+    })
 }
 
 /// Runs a check with the secrets that it names.

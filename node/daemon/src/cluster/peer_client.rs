@@ -3,6 +3,7 @@
 use crate::context::Daemon;
 use node_api::{
     Failure,
+    internal::{self, AnyRequest, AnyResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::{NetError, StreamKind};
@@ -15,6 +16,18 @@ pub(crate) async fn ask(
     request: &PeerRequest,
     within: Duration,
 ) -> Result<PeerResponse, Failure> {
+    ask_any(daemon, peer, &request.clone().into(), within).await.map(internal::released)
+}
+
+/// Like [`ask`], for a request of any format.
+pub(crate) async fn ask_any(
+    daemon: &Daemon,
+    peer: PeerId,
+    request: &AnyRequest,
+    within: Duration,
+) -> Result<AnyResponse, Failure> {
+    let format = daemon.agent().ledger().format();
+    internal::check_format(request, format).map_err(|why| Failure::unavailable(why.to_string()))?;
     let answer =
         daemon.net().request(peer, StreamKind::Forward, &codec::encode(request), within).await;
     let answer = answer.map_err(|error| {

@@ -5,8 +5,8 @@ use crate::context::Daemon;
 use node_api::peer_messages::PeerResponse;
 use protocol::{
     codec,
-    ledger::record_limits::may_forward,
-    record::{Author, Entry, Record, operator_command::Action},
+    ledger::record_limits::may_forward_any,
+    record::{Author, Record, internal::AnyEntry, operator_command::Action},
     types::{id::PeerId, refusal::Refusal},
 };
 
@@ -14,7 +14,7 @@ use protocol::{
 pub(crate) async fn propose_for(
     daemon: &Daemon,
     from: PeerId,
-    entry: Entry,
+    entry: AnyEntry,
 ) -> Result<PeerResponse, String> {
     // Refused entries count too, because it takes time to check them.
     if let Err(error) = take_quota(daemon, from, &entry) {
@@ -29,7 +29,7 @@ pub(crate) async fn propose_for(
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
     // Hosts with a slice can't tell whether a budget is free. Their vain requests stay out of the log.
-    if let Record::BudgetRequested { request } = &entry.record
+    if let Some(Record::BudgetRequested { request }) = entry.released_record()
         && daemon.cluster.health.slices.has_slice_for(from)
     {
         let (at, agent) = (daemon.log_now(), daemon.agent());
@@ -39,8 +39,8 @@ pub(crate) async fn propose_for(
         }
     }
     // The leader sets the time, so that no other host's clock affects the log.
-    let entry = Entry { at: daemon.log_now(), ..entry };
-    match daemon.log.consensus.propose(entry).await {
+    let entry = AnyEntry { at: daemon.log_now(), ..entry };
+    match daemon.log.consensus.propose_any(entry).await {
         Ok((position, outcome)) => {
             if let Err(refusal @ (Refusal::Forbidden { .. } | Refusal::NotSigned { .. })) = &outcome
             {
@@ -54,32 +54,32 @@ pub(crate) async fn propose_for(
 }
 
 /// The leader itself has no quota. Another host only passes the sender on to the leader.
-fn take_quota(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), QuotaUsedUp> {
+fn take_quota(daemon: &Daemon, from: PeerId, entry: &AnyEntry) -> Result<(), QuotaUsedUp> {
     let leads = daemon.log.consensus.status().borrow().is_leader;
     if from == daemon.me || !leads {
         return Ok(());
     }
     let bytes = codec::encode(entry).len();
-    daemon.log.quota.take(from, &entry.record, bytes, daemon.now().mono)
+    daemon.log.quota.take(from, entry.released_record(), bytes, daemon.now().mono)
 }
 
 /// Refuses what must not even be stored. The ledger checks everything else.
-fn check(daemon: &Daemon, from: PeerId, entry: &Entry) -> Result<(), Refusal> {
-    may_forward(from, entry)?;
-    daemon.agent().ledger().check_readable(&entry.record)?;
-    if entry.record.author() == Author::Operators {
+fn check(daemon: &Daemon, from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
+    may_forward_any(from, entry)?;
+    entry.check_format(daemon.agent().ledger().format())?;
+    let Some(record) = entry.released_record() else { return Ok(()) };
+    daemon.agent().ledger().check_readable(record)?;
+    if record.author() == Author::Operators {
         // The agent is not locked while large documents are verified.
         let mesh = daemon.agent().ledger().mesh().cloned();
         if let Some(mesh) = mesh {
-            mesh.check_signatures(&entry.record)?;
+            mesh.check_signatures(record)?;
         }
-        if let Record::TrustChanged { trust } | Record::OperatorsChanged { trust, .. } =
-            &entry.record
-        {
+        if let Record::TrustChanged { trust } | Record::OperatorsChanged { trust, .. } = record {
             let voters = &trust.document.voters;
             daemon.agent().keeps_quorum(|peer| !voters.contains_key(&peer))?;
         }
-        if let Record::Ordered { order } = &entry.record
+        if let Record::Ordered { order } = record
             && let Action::RemovePeer { peer: removed } = order.order.action
         {
             daemon.agent().keeps_quorum(|peer| peer == removed)?;

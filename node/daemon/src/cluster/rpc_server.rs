@@ -1,17 +1,24 @@
 //! RPC server: answers the requests of other agents. `from` is always the peer that TLS has
 //! authenticated.
 
-use super::{admission, confirmation, evidence_reading, evidence_replication, voter_search};
+use super::{
+    admission, confirmation, evidence_reading, evidence_replication, propose::propose_for,
+    voter_search,
+};
 use crate::{
     audit,
     context::Daemon,
     recovery::{epoch_watch, old_copy},
     upgrade,
 };
-use node_api::peer_messages::{PeerRequest, PeerResponse};
+use node_api::{
+    internal::{AnyRequest, AnyResponse, NewRequest},
+    peer_messages::{PeerRequest, PeerResponse},
+};
 use node_net::JoinBinding;
 use protocol::{
     agent::Input,
+    internal::{AnyEntry, Envelope},
     types::{health_report::SignedReport, id::PeerId},
 };
 
@@ -19,18 +26,32 @@ use protocol::{
 pub(crate) async fn answer_ask(
     daemon: &Daemon,
     from: PeerId,
+    ask: AnyRequest,
+) -> Result<AnyResponse, String> {
+    Ok(match ask {
+        Envelope::Released(ask) => answer_released(daemon, from, ask).await?.into(),
+        Envelope::New(NewRequest::Propose(entry)) => propose(daemon, from, entry).await?.into(),
+        Envelope::New(NewRequest::ProposeFor(member, entry)) => {
+            propose_for(daemon, member, entry).await?.into()
+        }
+    })
+}
+
+async fn propose(daemon: &Daemon, from: PeerId, entry: AnyEntry) -> Result<PeerResponse, String> {
+    if daemon.cluster.health.slices.has_slice_for(from) {
+        return Ok(super::leader_client::relay(daemon, from, entry).await);
+    }
+    propose_for(daemon, from, entry).await
+}
+
+async fn answer_released(
+    daemon: &Daemon,
+    from: PeerId,
     ask: PeerRequest,
 ) -> Result<PeerResponse, String> {
     match ask {
-        PeerRequest::Propose(entry) if daemon.cluster.health.slices.has_slice_for(from) => {
-            Ok(super::leader_client::relay(daemon, from, entry).await)
-        }
-        PeerRequest::ProposeFor(member, entry) => {
-            crate::cluster::propose::propose_for(daemon, member, entry).await
-        }
-        PeerRequest::Propose(entry) => {
-            crate::cluster::propose::propose_for(daemon, from, entry).await
-        }
+        PeerRequest::Propose(entry) => propose(daemon, from, entry.into()).await,
+        PeerRequest::ProposeFor(member, entry) => propose_for(daemon, member, entry.into()).await,
         PeerRequest::Hear(report) => {
             // Decoding checks the size, before the report waits in the queue of the agent.
             let report =

@@ -32,7 +32,8 @@ use node_setup::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    agent::{Agent, AgentConfig, Input, RaftStatus, alarms::state::Alarm},
+    agent::{Agent, AgentConfig, RaftStatus, alarms::state::Alarm},
+    internal::AnyInput,
     ledger::Ledger,
     types::id::PeerId,
 };
@@ -55,7 +56,7 @@ pub(crate) async fn assemble(
     config: &Config,
     data: &Path,
     test_hooks: TestHooks,
-) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<Input>)> {
+) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<AnyInput>)> {
     let key = PeerKey::load(&data_dir::host_key_path(data))?
         .context("this host is in no mesh: run `hearten init` or `hearten join` first")?;
     switch::finish(data, key.peer())?;
@@ -148,7 +149,7 @@ pub(crate) async fn assemble(
     let http = HttpClient::new()?;
     let (clock, stop, trust) =
         (Clock::start(), CancellationToken::new(), Arc::new(PinnedTrust::new(trust)));
-    let agent = SharedAgent::new(agent, clock.clone(), inputs);
+    let agent = SharedAgent::with_any_inputs(agent, clock.clone(), inputs);
     let problems = Problems::new(consensus.clone());
     let raft = RaftView { me, consensus: consensus.clone(), followed: watch::Sender::new(known) };
     let uplink = Uplink::new(agent.clone(), clock.clone(), net.clone(), slice);

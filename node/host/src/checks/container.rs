@@ -7,9 +7,10 @@ use crate::{
     system::Facts,
 };
 use protocol::{
+    agent::Observation,
     document::{Check, host_probes::ContainerProbe},
     service::CrashLoop,
-    types::{health_report::STARTING, verdict::Verdict},
+    types::verdict::Verdict,
 };
 
 /// After so many restarts by the engine, they don't help.
@@ -19,10 +20,14 @@ const LOOP_AFTER: u32 = 3;
 const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);
 
 /// An item of a pattern may also be stopped or removed on purpose.
-pub(super) async fn probe(facts: &Facts, check: &Check, probe: &ContainerProbe) -> CheckRun {
+pub(super) async fn probe(
+    facts: &Facts,
+    check: &Check,
+    probe: &ContainerProbe,
+) -> (CheckRun, Option<Observation>) {
     let is_item = check.name.item().is_some();
-    match judge(facts, check, probe).await {
-        Ok(run) => run,
+    let run = match judge(facts, check, probe).await {
+        Ok(found) => return found,
         Err(error @ ContainerError::Missing(_)) => {
             let keys = containers::keys(&probe.name, probe.socket.as_deref());
             if keys
@@ -30,23 +35,22 @@ pub(super) async fn probe(facts: &Facts, check: &Check, probe: &ContainerProbe) 
                 .filter_map(|key| facts.services().get(key).vanished)
                 .any(|at| uptime() < at + MISSED_FOR)
             {
-                return CheckRun::new(
-                    Verdict::Fail,
-                    format!("{} was killed, and its engine has removed it", probe.name),
-                );
+                let summary = format!("{} was killed, and its engine has removed it", probe.name);
+                return (CheckRun::new(Verdict::Fail, summary), None);
             }
             keys.iter().for_each(|key| facts.services().record_absence(key));
             CheckRun::new(if is_item { Verdict::Pass } else { Verdict::Fail }, error.to_string())
         }
         Err(error) => CheckRun::new(Verdict::Unknown, error.to_string()),
-    }
+    };
+    (run, None)
 }
 
 async fn judge(
     facts: &Facts,
     check: &Check,
     probe: &ContainerProbe,
-) -> Result<CheckRun, ContainerError> {
+) -> Result<(CheckRun, Option<Observation>), ContainerError> {
     let (name, is_item) = (&probe.name, check.name.item().is_some());
     let container = Container::find(name, probe.socket.as_deref()).await?;
     let (state, history) = (&container.details.state, record(facts, &container).await?);
@@ -59,17 +63,16 @@ async fn judge(
         container.is_restarted_by_engine() && !is_done && !was_stopped && !history.was_killed;
     match history.crash_loop(uptime()).filter(|_| goes_on) {
         Some(found @ CrashLoop::Continues { .. }) => {
-            return Ok(CheckRun::new(Verdict::Fail, format!("{name} {found}")));
+            return Ok((CheckRun::new(Verdict::Fail, format!("{name} {found}")), None));
         }
         Some(found @ CrashLoop::OnTrial) => {
-            return Ok(CheckRun::new(Verdict::Unknown, format!("{STARTING}{name} {found}")));
+            return Ok(starting(format!("{name} {found}")));
         }
         None => {}
     }
-    let starting = |what: &str| (Verdict::Unknown, format!("{STARTING}{name} is {what}"));
     let (verdict, summary) =
         match (state.status.as_str(), state.health.as_ref().map_or("", |health| &health.status)) {
-            ("running", "starting") => starting("not healthy yet"),
+            ("running", "starting") => return Ok(starting(format!("{name} is not healthy yet"))),
             ("running", "unhealthy") => {
                 let last =
                     state.health.iter().flat_map(|health| health.log.iter().flatten()).last();
@@ -92,7 +95,7 @@ async fn judge(
                 ),
             ),
             (status @ ("restarting" | "stopping" | "removing" | "initialized"), _) => {
-                starting(status)
+                return Ok(starting(format!("{name} is {status}")));
             }
             _ if container.has_ended() => {
                 let memory = if state.is_out_of_memory { ", out of memory" } else { "" };
@@ -116,5 +119,9 @@ async fn judge(
                 (if is_item { Verdict::Pass } else { Verdict::Fail }, format!("{name} is {status}"))
             }
         };
-    Ok(CheckRun::new(verdict, summary))
+    Ok((CheckRun::new(verdict, summary), None))
+}
+
+fn starting(why: String) -> (CheckRun, Option<Observation>) {
+    (CheckRun::new(Verdict::Unknown, why), Some(Observation::Starting))
 }

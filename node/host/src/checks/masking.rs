@@ -5,7 +5,7 @@
 
 use super::result::{CheckRun, OUTPUT_MAX_BYTES};
 use crate::secrets::Mask;
-use protocol::{document::Probe, types::health_report::STARTING};
+use protocol::document::Probe;
 use serde_json::{Map, Value};
 use std::mem::take;
 
@@ -47,11 +47,7 @@ pub(super) fn mask_and_cut(run: &mut CheckRun, mask: &Mask) {
         end,
         took: _,
     } = run;
-    // The agent recognizes a starting service by this prefix.
-    let prefix = if summary.starts_with(STARTING) { STARTING } else { "" };
-    *summary =
-        format!("{prefix}{}", mask.apply_and_cut(&summary[prefix.len()..], OUTPUT_MAX_BYTES));
-    for text in [output, errors, long] {
+    for text in [summary, output, errors, long] {
         *text = mask.apply_and_cut(text, OUTPUT_MAX_BYTES);
     }
     if mask.hides_everything() && end.is_some() {

@@ -50,7 +50,7 @@ use protocol::{
         host_probes::{ExitCodes, FileOptions, ProcessOptions},
         network_probes::RequestOptions,
     },
-    types::verdict::Verdict,
+    types::{health_report::STARTING, verdict::Verdict},
 };
 use result::{Unanswered, timed_out};
 use std::{
@@ -95,10 +95,15 @@ pub async fn observe(
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }
+    // Older hosts read this prefix, so no mask may change it.
+    if observation == Some(Observation::Starting) {
+        run.summary.insert_str(0, STARTING);
+    }
     if run.verdict != Verdict::Pass
         && let Some(why) = lacks_resources(&check.probe, was_short)
     {
         run = CheckRun::new(Verdict::Unknown, format!("{why}: {}", run.summary));
+        observation.take_if(|found| *found == Observation::Starting);
     }
     if run.verdict != Verdict::Fail && observation == Some(Observation::Refusal) {
         observation = None;
@@ -170,7 +175,10 @@ async fn probe(
                 .unwrap_or_else(late);
         }
         Probe::Container(probe) => {
-            or_unknown(limit, async { Ok(container::probe(facts, check, probe).await) }).await
+            let late = |_elapsed| (CheckRun::new(Verdict::Unknown, timed_out(limit)), None);
+            return time::timeout(limit, container::probe(facts, check, probe))
+                .await
+                .unwrap_or_else(late);
         }
         Probe::Disk(probe) => in_time(limit, disk::probe(facts, check, probe, false)).await,
         Probe::Mount(probe) => in_time(limit, disk::probe(facts, check, probe, true)).await,

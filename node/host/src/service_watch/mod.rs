@@ -153,6 +153,7 @@ impl ServiceWatch {
                 Verdict::Unknown,
                 format!("{STARTING}{unit} is {active} ({sub}); {}", run.summary),
             );
+            return Some(Observation::Starting);
         }
         state.has_crashed().then_some(Observation::Crash)
     }

@@ -25,10 +25,15 @@ use crate::{
     outcome::{Context, Effect, Outcome},
     pauses, replacements, rollout, stream_offsets,
 };
-use protocol_records::{Author, Entry, Position, Record, Trigger, token::TokenId};
+use protocol_records::{
+    Author, Entry, Position, Record, Trigger,
+    internal::{AnyEntry, NewRecord, RecordFields},
+    token::TokenId,
+};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     id::Name,
+    internal::envelope::Envelope,
     refusal::Refusal,
     time::Timestamp,
 };
@@ -47,10 +52,17 @@ impl Ledger {
     /// Applies one entry. An entry that cannot be used is refused with a reason, and changes
     /// nothing.
     pub fn apply(&mut self, position: Position, entry: &Entry) -> Outcome {
+        self.apply_any(position, &entry.clone().into())
+    }
+
+    /// Like [`Self::apply`], for an entry of any format.
+    #[doc(hidden)]
+    pub fn apply_any(&mut self, position: Position, entry: &AnyEntry) -> Outcome {
+        let released = entry.released_record();
         self.position = position;
         let is_outdated =
             clock_correction::rules::is_from_before_correction(self, position, entry.at);
-        if is_outdated && entry.record.author() == Author::Leader {
+        if is_outdated && entry.author() == Author::Leader {
             let why = "it was decided before the time of the log was corrected".to_owned();
             return Err(Refusal::NotAllowed { by: entry.by, why });
         }
@@ -64,41 +76,73 @@ impl Ledger {
         };
         self.job_store.pass(self.last_at, at, position.term);
         self.last_at = at;
-        if self.mesh.is_none() && !matches!(entry.record, Record::Founded(_)) {
+        if self.mesh.is_none() && !matches!(released, Some(Record::Founded(_))) {
             return Err(Refusal::NotFounded);
         }
         let is_stale =
             entry.term != position.term && !fault_injection::is_active(InjectedBug::StaleTermTaken);
-        if entry.record.author() == Author::Leader && is_stale {
+        if entry.author() == Author::Leader && is_stale {
             return Err(Refusal::StaleTerm { decided: entry.term, appended: position.term });
         }
-        formats::check_format(self, &entry.record)?;
+        entry.check_format(self.format)?;
+        released.map_or(Ok(()), |record| formats::check_format(self, record))?;
         let context = Context { position, at, by: entry.by };
-        let change = change_description::describe_change(self, &context, &entry.record);
-        let outcome = self.apply_record(&context, entry);
+        let change =
+            released.and_then(|record| change_description::describe_change(self, &context, record));
+        let outcome = match &entry.record {
+            Envelope::Released(record) => {
+                self.apply_record(&context, record, &RecordFields::default())
+            }
+            Envelope::New(record) => self.apply_new_record(&context, record),
+        };
         if let Some(change) = change.filter(|_| outcome.is_ok()) {
             self.changes.add(position.index, change);
         }
         if outcome.is_ok() {
-            formats::raise_format(self, &entry.record);
+            if let Some(record) = released {
+                formats::raise_format(self, record);
+            }
             formats::follow_settings(self);
-            history_size::rules::count_history_bytes(self, &entry.record, at);
+            history_size::rules::count_history_bytes(self, entry, at);
             if matches!(
-                entry.record,
-                Record::DocumentsApplied { .. } | Record::Ordered { .. } | Record::PeerLeft { .. }
+                released,
+                Some(
+                    Record::DocumentsApplied { .. }
+                        | Record::Ordered { .. }
+                        | Record::PeerLeft { .. }
+                )
             ) {
                 alert_silences::apply::end_forbidden_silences(self, at);
             }
         }
-        if let Some(id) = entry.record.incident() {
+        if let Some(id) = entry.incident() {
             self.incidents.index_incident(id);
         }
 
         outcome
     }
 
-    fn apply_record(&mut self, context: &Context, entry: &Entry) -> Outcome {
-        match &entry.record {
+    fn apply_new_record(&mut self, context: &Context, record: &NewRecord) -> Outcome {
+        match record {
+            NewRecord::Extended(record, _)
+                if matches!(record.author(), Author::Operators | Author::Founder) =>
+            {
+                let why = "the signatures of this record don't cover its further fields";
+                Err(Refusal::NotAllowed { by: context.by, why: why.to_owned() })
+            }
+            NewRecord::Extended(record, fields) => self.apply_record(context, record, fields),
+        }
+    }
+
+    fn apply_record(
+        &mut self,
+        context: &Context,
+        record: &Record,
+        fields: &RecordFields,
+    ) -> Outcome {
+        // Each field is named, so that a new one can't be forgotten.
+        let RecordFields {} = fields;
+        match record {
             Record::Founded(founding) => trust::bootstrap(self, context, founding),
             Record::Ordered { order } => operator_commands::order(self, context, order),
             Record::PeerJoined { token, peer, vote } => {

@@ -2,7 +2,7 @@
 
 use crate::{
     Freeze, Ledger, Mesh, Outline, alerts::Firing, clock_correction::Correction,
-    documents::Revision, incident::Incident, pauses::HostPauses,
+    documents::Revision, incident::Incident, new_state::SharedState, pauses::HostPauses,
 };
 use protocol_documents::{AlertProbe, Document, valid_documents::ValidDocuments};
 use protocol_records::{operator_command::SignedOrder, trigger::Subject};
@@ -12,6 +12,7 @@ use protocol_types::{
     document_key::DocumentKey,
     format::Format,
     id::{IncidentId, Name, PeerId},
+    internal::numbered::is_default,
     member::Member,
 };
 use serde::{Deserialize, Serialize};
@@ -37,6 +38,7 @@ pub(super) enum Key {
     Pauses(PeerId),
     Rename(PeerId),
     Viewpoints(Name),
+    Shared,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -62,6 +64,8 @@ pub(super) enum Item {
     Pauses(PeerId, Box<HostPauses>),
     Rename(PeerId, Box<SignedOrder>),
     Viewpoints(Name, Vec<PeerId>),
+    /// Left out while it has its default, and so in all formats before 7.
+    Shared(Box<SharedState>),
 }
 
 /// The storm brake, maintenance and silences are missing. They change often, and the voters enforce them.
@@ -89,12 +93,18 @@ impl Item {
         }))
     }
 
+    pub(super) fn shared(ledger: &Ledger) -> Option<Self> {
+        let state = &ledger.new.shared;
+        (!is_default(state)).then(|| Self::Shared(state.clone().into()))
+    }
+
     pub(super) fn key(&self) -> Key {
         match self {
             Self::Trust(_) => Key::Trust,
             Self::State(_) => Key::State,
             Self::GossipCore(_) => Key::GossipCore,
             Self::Cell(_) => Key::Cell,
+            Self::Shared(_) => Key::Shared,
             Self::Host { member, .. } => Key::Host(member.info().id),
             Self::Document { document, .. } => Key::Document(document.key()),
             Self::StableDocument(document) => Key::StableDocument(document.key()),
@@ -114,6 +124,7 @@ impl Item {
 
     pub(super) fn add_to(&self, ledger: &mut Ledger, outline: &mut Outline) {
         match self.clone() {
+            Self::Shared(state) => ledger.new.shared = *state,
             Self::Trust(mesh) => ledger.mesh = Some(*mesh),
             Self::State(state) => {
                 outline.members = state.members;

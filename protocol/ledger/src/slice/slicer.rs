@@ -149,6 +149,7 @@ impl Slicer {
             ledger.budgets.keys().map(|(peer, _)| peer).chain(&gossip_core).copied().collect();
         let mut items: Vec<Item> = gossip_core.iter().filter_map(|peer| self.host(*peer)).collect();
         items.extend([Item::state(ledger), Item::GossipCore(gossip_core)]);
+        items.extend(Item::shared(ledger));
         items.extend(ledger.mesh.clone().map(|mesh| Item::Trust(mesh.into())));
         for probe in probes.iter().filter(|probe| probe.host == HostLabel::Any) {
             let fitting =

@@ -5,10 +5,11 @@
 
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{AlertProbe, Probe},
+    document::{AlertProbe, Check, Probe},
     record::{Record, operator_command::Action},
     types::{
         alert::{Alert, EXPIRED},
+        id::PeerId,
         member::Member,
         time::{Now, Timestamp},
         verdict::Verdict,
@@ -24,6 +25,21 @@ impl AgentContext {
         };
         let (verdict, summary, _since) = self.alerts_about(member, probe, self.clock.now(now));
         (verdict, summary)
+    }
+
+    /// Whether an alert that this check looks for has recently expired.
+    pub(in crate::agent) fn has_expired_alert(
+        &self,
+        peer: PeerId,
+        check: &Check,
+        at: Timestamp,
+    ) -> bool {
+        let Probe::Alert(probe) = &check.probe else { return false };
+        let Some(member) = self.ledger.roster().member(peer) else { return false };
+        self.ledger
+            .alerts()
+            .expired(at)
+            .any(|one| self.ledger.alert_fits(probe, &one.alert, member))
     }
 
     /// Like [`Self::judge_alerts`], for any host. Also returns when the oldest matching alert

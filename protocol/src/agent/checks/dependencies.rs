@@ -69,7 +69,7 @@ impl ScheduledCheck {
     fn muted_by(&self, all: &BTreeMap<Name, Self>) -> Option<Name> {
         self.bad_from?;
         let explains = |parent: &&Self| {
-            let starts = parent.state.as_ref().is_some_and(|state| state.is_starting());
+            let starts = parent.details.is_starting;
             starts || parent.fails() || self.waits_for(parent) || self.is_outdated_by(parent)
         };
         self.parents(all).find(explains).map(|parent| parent.check.name.clone())

@@ -18,10 +18,15 @@ pub(crate) mod suspended;
 
 use crate::{
     document::Check,
+    released::wording,
     types::{
         format::{Feature, Format},
-        health_report::{CheckState, STARTING, SUMMARY_BYTES_MAX, Verification},
+        health_report::{CheckState, SUMMARY_BYTES_MAX, Verification},
         id::{IncidentId, Name},
+        internal::{
+            numbered::is_default,
+            report::{CheckDetails, ReportDetails},
+        },
         time::{Timestamp, format_span},
         verdict::Verdict,
     },
@@ -66,6 +71,7 @@ struct ScheduledCheck {
     good_in_row: u32,
     has_passed: bool,
     state: Option<CheckState>,
+    details: CheckDetails,
     verifying: Option<Verifying>,
     events: service_events::ServiceEvents,
 }
@@ -125,6 +131,7 @@ impl CheckScheduler {
                 good_in_row: 0,
                 has_passed: false,
                 state: None,
+                details: CheckDetails::default(),
                 verifying: None,
                 events: Default::default(),
             });
@@ -180,6 +187,7 @@ impl CheckScheduler {
                 tracked.say(
                     Verdict::Unknown,
                     &summary,
+                    CheckDetails::default(),
                     verified,
                     Moment { began: mono, ended: mono, at },
                 );
@@ -253,6 +261,29 @@ impl CheckScheduler {
         mono: Duration,
         at: Timestamp,
     ) -> bool {
+        let details = self.details_in_words(name, result, summary);
+        self.record_run(name, result, (summary, details), mono, at)
+    }
+
+    /// For the released entry points, which take no details.
+    pub(super) fn details_in_words(
+        &self,
+        name: &Name,
+        result: Verdict,
+        summary: &str,
+    ) -> CheckDetails {
+        let kind = self.tracked.get(name).map(|tracked| tracked.check.probe.kind());
+        kind.map(|kind| wording::of_run(kind, result, summary)).unwrap_or_default()
+    }
+
+    fn record_run(
+        &mut self,
+        name: &Name,
+        result: Verdict,
+        (summary, details): (&str, CheckDetails),
+        mono: Duration,
+        at: Timestamp,
+    ) -> bool {
         let Some(tracked) = self.tracked.get_mut(name) else { return false };
         let Some(began) = tracked.running_since.take() else { return false };
         let before = tracked.essence();
@@ -269,9 +300,16 @@ impl CheckScheduler {
             let known = tracked.state.as_ref().and_then(|state| state.verified);
             // The service is starting until enough runs agree on something else.
             let starts =
-                tracked.state.as_ref().filter(|state| state.is_starting() && verdict != result);
+                tracked.state.as_ref().filter(|_| tracked.details.is_starting && verdict != result);
+            let details = if starts.is_some() { tracked.details.clone() } else { details };
             let summary = &starts.map_or(summary, |state| &state.summary).to_owned();
-            tracked.say(verdict, summary, verified.or(known), Moment { began, ended: mono, at });
+            tracked.say(
+                verdict,
+                summary,
+                details,
+                verified.or(known),
+                Moment { began, ended: mono, at },
+            );
         }
         if let Some(state) = &mut tracked.state {
             state.flapping = flapping;
@@ -321,6 +359,17 @@ impl CheckScheduler {
         self.tracked.get(name)?.state.as_ref()
     }
 
+    pub(super) fn is_starting(&self, name: &Name) -> bool {
+        self.tracked.get(name).is_some_and(|tracked| tracked.details.is_starting)
+    }
+
+    pub(super) fn report_details(&self) -> ReportDetails {
+        let set = self.tracked.iter().filter(|(_, tracked)| !is_default(&tracked.details));
+        ReportDetails {
+            checks: set.map(|(name, tracked)| (name.clone(), tracked.details.clone())).collect(),
+        }
+    }
+
     /// Whether this host runs the check, but has no verdict yet.
     pub(super) fn is_pending(&self, name: &Name) -> bool {
         self.tracked.get(name).is_some_and(|tracked| tracked.state.is_none())
@@ -356,7 +405,7 @@ impl ScheduledCheck {
     fn essence(&self) -> Option<impl PartialEq + use<>> {
         let state = self.state.as_ref()?;
         let CheckState { verdict, since, verified, flapping, unstable_since, .. } = *state;
-        Some((verdict, since, verified, flapping, unstable_since, state.is_starting()))
+        Some((verdict, since, verified, flapping, unstable_since, self.details.is_starting))
     }
 
     fn stale_at(&self) -> Duration {
@@ -368,6 +417,7 @@ impl ScheduledCheck {
         &mut self,
         verdict: Verdict,
         summary: &str,
+        mut details: CheckDetails,
         verified: Option<Verification>,
         moment: Moment,
     ) {
@@ -382,8 +432,12 @@ impl ScheduledCheck {
         };
         let was_down = before
             .as_ref()
-            .is_some_and(|state| state.verdict == Verdict::Fail || state.is_starting());
-        if was_down && verdict != Verdict::Fail && !summary.starts_with(STARTING) {
+            .is_some_and(|state| state.verdict == Verdict::Fail || self.details.is_starting);
+        // The verdict can differ from the result of the run.
+        details.is_starting &= verdict == Verdict::Unknown;
+        details.has_expired_alert &= verdict == Verdict::Pass;
+        self.details = details;
+        if was_down && verdict != Verdict::Fail && !self.details.is_starting {
             self.recovered = Some(moment.ended);
         }
         let bad = matches!(verdict, Verdict::Warn | Verdict::Fail);

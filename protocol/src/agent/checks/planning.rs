@@ -190,6 +190,8 @@ impl Agent {
         let Some(tracked) = self.checks.tracked.get_mut(name).filter(|_| is_active) else { return };
         match observation {
             Observation::Crash => tracked.finds_crash(),
+            // The result of the run says it again.
+            Observation::Starting => {}
             Observation::Refusal => tracked.events.was_refused = true,
             Observation::Items(items) => {
                 let own = self

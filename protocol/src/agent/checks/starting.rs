@@ -12,6 +12,7 @@ use crate::{
         format::Feature,
         health_report::STARTING,
         id::{Labels, Name, PeerId},
+        internal::report::CheckDetails,
         time::{Now, Timestamp, format_span},
         verdict::Verdict,
     },
@@ -26,20 +27,30 @@ impl Agent {
         name: &Name,
         result: Verdict,
         summary: &str,
+        mut details: CheckDetails,
     ) -> bool {
         let at = self.context.clock.now(now);
         let lists_items =
             self.checks.tracked.get(name).is_some_and(|one| one.check.probe.items().is_some());
         if lists_items && !self.context.ledger.has(Feature::ServiceEvents) {
             let why = "a pattern needs format 6: upgrade all hosts first";
-            return self.checks.record_result(name, Verdict::Unknown, why, now.mono, at);
+            return self.checks.record_run(
+                name,
+                Verdict::Unknown,
+                (why, CheckDetails::default()),
+                now.mono,
+                at,
+            );
         }
         let passed = self.checks.tracked.get(name).filter(|_| result == Verdict::Pass);
         if let Some(why) = passed.and_then(|tracked| quiet_time::objection(&self.context, tracked))
         {
-            return self.checks.record_result(name, Verdict::Fail, &why, now.mono, at);
+            return self.checks.record_run(name, Verdict::Fail, (&why, details), now.mono, at);
         }
-        let starting = self.why_starting(now, name, result, summary);
+        details.has_expired_alert |= passed.is_some_and(|tracked| {
+            self.context.has_expired_alert(self.context.info.id, &tracked.check, at)
+        });
+        let starting = self.summary_of_start(now, name, result, summary, &details);
         if self.checks.excuses(
             name,
             starting.as_ref().map_or(result, |_| Verdict::Unknown),
@@ -48,17 +59,19 @@ impl Agent {
             return false;
         }
         match starting {
-            Some(why) => self.checks.record_start(name, &why, now.mono, at),
-            None => self.checks.record_result(name, result, summary, now.mono, at),
+            Some(summary) => self.checks.record_start(name, (&summary, details), now.mono, at),
+            None => self.checks.record_run(name, result, (summary, details), now.mono, at),
         }
     }
 
-    fn why_starting(
+    /// Returns `None` unless the service is starting.
+    fn summary_of_start(
         &self,
         now: Now,
         name: &Name,
         result: Verdict,
         summary: &str,
+        details: &CheckDetails,
     ) -> Option<String> {
         if result == Verdict::Pass || !self.context.ledger.has(Feature::TimeToStart) {
             return None;
@@ -66,20 +79,19 @@ impl Agent {
         let tracked = self.checks.tracked.get(name)?;
         let kind = tracked.check.probe.kind();
         if result == Verdict::Unknown {
-            // These checks ask systemd or the container engine why their service is down.
-            let asks = ["http", "tcp", "process", "container"].contains(&kind);
-            return summary.strip_prefix(STARTING).filter(|_| asks).map(str::to_owned);
+            return details.is_starting.then(|| summary.to_owned());
         }
         // A unit only warns while systemd starts, reloads or stops it.
         if result == Verdict::Warn && kind == "unit" {
-            return Some(summary.to_owned());
+            return Some(format!("{STARTING}{summary}"));
         }
         let usual = self.has_booted.then_some(START_DELAY);
         let host = (self.context.info.id, &self.context.labels());
         let delay = self.context.start_delay(host, &tracked.check, result, usual);
         let delay = delay.filter(|_| !tracked.has_passed)?;
-        (now.mono < delay)
-            .then(|| format!("it has {} for its first pass; {summary}", format_span(delay)))
+        (now.mono < delay).then(|| {
+            format!("{STARTING}it has {} for its first pass; {summary}", format_span(delay))
+        })
     }
 }
 
@@ -118,7 +130,13 @@ impl AgentContext {
 
 impl CheckScheduler {
     /// Records a run that found the service starting. It does not count for flapping.
-    fn record_start(&mut self, name: &Name, why: &str, mono: Duration, at: Timestamp) -> bool {
+    fn record_start(
+        &mut self,
+        name: &Name,
+        (summary, details): (&str, CheckDetails),
+        mono: Duration,
+        at: Timestamp,
+    ) -> bool {
         let Some(tracked) = self.tracked.get_mut(name) else { return false };
         let Some(began) = tracked.running_since.take() else { return false };
         let before = tracked.essence();
@@ -132,7 +150,13 @@ impl CheckScheduler {
         if !passes || tracked.bad_in_row >= tracked.check.fail_after {
             let verified = verified.or(state.and_then(|state| state.verified));
             let moment = Moment { began, ended: mono, at };
-            tracked.say(Verdict::Unknown, &format!("{STARTING}{why}"), verified, moment);
+            tracked.say(
+                Verdict::Unknown,
+                summary,
+                CheckDetails { is_starting: true, ..details },
+                verified,
+                moment,
+            );
             tracked.settled = Some(began);
         }
         let is_news = before != tracked.essence();

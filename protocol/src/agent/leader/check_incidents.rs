@@ -136,7 +136,8 @@ impl AgentContext {
                 (is_repaired || lasts).then_some(trigger)
             }
             Verdict::Unknown => {
-                let why = if state.is_starting() { "it is still " } else { "it cannot run: " };
+                let is_starting = self.view.details(member.info().id, name).is_starting;
+                let why = if is_starting { "it is still " } else { "it cannot run: " };
                 let summary = format!("{why}{}", state.summary);
                 lasts.then(|| Trigger::Check {
                     check: name.clone(),

@@ -4,6 +4,7 @@ use crate::{
     ledger::incident::Incident,
     trigger::check::says,
     types::{
+        alert::EXPIRED,
         health_report::CheckState,
         id::Name,
         outcome::{Outcome, Part},
@@ -19,6 +20,7 @@ use std::time::Duration;
 pub(crate) fn solved(
     check: &Name,
     state: &CheckState,
+    has_expired_alert: bool,
     (verdict, since): (Verdict, Timestamp),
     incident: &Incident,
 ) -> Option<String> {
@@ -31,8 +33,8 @@ pub(crate) fn solved(
         return None;
     }
     let is_now = match state.verdict {
-        Verdict::Pass if state.summary == crate::types::alert::EXPIRED => {
-            format!("no longer fails, but the problem may remain: {}", state.summary)
+        Verdict::Pass if has_expired_alert => {
+            format!("no longer fails, but the problem may remain: {EXPIRED}")
         }
         Verdict::Pass => format!("passes again{}", cause_of_recovery(incident, state.since)),
         // A warning resolves the incident only if neither it nor the runbook is about warnings.

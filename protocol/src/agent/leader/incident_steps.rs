@@ -128,7 +128,8 @@ impl Leader {
             | IncidentState::Acting
             | IncidentState::Verifying
             | IncidentState::Waiting => {
-                let is_pending = || self.proposals.under_way.contains_key(&Proposal::Step(id));
+                let is_pending =
+                    || self.proposals.under_way.contains_key(&Proposal::Step(id).into());
                 let is_due =
                     context.gossip_cell().is_none() || (!is_pending() && turns.take(incident));
                 is_due.then(|| self.next_step_record(context, incident, at))?

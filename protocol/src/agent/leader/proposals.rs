@@ -1,8 +1,9 @@
 //! The decisions that the leader has proposed, and that its replica has not applied yet.
 
 use crate::{
-    agent::{Output, Proposal, context::AgentContext},
-    record::{Position, Record},
+    agent::{Output, context::AgentContext},
+    internal::{AnyProposal, AnyRecord, Envelope, NewOutput},
+    record::{Entry, Position, Record},
     types::time::Now,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -26,14 +27,15 @@ pub(crate) struct PendingProposal {
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::agent) struct PendingProposals {
-    pub(super) under_way: BTreeMap<Proposal, PendingProposal>,
+    pub(super) under_way: BTreeMap<AnyProposal, PendingProposal>,
+    pub(in crate::agent) new_outputs: Vec<NewOutput>,
 }
 
 impl PendingProposals {
     pub(crate) fn proposed(
         &mut self,
         now: Now,
-        proposal: &Proposal,
+        proposal: &AnyProposal,
         result: &Result<(Position, crate::ledger::outcome::Outcome), String>,
     ) {
         let Some(way) = self.under_way.get_mut(proposal) else { return };
@@ -48,12 +50,16 @@ impl PendingProposals {
         &mut self,
         context: &AgentContext,
         now: Now,
-        proposal: Proposal,
-        record: Record,
+        proposal: impl Into<AnyProposal>,
+        record: impl Into<AnyRecord>,
         out: &mut Vec<Output>,
     ) {
+        let (proposal, entry) = (proposal.into(), context.entry(now, record.into()));
         let can_wait = context.gossip_cell().is_some()
-            && matches!(record, Record::Resolved { .. } | Record::Held { .. });
+            && matches!(
+                entry.released_record(),
+                Some(Record::Resolved { .. } | Record::Held { .. })
+            );
         if self.under_way.contains_key(&proposal)
             || (can_wait && self.under_way.len() >= UNHURRIED_MAX)
         {
@@ -61,7 +67,15 @@ impl PendingProposals {
         }
         let way = PendingProposal { until: now.mono + PROPOSE_AGAIN, at: None };
         self.under_way.insert(proposal.clone(), way);
-        let entry = context.entry(now, record);
-        out.push(Output::Propose { proposal, entry });
+        match (proposal, entry.record) {
+            (Envelope::Released(proposal), Envelope::Released(record)) => {
+                let entry = Entry { at: entry.at, by: entry.by, term: entry.term, record };
+                out.push(Output::Propose { proposal, entry });
+            }
+            (proposal, record) => {
+                let entry = context.entry(now, record);
+                self.new_outputs.push(NewOutput::Propose { proposal, entry });
+            }
+        }
     }
 }

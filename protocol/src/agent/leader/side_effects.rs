@@ -50,8 +50,8 @@ pub(super) fn await_other_checks(
             continue;
         }
         waits = true;
-        let is_late =
-            at >= due(check) && !(state.is_starting() && at < recovered_at.plus(STARTING_MAX));
+        let is_starting = context.view.details(incident.peer, name).is_starting;
+        let is_late = at >= due(check) && !(is_starting && at < recovered_at.plus(STARTING_MAX));
         if is_late && incident.state != IncidentState::HandedOver {
             let reason =
                 format!("check \"{name}\" passed before the repair, and has not passed since");

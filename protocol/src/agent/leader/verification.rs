@@ -11,11 +11,11 @@ use crate::{
     fault_injection::{self, InjectedBug},
     ledger::incident::{Attempt, Incident, Reboot},
     record::Trigger,
+    released::wording,
     trigger,
     types::{
         document_key::{DocumentKey, DocumentKind},
         format::Feature,
-        health_report::STARTING,
         id::{Name, PeerId},
         outcome::Outcome,
         refusal::Refusal,
@@ -70,8 +70,22 @@ impl LeaderChecks {
                 let changed = context.ledger.has_default_limits().then(|| {
                     crate::agent::leader::check_recovery::changed(check, state, opened, incident)
                 });
-                crate::agent::leader::check_recovery::solved(check, state, opened, incident)
-                    .or(changed.flatten())
+                let has_expired_alert = if self
+                    .agentless_hosts
+                    .contains_key(&(incident.peer, check.clone()))
+                {
+                    known.is_some_and(|check| context.has_expired_alert(incident.peer, check, at))
+                } else {
+                    context.view.details(incident.peer, check).has_expired_alert
+                };
+                crate::agent::leader::check_recovery::solved(
+                    check,
+                    state,
+                    has_expired_alert,
+                    opened,
+                    incident,
+                )
+                .or(changed.flatten())
             }
             Trigger::Silent { .. } => {
                 let leads = incident.peer == context.info.id;
@@ -208,14 +222,18 @@ impl AgentContext {
         }
         let starting = incident.trigger.checks(incident.peer).find_map(|(peer, check)| {
             let state = self.view.check(peer, check)?;
-            let cause = state.muted_by.as_ref().and_then(|parent| self.view.check(peer, parent));
-            Some((check, cause.unwrap_or(state))).filter(|(_, state)| state.is_starting())
+            let parent = state.muted_by.as_ref().filter(|it| self.view.check(peer, it).is_some());
+            let cause = parent.unwrap_or(check);
+            self.view
+                .details(peer, cause)
+                .is_starting
+                .then_some((check, self.view.check(peer, cause)?))
         });
         let is_ordered =
             matches!(incident.trigger, Trigger::Operator { .. }) && incident.attempts.is_empty();
         match starting.filter(|_| !is_ordered) {
             Some((check, state)) => {
-                let summary = state.summary.trim_start_matches(STARTING).to_owned();
+                let summary = wording::why_starting(&state.summary).to_owned();
                 Err(Refusal::StillStarting { check: check.clone(), summary })
             }
             None => {

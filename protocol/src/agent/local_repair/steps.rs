@@ -79,7 +79,7 @@ impl Agent {
             }
             Phase::Ready => {
                 let state = self.checks.state(check)?;
-                let is_needed = state.verdict != Verdict::Pass && !state.is_starting();
+                let is_needed = state.verdict != Verdict::Pass && !self.checks.is_starting(check);
                 if !is_needed
                     || self.context.has_quorum()
                     || self.may_start(now, budget, incident).is_err()

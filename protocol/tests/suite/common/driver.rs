@@ -4,11 +4,12 @@
 mod told;
 mod world;
 
-use super::{DOCUMENTS, Mesh, id, info, newest_info, sign_report, trust};
+use super::{DOCUMENTS, Mesh, id, info, info_in, sign_report, trust};
 use protocol::{
     agent::{
         Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
     },
+    internal::{self, AnyEntry, AnyInput},
     ledger,
     record::{Entry, Position, ProbeResult, Record},
     types::{
@@ -46,6 +47,8 @@ pub(crate) struct Host {
     pub(crate) verdict: Verdict,
     /// The verdicts of single checks that differ from `verdict`.
     pub(crate) findings: BTreeMap<String, Verdict>,
+    /// The summaries of single checks.
+    pub(crate) summaries: BTreeMap<String, String>,
     /// The observation that each run of a check reports.
     pub(crate) observations: BTreeMap<String, protocol::agent::Observation>,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
@@ -95,7 +98,7 @@ pub(crate) struct Driver {
     apart: BTreeSet<u64>,
     voters: BTreeMap<PeerId, RaftId>,
     learners: BTreeMap<PeerId, RaftId>,
-    queue: VecDeque<(u64, Input)>,
+    queue: VecDeque<(u64, AnyInput)>,
     /// The attempts that workers want to have confirmed, with the worker and the voter.
     pub(crate) to_confirm: Vec<(u64, u64, Assignment)>,
 }
@@ -147,8 +150,8 @@ impl Driver {
             to_confirm: Vec::new(),
         };
         for n in 1..=size {
-            let info =
-                if driver.ledger.format() == Format::NEWEST { newest_info(n) } else { info(n) };
+            let format = driver.ledger.format();
+            let info = if format == Format::OLDEST { info(n) } else { info_in(n, format) };
             driver.boot(n, info, trust(), LocalPolicy::default(), BTreeSet::new());
         }
         driver.elect(1);
@@ -180,6 +183,7 @@ impl Driver {
             up: true,
             verdict,
             findings,
+            summaries: BTreeMap::new(),
             observations: self
                 .hosts
                 .get(&n)
@@ -236,7 +240,7 @@ impl Driver {
     pub(crate) fn tell_liveness(&mut self, n: u64, alive: bool) {
         if self.gossip {
             for other in self.others(n) {
-                self.queue.push_back((other, Input::Liveness { peer: id(n), alive }));
+                self.post(other, Input::Liveness { peer: id(n), alive });
             }
         }
     }
@@ -269,7 +273,7 @@ impl Driver {
             let mut others = self.others(n);
             others.retain(|other| !self.hears(*other, n));
             for other in others {
-                self.queue.push_back((other, Input::Liveness { peer: id(n), alive: false }));
+                self.post(other, Input::Liveness { peer: id(n), alive: false });
             }
         }
     }
@@ -293,7 +297,7 @@ impl Driver {
                 voters: self.voters.clone(),
                 learners: self.learners.clone(),
             };
-            self.queue.push_back((n, Input::Standing(raft_status)));
+            self.post(n, Input::Standing(raft_status));
         }
     }
 
@@ -315,24 +319,28 @@ impl Driver {
 
     /// Sends an input to an agent and processes everything that follows, without advancing the
     /// clock.
-    pub(crate) fn tell(&mut self, n: u64, input: Input) {
-        self.queue.push_back((n, input));
+    pub(crate) fn tell(&mut self, n: u64, input: impl Into<AnyInput>) {
+        self.post(n, input);
         self.settle();
     }
 
     /// Queues an input for an agent. It is processed together with the next ones.
-    pub(crate) fn post(&mut self, n: u64, input: Input) {
-        self.queue.push_back((n, input));
+    pub(crate) fn post(&mut self, n: u64, input: impl Into<AnyInput>) {
+        self.queue.push_back((n, input.into()));
     }
 
-    pub(crate) fn commit(&mut self, entry: Entry) -> (Position, ledger::outcome::Outcome) {
+    pub(crate) fn commit(
+        &mut self,
+        entry: impl Into<AnyEntry>,
+    ) -> (Position, ledger::outcome::Outcome) {
+        let entry = entry.into();
         self.index += 1;
         let position = Position { index: self.index, term: self.term };
-        let outcome = self.ledger.apply(position, &entry);
-        self.log.push((position, entry.clone()));
+        let outcome = self.ledger.apply_any(position, &entry);
+        self.log.extend(entry.released_part().map(|entry| (position, entry)));
         for n in self.hosts.keys().copied().collect::<Vec<_>>() {
             let entry = Some(entry.clone());
-            self.queue.push_back((n, Input::Committed { position, entry }));
+            self.post(n, internal::committed(position, entry));
         }
         (position, outcome)
     }
@@ -361,7 +369,10 @@ impl Driver {
                 continue;
             }
             let now = self.clock(n);
-            let outputs = self.host(n).agent.handle(now, input);
+            let outputs = self.host(n).agent.handle_any(now, input);
+            for output in self.host(n).agent.take_new_outputs() {
+                self.carry_out_new(n, output);
+            }
             for output in outputs {
                 self.outputs.push((n, self.now, output.clone()));
                 self.carry_out(n, output);
@@ -375,7 +386,7 @@ impl Driver {
         while self.now < end {
             self.now += 100;
             for n in self.hosts.keys().copied().collect::<Vec<_>>() {
-                self.queue.push_back((n, Input::Tick));
+                self.post(n, Input::Tick);
             }
             self.settle();
         }

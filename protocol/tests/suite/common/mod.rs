@@ -186,8 +186,13 @@ pub(crate) fn info(n: u64) -> PeerInfo {
 
 /// Like [`info`], with a signed start of this release.
 pub(crate) fn newest_info(n: u64) -> PeerInfo {
+    info_in(n, Format::NEWEST)
+}
+
+/// Like [`info`], with a signed start of a release that has this format.
+pub(crate) fn info_in(n: u64, format: Format) -> PeerInfo {
     let mut info = info(n);
-    info.run.format = Format::NEWEST;
+    info.run.format = format;
     info.run.signature = peer_key(n).sign(&info.signed_start()).to_vec();
     info
 }
@@ -341,11 +346,15 @@ impl Mesh {
 
     /// Starts all hosts with this release.
     pub(crate) fn upgrade(&mut self) {
+        self.upgrade_to(Format::NEWEST);
+    }
+
+    pub(crate) fn upgrade_to(&mut self, format: Format) {
         let hosts: Vec<PeerId> = self.ledger.roster().members().map(|(peer, _)| peer).collect();
         for n in hosts.into_iter().map(PeerId::bits) {
-            self.done(n, Record::PeerStarted { peer: newest_info(n) });
+            self.done(n, Record::PeerStarted { peer: info_in(n, format) });
         }
-        assert_eq!(self.ledger.format(), Format::NEWEST);
+        assert_eq!(self.ledger.format(), format);
     }
 
     /// Like [`Mesh::of`], with [`DOCUMENTS`] but without evidence to collect.

@@ -2,4 +2,5 @@
 
 pub mod envelope;
 pub mod numbered;
+pub mod report;
 pub mod since;

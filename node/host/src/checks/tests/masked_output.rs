@@ -80,8 +80,8 @@ async fn damaged_secrets_file_hides_quotes_but_no_verdict() {
 }
 
 #[test]
-fn starting_service_is_still_recognized() {
+fn summary_that_looks_like_a_start_is_masked_like_any_other() {
     let mut ran = CheckRun::new(Verdict::Unknown, format!("{STARTING}art"));
     masking::mask_and_cut(&mut ran, &Mask::of(["art"].into_iter()));
-    assert_eq!(ran.summary, format!("{STARTING}***"));
+    assert_eq!(ran.summary, "st***ing: ***");
 }

@@ -4,6 +4,7 @@ use super::{Driver, Effect, id, number, sign_report};
 use protocol::{
     agent::{DeliveryError, Input, Output, WorkOrder, voters::MemberChange},
     document::Probe,
+    internal::{Envelope, NewInput, NewOutput},
     record::{
         ProbeResult,
         attempt_report::{AttemptReport, EvidenceSummary},
@@ -12,6 +13,29 @@ use protocol::{
 };
 
 impl Driver {
+    pub(super) fn carry_out_new(&mut self, n: u64, output: NewOutput) {
+        let answer = match output {
+            NewOutput::Propose { proposal, entry } => {
+                let result = if self.leader == Some(n) {
+                    Ok(self.commit(entry))
+                } else {
+                    Err("not the leader".to_owned())
+                };
+                NewInput::Proposed { proposal, result }
+            }
+            NewOutput::Forward { forwarding, entry } => {
+                let allowed = protocol::ledger::record_limits::may_forward_any(id(n), &entry);
+                let result = match (self.leader, allowed) {
+                    (None, _) => Err("no leader".to_owned()),
+                    (Some(_), Err(refusal)) => Ok(Err(refusal)),
+                    (Some(_), Ok(())) => Ok(self.commit(entry).1),
+                };
+                NewInput::Forwarded { forwarding, result }
+            }
+        };
+        self.post(n, Envelope::New(answer));
+    }
+
     pub(super) fn carry_out(&mut self, n: u64, output: Output) {
         let answer = match output {
             Output::RunCheck { check, .. } => {
@@ -24,7 +48,11 @@ impl Driver {
                 let (verdict, summary) = if let Probe::Alert(probe) = &check.probe {
                     host.agent.context().judge_alerts(probe, self.clock(n))
                 } else {
-                    (host.finds(check.name.as_str()), "as it is".to_owned())
+                    let summary = host.summaries.get(check.name.as_str());
+                    (
+                        host.finds(check.name.as_str()),
+                        summary.map_or("as it is", |it| it).to_owned(),
+                    )
                 };
                 Input::CheckRan { verdict, check: check.name, summary }
             }
@@ -32,8 +60,7 @@ impl Driver {
                 let mut others = self.others(n);
                 others.retain(|other| self.hears(*other, n));
                 for other in others {
-                    self.queue
-                        .push_back((other, Input::ReportReceived(sign_report(n, report.clone()))));
+                    self.post(other, Input::ReportReceived(sign_report(n, report.clone())));
                 }
                 return;
             }
@@ -41,7 +68,7 @@ impl Driver {
             Output::Watch { .. } => return,
             Output::Suspect { peer, seen } => {
                 if let Some(leader) = self.leader {
-                    self.queue.push_back((leader, Input::Suspected { peer, seen }));
+                    self.post(leader, Input::Suspected { peer, seen });
                 }
                 return;
             }
@@ -51,10 +78,9 @@ impl Driver {
                 return;
             }
             Output::Probe { peer } => {
-                let running = self
-                    .queue
-                    .iter()
-                    .filter(|(to, input)| *to == n && matches!(input, Input::Probed { .. }));
+                let running = self.queue.iter().filter(|(to, input)| {
+                    *to == n && matches!(input, Envelope::Released(Input::Probed { .. }))
+                });
                 let is_late = running.count() >= self.probes_at_once;
                 Input::Probed {
                     peer,
@@ -67,21 +93,12 @@ impl Driver {
                 Input::WitnessAnswered { witness, peer, seen }
             }
             Output::Propose { proposal, entry } => {
-                let result = if self.leader == Some(n) {
-                    Ok(self.commit(entry))
-                } else {
-                    Err("not the leader".to_owned())
-                };
-                Input::Proposed { proposal, result }
+                let (proposal, entry) = (proposal.into(), entry.into());
+                return self.carry_out_new(n, NewOutput::Propose { proposal, entry });
             }
             Output::Forward { forwarding, entry } => {
-                let allowed = protocol::ledger::record_limits::may_forward(id(n), &entry);
-                let result = match (self.leader, allowed) {
-                    (None, _) => Err("no leader".to_owned()),
-                    (Some(_), Err(refusal)) => Ok(Err(refusal)),
-                    (Some(_), Ok(())) => Ok(self.commit(entry).1),
-                };
-                Input::Forwarded { forwarding, result }
+                let (forwarding, entry) = (forwarding.into(), entry.into());
+                return self.carry_out_new(n, NewOutput::Forward { forwarding, entry });
             }
             Output::RecordStart { incident, attempt } => {
                 if !self.hosts[&n].disk {
@@ -130,7 +147,7 @@ impl Driver {
                 Input::MembersChanged(Ok(()))
             }
         };
-        self.queue.push_back((n, answer));
+        self.post(n, answer);
     }
 
     /// Lets the voters answer whether attempts may start.
@@ -144,7 +161,7 @@ impl Driver {
             let (incident, attempt) = (asked.incident, asked.attempt);
             let answer = answer.map_err(|refusal| refusal.to_string());
             let input = Input::Confirmed { voter: id(voter), incident, attempt, answer };
-            self.queue.push_back((worker, input));
+            self.post(worker, input);
         }
     }
 

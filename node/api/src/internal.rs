@@ -1,0 +1,90 @@
+//! The messages between agents in all formats. Only Hearten's own crates use this module.
+//!
+//! Add variants only at the end, each with one struct of numbered fields.
+
+use crate::peer_messages::{PeerRequest, PeerResponse};
+use protocol::{
+    internal::{AnyEntry, Envelope},
+    types::{format::Format, id::PeerId, refusal::Refusal},
+};
+use serde::{Deserialize, Serialize};
+
+pub type AnyRequest = Envelope<PeerRequest, NewRequest>;
+pub type AnyResponse = Envelope<PeerResponse, NewResponse>;
+
+/// Further variants of [`PeerRequest`]. One with the same name means the same.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum NewRequest {
+    Propose(AnyEntry),
+    ProposeFor(PeerId, AnyEntry),
+}
+
+/// Further variants of [`PeerResponse`]. They only answer a [`NewRequest`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum NewResponse {}
+
+/// Refuses a new request that some host of a mesh with this format could not read.
+pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal> {
+    match request {
+        Envelope::Released(_) => Ok(()),
+        Envelope::New(NewRequest::Propose(entry) | NewRequest::ProposeFor(_, entry)) => {
+            entry.check_format(format)
+        }
+    }
+}
+
+/// A released entry gets the released request.
+pub fn propose(entry: AnyEntry) -> AnyRequest {
+    match entry.narrow() {
+        Envelope::Released(entry) => PeerRequest::Propose(entry).into(),
+        Envelope::New(entry) => Envelope::New(NewRequest::Propose(entry)),
+    }
+}
+
+/// Like [`propose`], for the entry of a host with a slice.
+pub fn propose_for(member: PeerId, entry: AnyEntry) -> AnyRequest {
+    match entry.narrow() {
+        Envelope::Released(entry) => PeerRequest::ProposeFor(member, entry).into(),
+        Envelope::New(entry) => Envelope::New(NewRequest::ProposeFor(member, entry)),
+    }
+}
+
+/// The response to a request that has only released ones.
+pub fn released(response: AnyResponse) -> PeerResponse {
+    match response {
+        Envelope::Released(response) => response,
+        Envelope::New(_) => PeerResponse::Refused("it sent an unexpected answer".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::access::{Listed, table::CALLS};
+    use protocol::{
+        codec,
+        record::{
+            Entry, Record,
+            internal::{NewRecord, RecordFields},
+        },
+        types::time::Timestamp,
+    };
+
+    #[test]
+    fn only_a_new_record_needs_a_new_request_and_format_7() {
+        let by = PeerId::from_random(1);
+        let old = Entry { at: Timestamp::default(), by, term: 1, record: Record::LogKeepalive };
+        let record = NewRecord::Extended(Record::LogKeepalive.into(), RecordFields::default());
+        let new = AnyEntry { record: Envelope::New(record), ..old.clone().into() };
+        assert_eq!(
+            codec::encode(&propose(old.clone().into())),
+            codec::encode(&PeerRequest::Propose(old))
+        );
+        for (request, number) in [(propose(new.clone()), 0), (propose_for(by, new), 1)] {
+            assert_eq!(codec::encode(&request)[..3], [1, 250, number]);
+            assert!(check_format(&request, Format(6)).is_err());
+            assert_eq!(check_format(&request, Format(7)), Ok(()));
+            assert!(CALLS.contains(&request.call()));
+        }
+    }
+}

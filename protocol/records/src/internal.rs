@@ -1,0 +1,107 @@
+//! The entries of the log in all formats. Only Hearten's own crates use this module.
+
+use crate::{Author, Entry, Record};
+use protocol_types::{
+    format::Format,
+    id::{IncidentId, PeerId},
+    internal::{
+        envelope::Envelope,
+        numbered::{Numbered, is_default},
+        since,
+    },
+    numbered,
+    refusal::Refusal,
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+
+numbered! {
+    /// Further fields of released records. The comment of a row names its records.
+    pub struct RecordFields {}
+}
+
+impl RecordFields {
+    /// Adds the fields that this format has. Without any, the record keeps its released bytes.
+    pub fn add_to(self, record: Record, format: Format) -> AnyRecord {
+        let fields = self.limited_to(format);
+        if is_default(&fields) {
+            return record.into();
+        }
+        Envelope::New(NewRecord::Extended(Box::new(record), fields))
+    }
+}
+
+/// Stored and sent: add variants only at the end, each with one [`numbered!`] struct.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NewRecord {
+    Extended(Box<Record>, RecordFields),
+}
+
+pub type AnyRecord = Envelope<Record, NewRecord>;
+
+/// Like [`Entry`], and with the same bytes if its record is a released one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AnyEntry {
+    pub at: Timestamp,
+    pub by: PeerId,
+    pub term: u64,
+    pub record: AnyRecord,
+}
+
+impl From<Entry> for AnyEntry {
+    fn from(Entry { at, by, term, record }: Entry) -> Self {
+        Self { at, by, term, record: record.into() }
+    }
+}
+
+impl AnyEntry {
+    /// Gives the entry its released type if that loses nothing.
+    pub fn narrow(self) -> Envelope<Entry, Self> {
+        let Self { at, by, term, .. } = self;
+        match self.record {
+            Envelope::Released(record) => Entry { at, by, term, record }.into(),
+            Envelope::New(_) => Envelope::New(self),
+        }
+    }
+
+    /// The released record in this entry, without its further fields.
+    pub fn released_record(&self) -> Option<&Record> {
+        match &self.record {
+            Envelope::Released(record) => Some(record),
+            Envelope::New(NewRecord::Extended(record, _)) => Some(record),
+        }
+    }
+
+    /// For observers that know only released records. A ledger must never apply it.
+    pub fn released_part(&self) -> Option<Entry> {
+        let record = self.released_record()?.clone();
+        Some(Entry { at: self.at, by: self.by, term: self.term, record })
+    }
+
+    pub fn author(&self) -> Author {
+        match &self.record {
+            Envelope::Released(record) => record.author(),
+            Envelope::New(NewRecord::Extended(record, _)) => record.author(),
+        }
+    }
+
+    pub fn incident(&self) -> Option<IncidentId> {
+        match &self.record {
+            Envelope::Released(record) => record.incident(),
+            Envelope::New(NewRecord::Extended(record, _)) => record.incident(),
+        }
+    }
+
+    /// Refuses a new record that some host of a mesh with this format could not read.
+    pub fn check_format(&self, format: Format) -> Result<(), Refusal> {
+        let first = match &self.record {
+            Envelope::Released(_) => return Ok(()),
+            Envelope::New(NewRecord::Extended(_, fields)) => fields.since(),
+        };
+        if format < first.max(since::ENVELOPES) {
+            let why = format!("the mesh still uses format {format}: upgrade all hosts first");
+            return Err(Refusal::Forbidden { why });
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! The inputs and outputs of an agent that came after release 0.2.0. Only Hearten's own crates use them.
+
+pub use crate::{
+    record::internal::{AnyEntry, AnyRecord},
+    types::internal::{envelope::Envelope, report::CheckDetails},
+};
+
+use crate::{
+    agent::{Input, PendingFact, Proposal},
+    ledger::outcome::Outcome,
+    record::Position,
+    types::{id::Name, verdict::Verdict},
+};
+use std::borrow::Cow;
+
+pub type AnyInput = Envelope<Input, NewInput>;
+pub type AnyProposal = Envelope<Proposal, NewProposal>;
+pub type AnyPendingFact = Envelope<PendingFact, NewPendingFact>;
+
+/// Further variants of [`Proposal`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NewProposal {}
+
+/// Further variants of [`PendingFact`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NewPendingFact {}
+
+/// Further variants of [`Input`]. One with the same name means the same.
+#[derive(Debug, Clone)]
+pub enum NewInput {
+    Committed {
+        position: Position,
+        entry: Option<Box<AnyEntry>>,
+    },
+    /// The agent only shows the summary, and never reads it.
+    CheckRan {
+        check: Name,
+        verdict: Verdict,
+        summary: String,
+        details: CheckDetails,
+    },
+    Proposed {
+        proposal: AnyProposal,
+        result: Result<(Position, Outcome), String>,
+    },
+    Forwarded {
+        forwarding: AnyPendingFact,
+        result: Result<Outcome, String>,
+    },
+}
+
+/// Further variants of [`Output`](crate::agent::Output). One with the same name means the same.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NewOutput {
+    Propose { proposal: AnyProposal, entry: AnyEntry },
+    Forward { forwarding: AnyPendingFact, entry: AnyEntry },
+}
+
+/// The input for a committed entry. It is a released one if that loses nothing.
+pub fn committed(position: Position, entry: Option<AnyEntry>) -> AnyInput {
+    match entry.map(AnyEntry::narrow) {
+        None => Input::Committed { position, entry: None }.into(),
+        Some(Envelope::Released(entry)) => Input::Committed { position, entry: Some(entry) }.into(),
+        Some(Envelope::New(entry)) => {
+            Envelope::New(NewInput::Committed { position, entry: Some(Box::new(entry)) })
+        }
+    }
+}
+
+/// For observers that know only released inputs. An agent must never handle it.
+pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
+    let new = match input {
+        Envelope::Released(input) => return Cow::Borrowed(input),
+        Envelope::New(new) => new.clone(),
+    };
+    Cow::Owned(match new {
+        NewInput::Committed { position, entry } => {
+            Input::Committed { position, entry: entry.and_then(|entry| entry.released_part()) }
+        }
+        NewInput::CheckRan { check, verdict, summary, .. } => {
+            Input::CheckRan { check, verdict, summary }
+        }
+        NewInput::Proposed { proposal: Envelope::Released(proposal), result } => {
+            Input::Proposed { proposal, result }
+        }
+        NewInput::Forwarded { forwarding: Envelope::Released(forwarding), result } => {
+            Input::Forwarded { forwarding, result }
+        }
+    })
+}

@@ -1,0 +1,3 @@
+//! Support for the hosts and the callers of older releases.
+
+pub(crate) mod wording;

@@ -1,0 +1,51 @@
+//! The fields that a health report has got since release 0.2.0.
+//!
+//! They travel in one reserved entry of [`Report::facts`]. So the signature covers them, and gossip,
+//! uplinks and relays pass them on unchanged. The receiver takes the entry out before anything
+//! reads the facts.
+
+use super::since;
+use crate::{
+    codec::{self, CodecError},
+    health_report::Report,
+    id::Name,
+    numbered,
+};
+use data_encoding::BASE64_NOPAD;
+use std::{collections::BTreeMap, sync::Arc};
+
+const FACT: &str = "#";
+
+numbered! {
+    /// Further fields of a [`CheckState`](crate::health_report::CheckState).
+    pub struct CheckDetails {
+        /// The verdict is `unknown`, because the service is not ready yet.
+        1 => is_starting: bool, since since::CHECK_DETAILS;
+        /// The verdict is `pass` only because an alert was neither repeated nor ended.
+        2 => has_expired_alert: bool, since since::CHECK_DETAILS;
+    }
+}
+
+numbered! {
+    /// Further fields of a [`Report`].
+    pub struct ReportDetails {
+        /// Checks with default details are left out.
+        1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
+    }
+}
+
+impl ReportDetails {
+    pub fn put_into(&self, report: &mut Report) {
+        report.facts.insert(FACT.to_owned(), BASE64_NOPAD.encode(&codec::encode(self)));
+    }
+
+    /// Returns `None` for a report in the released form.
+    pub fn take_from(report: &mut Arc<Report>) -> Result<Option<Self>, CodecError> {
+        let Some(text) = report.facts.get(FACT) else { return Ok(None) };
+        let bytes = BASE64_NOPAD
+            .decode(text.as_bytes())
+            .map_err(|error| CodecError::Malformed { reason: error.to_string() })?;
+        Arc::make_mut(report).facts.remove(FACT);
+        codec::decode(&bytes).map(Some)
+    }
+}
