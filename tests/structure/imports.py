@@ -1,0 +1,99 @@
+"""Enforces imports.toml: the dependencies of each crate, and the names that only old code may use."""
+
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+Table = dict[str, Any]
+
+TABLE = "tests/structure/imports.toml"
+TEST_MODULE = re.compile(r"(?ms)^( *)#\[cfg\(test\)\]\s*(#\[[^\]]*\]\s*)*(pub\S* )?mod \w+ \{(\}|.*?^\1\})")
+RE_EXPORT = re.compile(r"\bpub use [\w:]*\breleased::[^;]*;")
+
+
+@dataclass(frozen=True)
+class Import:
+    # The folder of one of our crates, or the name of a library.
+    name: str
+    is_ours: bool
+    is_for_tests: bool = False
+
+
+Graph = dict[str, list[Import]]
+
+
+def read_graph(root: Path) -> Graph:
+    """The direct dependencies of each crate, by its folder."""
+    command = ["cargo", "metadata", "--no-deps", "--offline", "--format-version=1"]
+    graph: Graph = {}
+    for package in json.loads(subprocess.check_output(command, cwd=root))["packages"]:
+        imports = graph[str(Path(package["manifest_path"]).parent.relative_to(root))] = []
+        for each in package["dependencies"]:
+            name = str(Path(each["path"]).relative_to(root)) if "path" in each else each["name"]
+            imports.append(Import(name, "path" in each, each["kind"] == "dev"))
+    return graph
+
+
+def top(folder: str) -> str:
+    return folder.split("/")[0]
+
+
+def import_problems(table: Table, graph: Graph) -> Iterator[str]:
+    for crate, imports in sorted(graph.items()):
+        if crate not in table["crates"] and top(crate) != "tests":
+            yield f"{TABLE}: {crate} has no row; add one to [crates]"
+        for imported in imports:
+            if reason := objection(table, crate, imported):
+                yield f"{crate}/Cargo.toml: may not import {imported.name}; {reason}"
+    yield from (f"{TABLE}: {stale}; remove it" for stale in stale_entries(table, graph))
+
+
+def objection(table: Table, crate: str, imported: Import) -> str | None:
+    name = imported.name
+    if imported.is_ours and top(name) in table["never"].get(top(crate), []):
+        return f"nothing in {top(crate)}/ imports {top(name)}/, so move the shared code out of {top(name)}/"
+    if not imported.is_ours and table["owners"].get(name, crate) != crate:
+        return f"only {table['owners'][name]} uses it, so call that crate"
+    if imported.is_for_tests:
+        return None
+    if imported.is_ours and crate in table["crates"] and name not in table["crates"][crate]:
+        return f"move the code to a crate that may, or extend the row in {TABLE}"
+    if not imported.is_ours and top(crate) == "protocol" and name not in table["protocol"]["libraries"]:
+        return f"protocol has no I/O, clock or random numbers. If the library needs none, add it to {TABLE}"
+    return None
+
+
+def stale_entries(table: Table, graph: Graph) -> Iterator[str]:
+    used = {crate: {each.name for each in imports if not each.is_for_tests} for crate, imports in graph.items()}
+    for crate, allowed in table["crates"].items():
+        if crate in used:
+            yield from (f"{crate} doesn't import {name}" for name in allowed if name not in used[crate])
+        else:
+            yield f"{crate} is no crate"
+    for library, owner in table["owners"].items():
+        if library not in used.get(owner, ()):
+            yield f"{owner} doesn't import {library}"
+    for library in table["protocol"]["libraries"]:
+        if not any(library in names for crate, names in used.items() if top(crate) == "protocol"):
+            yield f"no crate in protocol/ imports {library}"
+
+
+def name_problems(table: Table, texts: dict[Path, str]) -> Iterator[str]:
+    """`texts` has the code of each file, by its path in the repository."""
+    patterns = {name: re.compile(rf"\b(?:{name})\b") for name in table["released"]["names"]}
+    for name, pattern in patterns.items():
+        if not any(map(pattern.search, texts.values())):
+            yield f"{TABLE}: no code has the name {name}; remove it"
+    for path, text in sorted(texts.items()):
+        is_test = any(part == "tests" or part.endswith("_tests") for part in path.with_suffix("").parts)
+        if is_test or "released" in path.parts or path.is_relative_to("node/migration"):
+            continue
+        for allowed in (TEST_MODULE, RE_EXPORT):
+            text = allowed.sub(lambda found: "\n" * found[0].count("\n"), text)
+        for found in (found for pattern in patterns.values() for found in pattern.finditer(text)):
+            line = text.count("\n", 0, found.start()) + 1
+            yield f"{path}:{line}: only code in a folder released/ may name {found[0]}; convert it there"
