@@ -35,12 +35,22 @@ pub fn difference(
     before: &BTreeMap<DocumentKey, Document>,
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Vec<Change> {
+    changes(before, after, |_| false)
+}
+
+/// Like [`difference`]. A document that `differs` has changed, even if it is stored alike.
+#[doc(hidden)]
+pub fn changes(
+    before: &BTreeMap<DocumentKey, Document>,
+    after: &BTreeMap<DocumentKey, Document>,
+    differs: impl Fn(&DocumentKey) -> bool,
+) -> Vec<Change> {
     let gone = before.keys().filter(|key| !after.contains_key(*key));
     let gone = gone.map(|key| Change { key: key.clone(), kind: ChangeKind::Removed });
     let here = after.iter().filter_map(|(key, document)| {
         let kind = match before.get(key) {
             None => ChangeKind::Added,
-            Some(old) if old != document => ChangeKind::Changed,
+            Some(old) if old != document || differs(key) => ChangeKind::Changed,
             Some(_) => return None,
         };
         Some(Change { key: key.clone(), kind })

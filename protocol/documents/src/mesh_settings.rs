@@ -4,6 +4,8 @@ use protocol_types::word_enum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
+pub use crate::released::document::LaterSettings;
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MeshSettings {
     pub voters_max: u32,
@@ -24,15 +26,6 @@ pub struct MeshSettings {
     pub web_url: Option<String>,
     pub keep_incidents: u32,
     pub silences: Option<crate::SilencePolicy>,
-}
-
-/// The settings of the mesh that format 6 adds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct LaterSettings {
-    pub alerts_expire_after: Option<Duration>,
-    /// The addresses after the first one in `web_url`.
-    pub more_web_urls: Vec<String>,
 }
 
 /// An external dead man's switch: a URL that expects regular requests and notifies a person if they

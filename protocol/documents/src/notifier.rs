@@ -1,12 +1,16 @@
 //! Notifiers: the channels through which people are notified.
 
-use crate::{Mail, Policy, Route, Template, command::Command};
+use crate::{Policy, Template};
 use protocol_types::{id::Name, word_enum};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 pub use crate::limits::{Bounds, GROUP_MIN, Limits};
 pub use crate::mesh_settings::{CheckIn, CheckInMethod, LaterSettings, MeshSettings};
+
+pub use crate::released::document::NotifierOptions;
+
+pub use crate::released::channel::Channel;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notifier {
@@ -18,66 +22,11 @@ pub struct Notifier {
     pub policy: Policy,
 }
 
-/// The keys of a notifier that format 6 adds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct NotifierOptions {
-    /// Whether messages contain what checks, steps and services have printed.
-    pub quotes: bool,
-}
-
 impl Notifier {
     /// Whether it sends notifications itself, and doesn't forward them to other notifiers.
     pub const fn is_a_way(&self) -> bool {
         !matches!(self.channel, Channel::Route(_))
     }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Channel {
-    /// An HTTP POST of a JSON object.
-    Webhook {
-        url: String,
-    },
-    /// Like `Webhook`, with a signature that proves who sent it.
-    SignedWebhook {
-        url: String,
-        /// Name of the secret that sender and receiver share.
-        secret: Name,
-    },
-    /// A message to Slack or a compatible service.
-    Slack {
-        /// Anyone who knows this URL can post to the channel.
-        url: Where,
-    },
-    /// An event for PagerDuty. A notification triggers it, and the end of the incident resolves it.
-    PagerDuty {
-        url: String,
-        /// Name of the secret with the integration key.
-        routing_key: Name,
-        /// `critical`, `error`, `warning` or `info`. Default: the severity of the incident.
-        severity: Option<String>,
-    },
-    Ntfy {
-        url: String,
-        /// Name of the secret with the access token, if the topic needs one.
-        token: Option<Name>,
-        /// Priority from 1 to 5. The end of an incident always has normal priority.
-        priority: u32,
-    },
-    Mail(Mail),
-    /// A program on the leader's host. It reads the notification from its standard input.
-    Command {
-        command: Command,
-        /// Time limit. Default: 20s.
-        timeout: Duration,
-    },
-    /// Forwards to other notifiers: those of the first route that matches. The last route matches
-    /// everything.
-    Route(Vec<Route>),
-    /// A webhook with keys that formats 4 and 5 don't have.
-    Request(WebhookRequest),
-    Service(ServiceChannel),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,26 +59,6 @@ pub struct ServiceChannel {
     pub token: Option<Name>,
     /// The chat, room or user.
     pub recipient: Option<Where>,
-}
-
-impl Channel {
-    pub const fn kind(&self) -> &'static str {
-        match self {
-            Self::Webhook { .. } | Self::SignedWebhook { .. } | Self::Request(_) => "webhook",
-            Self::Service(channel) => channel.service.as_str(),
-            Self::Slack { .. } => "slack",
-            Self::PagerDuty { .. } => "pagerduty",
-            Self::Ntfy { .. } => "ntfy",
-            Self::Mail(_) => "smtp",
-            Self::Command { .. } => "command",
-            Self::Route(_) => "route",
-        }
-    }
-
-    /// The routes to other notifiers. Only a route has some.
-    pub fn routes(&self) -> &[Route] {
-        if let Self::Route(routes) = self { routes } else { &[] }
-    }
 }
 
 /// An address, or the name of a secret that contains it.

@@ -92,6 +92,8 @@ impl std::error::Error for Problems {}
 pub(super) struct Report {
     kept: BTreeMap<(usize, usize), Finding>,
     found: usize,
+    /// The format of the mesh that reads the text. Without one, all keys are accepted.
+    pub(super) format: Option<protocol_types::format::Format>,
     /// A key of the current document that formats 4 and 5 can't read.
     pub(super) newer_key: Option<&'static str>,
     /// Where the current document has `${secret:…}` in a URL.

@@ -2,49 +2,19 @@
 //! drastic.
 
 use crate::{
-    Bounds, EvidenceItem, Fence, Power, Selector, Severity, Ssh, Wake,
+    Bounds, EvidenceItem, Power, Selector, Severity,
     command::Command,
     privileges::{Privileges, StepSecrets},
 };
 use protocol_types::{
     id::{Name, PeerId},
-    silence::Silence,
     verdict::Verdict,
     word_enum,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum On {
-    Check(Name),
-    /// A host is silent in this way.
-    Peer(Silence),
-    /// This ladder runs it as one of its levels.
-    Ladder(Name),
-    /// Only `hearten runbook run` starts it.
-    Operator,
-    /// Like `Check`. After the agent has started, the check has this time for its first pass.
-    StartedCheck {
-        check: Name,
-        start_delay: Duration,
-    },
-}
-
-impl On {
-    pub const fn check(&self) -> Option<&Name> {
-        if let Self::Check(check) | Self::StartedCheck { check, .. } = self {
-            Some(check)
-        } else {
-            None
-        }
-    }
-
-    /// Whether both start a runbook for the same problem.
-    pub fn is_like(&self, other: &Self) -> bool {
-        self == other || (self.check().is_some() && self.check() == other.check())
-    }
-}
+pub use crate::released::runbook::{Action, On, StepOptions};
 
 /// What to do about a trigger: evidence to collect, steps to run, and limits.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,7 +165,7 @@ impl Step {
     }
 
     pub fn options(&self) -> StepOptions {
-        if let Action::RunWith(_, options) = self.action { options } else { StepOptions::default() }
+        self.action.options()
     }
 
     /// What to do after an attempt of this step with an unknown outcome.
@@ -297,36 +267,6 @@ pub struct Level {
     pub runbook: Name,
     /// The target host, if it is not the host of the incident.
     pub target: Option<PeerId>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Action {
-    Run(Command),
-    Notify(Name),
-    /// Runs the heal phase of the plugin whose check failed.
-    Heal,
-    Http(HttpCall),
-    Fence(Fence),
-    Wake(Wake),
-    Ssh(Ssh),
-    /// Like `Run`, with keys that need format 6.
-    RunWith(Command, StepOptions),
-    /// Restarts this container, or else the one of the check.
-    RestartContainer(Option<String>),
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct StepOptions {
-    pub umask: Option<u32>,
-    /// The command gets a token with which a new machine takes the place of the host.
-    pub replaces_host: bool,
-}
-
-impl Action {
-    pub const fn command(&self) -> Option<&Command> {
-        if let Self::Run(command) | Self::RunWith(command, _) = self { Some(command) } else { None }
-    }
 }
 
 /// An HTTP request as a step, for example to open a ticket or to change a load balancer.

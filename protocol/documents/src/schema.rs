@@ -6,6 +6,8 @@
 use protocol_types::time::format_span;
 use std::time::Duration;
 
+pub(crate) use crate::table_macro::table;
+
 #[derive(Debug, Clone, Copy)]
 pub struct Table {
     /// How the table is written, such as `[[check]]`; or the key of an inline table.
@@ -184,27 +186,23 @@ impl Value {
     }
 }
 
-/// Describes a table: its meaning, its header, and one entry for each key.
-macro_rules! table {
-    ($(#[doc = $about:literal])* $name:ident = $header:literal $(, one_of = $one_of:expr)?;
-     $($(#[doc = $doc:literal])* $key:ident: $value:expr $(, $field:ident = $content:expr)*;)*) => {
-        pub(crate) const $name: $crate::schema::Table = $crate::schema::Table {
-            header: $header,
-            doc: concat!($($about, "\n"),*),
-            one_of: $crate::schema::table!(@or_none $($one_of)?),
-            keys: &[$($crate::schema::Key {
-                name: stringify!($key),
-                value: $value,
-                doc: concat!($($doc, "\n"),*),
-                $($field: $content,)*
-                ..$crate::schema::Key::EMPTY
-            }),*],
-        };
-    };
-    (@or_none) => { &[] };
-    (@or_none $one_of:expr) => { $one_of };
+/// The first `N` keys of all these lists, and how many there are.
+pub(crate) const fn joined<const N: usize>(mut groups: &[&[&[Key]]]) -> ([Key; N], usize) {
+    let (mut all, mut count) = ([Key::EMPTY; N], 0);
+    while let &[mut lists, ref other_groups @ ..] = groups {
+        while let &[mut keys, ref other_lists @ ..] = lists {
+            while let [key, other_keys @ ..] = keys {
+                if count < N {
+                    all[count] = *key;
+                }
+                (keys, count) = (other_keys, count + 1);
+            }
+            lists = other_lists;
+        }
+        groups = other_groups;
+    }
+    (all, count)
 }
-pub(crate) use table;
 
 /// The words of a list of pairs, for [`Value::Choice`].
 pub(crate) const fn words<T, const N: usize>(pairs: &[(&'static str, T); N]) -> [&'static str; N] {

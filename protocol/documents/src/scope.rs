@@ -1,6 +1,6 @@
 //! Which documents an author with a scope may change: those that can't affect any other host.
 
-use crate::{Action, By, Condition, Document, On, Selector, Step};
+use crate::{Action, By, Condition, On, Selector, Step, spec::Spec};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     operators::Scope,
@@ -25,7 +25,7 @@ pub enum TriggerScopeError {
     GroupOrJob,
 }
 
-impl Document {
+impl Spec {
     /// Refuses a runbook for a group or a job. A host in the scope may only stand in for them.
     pub fn check_trigger_scope(
         &self,
@@ -37,7 +37,7 @@ impl Document {
             && let Some(name) = runbook.on.check().cloned()
             && let Some(Self::Check(check)) =
                 all.get(&DocumentKey { kind: DocumentKind::Check, name })
-            && check.probe.is_judged_by_leader()
+            && check.is_judged_by_leader()
         {
             return Err(TriggerScopeError::GroupOrJob);
         }
@@ -65,7 +65,7 @@ impl Document {
         let stays =
             |step: &Step| step.by == By::Affected || matches!(step.action, Action::Notify(_));
         let selector = match self {
-            Self::Check(check) if check.probe.is_judged_by_leader() => {
+            Self::Check(check) if check.is_judged_by_leader() => {
                 return Err("the leader evaluates it");
             }
             Self::Runbook(runbook)
@@ -78,10 +78,8 @@ impl Document {
             Self::Runbook(runbook) => &runbook.selector,
             Self::Maintenance(window) => &window.selector,
             Self::Notifier(_)
-            | Self::NotifierWith(..)
             | Self::Limits(_)
             | Self::Mesh(_)
-            | Self::MeshWith(..)
             | Self::Remove(_)
             | Self::Ladder(_)
             | Self::Stream(_)

@@ -8,6 +8,7 @@ use crate::{
     Document,
     bundle::Source,
     parse::{parse, parse_tests, part::Parsed},
+    spec::Spec,
 };
 use protocol_types::document_key::{DocumentKey, DocumentKind};
 use std::collections::BTreeMap;
@@ -18,6 +19,21 @@ pub struct Written {
     /// Contains exactly this document and ends with a newline.
     pub text: String,
     pub document: Document,
+}
+
+impl Written {
+    #[doc(hidden)]
+    pub fn spec(&self) -> Spec {
+        let source = Source { file: self.file.clone(), text: self.text.clone() };
+        let parsed = parse(&source).into_iter().flatten().find(|one| one.document == self.document);
+        parsed.map_or_else(|| self.document.to_spec(), |one| one.spec)
+    }
+
+    /// Whether both mean the same. Equal stored documents don't show that.
+    #[doc(hidden)]
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.document == other.document && (self.text == other.text || self.spec() == other.spec())
+    }
 }
 
 /// Returns every document of a file with its text. Returns nothing if the file is invalid.
@@ -34,11 +50,11 @@ pub fn written(source: &Source) -> BTreeMap<DocumentKey, Written> {
     for one in &parsed {
         let text = own_lines(&lines, &starts, one);
         // Without its own header, the text would belong to the table above it.
-        let text = if text.trim_start().starts_with('[') && reads_as(&text, &one.document) {
+        let text = if text.trim_start().starts_with('[') && reads_as(&text, one) {
             text
         } else {
             let tree = tree.get_or_insert_with(|| toml::from_str(&source.text).unwrap_or_default());
-            match anew(tree, &one.document.key()).filter(|text| reads_as(text, &one.document)) {
+            match anew(tree, &one.document.key()).filter(|text| reads_as(text, one)) {
                 Some(text) => text,
                 None => continue,
             }
@@ -63,10 +79,10 @@ fn own_lines(lines: &[&str], starts: &[usize], one: &Parsed) -> String {
     own.join("\n") + "\n"
 }
 
-fn reads_as(text: &str, document: &Document) -> bool {
+fn reads_as(text: &str, one: &Parsed) -> bool {
     let source = Source { file: String::new(), text: text.to_owned() };
     parse(&source).is_ok_and(|parsed| match parsed.as_slice() {
-        [only] => only.document == *document,
+        [only] => only.document == one.document && only.spec == one.spec,
         _ => false,
     })
 }
@@ -136,7 +152,8 @@ mod tests {
         for (kind, name) in [(DocumentKind::Check, "web"), (DocumentKind::Limits, "limits")] {
             let name = protocol_types::id::Name::parse(name).unwrap();
             let key = DocumentKey { kind, name };
-            assert!(reads_as(&removal(&key), &Document::Remove(key.clone())), "{key}");
+            let source = Source { file: String::new(), text: removal(&key) };
+            assert_eq!(parse(&source).unwrap()[0].document, Document::Remove(key));
         }
     }
 }

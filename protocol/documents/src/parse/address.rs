@@ -5,11 +5,11 @@
 /// Longer addresses are refused by many servers.
 const ADDRESS_BYTES_MAX: usize = 2_048;
 
-pub(super) fn url(text: &str) -> Result<(), String> {
+pub(crate) fn url(text: &str) -> Result<(), String> {
     address(text, url_fault(text))
 }
 
-pub(super) fn host_and_port(text: &str) -> Result<(), String> {
+pub(crate) fn host_and_port(text: &str) -> Result<(), String> {
     let fault = if text.contains('/') {
         Some("a URL is not possible here")
     } else {
@@ -18,7 +18,7 @@ pub(super) fn host_and_port(text: &str) -> Result<(), String> {
     address(text, fault)
 }
 
-pub(super) fn host_and_maybe_port(text: &str) -> Result<(), String> {
+pub(crate) fn host_and_maybe_port(text: &str) -> Result<(), String> {
     let fault = if text.contains('/') {
         Some("a URL is not possible here")
     } else {
@@ -27,7 +27,7 @@ pub(super) fn host_and_maybe_port(text: &str) -> Result<(), String> {
     address(text, fault)
 }
 
-pub(super) fn host(text: &str) -> Result<(), String> {
+pub(crate) fn host(text: &str) -> Result<(), String> {
     let is_name =
         !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-_".contains(c));
     let fits = is_name || text.parse::<std::net::IpAddr>().is_ok();
@@ -35,7 +35,7 @@ pub(super) fn host(text: &str) -> Result<(), String> {
 }
 
 /// The host without its brackets, and the port if there is one.
-pub(super) fn split(address: &str) -> (&str, Option<u16>) {
+pub(crate) fn split(address: &str) -> (&str, Option<u16>) {
     let (host, port) = match address.rsplit_once(':') {
         Some((host, port)) if !port.ends_with(']') => (host, port.parse().ok()),
         Some(_) | None => (address, None),

@@ -2,7 +2,7 @@
 
 use super::{forms::SHORT_TEXT, reader::Reader};
 use crate::{
-    Ahead, Probe, Unusual,
+    Ahead, Unusual,
     schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
 };
 use protocol_learning::{FalseAlarmRate, forecast::KEPT_MAX, metric_model::Side};
@@ -10,7 +10,7 @@ use protocol_types::{time::format_span, verdict::Verdict};
 use std::time::Duration;
 
 const VERDICTS: [(&str, Verdict); 2] = [("warn", Verdict::Warn), ("fail", Verdict::Fail)];
-pub(super) const VERDICT: Value = Value::Choice(&words(&VERDICTS));
+pub(crate) const VERDICT: Value = Value::Choice(&words(&VERDICTS));
 
 table! {
     /// When a value is unusual.
@@ -40,8 +40,7 @@ table! {
     metric: SHORT_TEXT, example = "/";
 }
 
-pub(super) fn unusual(reader: &mut Reader<'_, '_>, probe: Option<&Probe>) -> Option<Unusual> {
-    needs_metrics(reader, "unusual", probe);
+pub(crate) fn unusual(reader: &mut Reader<'_, '_>) -> Option<Unusual> {
     let Some(table) = reader.table("unusual") else {
         return reader.choice("unusual", &VERDICTS).map(Unusual::new);
     };
@@ -55,12 +54,7 @@ pub(super) fn unusual(reader: &mut Reader<'_, '_>, probe: Option<&Probe>) -> Opt
     })
 }
 
-pub(super) fn ahead(
-    reader: &mut Reader<'_, '_>,
-    probe: Option<&Probe>,
-    every: Duration,
-) -> Option<Ahead> {
-    needs_metrics(reader, "ahead", probe);
+pub(crate) fn ahead(reader: &mut Reader<'_, '_>, every: Duration) -> Option<Ahead> {
     let ahead = match reader.table("ahead") {
         None => Ahead { within: reader.duration("ahead")?, verdict: Verdict::Warn, metric: None },
         Some(table) => Ahead {
@@ -78,14 +72,4 @@ pub(super) fn ahead(
         reader.complain("ahead", &message, Some("look further ahead, or check more often"));
     }
     Some(ahead)
-}
-
-fn needs_metrics(reader: &mut Reader<'_, '_>, key: &str, probe: Option<&Probe>) {
-    if reader.has(key)
-        && let Some(probe) = probe.filter(|probe| !probe.has_metrics())
-    {
-        let message =
-            format!("\"{key}\" has no effect, because \"{}\" has no metrics", probe.kind());
-        reader.complain(key, &message, Some("leave it out"));
-    }
 }

@@ -103,7 +103,7 @@ fn collect(item: &mut Reader<'_, '_>) -> Option<Collect> {
         });
     }
     if item.has("container") {
-        item.note_newer_unless(false, "container");
+        item.needs_format(6, "container");
         return Some(Collect::Container { name: item.string("container"), lines: CONTAINER_LINES });
     }
     let kinds = [

@@ -22,21 +22,21 @@ const CERTIFICATE_BYTES_MAX: usize = 32 << 10;
 /// The longest label, account name or JSON pointer.
 const SHORT_TEXT_BYTES_MAX: usize = 256;
 
-pub(super) const TEXT: Value = Value::Text(&Form::new("a string", |_| Ok(())));
+pub(crate) const TEXT: Value = Value::Text(&Form::new("a string", |_| Ok(())));
 
-pub(super) const SHORT_TEXT: Value = Value::Text(&Form::new("1 to 256 printable bytes", |text| {
+pub(crate) const SHORT_TEXT: Value = Value::Text(&Form::new("1 to 256 printable bytes", |text| {
     no_reason((1..=SHORT_TEXT_BYTES_MAX).contains(&text.len()) && is_printable(text))
 }));
 
-pub(super) const NAME: Value = Value::Text(&Form::new("a name", |text| {
+pub(crate) const NAME: Value = Value::Text(&Form::new("a name", |text| {
     let reason =
         "use 1 to 63 letters, digits, \"-\", \"_\" or \".\", beginning with a letter or digit";
     Name::parse(text).map(drop).map_err(|_invalid| reason.to_owned())
 }));
 
-pub(super) const URL: Value = Value::Text(&Form::new("an HTTP address", address::url));
+pub(crate) const URL: Value = Value::Text(&Form::new("an HTTP address", address::url));
 
-pub(super) const URL_OR_SOCKET: Value = Value::Text(&Form::new("an HTTP address", |text| {
+pub(crate) const URL_OR_SOCKET: Value = Value::Text(&Form::new("an HTTP address", |text| {
     text.strip_prefix(UNIX).map_or_else(|| address::url(text), unix_socket)
 }));
 
@@ -48,14 +48,14 @@ fn unix_socket(path: &str) -> Result<(), String> {
     }
 }
 
-pub(super) const HOST_OR_IP: Value =
+pub(crate) const HOST_OR_IP: Value =
     Value::Text(&Form::new("a host name or an IP address", address::host));
 
-pub(super) const HOST_AND_PORT: Value =
+pub(crate) const HOST_AND_PORT: Value =
     Value::Text(&Form::new("an address, HOST:PORT", address::host_and_port));
 
 /// A link-local address can name its interface: `[fe80::1%eth0]:22`.
-pub(super) const SOCKET: Value = Value::Text(&Form::new("an address, HOST:PORT", |text| {
+pub(crate) const SOCKET: Value = Value::Text(&Form::new("an address, HOST:PORT", |text| {
     if let Some(path) = text.strip_prefix(UNIX) {
         return unix_socket(path);
     }
@@ -67,30 +67,30 @@ pub(super) const SOCKET: Value = Value::Text(&Form::new("an address, HOST:PORT",
     }
 }));
 
-pub(super) const HOST_NAME: Value = Value::Text(&Form::new("a host name", |text| {
+pub(crate) const HOST_NAME: Value = Value::Text(&Form::new("a host name", |text| {
     address::host(text).and_then(|()| no_reason(text.parse::<IpAddr>().is_err()))
 }));
 
-pub(super) const SERVER: Value =
+pub(crate) const SERVER: Value =
     Value::Text(&Form::new("a server, HOST or HOST:PORT", address::host_and_maybe_port));
 
-pub(super) const IP: Value = Value::Text(&Form::new("the IP address of a host", |text| {
+pub(crate) const IP: Value = Value::Text(&Form::new("the IP address of a host", |text| {
     no_reason(text.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified()))
 }));
 
-pub(super) const PATH: Value =
+pub(crate) const PATH: Value =
     Value::Text(&Form::new("an absolute path", |text| no_reason(is_path(text))));
 
-pub(super) const PATTERN: Value = Value::Text(&Form::new("a regular expression", |text| {
+pub(crate) const PATTERN: Value = Value::Text(&Form::new("a regular expression", |text| {
     Pattern::compile(text).map(drop).map_err(|error| error.to_string())
 }));
 
-pub(super) const TIME: Value = Value::Text(&Form::new("a time in RFC 3339", |text| {
+pub(crate) const TIME: Value = Value::Text(&Form::new("a time in RFC 3339", |text| {
     no_reason(Timestamp::from_rfc3339(text).is_ok())
 }));
 
 /// Names a secret instead of containing it.
-pub(super) const SECRET: Value = Value::Text(&SECRET_FORM);
+pub(crate) const SECRET: Value = Value::Text(&SECRET_FORM);
 
 const SECRET_FORM: Form = Form::secret("the name of a secret", |text| {
     let is_name = text.strip_prefix("secret:").is_some_and(|name| Name::parse(name).is_ok());
@@ -98,44 +98,44 @@ const SECRET_FORM: Form = Form::secret("the name of a secret", |text| {
     if is_name { Ok(()) } else { Err(reason.to_owned()) }
 });
 
-pub(super) const URL_OR_SECRET: Value =
+pub(crate) const URL_OR_SECRET: Value =
     Value::Text(&Form::secret("an HTTP address, or \"secret:NAME\"", |text| {
         if text.starts_with("secret:") { (SECRET_FORM.check)(text) } else { address::url(text) }
     }));
 
-pub(super) const SHA256: Value = Value::Text(&Form::secret("64 hexadecimal digits", |text| {
+pub(crate) const SHA256: Value = Value::Text(&Form::secret("64 hexadecimal digits", |text| {
     no_reason(text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }));
 
 /// As for `systemctl`, a name without a type is that of a service.
-pub(super) const UNIT: Value = Value::Text(&Form::new("the name of a systemd unit", |text| {
+pub(crate) const UNIT: Value = Value::Text(&Form::new("the name of a systemd unit", |text| {
     no_reason(is_unit(&text.replace('*', "x")) || matches!(text, "-.mount" | "-.slice"))
 }));
 
-pub(super) const PATH_OR_ALL: Value =
+pub(crate) const PATH_OR_ALL: Value =
     Value::Text(&Form::new("an absolute path", |text| no_reason(text == "*" || is_path(text))));
 
-pub(super) const CONTAINERS: Value = Value::Text(&Form::new("the name of a container", |text| {
+pub(crate) const CONTAINERS: Value = Value::Text(&Form::new("the name of a container", |text| {
     no_reason(is_container(&text.replace('*', "x")))
 }));
 
-pub(super) const CONTAINER_OR_OWN: Value = Value::Either(
+pub(crate) const CONTAINER_OR_OWN: Value = Value::Either(
     &Value::Text(&Form::new("the name of a container", |text| no_reason(is_container(text)))),
     &Value::True,
 );
 
-pub(super) const SIZE: Value = Value::Text(&Form::new("a size in KiB, MiB or GiB", |text| {
+pub(crate) const SIZE: Value = Value::Text(&Form::new("a size in KiB, MiB or GiB", |text| {
     no_reason(parse_size(text).is_some())
 }));
 
-pub(super) fn parse_size(text: &str) -> Option<u64> {
+pub(crate) fn parse_size(text: &str) -> Option<u64> {
     [("KiB", 10), ("MiB", 20), ("GiB", 30)].into_iter().find_map(|(unit, shift)| {
         let count: u32 = text.strip_suffix(unit)?.trim_end().parse().ok()?;
         (count > 0).then(|| u64::from(count) << shift)
     })
 }
 
-pub(super) fn is_path(text: &str) -> bool {
+pub(crate) fn is_path(text: &str) -> bool {
     text.starts_with('/') && text.len() <= PATH_BYTES_MAX && is_printable(text)
 }
 
@@ -147,17 +147,17 @@ fn is_container(text: &str) -> bool {
 }
 
 /// Whether formats 4 and 5 accept this name of a unit.
-pub(super) fn is_full_unit(text: &str) -> bool {
+pub(crate) fn is_full_unit(text: &str) -> bool {
     let has_type =
         text.rsplit_once('.').is_some_and(|(name, kind)| !name.is_empty() && !kind.is_empty());
     has_type && is_unit(text)
 }
 
 /// The name of a systemd unit as `journalctl` accepts it, with or without its type.
-pub(super) const JOURNAL_UNIT: Value =
+pub(crate) const JOURNAL_UNIT: Value =
     Value::Text(&Form::new("the name of a systemd unit", |text| no_reason(is_unit(text))));
 
-pub(super) const MAILBOX: Value = Value::Text(&Form::new("an email address", |text| {
+pub(crate) const MAILBOX: Value = Value::Text(&Form::new("an email address", |text| {
     let fits = text.len() <= MAILBOX_BYTES_MAX
         && is_printable(text)
         && !text.chars().any(|c| c.is_whitespace() || "<>,;:\"()[]\\".contains(c))
@@ -168,12 +168,12 @@ pub(super) const MAILBOX: Value = Value::Text(&Form::new("an email address", |te
     no_reason(fits)
 }));
 
-pub(super) const DOMAIN: Value = Value::Text(&Form::new("a domain name", |text| {
+pub(crate) const DOMAIN: Value = Value::Text(&Form::new("a domain name", |text| {
     let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     no_reason(text.split('.').all(|part| !part.is_empty() && part.bytes().all(is_valid)))
 }));
 
-pub(super) const CERTIFICATE: Value =
+pub(crate) const CERTIFICATE: Value =
     Value::Text(&Form::secret("a certificate in PEM format", |text| {
         let fits = text.contains("-----BEGIN CERTIFICATE-----")
             && text.contains("-----END CERTIFICATE-----")
@@ -183,11 +183,11 @@ pub(super) const CERTIFICATE: Value =
     }));
 
 /// The empty pointer is the whole document.
-pub(super) const JSON_POINTER: Value = Value::Text(&Form::new("a JSON pointer", |text| {
+pub(crate) const JSON_POINTER: Value = Value::Text(&Form::new("a JSON pointer", |text| {
     no_reason(text.len() <= SHORT_TEXT_BYTES_MAX && (text.is_empty() || text.starts_with('/')))
 }));
 
-pub(super) const TEMPLATE: Value = Value::Text(&Form::new("a text with placeholders", |text| {
+pub(crate) const TEMPLATE: Value = Value::Text(&Form::new("a text with placeholders", |text| {
     let Err(error) = Template::parse(text) else { return Ok(()) };
     let TemplateError::Unknown(name) = &error else { return Err(error.to_string()) };
     let known = PLACES.map(|(known, _)| known);
@@ -197,11 +197,11 @@ pub(super) const TEMPLATE: Value = Value::Text(&Form::new("a text with placehold
     Err(format!("{error}; {hint}"))
 }));
 
-pub(super) fn no_reason(fits: bool) -> Result<(), String> {
+pub(crate) fn no_reason(fits: bool) -> Result<(), String> {
     if fits { Ok(()) } else { Err(String::new()) }
 }
 
-pub(super) fn is_printable(text: &str) -> bool {
+pub(crate) fn is_printable(text: &str) -> bool {
     !text.chars().any(char::is_control)
 }
 

@@ -73,6 +73,8 @@ pub(super) fn recurring(reader: &mut Reader<'_, '_>) -> Option<Schedule> {
         };
         reader.complain(key, &format!("\"{key}\": {error}"), None);
     }
-    reader.note_newer_unless(older_formats::accept_cron(&cron), "cron");
+    if !older_formats::accept_cron(&cron) {
+        reader.needs_format(6, "cron");
+    }
     Some(Schedule::Recurring { cron, time_zone, lasts: reader.duration("lasts")? })
 }

@@ -5,7 +5,7 @@ use super::{
     reader::Reader,
 };
 use crate::{
-    CheckIn, CheckInMethod, Document, LaterSettings, MeshSettings, SilencePolicy,
+    CheckIn, CheckInMethod, MeshSettings, SilencePolicy,
     schema::{DURATION_MAX, DURATION_OR_ZERO, Value, table, words},
 };
 use protocol_types::{
@@ -35,7 +35,10 @@ pub(super) const KINDS: [(&str, DocumentKind); 11] = [
 
 table! {
     /// Settings of the mesh itself.
-    MESH = "[mesh]";
+    MESH = "[mesh]" => SettingsSpec {
+        settings: MeshSettings = mesh,
+        web_urls: Vec<String> = |mesh| Some(web_urls(mesh).collect()),
+    };
     /// The highest number of voters in the Raft group: 1, 3, 5 or 7.
     voters_max: Value::Number { min: 1, max: 7 }, default = "5";
     /// A voter that is silent for this long loses its vote to another host. A restart must be shorter.
@@ -56,7 +59,7 @@ table! {
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";
     /// An alert without an end expires if its sender doesn't repeat it for this long.
-    alerts_expire_after: Value::Duration { min: Duration::from_secs(1), max: DURATION_MAX }, default = "25h";
+    alerts_expire_after -> Duration: Value::Duration { min: Duration::from_secs(1), max: DURATION_MAX }, since = 6, default = "25h";
     /// How many incidents the mesh keeps in memory. Above it, or above 96 MiB, the oldest closed ones are deleted.
     keep_incidents: Value::Number { min: 100, max: 100_000 }, default = "100000";
     /// How long a budget for steps with `without_quorum` is valid. Other repairs may have to wait this long for
@@ -103,11 +106,14 @@ table! {
     name: NAME, example = "web-alive";
 }
 
-pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
+fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
     let voters_max = reader.number("voters_max")?;
     if voters_max.is_multiple_of(2) {
         let hint = "an even number of voters survives no more failures than one voter less";
         reader.complain("voters_max", "\"voters_max\" must be 1, 3, 5 or 7", Some(hint));
+    }
+    if reader.value("web_url").is_some_and(|value| value.is_array()) {
+        reader.needs_format(6, "web_url");
     }
     let storm_window = reader.duration("storm_window")?;
     let calm = STORM_CALM.max(storm_window);
@@ -141,21 +147,6 @@ pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshSettings> {
 
 fn web_urls<'a>(reader: &Reader<'a, '_>) -> impl Iterator<Item = String> + use<'a> {
     reader.texts("web_url").into_iter().map(|url| url.trim_end_matches('/').to_owned())
-}
-
-pub(super) fn with_later_keys(reader: &mut Reader<'_, '_>, settings: MeshSettings) -> Document {
-    const KEY: &str = "alerts_expire_after";
-    let is_list = reader.value("web_url").is_some_and(|value| value.is_array());
-    reader.note_newer_unless(!is_list, "web_url");
-    if reader.has_newer(&[KEY]) || is_list {
-        let more_web_urls = web_urls(reader).skip(1).collect();
-        Document::MeshWith(
-            settings,
-            LaterSettings { alerts_expire_after: reader.duration(KEY), more_web_urls },
-        )
-    } else {
-        Document::Mesh(settings)
-    }
 }
 
 fn silences(table: &Reader<'_, '_>) -> Option<SilencePolicy> {

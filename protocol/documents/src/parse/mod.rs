@@ -7,42 +7,34 @@
 //! Every host reads the same documents again when they are committed. So reading never panics, and the same
 //! text gives the same result everywhere.
 
-mod address;
+pub(crate) mod address;
 mod agentless_host;
-mod anomaly;
+pub(crate) mod anomaly;
 mod check;
 mod defaults;
 mod evidence;
-mod file_checks;
-mod forms;
+pub(crate) mod forms;
 mod host;
-mod host_checks;
 mod host_power;
-mod item_checks;
-mod job;
 mod ladder;
 mod limits;
 mod maintenance;
-mod mesh_settings;
-mod network_checks;
+pub(crate) mod mesh_settings;
 mod notification_policy;
-mod notifier;
+pub(crate) mod notifier;
 mod overrides;
 mod params;
 pub mod part;
-mod plugin;
 mod privileges;
-mod probe;
-mod reader;
-mod runbook;
+pub(crate) mod reader;
+pub(crate) mod runbook;
 mod secret;
 mod selector;
-mod self_check;
-mod service_hours;
+pub(crate) mod service_hours;
 mod smtp;
-mod step;
+pub(crate) mod step;
 mod stream;
-mod table;
+pub(crate) mod table;
 mod test;
 mod test_job;
 
@@ -51,9 +43,12 @@ use crate::{
     bundle::{BUNDLE_BYTES_MAX, Source},
     parse::part::{Parsed, Part},
     problem::{Lines, Problem, Problems, Report, did_you_mean, quoted, shown},
+    released::stored_documents::written_document,
     schema::Table,
+    spec::{Spec, check::CHECK, field::FromTable},
     test::Test,
 };
+use protocol_types::format::Format;
 use reader::{Reader, TomlTable};
 use std::{collections::BTreeMap, sync::Arc};
 use toml::de::{DeTable, DeValue};
@@ -71,6 +66,7 @@ struct Walk<'l> {
 struct Draft {
     offset: usize,
     document: Document,
+    spec: Spec,
     parts: BTreeMap<Part, usize>,
 }
 
@@ -81,7 +77,7 @@ struct Draft {
 /// Everything that is wrong with it; of broken TOML only the first fault, because what follows a
 /// fault is guesswork.
 pub fn parse(source: &Source) -> Result<Vec<Parsed>, Problems> {
-    read(source).map(|(documents, _tests)| documents)
+    read(source, None).map(|(documents, _tests)| documents)
 }
 
 /// Reads the tests of one file, in the order of the text.
@@ -89,10 +85,14 @@ pub fn parse(source: &Source) -> Result<Vec<Parsed>, Problems> {
 /// # Errors
 /// Everything that is wrong with the file, as [`parse`] tells it.
 pub fn parse_tests(source: &Source) -> Result<Vec<Test>, Problems> {
-    read(source).map(|(_documents, tests)| tests)
+    read(source, None).map(|(_documents, tests)| tests)
 }
 
-fn read(source: &Source) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
+/// With the `format` of a mesh, it refuses the keys that came later.
+pub(crate) fn read(
+    source: &Source,
+    format: Option<Format>,
+) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
     let file = shown(&source.file);
     if source.text.len() > BUNDLE_BYTES_MAX {
         let message = format!(
@@ -114,6 +114,7 @@ fn read(source: &Source) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
         tests: Vec::new(),
         report: Report::default(),
     };
+    walk.report.format = format;
     for (key, value) in root.get_ref() {
         walk.read_kind(key.get_ref(), key.span().start, value);
     }
@@ -128,7 +129,14 @@ fn read(source: &Source) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
     let place = |draft: Draft| {
         let (line, column) = lines.place(draft.offset);
         let parts = draft.parts.into_iter().map(|(part, at)| (part, lines.place(at))).collect();
-        Parsed { document: draft.document, file: Arc::clone(&file), line, column, parts }
+        Parsed {
+            document: draft.document,
+            spec: draft.spec,
+            file: Arc::clone(&file),
+            line,
+            column,
+            parts,
+        }
     };
     Ok((drafts.into_iter().map(place).collect(), tests))
 }
@@ -146,7 +154,7 @@ fn syntax(error: &toml::de::Error, text: &str, file: String, lines: &Lines) -> P
 
 /// The tables that a file can contain.
 pub const ALL_TABLES: &[&Table] = &[
-    &check::CHECK,
+    &CHECK,
     &runbook::RUNBOOK,
     &notifier::NOTIFIER,
     &limits::LIMITS,
@@ -164,7 +172,7 @@ pub const ALL_TABLES: &[&Table] = &[
 /// The tables of release 0.1.0.
 #[deprecated = "use `ALL_TABLES`, which also has later tables"]
 pub const TABLES: [&Table; 12] = [
-    &check::CHECK,
+    &CHECK,
     &runbook::RUNBOOK,
     &notifier::NOTIFIER,
     &limits::LIMITS,
@@ -221,41 +229,42 @@ impl Walk<'_> {
         };
         table::check_table(schema, table, &title, &mut self.report);
         let reader = &mut Reader::new(schema, table, title, &mut self.report);
-        let mut parts = BTreeMap::new();
-        let mut with_parts = |(document, found): (Document, BTreeMap<Part, usize>)| {
-            parts = found;
-            document
+        let mut parts = match word {
+            "check" => check::parts(reader),
+            "runbook" => runbook::parts(reader),
+            _ => BTreeMap::new(),
         };
-        let document =
-            match word {
-                "check" => {
-                    check::check(reader).map(|(check, p)| with_parts((Document::Check(check), p)))
-                }
-                "runbook" => runbook::runbook(reader)
-                    .map(|(runbook, parts)| with_parts((Document::Runbook(runbook), parts))),
-                "ladder" => ladder::ladder(reader)
-                    .map(|(ladder, p)| with_parts((Document::Ladder(ladder), p))),
-                "notifier" => {
-                    notifier::notifier(reader).map(|one| notifier::with_later_keys(reader, one))
-                }
-                "limits" => Some(Document::Limits(limits::limits(reader))),
-                "mesh" => mesh_settings::mesh(reader)
-                    .map(|mesh| mesh_settings::with_later_keys(reader, mesh)),
-                "maintenance" => maintenance::maintenance(reader).map(Document::Maintenance),
-                "host" => host::host(reader).map(Document::Host),
-                "agentless" => agentless_host::agentless_host(reader).map(Document::AgentlessHost),
-                "stream" => stream::stream(reader).map(Document::Stream),
-                "secret" => secret::secret(reader).map(Document::Secret),
-                "remove" => mesh_settings::remove(reader).map(Document::Remove),
-                _ => {
-                    self.tests.extend(test::test(reader, &self.file, self.lines));
-                    None
-                }
-            };
+        let mut stored = None;
+        let spec = match word {
+            "check" => check::check(reader).map(|(spec, check)| {
+                stored = Some(Document::Check(check));
+                Spec::Check(spec)
+            }),
+            "runbook" => FromTable::from_table(reader).map(Spec::Runbook),
+            "ladder" => ladder::ladder(reader).map(|(ladder, found)| {
+                parts = found;
+                Spec::Ladder(ladder)
+            }),
+            "notifier" => FromTable::from_table(reader).map(Spec::Notifier),
+            "limits" => Some(Spec::Limits(limits::limits(reader))),
+            "mesh" => FromTable::from_table(reader).map(Spec::Mesh),
+            "maintenance" => maintenance::maintenance(reader).map(Spec::Maintenance),
+            "host" => host::host(reader).map(Spec::Host),
+            "agentless" => agentless_host::agentless_host(reader).map(Spec::AgentlessHost),
+            "stream" => stream::stream(reader).map(Spec::Stream),
+            "secret" => secret::secret(reader).map(Spec::Secret),
+            "remove" => mesh_settings::remove(reader).map(Spec::Remove),
+            _ => {
+                self.tests.extend(test::test(reader, &self.file, self.lines));
+                None
+            }
+        };
+        let both =
+            spec.map(|spec| (stored.unwrap_or_else(|| written_document(&spec, reader)), spec));
         let offset = table.offset;
         parts.extend(self.report.secret_in_url.take().map(|at| (Part::SecretInUrl, at)));
         parts.extend(self.report.newer_key.take().map(|key| (Part::Newer(key), offset)));
-        self.drafts.extend(document.map(|document| Draft { offset, document, parts }));
+        self.drafts.extend(both.map(|(document, spec)| Draft { offset, document, spec, parts }));
     }
 }
 

@@ -11,11 +11,11 @@ use super::{
     step::headers,
 };
 use crate::{
-    Channel, Document, Notifier, NotifierOptions, Security, Template, Where,
+    Channel, Notifier, Security, Template, Where,
     notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
 };
-use std::time::Duration;
+use std::{ops::Deref, time::Duration};
 
 /// The default service region of PagerDuty.
 const PAGERDUTY: &str = "https://events.pagerduty.com/v2/enqueue";
@@ -53,7 +53,9 @@ const KINDS: [(&str, Kind); 13] = [
 
 table! {
     /// A notifier sends notifications through one channel, or selects other notifiers by routes.
-    NOTIFIER = "[[notifier]]";
+    NOTIFIER = "[[notifier]]" => NotifierSpec {
+        notifier: Notifier = notifier,
+    };
     /// The name of the notifier.
     name: NAME, required = true, example = "ops";
     /// The channel.
@@ -62,9 +64,9 @@ table! {
     url: URL_OR_SECRET, needs = "kind=webhook|slack|ntfy|pagerduty|telegram|discord|teams|matrix|pushover|gotify",
         example = "https://ntfy.sh/my-team";
     /// The method of a webhook.
-    method: Value::Choice(&["POST", "PUT", "PATCH", "GET"]), default = "POST", needs = "kind=webhook";
+    method: Value::Choice(&["POST", "PUT", "PATCH", "GET"]), since = 6, default = "POST", needs = "kind=webhook";
     /// The headers of a webhook. `${secret:NAME}` is replaced by its value.
-    headers: Value::Map(&TEXT), needs = "kind=webhook", example = "{ authorization = \"Bearer ${secret:hook}\" }";
+    headers: Value::Map(&TEXT), since = 6, needs = "kind=webhook", example = "{ authorization = \"Bearer ${secret:hook}\" }";
     /// The secret that signs the request of a webhook (HMAC with SHA-256 in `X-Hearten-Signature`).
     secret: SECRET, needs = "kind=webhook", example = "secret:hook";
     /// The body of a webhook, as JSON or a form. Default: an object with all details.
@@ -114,7 +116,7 @@ table! {
     /// The text, with placeholders.
     text: TEMPLATE, example = "{why}. {explain}";
     /// Quotes the lines of checks, steps and the journal that explain the problem.
-    quotes: Value::Boolean, default = "true";
+    quotes -> bool: Value::Boolean, since = 6, default = "true";
     /// Repeats the notification at this interval until someone acknowledges the incident.
     repeat: Value::Duration { min: Duration::from_secs(60), max: DURATION_MAX }, example = "4h";
     /// Another notifier that is used if no one acknowledges the incident in time.
@@ -134,7 +136,15 @@ const NOT_FOR_ROUTES: [&str; 7] =
 const URL: (&str, &str) = ("url", "write url = \"https://…\"");
 const TOKEN: (&str, &str) = ("token", "write token = \"secret:NAME\"");
 
-pub(super) fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
+impl Deref for NotifierSpec {
+    type Target = Notifier;
+
+    fn deref(&self) -> &Notifier {
+        &self.notifier
+    }
+}
+
+fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let kind = reader.choice("kind", &KINDS)?;
     let required: &[(&str, &str)] = match kind {
         Kind::Service(Service::Discord | Service::Teams) => &[URL],
@@ -180,14 +190,6 @@ pub(super) fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     Some(Notifier { name, channel: channel(reader, kind)?, title, text, body, policy })
 }
 
-pub(super) fn with_later_keys(reader: &mut Reader<'_, '_>, notifier: Notifier) -> Document {
-    if reader.has_newer(&["quotes"]) {
-        Document::NotifierWith(notifier, NotifierOptions { quotes: reader.boolean("quotes") })
-    } else {
-        Document::Notifier(notifier)
-    }
-}
-
 fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
     let secret_url = reader.secret("url").map(Where::Secret);
     if secret_url.is_some() && matches!(kind, Kind::Ntfy | Kind::PagerDuty) {
@@ -197,19 +199,18 @@ fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
     let (url, is_secret) = (reader.string("url"), secret_url.is_some());
     let address = secret_url.or_else(|| url.clone().map(Where::At));
     Some(match kind {
-        Kind::Webhook if reader.has_newer(&["method", "headers"]) || is_secret => {
-            reader.note_newer_unless(!is_secret, "url");
-            Channel::Request(WebhookRequest {
+        Kind::Webhook => {
+            if is_secret {
+                reader.needs_format(6, "url");
+            }
+            let request = WebhookRequest {
                 url: address?,
                 method: reader.string("method")?,
                 headers: headers(reader),
                 secret: reader.secret("secret"),
-            })
+            };
+            Channel::webhook(request, reader.has("method") || reader.has("headers"))
         }
-        Kind::Webhook => match reader.secret("secret") {
-            Some(secret) => Channel::SignedWebhook { url: url?, secret },
-            None => Channel::Webhook { url: url? },
-        },
         Kind::Slack => Channel::Slack { url: address? },
         Kind::Service(service) => Channel::Service(service_channel(reader, service, address)?),
         Kind::PagerDuty => Channel::PagerDuty {
@@ -236,7 +237,7 @@ fn service_channel(
     service: Service,
     address: Option<Where>,
 ) -> Option<ServiceChannel> {
-    reader.has_newer(&["kind"]);
+    reader.needs_format(6, "kind");
     let (usual, recipient) = match service {
         Service::Telegram => (Some(TELEGRAM), reader.string("chat").map(Where::At)),
         Service::Pushover => (Some(PUSHOVER), reader.secret("user_key").map(Where::Secret)),

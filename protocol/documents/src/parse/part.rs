@@ -1,12 +1,13 @@
 //! What a table of a file becomes: a document, a removal, or a test.
 
-use crate::{Document, problem::Problem};
+use crate::{Document, problem::Problem, spec::Spec};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// A document, and where it stands in the text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Parsed {
     pub document: Document,
+    pub(crate) spec: Spec,
     pub file: Arc<str>,
     /// The line of its header, counted from 1.
     pub line: usize,
@@ -16,6 +17,11 @@ pub struct Parsed {
 }
 
 impl Parsed {
+    #[doc(hidden)]
+    pub const fn spec(&self) -> &Spec {
+        &self.spec
+    }
+
     /// Whether the document is a check that says in which time zone its job runs.
     pub fn has_time_zone(&self) -> bool {
         self.parts.contains_key(&Part::TimeZone)

@@ -25,28 +25,28 @@ use toml::{
 
 /// A table and the byte of the text where it begins.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct TomlTable<'a> {
-    pub(super) entries: &'a DeTable<'a>,
-    pub(super) offset: usize,
+pub(crate) struct TomlTable<'a> {
+    pub(crate) entries: &'a DeTable<'a>,
+    pub(crate) offset: usize,
 }
 
 impl<'a> TomlTable<'a> {
-    pub(super) fn of(value: &'a Spanned<DeValue<'a>>) -> Option<Self> {
+    pub(crate) fn of(value: &'a Spanned<DeValue<'a>>) -> Option<Self> {
         let entries = value.get_ref().as_table()?;
         Some(Self { entries, offset: value.span().start })
     }
 
-    pub(super) fn has(self, key: &str) -> bool {
+    pub(crate) fn has(self, key: &str) -> bool {
         self.entries.contains_key(key)
     }
 
     /// The byte where the key's value begins, or else where the table begins.
-    pub(super) fn offset_of(self, key: &str) -> usize {
+    pub(crate) fn offset_of(self, key: &str) -> usize {
         self.entries.get(key).map_or(self.offset, |value| value.span().start)
     }
 
     /// What the table is called in messages: `step "restart"`, or `step 2` if it has no name.
-    pub(super) fn title(self, word: &str, number: usize) -> String {
+    pub(crate) fn title(self, word: &str, number: usize) -> String {
         match self.entries.get("name").and_then(|value| value.get_ref().as_str()) {
             Some(name) => format!("{word} {}", quoted(name)),
             None => format!("{word} {number}"),
@@ -54,7 +54,7 @@ impl<'a> TomlTable<'a> {
     }
 }
 
-pub(super) struct Reader<'a, 'r> {
+pub(crate) struct Reader<'a, 'r> {
     table: TomlTable<'a>,
     schema: &'static Table,
     title: String,
@@ -62,7 +62,7 @@ pub(super) struct Reader<'a, 'r> {
 }
 
 impl<'a, 'r> Reader<'a, 'r> {
-    pub(super) const fn new(
+    pub(crate) const fn new(
         schema: &'static Table,
         table: TomlTable<'a>,
         title: String,
@@ -71,50 +71,60 @@ impl<'a, 'r> Reader<'a, 'r> {
         Self { table, schema, title, report }
     }
 
-    pub(super) fn has(&self, key: &str) -> bool {
+    pub(crate) fn has(&self, key: &str) -> bool {
         self.table.has(key)
     }
 
-    pub(super) const fn offset(&self) -> usize {
+    pub(crate) const fn offset(&self) -> usize {
         self.table.offset
     }
 
-    pub(super) fn offset_of(&self, key: &str) -> usize {
+    pub(crate) fn offset_of(&self, key: &str) -> usize {
         self.table.offset_of(key)
     }
 
     /// Reports a problem that the description of the keys cannot express.
-    pub(super) fn complain(&mut self, key: &str, message: &str, hint: Option<&str>) {
+    pub(crate) fn complain(&mut self, key: &str, message: &str, hint: Option<&str>) {
         let message = format!("{}: {message}", self.title);
         self.report.add(self.offset_of(key), Some(key), message, hint.map(str::to_owned));
     }
 
-    /// Marks a key that formats 4 and 5 can't read. A mesh that still has them refuses the document.
-    pub(super) const fn note_newer_unless(&mut self, is_known: bool, key: &'static str) {
-        if !is_known {
+    /// Says that releases before this format can't read the key, or not with this value. A mesh
+    /// that still has them refuses the document. For a new key, write `since` in its row instead.
+    pub(crate) fn needs_format(&mut self, since: u32, key: &'static str) {
+        if since >= 6 {
             self.report.newer_key = Some(key);
+        }
+        // The ledger refuses the keys of format 6 by `newer_key`, exactly as its release did.
+        if let Some(format) = self.report.format.filter(|format| since > format.0.max(6)) {
+            let message =
+                format!("\"{key}\" does not exist in format {format}, which the mesh uses");
+            self.complain(key, &message, Some("upgrade all hosts first, or leave the key out"));
         }
     }
 
-    /// Whether one of these keys is written. Formats 4 and 5 know none of them.
-    pub(super) fn has_newer(&mut self, keys: &[&'static str]) -> bool {
-        let written = keys.iter().copied().find(|key| self.has(key));
-        self.report.newer_key = written.or(self.report.newer_key);
-        written.is_some()
+    /// Gives a closure in `table!` its types.
+    pub(crate) fn with<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
+        read(self)
+    }
+
+    /// Those of the keys that are written.
+    pub(crate) fn written(&self, keys: &[&'static str]) -> Vec<&'static str> {
+        keys.iter().copied().filter(|key| self.has(key)).collect()
     }
 
     /// Whether the file has a problem so far.
-    pub(super) fn has_problems(&self) -> bool {
+    pub(crate) fn has_problems(&self) -> bool {
         !self.report.is_empty()
     }
 
     /// The keys and values as they are written, and their description.
-    pub(super) const fn raw(&self) -> (&'a DeTable<'a>, &'static Table) {
+    pub(crate) const fn raw(&self) -> (&'a DeTable<'a>, &'static Table) {
         (self.table.entries, self.schema)
     }
 
     /// Validates a table that was derived from this one. Its problems are reported under this title.
-    pub(super) fn derived<'d>(
+    pub(crate) fn derived<'d>(
         &mut self,
         entries: &'d DeTable<'d>,
         schema: &'static Table,
@@ -130,42 +140,42 @@ impl<'a, 'r> Reader<'a, 'r> {
     }
 
     /// The value if it is valid.
-    pub(super) fn value(&self, name: &str) -> Option<&'a DeValue<'a>> {
+    pub(crate) fn value(&self, name: &str) -> Option<&'a DeValue<'a>> {
         let key = self.key(name);
         self.table.entries.get(name).filter(|value| is_valid(key, value)).map(Spanned::get_ref)
     }
 
     /// The text, or the default if the key is missing.
-    pub(super) fn text(&self, key: &str) -> Option<&'a str> {
+    pub(crate) fn text(&self, key: &str) -> Option<&'a str> {
         if !self.has(key) {
             return Some(self.key(key).default).filter(|default| !default.is_empty());
         }
         self.value(key)?.as_str()
     }
 
-    pub(super) fn string(&self, key: &str) -> Option<String> {
+    pub(crate) fn string(&self, key: &str) -> Option<String> {
         self.text(key).map(str::to_owned)
     }
 
-    pub(super) fn name(&self, key: &str) -> Option<Name> {
+    pub(crate) fn name(&self, key: &str) -> Option<Name> {
         Name::parse(self.text(key)?).ok()
     }
 
-    pub(super) fn pattern(&self, key: &str) -> Option<Pattern> {
+    pub(crate) fn pattern(&self, key: &str) -> Option<Pattern> {
         Pattern::compile(self.text(key)?).ok()
     }
 
     /// The name of a secret, written as `secret:NAME`.
-    pub(super) fn secret(&self, key: &str) -> Option<Name> {
+    pub(crate) fn secret(&self, key: &str) -> Option<Name> {
         Name::parse(self.text(key)?.strip_prefix("secret:")?).ok()
     }
 
-    pub(super) fn sha256(&self, key: &str) -> Option<[u8; 32]> {
+    pub(crate) fn sha256(&self, key: &str) -> Option<[u8; 32]> {
         let text = self.text(key)?.as_bytes();
         data_encoding::HEXLOWER_PERMISSIVE.decode(text).ok()?.try_into().ok()
     }
 
-    pub(super) fn number(&self, key: &str) -> Option<u32> {
+    pub(crate) fn number(&self, key: &str) -> Option<u32> {
         if !self.has(key) {
             return self.key(key).default.parse().ok();
         }
@@ -173,30 +183,30 @@ impl<'a, 'r> Reader<'a, 'r> {
     }
 
     /// A decimal number in hundredths.
-    pub(super) fn hundredths(&self, key: &str) -> Option<u32> {
+    pub(crate) fn hundredths(&self, key: &str) -> Option<u32> {
         hundredths(decimal_text(self.value(key)?)?)
     }
 
-    pub(super) fn duration(&self, key: &str) -> Option<Duration> {
+    pub(crate) fn duration(&self, key: &str) -> Option<Duration> {
         parse_span(self.text(key)?).ok()
     }
 
-    pub(super) fn millis(&self, key: &str) -> Option<u32> {
+    pub(crate) fn millis(&self, key: &str) -> Option<u32> {
         Some(u32::try_from(self.duration(key)?.as_millis()).unwrap_or(u32::MAX))
     }
 
-    pub(super) fn boolean(&self, key: &str) -> bool {
+    pub(crate) fn boolean(&self, key: &str) -> bool {
         let default = self.key(key).default == "true";
         self.value(key).and_then(DeValue::as_bool).unwrap_or(default)
     }
 
-    pub(super) fn choice<T: Copy>(&self, key: &str, words: &[(&'static str, T)]) -> Option<T> {
+    pub(crate) fn choice<T: Copy>(&self, key: &str, words: &[(&'static str, T)]) -> Option<T> {
         let text = self.text(key)?;
         words.iter().find(|(word, _)| *word == text).map(|(_, choice)| *choice)
     }
 
     /// The strings of a list; a single string is a list of one.
-    pub(super) fn texts(&self, key: &str) -> Vec<&'a str> {
+    pub(crate) fn texts(&self, key: &str) -> Vec<&'a str> {
         match self.value(key) {
             Some(DeValue::Array(items)) => {
                 items.iter().filter_map(|item| item.get_ref().as_str()).collect()
@@ -206,11 +216,11 @@ impl<'a, 'r> Reader<'a, 'r> {
         }
     }
 
-    pub(super) fn names<C: FromIterator<Name>>(&self, key: &str) -> C {
+    pub(crate) fn names<C: FromIterator<Name>>(&self, key: &str) -> C {
         self.texts(key).into_iter().filter_map(|text| Name::parse(text).ok()).collect()
     }
 
-    pub(super) fn command(&self, key: &str) -> Option<Command> {
+    pub(crate) fn command(&self, key: &str) -> Option<Command> {
         let value = self.value(key)?;
         Some(match value.as_str() {
             Some(script) => Command::Script(script.to_owned()),
@@ -218,21 +228,21 @@ impl<'a, 'r> Reader<'a, 'r> {
         })
     }
 
-    pub(super) fn selector(&self, key: &str) -> Selector {
+    pub(crate) fn selector(&self, key: &str) -> Selector {
         let conditions = self
             .entries(key)
             .filter_map(|(label, value)| Some((label.to_owned(), condition(label, value).ok()?)));
         Selector(conditions.collect())
     }
 
-    pub(super) fn labels(&self, key: &str) -> Labels {
+    pub(crate) fn labels(&self, key: &str) -> Labels {
         let label = |(key, value): (&str, &DeValue<'_>)| {
             parse_label(&format!("{key}={}", value.as_str()?)).ok()
         };
         self.entries(key).filter_map(label).collect()
     }
 
-    pub(super) fn strings(&self, key: &str) -> BTreeMap<String, String> {
+    pub(crate) fn strings(&self, key: &str) -> BTreeMap<String, String> {
         let pairs = self.entries(key);
         pairs
             .filter_map(|(key, value)| Some((key.to_owned(), value.as_str()?.to_owned())))
@@ -240,21 +250,37 @@ impl<'a, 'r> Reader<'a, 'r> {
     }
 
     /// The entries of a table whose keys the operator chooses.
-    pub(super) fn entries(&self, key: &str) -> impl Iterator<Item = (&'a str, &'a DeValue<'a>)> {
+    pub(crate) fn entries(&self, key: &str) -> impl Iterator<Item = (&'a str, &'a DeValue<'a>)> {
         let entries = self.table.entries.get(key).and_then(|value| value.get_ref().as_table());
         let entries = entries.into_iter().flatten();
         entries.map(|(key, value)| (key.get_ref().as_ref(), value.get_ref()))
     }
 
     /// The table below a key, if it is written as a table.
-    pub(super) fn table(&mut self, key: &str) -> Option<Reader<'a, '_>> {
+    pub(crate) fn table(&mut self, key: &str) -> Option<Reader<'a, '_>> {
         let table = TomlTable::of(self.table.entries.get(key)?)?;
         let title = format!("{}, {key}", self.title);
         Some(Reader::new(self.key(key).value.table()?, table, title, self.report))
     }
 
+    /// Reads the table below a key, even if it is written in its short form.
+    pub(crate) fn long_form<T>(
+        &mut self,
+        key: &str,
+        read: impl FnOnce(&mut Reader<'_, '_>) -> Option<T>,
+    ) -> Option<T> {
+        if let Some(mut table) = self.table(key) {
+            return read(&mut table);
+        }
+        self.value(key)?;
+        let schema = self.key(key).value.table()?;
+        let entries = long_form(self.table.entries.get(key)?.clone(), Some(schema));
+        let table = TomlTable { entries: &entries, offset: self.offset_of(key) };
+        read(&mut Reader::new(schema, table, self.title.clone(), self.report))
+    }
+
     /// Reads each table of a list, or of a table of tables, with its name or number.
-    pub(super) fn each<T>(
+    pub(crate) fn each<T>(
         &mut self,
         key: &str,
         mut read: impl FnMut(&'a str, &mut Reader<'a, '_>) -> T,
@@ -281,4 +307,13 @@ impl<'a, 'r> Reader<'a, 'r> {
         }
         all
     }
+}
+
+/// A short form stands for the first key of its table: `disk = "/"` is `disk = { path = "/" }`.
+pub(super) fn long_form<'a>(value: Spanned<DeValue<'a>>, schema: Option<&Table>) -> DeTable<'a> {
+    if let DeValue::Table(table) = value.get_ref() {
+        return table.clone();
+    }
+    let first = schema.and_then(|schema| schema.keys.first());
+    first.map(|key| (Spanned::new(value.span(), key.name.into()), value)).into_iter().collect()
 }

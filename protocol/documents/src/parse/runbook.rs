@@ -7,22 +7,27 @@ use super::{
     params::{self, PARAM},
     part::Part,
     reader::Reader,
-    step::{self, STEP},
+    step::{self, STEP, StepSpec},
 };
 use crate::{
     Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Severity, Step,
-    later_formats::WRITTEN,
     problem::{did_you_mean, quoted},
     schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
 };
 use protocol_types::{silence::Silence, verdict::Verdict};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Deref, time::Duration};
 
 const VERDICTS: [(&str, Verdict); 2] = [("warn", Verdict::Warn), ("fail", Verdict::Fail)];
 
 table! {
     /// A runbook says what to do about a trigger: evidence to collect, then steps from gentle to drastic.
-    RUNBOOK = "[[runbook]]";
+    RUNBOOK = "[[runbook]]" => RunbookSpec {
+        /// What an incident stores.
+        plan: Runbook = plan,
+        trigger: TriggerSpec = |runbook| TriggerSpec::from_table(&mut runbook.table("on")?),
+        /// In the order of the steps of the plan.
+        step_specs: Vec<StepSpec> = |runbook| runbook.each("step", |_, step| StepSpec::from_table(step)).into_iter().collect(),
+    };
     /// The name of the runbook.
     name: NAME, required = true, example = "restart-web";
     /// The trigger.
@@ -67,14 +72,14 @@ table! {
 
 table! {
     /// The trigger of a runbook.
-    ON = "on", one_of = &["check", "host", "ladder", "operator"];
+    ON = "on", one_of = &["check", "host", "ladder", "operator"] => TriggerSpec {};
     /// A check that warns or fails.
     check: NAME, example = "web-alive";
     /// The lowest verdict that triggers the runbook.
     verdict: Value::Choice(&words(&VERDICTS)), default = "warn", needs = "check";
     /// How long the service may take to start. Until the check has passed once, it starts no repair for this
     /// time after each start of the agent. Default: `2m`, and only after a boot.
-    start_delay: DURATION_OR_ZERO, needs = "check", example = "10m";
+    start_delay -> Option<Duration>: DURATION_OR_ZERO, since = 6, needs = "check", example = "10m";
     /// A host that doesn't respond: `agent-down` (only its agent is gone), `unreachable` (nothing on the
     /// host answers), or `silent` for both.
     host: Value::Choice(&words(&Silence::WORDS)), example = "silent";
@@ -102,18 +107,27 @@ table! {
     within: DURATION_OR_ZERO, default = "10m";
 }
 
-pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<Part, usize>)> {
-    let mut parts = BTreeMap::from([(Part::On, reader.offset_of("on"))]);
+impl Deref for RunbookSpec {
+    type Target = Runbook;
+
+    fn deref(&self) -> &Runbook {
+        &self.plan
+    }
+}
+
+pub(super) fn parts(reader: &mut Reader<'_, '_>) -> BTreeMap<Part, usize> {
+    let steps = reader.each("step", |_, step| step.offset_of("notify"));
+    (0..).map(Part::Step).zip(steps).chain([(Part::On, reader.offset_of("on"))]).collect()
+}
+
+fn plan(reader: &mut Reader<'_, '_>) -> Option<Runbook> {
     let (on, mildest) = on(reader).unzip();
-    let found = reader.each("step", |_, step| (step::step(step), step.offset_of("notify")));
+    let steps: Vec<Step> =
+        reader.each("step", |_, step| step::step(step)).into_iter().flatten().collect();
     if !reader.has("step") {
         let hint = "write [[runbook.step]] with name = \"…\" and run = \"…\" below it";
         reader.complain("step", "the runbook has no step", Some(hint));
     }
-    for (place, (_, offset)) in found.iter().enumerate() {
-        parts.insert(Part::Step(place), *offset);
-    }
-    let steps: Vec<Step> = found.into_iter().filter_map(|(step, _)| step).collect();
     check_steps(reader, &steps);
     for key in ["rollout", "lock"] {
         if matches!(on, Some(On::Ladder(_))) && reader.has(key) {
@@ -143,7 +157,7 @@ pub(super) fn runbook(reader: &mut Reader<'_, '_>) -> Option<(Runbook, BTreeMap<
         lock: reader.name("lock"),
     };
     check_local_steps(reader, &runbook);
-    Some((runbook, parts))
+    Some(runbook)
 }
 
 /// A host without a quorum knows only its own checks, and must not skip a gentler step.
@@ -191,11 +205,7 @@ fn check_steps(reader: &mut Reader<'_, '_>, steps: &[Step]) {
 fn on(reader: &mut Reader<'_, '_>) -> Option<(On, Verdict)> {
     let table = reader.table("on")?;
     let on = if table.has("check") {
-        let check = table.name("check")?;
-        match table.duration("start_delay") {
-            Some(start_delay) => On::StartedCheck { check, start_delay },
-            None => On::Check(check),
-        }
+        On::of_check(table.name("check")?, table.duration("start_delay"))
     } else if table.has("host") {
         On::Peer(table.choice("host", &Silence::WORDS)?)
     } else if table.has("ladder") {
@@ -214,6 +224,5 @@ fn breaker(table: &Reader<'_, '_>) -> Option<Breaker> {
 
 fn repeat(table: &Reader<'_, '_>) -> Option<Repeat> {
     let repeat = Repeat { times: table.number("times")?, within: table.duration("within")? };
-    let mark = if repeat == Repeat::default() { WRITTEN } else { Duration::ZERO };
-    Some(Repeat { within: repeat.within + mark, ..repeat })
+    Some(repeat.written())
 }

@@ -20,7 +20,7 @@ table! {
 }
 
 pub(super) fn secret(reader: &mut Reader<'_, '_>) -> Option<Secret> {
-    reader.has_newer(&["recipients"]);
+    reader.needs_format(6, "recipients");
     let recipients = reader.strings("recipients").into_iter();
     let recipients = recipients.map(|(host, text)| Some((host, SealedValue::parse(&text)?)));
     Some(Secret { name: reader.name("name")?, recipients: recipients.collect::<Option<_>>()? })

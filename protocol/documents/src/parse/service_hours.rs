@@ -27,12 +27,14 @@ table! {
     time_zone: TIME_ZONE, example = "Europe/Paris";
 }
 
-pub(super) fn service_hours(reader: &mut Reader<'_, '_>) -> Option<Box<ServiceHours>> {
+pub(crate) fn service_hours(reader: &mut Reader<'_, '_>) -> Option<Box<ServiceHours>> {
     let default_zone = reader.string("time_zone");
     let table = reader.table("service_hours")?;
     let list = |key| table.texts(key).into_iter().map(str::to_owned).collect();
     let time_zone = table.string("time_zone").or(default_zone)?;
     let hours = ServiceHours { times: list("times"), except: list("except"), time_zone };
-    reader.note_newer_unless(hours.has_plain_days(), "service_hours");
+    if !hours.has_plain_days() {
+        reader.needs_format(6, "service_hours");
+    }
     Some(Box::new(hours))
 }

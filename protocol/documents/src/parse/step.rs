@@ -7,10 +7,11 @@ use super::{
     reader::Reader,
 };
 use crate::{
-    Action, Approve, By, Effect, HttpCall, OnUnknown, Retry, Step, StepOptions,
-    later_formats::WRITTEN,
+    Action, Approve, By, Effect, HttpCall, OnUnknown, Retry, Step,
     schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
+    spec::field::Octal,
 };
+use protocol_types::format::{Feature, Format};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Each try of a waiting step is written to the log.
@@ -21,7 +22,7 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 const EFFECTS: [(&str, Effect); 2] = [("idempotent", Effect::Idempotent), ("once", Effect::Once)];
 const ACTIONS: [&str; 8] =
     ["run", "notify", "http", "heal", "fence", "wake", "ssh", "restart_container"];
-pub(super) const STATUS: Value = Value::Number { min: 100, max: 599 };
+pub(crate) const STATUS: Value = Value::Number { min: 100, max: 599 };
 
 /// A name has to fit into a line of the timeline.
 const STEP_NAME: Value = Value::Text(&Form::new("1 to 64 printable characters", |text| {
@@ -30,7 +31,7 @@ const STEP_NAME: Value = Value::Text(&Form::new("1 to 64 printable characters", 
 
 table! {
     /// Steps are tried in order, from gentle to drastic. After each step, the trigger is checked again.
-    STEP = "[[runbook.step]]", one_of = &ACTIONS;
+    STEP = "[[runbook.step]]", one_of = &ACTIONS => StepSpec {};
     /// The name of the step, which the incident shows.
     name: STEP_NAME, required = true, example = "restart nginx";
     /// A script for `/bin/sh`, or a list with a program and its arguments.
@@ -48,7 +49,7 @@ table! {
     /// Runs a command on the host over ssh.
     ssh: Value::Table(&SSH), example = "{ user = \"root\", command = \"systemctl start hearten\" }";
     /// Restarts a container of Docker or Podman: its name, or `true` for the container of the check.
-    restart_container: super::forms::CONTAINER_OR_OWN, example = "web";
+    restart_container: super::forms::CONTAINER_OR_OWN, since = 6, example = "web";
     /// The host that runs the step. Default: `affected`, or `neighbor` for `fence`, `wake`, `ssh` and
     /// `replaces_host`.
     by: Value::Choice(&words(&By::WORDS)), example = "neighbor";
@@ -56,7 +57,7 @@ table! {
     timeout: DURATION, default = "60s";
     /// How long the step may take to have an effect. Nothing else is done to the host during this time. Default:
     /// the next step waits up to `30s` after a successful step, and other repairs of the host don't wait.
-    settle: DURATION_OR_ZERO, example = "10s";
+    settle -> Option<Duration>: DURATION_OR_ZERO, example = "10s";
     /// `idempotent` steps can safely run twice. Steps that run `once` never run again in the same incident.
     effect: Value::Choice(&words(&EFFECTS)), example = "idempotent";
     /// The step is idempotent and only acts on its own host. A host with a budget may run it while the mesh has
@@ -83,10 +84,10 @@ table! {
     needs: TEXT, example = "power off";
     /// The step reboots the host. It succeeds when the host is back with a new boot id.
     reboot: Value::Boolean, default = "false";
-        /// The step installs the host anew. It gets `$HEARTEN_JOIN_TOKEN`, with which the new machine takes the
+    /// The step installs the host anew. It gets `$HEARTEN_JOIN_TOKEN`, with which the new machine takes the
     /// place of the old one. An admin has to sign the runbook.
-    replaces_host: Value::Boolean, default = "false", needs = "run";
-/// The neighbors that can run the step.
+    replaces_host -> bool: Value::Boolean, default = "false", needs = "run";
+    /// The neighbors that can run the step.
     where: Value::Selector, example = "{ reaches = \"bmc\" }";
     /// How many neighbors try the step, one after the other, until one succeeds.
     count: Value::Number { min: 1, max: 16 }, default = "1", example = "2";
@@ -94,9 +95,9 @@ table! {
     user: ACCOUNT, example = "www-data";
     /// Their primary group. Default: the group of the `user`.
     group: ACCOUNT, example = "adm";
-        /// The permissions that the files of the commands don't get. Default: `"022"`.
-    umask: UMASK, needs = "run", example = "077";
-/// The commands cannot gain privileges, for example with `sudo`. Default: `true` if `user` is set.
+    /// The permissions that the files of the commands don't get. Default: `"022"`.
+    umask -> Option<Octal>: UMASK, since = 6, needs = "run", example = "077";
+    /// The commands cannot gain privileges, for example with `sudo`. Default: `true` if `user` is set.
     no_new_privs: Value::Boolean, example = "true";
     /// Limits the memory, the processes and other resources of the commands.
     resources: Value::Table(&RESOURCES), example = "{ memory = \"256MiB\" }";
@@ -119,14 +120,8 @@ table! {
 }
 
 const UMASK: Value = Value::Text(&Form::new("three octal digits, such as \"022\"", |text| {
-    no_reason(umask(text).is_some())
+    no_reason(Octal::parse(text).is_some_and(|mask| mask.0 <= 0o777))
 }));
-
-/// Shells print a leading zero.
-fn umask(text: &str) -> Option<u32> {
-    let is_octal = (3..=4).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
-    u32::from_str_radix(text, 8).ok().filter(|mask| is_octal && *mask <= 0o777)
-}
 
 const OPERATOR: Value = Value::Text(&Form::new("the name or the key of an operator", |text| {
     no_reason(
@@ -152,11 +147,19 @@ table! {
     answer_contains: TEXT, example = "done";
 }
 
-pub(super) const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", |text| {
+pub(crate) const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", |text| {
     no_reason(text.len() <= BODY_BYTES_MAX)
 }));
 
-pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
+impl StepSpec {
+    /// `None` if the commands keep the umask of the agent, which is 077. With the default, services
+    /// can read the files that a step creates.
+    pub fn umask_in(&self, format: Format) -> Option<u32> {
+        format.has(Feature::StepOptions).then(|| self.umask.map_or(0o022, |mask| mask.0))
+    }
+}
+
+pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
     let action = action(reader);
     let by = worker(reader, action.as_ref());
     let settle = reader.duration("settle");
@@ -201,7 +204,9 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
                 reader.complain(key.name, &message, None);
             }
         }
-    } else if !matches!(action, Some(Action::Run(_) | Action::RunWith(..) | Action::Ssh(_)) | None)
+    } else if action
+        .as_ref()
+        .is_some_and(|it| it.command().is_none() && !matches!(it, Action::Ssh(_)))
     {
         privileges::forbid(reader);
     }
@@ -210,7 +215,7 @@ pub(super) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
         action: action?,
         by,
         timeout: reader.duration("timeout")?,
-        settle: settle.map_or(Duration::ZERO, |settle| settle.max(WRITTEN)),
+        settle: Step::stored_settle(settle),
         effect,
         retry,
         on_unknown,
@@ -248,11 +253,8 @@ fn check_local(reader: &mut Reader<'_, '_>, by: By, effect: Effect) {
 
 fn action(reader: &mut Reader<'_, '_>) -> Option<Action> {
     if reader.has("run") {
-        let umask = reader.string("umask").and_then(|text| umask(&text));
-        let options = StepOptions { umask, replaces_host: reader.boolean("replaces_host") };
-        let command = reader.command("run")?;
-        let is_plain = options == StepOptions::default();
-        Some(if is_plain { Action::Run(command) } else { Action::RunWith(command, options) })
+        let umask = reader.text("umask").and_then(Octal::parse).map(|mask| mask.0);
+        Some(Action::run(reader.command("run")?, umask, reader.boolean("replaces_host")))
     } else if reader.has("notify") {
         reader.name("notify").map(Action::Notify)
     } else if reader.has("http") {
@@ -262,7 +264,6 @@ fn action(reader: &mut Reader<'_, '_>) -> Option<Action> {
     } else if reader.has("wake") {
         wake(&reader.table("wake")?).map(Action::Wake)
     } else if reader.has("restart_container") {
-        reader.note_newer_unless(false, "restart_container");
         Some(Action::RestartContainer(reader.string("restart_container")))
     } else if reader.has("ssh") {
         ssh(reader.table("ssh")?).map(Action::Ssh)
@@ -278,7 +279,7 @@ fn worker(reader: &mut Reader<'_, '_>, action: Option<&Action>) -> By {
         let message = "\"fence\", \"wake\" and \"ssh\" cannot run on the affected host";
         reader.complain("by", message, Some("write by = \"neighbor\" or by = \"leader\""));
     }
-    let replaces = matches!(action, Some(Action::RunWith(_, options)) if options.replaces_host);
+    let replaces = action.and_then(Action::command).is_some() && reader.boolean("replaces_host");
     if replaces && written == Some(By::Affected) {
         let message = "a step with \"replaces_host\" cannot run on the host that it replaces";
         reader.complain("by", message, Some("write by = \"neighbor\" or by = \"leader\""));
@@ -318,7 +319,7 @@ fn approve(reader: &mut Reader<'_, '_>) -> Option<Approve> {
 }
 
 /// The key `headers`, with the names in lower case.
-pub(super) fn headers(table: &mut Reader<'_, '_>) -> BTreeMap<String, String> {
+pub(crate) fn headers(table: &mut Reader<'_, '_>) -> BTreeMap<String, String> {
     let headers: BTreeMap<String, String> =
         table.strings("headers").into_iter().map(|(k, v)| (k.to_ascii_lowercase(), v)).collect();
     let is_token = |name: &str| {

@@ -24,7 +24,7 @@ const ARGUMENTS_MAX: usize = 256;
 const ARGUMENT_BYTES_MAX: usize = 8 << 10;
 
 /// Reports everything in `table` that differs from `schema`.
-pub(super) fn check_table(schema: &Table, table: TomlTable<'_>, title: &str, report: &mut Report) {
+pub(crate) fn check_table(schema: &Table, table: TomlTable<'_>, title: &str, report: &mut Report) {
     let mut misspelled = Vec::new();
     for (key, value) in table.entries {
         let name = key.get_ref().as_ref();
@@ -119,7 +119,7 @@ impl Place<'_> {
 }
 
 /// Whether a value is what its key asks for. Tables within it are not looked at.
-pub(super) fn is_valid(key: &Key, value: &Spanned<DeValue<'_>>) -> bool {
+pub(crate) fn is_valid(key: &Key, value: &Spanned<DeValue<'_>>) -> bool {
     let mut report = Report::default();
     check(&mut Place { title: "", key, report: &mut report }, &key.value, value);
     report.is_empty()
@@ -383,12 +383,12 @@ fn check_arguments(place: &mut Place<'_>, offset: usize, items: &DeArray<'_>) {
     }
 }
 
-pub(super) fn number(digits: &DeInteger<'_>) -> Option<u32> {
+pub(crate) fn number(digits: &DeInteger<'_>) -> Option<u32> {
     i64::from_str_radix(digits.as_str(), digits.radix()).ok()?.try_into().ok()
 }
 
 /// The digits of a decimal number as they are written.
-pub(super) fn decimal_text<'a>(value: &'a DeValue<'_>) -> Option<&'a str> {
+pub(crate) fn decimal_text<'a>(value: &'a DeValue<'_>) -> Option<&'a str> {
     match (value.as_integer(), value.as_float()) {
         (Some(integer), _) if integer.radix() == 10 => Some(integer.as_str()),
         (_, Some(float)) => Some(float.as_str()),
@@ -397,7 +397,7 @@ pub(super) fn decimal_text<'a>(value: &'a DeValue<'_>) -> Option<&'a str> {
 }
 
 /// A number with at most two decimal places, in hundredths, without rounding.
-pub(super) fn hundredths(text: &str) -> Option<u32> {
+pub(crate) fn hundredths(text: &str) -> Option<u32> {
     let text = text.replace('_', "");
     let (whole, rest) = text.split_once('.').unwrap_or((&text, ""));
     if rest.len() > 2 || !rest.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -409,7 +409,7 @@ pub(super) fn hundredths(text: &str) -> Option<u32> {
 }
 
 /// The type of a value, with its article.
-pub(super) const fn type_of(value: &DeValue<'_>) -> &'static str {
+pub(crate) const fn type_of(value: &DeValue<'_>) -> &'static str {
     match value {
         DeValue::String(_) => "a string",
         DeValue::Integer(_) => "an integer",

@@ -132,7 +132,7 @@ table! {
     /// An operator starts this runbook on the host.
     run: NAME, example = "rolling-upgrade";
     /// A job calls the mesh. A check must declare it.
-    job: super::job::JOB, example = "nightly-backup";
+    job: crate::spec::kinds::job::JOB, example = "nightly-backup";
     /// The signal of the job.
     sends: Value::Choice(&words(&SIGNALS)), default = "success", needs = "job";
     /// The job sends a heartbeat with this value instead.
@@ -223,7 +223,7 @@ pub(super) fn test(reader: &mut Reader<'_, '_>, file: &Arc<str>, lines: &Lines) 
         .into_iter()
         .flatten()
         .collect();
-    if reader.has_newer(&["voters", "sign_labels", "starts"]) {
+    if !reader.written(&["voters", "sign_labels", "starts"]).is_empty() {
         let (voters, spares): (Vec<Name>, Vec<Name>) =
             (reader.names("voters"), reader.names("spares"));
         voters.iter().for_each(|name| hosts.check(reader, "voters", name));
@@ -327,7 +327,7 @@ fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option
         let what = calls(reader, LASTS_MAX)?;
         return Some(Given { place, at: reader.duration("at")?, peers: Vec::new(), what });
     }
-    if reader.has_newer(&["notifier"]) {
+    if reader.has("notifier") {
         let event = reader.choice("is", &HostEvent::WORDS)?;
         if reader.has("host") || ![HostEvent::Unreachable, HostEvent::Back].contains(&event) {
             let hint = "write is = \"unreachable\" or is = \"back\", and no host";
@@ -356,13 +356,11 @@ fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option
         reader.complain("host", "\"host\" is missing", Some("write host = \"NAME\""));
     }
     let what = if let Some(check) = reader.name("check") {
-        reader.note_newer_unless(!reader.has("item"), "item");
         let check = reader.text("item").and_then(|item| check.with_item(item)).unwrap_or(check);
         Happens::Check { check, says: reader.choice("says", &Verdict::WORDS)? }
     } else if let Some(event) = reader.choice("is", &HostEvent::WORDS) {
         Happens::Fate(event)
     } else if let Some(runbook) = reader.name("run") {
-        reader.note_newer_unless(false, "run");
         Happens::Run { runbook }
     } else if let Some(action) = action? {
         Happens::Deed(action)

@@ -1,9 +1,11 @@
 //! Validates changed documents against all others: runbooks, their steps, ladders and removals.
 
 use crate::{
-    Action, By, Check, Document, Host, Ladder, On, Runbook, Scope,
+    Action, By, Host, Ladder, On, Runbook, Scope,
     parse::part::{Parsed, Part},
     problem::{PROBLEMS_KEPT, Problem, did_you_mean, shown},
+    spec::OnSpec,
+    spec::{CheckSpec, Spec, Specs},
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -21,15 +23,15 @@ pub(crate) struct Change<'a> {
     pub(crate) parsed: &'a [Parsed],
     /// Index in `parsed` for each key of the bundle.
     pub(crate) bundle: &'a BTreeMap<DocumentKey, usize>,
-    pub(crate) after: &'a BTreeMap<DocumentKey, Document>,
+    pub(crate) after: &'a Specs,
     /// All runbooks after the change, by the check that they handle.
     pub(crate) answering: &'a BTreeMap<Signal<'a>, Vec<&'a Runbook>>,
     /// All checks after the change whose job has a UUID, by its hash.
-    pub(crate) secrets: &'a BTreeMap<[u8; 32], Vec<&'a Check>>,
+    pub(crate) secrets: &'a BTreeMap<[u8; 32], Vec<&'a CheckSpec>>,
     /// The checks that depend on themselves after the change, each with its cycle.
     pub(crate) cycles: BTreeMap<&'a Name, String>,
     /// The documents that the bundle doesn't mention.
-    pub(crate) unchanged: Vec<(&'a DocumentKey, &'a Document)>,
+    pub(crate) unchanged: Vec<(&'a DocumentKey, &'a Spec)>,
 }
 
 impl Change<'_> {
@@ -90,10 +92,10 @@ impl Change<'_> {
             if other.name == runbook.name || !earlier || !clash {
                 continue;
             }
-            let signal = match &runbook.on {
-                On::Check(check) | On::StartedCheck { check, .. } => format!("check \"{check}\""),
-                On::Peer(silence) => format!("hosts that are {}", silence.as_str()),
-                On::Ladder(_) | On::Operator => continue,
+            let signal = match runbook.on.spec() {
+                OnSpec::Check(check) => format!("check \"{check}\""),
+                OnSpec::Peer(silence) => format!("hosts that are {}", silence.as_str()),
+                OnSpec::Ladder(_) | OnSpec::Operator => continue,
             };
             let message = format!(
                 "{subject}: runbook \"{}\"{} handles {signal} as well, and both match the same hosts",
@@ -108,13 +110,13 @@ impl Change<'_> {
 
     /// How the host is silent that this runbook repairs. `None` if the host responds.
     fn silence(&self, runbook: &Runbook) -> Option<Silence> {
-        let name = match &runbook.on {
-            On::Peer(silence) => return Some(*silence),
-            On::Ladder(ladder) => ladder.clone(),
-            On::Check(_) | On::StartedCheck { .. } | On::Operator => return None,
+        let name = match runbook.on.spec() {
+            OnSpec::Peer(silence) => return Some(*silence),
+            OnSpec::Ladder(ladder) => ladder.clone(),
+            OnSpec::Check(_) | OnSpec::Operator => return None,
         };
         let key = DocumentKey { kind: DocumentKind::Ladder, name };
-        let Some(Document::Ladder(ladder)) = self.after.get(&key) else { return None };
+        let Some(Spec::Ladder(ladder)) = self.after.get(&key) else { return None };
         // The leader runs the steps of the other levels.
         let mut levels = ladder.levels.iter().filter(|level| level.scope == Scope::Peer);
         levels.find(|level| level.runbook == runbook.name)?.host
@@ -136,7 +138,7 @@ impl Change<'_> {
         }
         let key = DocumentKey { kind: DocumentKind::Ladder, name: ladder.clone() };
         let message = match self.after.get(&key) {
-            Some(Document::Ladder(known))
+            Some(Spec::Ladder(known))
                 if known.levels.iter().any(|level| level.runbook == runbook.name) =>
             {
                 return;
@@ -164,10 +166,10 @@ impl Change<'_> {
             }
             let key = DocumentKey { kind: DocumentKind::Runbook, name: level.runbook.clone() };
             let fault = match self.after.get(&key) {
-                Some(Document::Runbook(runbook)) => match &runbook.on {
-                    On::Ladder(own) if *own == ladder.name => continue,
-                    On::Ladder(other) => format!("belongs to ladder \"{other}\""),
-                    On::Check(_) | On::StartedCheck { .. } | On::Peer(_) | On::Operator => {
+                Some(Spec::Runbook(runbook)) => match runbook.on.spec() {
+                    OnSpec::Ladder(own) if *own == ladder.name => continue,
+                    OnSpec::Ladder(other) => format!("belongs to ladder \"{other}\""),
+                    OnSpec::Check(_) | OnSpec::Peer(_) | OnSpec::Operator => {
                         "has another trigger".to_owned()
                     }
                 },
@@ -197,7 +199,7 @@ impl Change<'_> {
     /// validated separately.
     pub(crate) fn removal(&self, one: &Parsed, gone: &DocumentKey, problems: &mut Vec<Problem>) {
         for (key, document) in self.unchanged.iter().copied() {
-            if let Document::Ladder(ladder) = document
+            if let Spec::Ladder(ladder) = document
                 && ladder.levels.iter().any(|level| {
                     (gone.kind == DocumentKind::Check && level.checks.contains(&gone.name))
                         || (gone.kind == DocumentKind::Runbook && level.runbook == gone.name)
@@ -207,7 +209,7 @@ impl Change<'_> {
                 let hint = "remove or change that ladder together with it".to_owned();
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
-            if let Document::Check(check) = document
+            if let Spec::Check(check) = document
                 && let Some(needs) = Self::needs(check, gone)
             {
                 let name = &check.name;
@@ -227,7 +229,7 @@ impl Change<'_> {
                 let hint = "remove or change that notifier together with it".to_owned();
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
-            let Document::Runbook(runbook) = document else { continue };
+            let Spec::Runbook(runbook) = document else { continue };
             let answers =
                 gone.kind == DocumentKind::Check && runbook.on.check() == Some(&gone.name);
             let notifies = gone.kind == DocumentKind::Notifier
@@ -286,7 +288,7 @@ pub(crate) fn problem(
 pub(crate) fn near(
     problems: &[Problem],
     name: &str,
-    documents: &BTreeMap<DocumentKey, Document>,
+    documents: &Specs,
     kind: DocumentKind,
 ) -> Option<String> {
     if problems.len() >= PROBLEMS_KEPT {

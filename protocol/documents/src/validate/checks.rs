@@ -1,9 +1,10 @@
 //! Validates how checks refer to each other: dependencies, aggregates, and the UUIDs of their jobs.
 
 use crate::{
-    Check, Document, Jobs, Probe,
+    Jobs,
     parse::part::{Parsed, Part},
     problem::Problem,
+    spec::{CheckSpec, ProbeSpec, Spec, Specs},
     validate::change::{Change, near, problem},
 };
 use protocol_types::{
@@ -13,21 +14,19 @@ use protocol_types::{
 use std::collections::BTreeMap;
 
 /// Returns the UUID hash and the name of the job that a check declares.
-fn secret(check: &Check) -> Option<([u8; 32], &str)> {
-    let Probe::Job(probe) = &check.probe else { return None };
+fn secret(check: &CheckSpec) -> Option<([u8; 32], &str)> {
+    let ProbeSpec::Job(probe) = &check.probe else { return None };
     match &probe.jobs {
-        Jobs::Job(reservation) => Some((probe.uuid?, &reservation.name)),
+        Jobs::Job(reservation) => Some((probe.uuid_sha256?, &reservation.name)),
         Jobs::Those(_) => None,
     }
 }
 
 /// All checks whose job has a UUID, by its hash.
-pub(super) fn secrets(
-    documents: &BTreeMap<DocumentKey, Document>,
-) -> BTreeMap<[u8; 32], Vec<&Check>> {
-    let mut secrets: BTreeMap<[u8; 32], Vec<&Check>> = BTreeMap::new();
+pub(super) fn secrets(documents: &Specs) -> BTreeMap<[u8; 32], Vec<&CheckSpec>> {
+    let mut secrets: BTreeMap<[u8; 32], Vec<&CheckSpec>> = BTreeMap::new();
     for document in documents.values() {
-        if let Document::Check(check) = document
+        if let Spec::Check(check) = document
             && let Some((hash, _)) = secret(check)
         {
             secrets.entry(hash).or_default().push(check);
@@ -41,7 +40,7 @@ impl Change<'_> {
         &self,
         place: usize,
         one: &Parsed,
-        check: &Check,
+        check: &CheckSpec,
         problems: &mut Vec<Problem>,
     ) {
         let subject = format!("check \"{}\"", check.name);
@@ -59,7 +58,10 @@ impl Change<'_> {
         for parent in &check.depends_on {
             let message = match self.check_named(parent) {
                 None => format!("{subject} depends on check \"{parent}\", which does not exist"),
-                Some(Check { probe: probe @ (Probe::Aggregate(_) | Probe::Job(_)), .. }) => {
+                Some(CheckSpec {
+                    probe: probe @ (ProbeSpec::Aggregate(_) | ProbeSpec::Job(_)),
+                    ..
+                }) => {
                     let kind = probe.kind();
                     format!(
                         "{subject} depends on \"{parent}\", but no host runs a check with \"{kind}\""
@@ -76,12 +78,12 @@ impl Change<'_> {
             let part = Some(Part::DependsOn);
             problems.push(problem(one, part, Some("depends_on"), message, None));
         }
-        if let Probe::Aggregate(aggregate) = &check.probe {
+        if let ProbeSpec::Aggregate(aggregate) = &check.probe {
             let message = match self.check_named(&aggregate.check) {
                 None => {
                     format!("{subject} counts check \"{}\", which does not exist", aggregate.check)
                 }
-                Some(Check { probe: Probe::Aggregate(_), .. }) => {
+                Some(CheckSpec { probe: ProbeSpec::Aggregate(_), .. }) => {
                     format!(
                         "{subject} counts \"{}\", which is an aggregate itself",
                         aggregate.check
@@ -97,9 +99,9 @@ impl Change<'_> {
 
     /// Returns another check whose job has the same UUID. If both are in this bundle, only the
     /// later one is reported.
-    fn of_same_secret(&self, place: usize, check: &Check) -> Option<&Check> {
+    fn of_same_secret(&self, place: usize, check: &CheckSpec) -> Option<&CheckSpec> {
         let (hash, job) = secret(check)?;
-        let earlier = |other: &Check| {
+        let earlier = |other: &CheckSpec| {
             let key = DocumentKey { kind: DocumentKind::Check, name: other.name.clone() };
             self.bundle.get(&key).is_none_or(|other| *other < place)
         };
@@ -111,11 +113,11 @@ impl Change<'_> {
     }
 
     /// Returns why an unchanged check still needs the removed document, or `None` if it doesn't.
-    pub(super) fn needs(check: &Check, gone: &DocumentKey) -> Option<&'static str> {
+    pub(super) fn needs(check: &CheckSpec, gone: &DocumentKey) -> Option<&'static str> {
         if gone.kind != DocumentKind::Check {
             return None;
         }
-        let counts = matches!(&check.probe, Probe::Aggregate(one) if one.check == gone.name);
+        let counts = matches!(&check.probe, ProbeSpec::Aggregate(one) if one.check == gone.name);
         match (check.depends_on.contains(&gone.name), counts) {
             (true, _) => Some("depends on it"),
             (false, true) => Some("counts it"),
@@ -123,10 +125,10 @@ impl Change<'_> {
         }
     }
 
-    pub(super) fn check_named(&self, name: &Name) -> Option<&Check> {
+    pub(super) fn check_named(&self, name: &Name) -> Option<&CheckSpec> {
         let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
         match self.after.get(&key) {
-            Some(Document::Check(check)) => Some(check),
+            Some(Spec::Check(check)) => Some(check),
             Some(_) | None => None,
         }
     }

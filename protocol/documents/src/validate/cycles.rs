@@ -1,14 +1,14 @@
 //! Finds checks that depend on themselves, in linear time.
 
-use crate::{Check, Document};
-use protocol_types::{document_key::DocumentKey, id::Name};
+use crate::spec::{CheckSpec, Spec, Specs};
+use protocol_types::id::Name;
 use std::collections::BTreeMap;
 
 /// How many checks of a cycle a message names.
 const NAMED_MAX: usize = 10;
 
 /// Finds at least one cycle if there is any. Returns a description for each check in the found ones.
-pub(super) fn cycles(documents: &BTreeMap<DocumentKey, Document>) -> BTreeMap<&Name, String> {
+pub(super) fn cycles(documents: &Specs) -> BTreeMap<&Name, String> {
     let mut left = tangled(documents);
     let mut found = BTreeMap::new();
     while let Some(mut name) = left.keys().next().copied() {
@@ -30,13 +30,14 @@ pub(super) fn cycles(documents: &BTreeMap<DocumentKey, Document>) -> BTreeMap<&N
 }
 
 /// The checks from which a cycle can be reached, each with a parent that is one of them.
-fn tangled(documents: &BTreeMap<DocumentKey, Document>) -> BTreeMap<&Name, &Name> {
-    let checks: BTreeMap<&Name, &Check> = documents
-        .values()
-        .filter_map(|one| {
-            if let Document::Check(check) = one { Some((&check.name, check)) } else { None }
-        })
-        .collect();
+fn tangled(documents: &Specs) -> BTreeMap<&Name, &Name> {
+    let checks: BTreeMap<&Name, &CheckSpec> =
+        documents
+            .values()
+            .filter_map(|one| {
+                if let Spec::Check(check) = one { Some((&check.name, check)) } else { None }
+            })
+            .collect();
     let mut children: BTreeMap<&Name, Vec<&Name>> = BTreeMap::new();
     let mut parents_left: BTreeMap<&Name, usize> = BTreeMap::new();
     for (name, check) in &checks {

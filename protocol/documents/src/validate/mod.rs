@@ -16,11 +16,12 @@ mod single_results;
 use crate::{
     Document, Runbook,
     bundle::{BUNDLE_BYTES_MAX, Bundle},
-    parse::{parse, part::Parsed},
+    parse::{self, part::Parsed},
     problem::{Problem, Problems, shown},
+    spec::{Spec, Specs},
     validate::change::{Change, Signal, near, problem, title},
 };
-use protocol_types::{codec, document_key::DocumentKey};
+use protocol_types::{codec, document_key::DocumentKey, format::Format};
 use std::collections::BTreeMap;
 
 pub const DOCUMENTS_MAX: usize = 10_000;
@@ -43,6 +44,12 @@ pub fn read_bundle(
 /// # Errors
 /// All mistakes in the texts.
 pub fn parse_bundle(bundle: &Bundle) -> Result<Vec<Parsed>, Problems> {
+    parse_bundle_in(bundle, Format::NEWEST)
+}
+
+/// Like [`parse_bundle`], and refuses the keys that a mesh of this format doesn't have yet.
+#[doc(hidden)]
+pub fn parse_bundle_in(bundle: &Bundle, format: Format) -> Result<Vec<Parsed>, Problems> {
     let mut bytes = 0_usize;
     let mut parsed = Vec::new();
     let mut problems: Option<Problems> = None;
@@ -60,7 +67,7 @@ pub fn parse_bundle(bundle: &Bundle) -> Result<Vec<Parsed>, Problems> {
                 hint: Some("apply them in several steps".to_owned()),
             }))
         } else {
-            parse(source)
+            parse::read(source, Some(format)).map(|(documents, _tests)| documents)
         };
         match (read, &mut problems) {
             (Ok(documents), _) => parsed.extend(documents),
@@ -93,6 +100,28 @@ pub fn validate(
     current: &BTreeMap<DocumentKey, Document>,
     parsed: &[Parsed],
 ) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
+    // The caller may have edited the documents.
+    let edited: Vec<Parsed> =
+        parsed.iter().map(|one| Parsed { spec: one.document.to_spec(), ..one.clone() }).collect();
+    validate_specs(&Document::to_specs(current), &edited)?;
+    Ok(stored_after(current, parsed))
+}
+
+/// The stored documents after a valid change.
+#[doc(hidden)]
+pub fn stored_after(
+    current: &BTreeMap<DocumentKey, Document>,
+    parsed: &[Parsed],
+) -> BTreeMap<DocumentKey, Document> {
+    let mut after = current.clone();
+    after.extend(parsed.iter().map(|one| (one.document.key(), one.document.clone())));
+    after.retain(|_, document| !matches!(document, Document::Remove(_)));
+    after
+}
+
+/// Like [`validate`], for specs.
+#[doc(hidden)]
+pub fn validate_specs(current: &Specs, parsed: &[Parsed]) -> Result<Specs, Problems> {
     let mut after = current.clone();
     let mut bundle: BTreeMap<DocumentKey, usize> = BTreeMap::new();
     let mut problems = Vec::new();
@@ -104,7 +133,7 @@ pub fn validate(
             problems.push(problem(one, None, Some("name"), message, None));
             continue;
         }
-        if let Document::Remove(key) = &one.document {
+        if let Spec::Remove(key) = &one.spec {
             if after.remove(key).is_none() {
                 let message = format!("there is no {} to remove", title(key));
                 let hint = near(&problems, key.name.as_str(), current, key.kind)
@@ -112,7 +141,7 @@ pub fn validate(
                 problems.push(problem(one, None, Some("name"), message, Some(hint)));
             }
         } else {
-            after.insert(key.clone(), one.document.clone());
+            after.insert(key.clone(), one.spec.clone());
         }
         bundle.insert(key, place);
         if after.len() > DOCUMENTS_MAX {
@@ -124,7 +153,7 @@ pub fn validate(
     if problems.is_empty() {
         let mut answering: BTreeMap<Signal<'_>, Vec<&Runbook>> = BTreeMap::new();
         for document in after.values() {
-            if let Document::Runbook(runbook) = document {
+            if let Spec::Runbook(runbook) = document {
                 answering.entry(runbook.on.check()).or_default().push(runbook);
             }
         }
@@ -140,22 +169,19 @@ pub fn validate(
         };
         for (place, one) in parsed.iter().enumerate() {
             change.single_results(one, &mut problems);
-            match &one.document {
-                Document::Runbook(runbook) => change.runbook(place, one, runbook, &mut problems),
-                Document::Remove(key) => change.removal(one, key, &mut problems),
-                Document::Ladder(ladder) => change.ladder(one, ladder, &mut problems),
-                Document::Check(check) => change.check(place, one, check, &mut problems),
-                Document::Notifier(notifier) | Document::NotifierWith(notifier, _) => {
-                    change.notifier(one, notifier, &mut problems)
-                }
-                Document::Host(host) => change.host(one, host, &mut problems),
-                Document::Limits(_)
-                | Document::Mesh(_)
-                | Document::MeshWith(..)
-                | Document::Maintenance(_)
-                | Document::Stream(_)
-                | Document::Secret(_)
-                | Document::AgentlessHost(_) => {}
+            match &one.spec {
+                Spec::Runbook(runbook) => change.runbook(place, one, runbook, &mut problems),
+                Spec::Remove(key) => change.removal(one, key, &mut problems),
+                Spec::Ladder(ladder) => change.ladder(one, ladder, &mut problems),
+                Spec::Check(check) => change.check(place, one, check, &mut problems),
+                Spec::Notifier(notifier) => change.notifier(one, notifier, &mut problems),
+                Spec::Host(host) => change.host(one, host, &mut problems),
+                Spec::Limits(_)
+                | Spec::Mesh(_)
+                | Spec::Maintenance(_)
+                | Spec::Stream(_)
+                | Spec::Secret(_)
+                | Spec::AgentlessHost(_) => {}
             }
         }
     }

@@ -3,22 +3,25 @@
 
 use super::change::{Change, problem};
 use crate::{
-    Action, Check, Collect, Document, Probe, Runbook, parse::part::Parsed, problem::Problem,
+    Action, Collect, Runbook,
+    parse::part::Parsed,
+    problem::Problem,
+    spec::{CheckSpec, ProbeSpec, Spec},
 };
-use protocol_types::id::Name;
+use protocol_types::{document_key::DocumentKey, id::Name};
 
 impl Change<'_> {
     /// Reports the conflicts that this document is part of, on either side.
     pub(crate) fn single_results(&self, one: &Parsed, problems: &mut Vec<Problem>) {
-        if let Document::Check(check) = &one.document
+        if let Spec::Check(check) = &one.spec
             && why_not_single(check).is_some()
         {
-            for (_, other) in &self.unchanged {
-                self.report_uses(one, other, |name| *name == check.name, problems);
+            for other in &self.unchanged {
+                self.report_uses(one, *other, |name| *name == check.name, problems);
             }
         }
-        self.report_uses(one, &one.document, |_| true, problems);
-        if let Document::Runbook(runbook) = &one.document
+        self.report_uses(one, (&one.document.key(), &one.spec), |_| true, problems);
+        if let Spec::Runbook(runbook) = &one.spec
             && means_own_container(runbook)
             && runbook.on.check().is_none_or(|name| {
                 self.check_named(name).is_some_and(|check| check.probe.kind() != "container")
@@ -41,16 +44,14 @@ impl Change<'_> {
     fn report_uses(
         &self,
         one: &Parsed,
-        user: &Document,
+        (user, spec): (&DocumentKey, &Spec),
         is_meant: impl Fn(&Name) -> bool,
         problems: &mut Vec<Problem>,
     ) {
-        for (name, key) in uses(user).into_iter().filter(|(name, _)| is_meant(name)) {
+        for (name, key) in uses(spec).into_iter().filter(|(name, _)| is_meant(name)) {
             if let Some(why) = self.check_named(name).and_then(why_not_single) {
-                let message = format!(
-                    "{}: \"{key}\" does not work with check \"{name}\", because {why}",
-                    user.key()
-                );
+                let message =
+                    format!("{user}: \"{key}\" does not work with check \"{name}\", because {why}");
                 let hint = "write a separate check for this purpose".to_owned();
                 problems.push(problem(one, None, Some(key), message, Some(hint)));
             }
@@ -58,31 +59,32 @@ impl Change<'_> {
     }
 }
 
-fn why_not_single(check: &Check) -> Option<&'static str> {
+fn why_not_single(check: &CheckSpec) -> Option<&'static str> {
     // Formats 4 and 5 have accepted these uses for a path with `*`.
-    let has_pattern = |probe: &Probe| {
-        probe.items().is_some() && !matches!(probe, Probe::Disk(disk) if disk.path != "*")
+    let has_pattern = |one: &CheckSpec| {
+        let is_old = matches!(&one.probe, ProbeSpec::Disk(disk) if disk.path != "*" && !disk.mounted && !disk.writable);
+        one.items().is_some() && !(is_old && one.except.is_empty() && one.max_items.is_none())
     };
-    if matches!(check.probe, Probe::Remote(..)) {
+    if check.from.is_some() {
         Some("it runs in several places")
     } else {
-        check.variants().any(|one| has_pattern(&one.probe)).then_some("it covers many items")
+        check.variants().any(has_pattern).then_some("it covers many items")
     }
 }
 
 /// The checks whose single result a document needs, each with the key that needs it.
-fn uses(document: &Document) -> Vec<(&Name, &'static str)> {
+fn uses(document: &Spec) -> Vec<(&Name, &'static str)> {
     let mut all = Vec::new();
-    if let Document::Check(check) = document {
+    if let Spec::Check(check) = document {
         all.extend(check.depends_on.iter().map(|name| (name, "depends_on")));
-        if let Probe::Aggregate(aggregate) = &check.probe {
+        if let ProbeSpec::Aggregate(aggregate) = &check.probe {
             all.push((&aggregate.check, "aggregate"));
         }
-    } else if let Document::Ladder(ladder) = document {
+    } else if let Spec::Ladder(ladder) = document {
         all.extend(
             ladder.levels.iter().flat_map(|level| &level.checks).map(|name| (name, "checks")),
         );
-    } else if let Document::Runbook(runbook) = document
+    } else if let Spec::Runbook(runbook) = document
         && runbook.steps.iter().any(|step| step.without_quorum)
     {
         all.extend(runbook.on.check().map(|name| (name, "without_quorum")));

@@ -1,13 +1,44 @@
-//! `plugin` and its `settings`.
+//! `plugin`: an executable that scans, analyzes and heals.
 
-use super::reader::Reader;
-use crate::{Setting, command::Command, probe::SETTINGS_DEPTH_MAX};
-use std::collections::BTreeMap;
+use crate::{
+    FactKind, Setting,
+    command::Command,
+    parse::reader::Reader,
+    probe::SETTINGS_DEPTH_MAX,
+    schema::{Table, Value, table, words},
+    spec::kind::{Kind, Secrets},
+};
+use std::collections::{BTreeMap, BTreeSet};
 use toml::de::DeValue;
+
+table! {
+    KEYS = "[[check]]" => PluginSpec {
+        argv: Vec<String> = argv,
+        settings: BTreeMap<String, Setting> = |check| Some(settings(check)),
+        facts: BTreeSet<FactKind> = |check| Some(facts(&check.texts("facts"))),
+    };
+    /// The path of a plugin, or a list with the path and its arguments.
+    plugin: Value::Command, example = "/usr/local/lib/hearten/stuck-files";
+    /// Settings that the plugin receives as JSON.
+    settings: Value::Map(&Value::Any("any value")), needs = "plugin", example = "{ folder = \"/var/spool\" }";
+    /// Facts about the host that the plugin receives.
+    facts: Value::List(&Value::Choice(&words(&FactKind::WORDS)), 16), needs = "plugin", example = "[\"processes\"]";
+}
+
+impl Kind for PluginSpec {
+    const KEYS: Table = KEYS;
+    const SINCE: u32 = 4;
+    const HAS_METRICS: bool = false;
+    const HAS_BOOT_DELAY: bool = true;
+
+    fn secrets(&self) -> Secrets<'_> {
+        Secrets::QUOTED
+    }
+}
 
 /// The path of the plugin and its arguments. Scripts are not possible, because a plugin is a file that its
 /// author can test.
-pub(super) fn argv(reader: &mut Reader<'_, '_>) -> Option<Vec<String>> {
+fn argv(reader: &mut Reader<'_, '_>) -> Option<Vec<String>> {
     let argv = match reader.command("plugin")? {
         Command::Script(path) => vec![path],
         Command::Argv(argv) => argv,
@@ -20,7 +51,7 @@ pub(super) fn argv(reader: &mut Reader<'_, '_>) -> Option<Vec<String>> {
     Some(argv)
 }
 
-pub(super) fn settings(reader: &mut Reader<'_, '_>) -> BTreeMap<String, Setting> {
+fn settings(reader: &mut Reader<'_, '_>) -> BTreeMap<String, Setting> {
     let read = |(name, value): (&str, &DeValue<'_>)| {
         Ok((name.to_owned(), setting(value, SETTINGS_DEPTH_MAX)?))
     };
@@ -63,4 +94,12 @@ fn setting(value: &DeValue<'_>, depth: usize) -> Result<Setting, &'static str> {
             Setting::Table(table)
         }
     })
+}
+
+fn facts(written: &[&str]) -> BTreeSet<FactKind> {
+    FactKind::WORDS
+        .iter()
+        .filter(|(word, _)| written.contains(word))
+        .map(|(_, kind)| *kind)
+        .collect()
 }

@@ -1,10 +1,14 @@
-//! `job = "nightly-backup"` and the keys beside it: a job that has to check in.
+//! `job`: jobs that have to check in. The leader evaluates it.
 
-use super::{forms::no_reason, reader::Reader};
 use crate::{
-    JobProbe, Jobs,
+    Jobs,
+    parse::{
+        forms::{SHA256, SHORT_TEXT, TEXT, no_reason},
+        reader::Reader,
+    },
     probe::RunTime,
-    schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
+    schema::{DURATION, DURATION_MAX, DURATION_OR_ZERO, Form, Table, Value, table, words},
+    spec::kind::{Kind, Secrets},
 };
 use protocol_learning::FalseAlarmRate;
 use protocol_types::{
@@ -18,7 +22,7 @@ use protocol_types::{
 use std::time::Duration;
 
 /// Keys that only apply to a job that its check declares.
-pub(super) const OF_A_JOB: [&str; 10] = [
+const OF_A_JOB: [&str; 10] = [
     "period",
     "cron",
     "on_calendar",
@@ -37,17 +41,55 @@ const SCHEDULES: [&str; 4] = ["period", "cron", "on_calendar", "learned"];
 const RULES: [(&str, DeadlineModel); 2] =
     [("arrivals", DeadlineModel::USUAL), ("pacehb", DeadlineModel::PaceHb)];
 
-pub(super) const RULE: Value = Value::Choice(&words(&RULES));
+const RULE: Value = Value::Choice(&words(&RULES));
 
-pub(super) const JOB: Value = Value::Text(&Form::new("the name of a job", |text| {
+const RUN_TIME: Value =
+    Value::Text(&Form::new("a duration from 1s to 365d, or \"learned\"", |text| {
+        no_reason(run_time(text).is_some())
+    }));
+
+pub(crate) const JOB: Value = Value::Text(&Form::new("the name of a job", |text| {
     let reason = "use 1 to 100 letters, digits, \"-\", \"_\" and \".\", not beginning with \".\"";
     if is_slug(text) { Ok(()) } else { Err(reason.to_owned()) }
 }));
 
-pub(super) const RUN_TIME: Value =
-    Value::Text(&Form::new("a duration from 1s to 365d, or \"learned\"", |text| {
-        no_reason(run_time(text).is_some())
-    }));
+table! {
+    KEYS = "[[check]]" => JobSpec {
+        jobs: Jobs = jobs,
+        run_time: Option<RunTime> = |check| Some(check.text("run_time").and_then(run_time)),
+    };
+    /// The name of a job that has to check in; or the labels of jobs that were registered by a request.
+    job: Value::Either(&JOB, &Value::Selector), example = "nightly-backup";
+    /// The time between two check-ins of the job. Default: `1d`.
+    period: DURATION, needs = "job", example = "1d";
+    /// When the job runs, as in a crontab. A list has one entry for each line.
+    cron: Value::OneOrMore(&TEXT), needs = "job", example = "30 2 * * *";
+    /// When the job runs, as in a systemd timer. A list has one entry for each `OnCalendar`.
+    on_calendar: Value::OneOrMore(&TEXT), needs = "job", example = "Mon..Fri 18:30";
+    /// Learns when the job has to check in.
+    learned: Value::Either(&RULE, &Value::Table(&LEARNED)), needs = "job", example = "arrivals";
+    /// The time zone of `cron` or `on_calendar`.
+    time_zone: TEXT, default = "UTC", needs = "job", example = "Europe/Paris";
+    /// How late the job may be. Default: `1h`, or `0s` with `learned`.
+    grace: DURATION_OR_ZERO, needs = "job", example = "1h";
+    /// How long the job may run after it has reported its start. Default: `grace`.
+    run_time: RUN_TIME, needs = "job", example = "30m";
+    /// Reports a job whose check-ins become irregular, even if none of them is late.
+    regular -> bool: Value::Boolean, default = "false", needs = "job";
+    /// The host on which the job runs, and on which it is repaired.
+    host: TEXT, needs = "job", example = "db-1";
+    /// The account on `host` that may report the job with `hearten job run`. Root always may.
+    user: SHORT_TEXT, since = 6, needs = "job", example = "postgres";
+    /// The text of the notification about the job.
+    alert_text: TEXT, needs = "job", example = "The backup is missing.";
+    /// The SHA-256 of a UUID that the job may use instead of its name, as at Healthchecks.io.
+    uuid_sha256 -> Option<[u8; 32]>: SHA256, needs = "job";
+    /// How long a job has to fail before this is a problem.
+    failing_for -> Duration: DURATION_OR_ZERO, default = "0s", needs = "job", example = "2m";
+    /// Jobs that were registered by a request are forgotten after this time without a check-in.
+    forget_after -> Option<Duration>: Value::Duration { min: Duration::from_secs(3_600), max: DURATION_MAX },
+        needs = "job", example = "7d";
+}
 
 table! {
     /// How a deadline is learned from the times of earlier check-ins.
@@ -60,24 +102,37 @@ table! {
     at_most: DURATION, example = "1h";
 }
 
-pub(super) fn job(reader: &mut Reader<'_, '_>) -> Option<JobProbe> {
+impl Kind for JobSpec {
+    const KEYS: Table = KEYS;
+    const SINCE: u32 = 4;
+    const HAS_METRICS: bool = false;
+    const HAS_BOOT_DELAY: bool = true;
+
+    fn secrets(&self) -> Secrets<'_> {
+        Secrets::NONE
+    }
+
+    fn validate(reader: &mut Reader<'_, '_>) {
+        for key in OF_A_JOB {
+            if reader.has(key) && reader.entries("job").next().is_some() {
+                let message =
+                    format!("\"{key}\" has no effect for jobs that are registered by requests");
+                reader.complain(key, &message, Some("leave it out, or write job = \"NAME\""));
+            }
+        }
+    }
+}
+
+fn jobs(reader: &mut Reader<'_, '_>) -> Option<Jobs> {
     let declared = reader.value("job")?.is_str();
     if declared && reader.has("forget_after") {
         let message = "\"forget_after\" has no effect for a job that its check declares";
         reader.complain("forget_after", message, Some("leave it out"));
     }
-    let jobs = if declared {
+    Some(if declared {
         Jobs::Job(Box::new(registration(reader)?))
     } else {
         Jobs::Those(reader.selector("job"))
-    };
-    Some(JobProbe {
-        jobs,
-        failing_for: reader.duration("failing_for")?,
-        forget_after: reader.duration("forget_after"),
-        uuid: reader.sha256("uuid_sha256"),
-        run_time: reader.text("run_time").and_then(run_time),
-        regular: reader.boolean("regular"),
     })
 }
 
@@ -94,7 +149,7 @@ fn registration(reader: &mut Reader<'_, '_>) -> Option<JobRegistration> {
     let mut job = JobRegistration::new(name, schedule(reader)?);
     job.labels.insert("job".to_owned(), name.to_owned());
     job.labels.extend(reader.string("host").map(|host| ("host".to_owned(), host)));
-    if reader.has_newer(&["user"]) && !reader.has("host") {
+    if reader.has("user") && !reader.has("host") {
         let hint = "each host has its own accounts, so write host = \"NAME\"";
         reader.complain("user", "\"user\" needs \"host\"", Some(hint));
     }
@@ -142,8 +197,8 @@ fn schedule(reader: &mut Reader<'_, '_>) -> Option<JobSchedule> {
         }
         Some(_) => Schedule::Learned { by: learned(reader)? },
     };
-    if let Some(key) = written.first() {
-        reader.note_newer_unless(older_formats::accept(&schedule), key);
+    if let Some(key) = written.first().filter(|_| !older_formats::accept(&schedule)) {
+        reader.needs_format(6, key);
     }
     let grace = if reader.has("learned") { Duration::ZERO } else { usual.grace };
     Some(JobSchedule { schedule, grace: reader.duration("grace").unwrap_or(grace) })
@@ -151,7 +206,9 @@ fn schedule(reader: &mut Reader<'_, '_>) -> Option<JobSchedule> {
 
 /// One expression, or a list of them.
 fn expression(reader: &mut Reader<'_, '_>, key: &'static str) -> Option<String> {
-    reader.note_newer_unless(reader.value(key)?.is_str(), key);
+    if !reader.value(key)?.is_str() {
+        reader.needs_format(6, key);
+    }
     Some(reader.texts(key).join(SEPARATOR))
 }
 

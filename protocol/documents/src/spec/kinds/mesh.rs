@@ -1,7 +1,15 @@
-//! `mesh = "disk"` and its like: checks of Hearten itself, with `warn` and `fail` beside them.
+//! `mesh`: a part of Hearten itself.
 
-use super::reader::Reader;
-use crate::{MeshProbe, Thresholds, self_check::Spans};
+use crate::{
+    MeshProbe, Thresholds,
+    parse::{reader::Reader, table::number},
+    schema::{Table, Value, table, words},
+    self_check::Spans,
+    spec::{
+        kind::{Kind, Secrets},
+        thresholds::count_of,
+    },
+};
 use protocol_types::time::{format_span, parse_span};
 use std::time::Duration;
 use toml::de::DeValue;
@@ -9,7 +17,7 @@ use toml::de::DeValue;
 const COUNT_MAX: u32 = 10_000;
 
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Part {
+enum Part {
     Disk,
     Clock,
     Voters,
@@ -17,7 +25,7 @@ pub(super) enum Part {
     Follower,
 }
 
-pub(super) const PARTS: [(&str, Part); 5] = [
+const PARTS: [(&str, Part); 5] = [
     ("disk", Part::Disk),
     ("clock", Part::Clock),
     ("voters", Part::Voters),
@@ -25,7 +33,41 @@ pub(super) const PARTS: [(&str, Part); 5] = [
     ("follower", Part::Follower),
 ];
 
-pub(super) fn mesh(reader: &mut Reader<'_, '_>) -> Option<MeshProbe> {
+table! {
+    KEYS = "[[check]]" => MeshSpec {
+        part: MeshProbe = part,
+    };
+    /// A part of Hearten itself: the disk or clock of a host, its lag behind the log, the
+    /// connected voters, or changes of the leader.
+    mesh: Value::Choice(&words(&PARTS)), example = "disk";
+    /// The threshold of `mesh` for a warning: a number or a duration, depending on the part.
+    warn: Value::Any("a number or a duration"), needs = "mesh", example = "80";
+    /// The threshold of `mesh` for a failure.
+    fail: Value::Any("a number or a duration"), needs = "mesh", example = "90";
+}
+
+impl Kind for MeshSpec {
+    const KEYS: Table = KEYS;
+    const SINCE: u32 = 4;
+    const HAS_METRICS: bool = false;
+    const HAS_BOOT_DELAY: bool = false;
+
+    fn secrets(&self) -> Secrets<'_> {
+        Secrets::NONE
+    }
+
+    fn threshold_count(&self) -> usize {
+        match self.part {
+            MeshProbe::Disk(pair) | MeshProbe::Leader(pair) => count_of(pair),
+            MeshProbe::Voters(pair) => usize::from(pair.fail.is_some()),
+            MeshProbe::Clock(pair) | MeshProbe::Follower(pair) => {
+                pair.warn.iter().chain(&pair.fail).count()
+            }
+        }
+    }
+}
+
+fn part(reader: &mut Reader<'_, '_>) -> Option<MeshProbe> {
     let millis = Duration::from_millis;
     Some(match reader.choice("mesh", &PARTS)? {
         Part::Disk => MeshProbe::Disk(numbers(reader, 100, (Some(80), 90))),
@@ -43,7 +85,7 @@ fn numbers(reader: &mut Reader<'_, '_>, max: u32, (warn, fail): (Option<u32>, u3
     }
     let mut read = |key: &str| {
         let value = reader.value(key)?;
-        let number = value.as_integer().and_then(super::table::number);
+        let number = value.as_integer().and_then(number);
         let number = number.filter(|number| (1..=max).contains(number));
         if number.is_none() {
             let message = format!("\"{key}\" must be a whole number from 1 to {max}");

@@ -13,7 +13,7 @@ use protocol_types::{
 };
 use std::time::Duration;
 
-pub(crate) const WRITTEN: Duration = Duration::from_nanos(1);
+pub(super) const WRITTEN: Duration = Duration::from_nanos(1);
 
 /// How long a service may take to work again after a successful step without `settle`.
 pub const TIME_TO_RECOVER: Duration = Duration::from_secs(30);
@@ -21,13 +21,21 @@ pub const TIME_TO_RECOVER: Duration = Duration::from_secs(30);
 /// How long a service may take to start after a boot, unless its runbook sets `start_delay`.
 pub const START_DELAY: Duration = Duration::from_secs(120);
 
-/// With this umask, services can read the files that a step creates.
-const UMASK: u32 = 0o022;
+impl Repeat {
+    /// The stored form of a `repeat` that a document sets.
+    pub(crate) fn written(self) -> Self {
+        if self == Self::default() { Self { within: self.within + WRITTEN, ..self } } else { self }
+    }
+}
 
 impl Step {
+    pub(crate) fn stored_settle(written: Option<Duration>) -> Duration {
+        written.map_or(Duration::ZERO, |settle| settle.max(WRITTEN))
+    }
+
     /// `None` if the commands keep the umask of the agent, which is 077.
     pub fn umask(&self, format: Format) -> Option<u32> {
-        format.has(Feature::StepOptions).then(|| self.options().umask.unwrap_or(UMASK))
+        self.to_spec().umask_in(format)
     }
 
     /// How long the trigger is checked after an attempt with this outcome, before the next step runs.

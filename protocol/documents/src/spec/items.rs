@@ -1,0 +1,63 @@
+//! Checks that cover many items: all units, containers or file systems that match a pattern.
+
+use crate::spec::{CheckSpec, ProbeSpec};
+
+/// The default of `max_items`. The verdicts of so many items take a third of a health report.
+pub const ITEMS_USUAL: u32 = 100;
+
+/// The items that a check covers.
+#[derive(Debug, Clone, Copy)]
+pub struct ItemsSpec<'a> {
+    /// The probe with the pattern in the place of a name.
+    pub probe: &'a ProbeSpec,
+    pub pattern: &'a str,
+    pub except: &'a [String],
+    pub max: u32,
+}
+
+impl CheckSpec {
+    /// `None` if the check is about one thing.
+    pub fn items(&self) -> Option<ItemsSpec<'_>> {
+        let pattern = self.probe.item().filter(|name| name.contains('*'))?;
+        let max = self.max_items.unwrap_or(ITEMS_USUAL);
+        Some(ItemsSpec { probe: &self.probe, pattern, except: &self.except, max })
+    }
+
+    /// The check of one item. `None` if this check doesn't cover it.
+    pub fn for_item(&self, item: &str) -> Option<Self> {
+        self.items().filter(|items| items.covers(item))?;
+        let name = self.name.with_item(item)?;
+        let mut check = Self {
+            name,
+            except: Vec::new(),
+            max_items: None,
+            overrides: Vec::new(),
+            ..self.clone()
+        };
+        check.probe.set_item(item);
+        Some(check)
+    }
+}
+
+impl ItemsSpec<'_> {
+    /// As for `systemctl`, the name of a service may lack its type.
+    pub fn covers(&self, item: &str) -> bool {
+        let short =
+            item.strip_suffix(".service").filter(|_| matches!(self.probe, ProbeSpec::Unit(_)));
+        let fits = |pattern: &str| {
+            [item].into_iter().chain(short).any(|name| wildcard_fits(pattern, name))
+        };
+        // An item must not be a pattern itself.
+        fits(self.pattern) && !self.except.iter().any(|one| fits(one)) && !item.contains('*')
+    }
+}
+
+/// Only `*` is special, because names of units and paths can contain `?` and `[`.
+pub fn wildcard_fits(pattern: &str, text: &str) -> bool {
+    let parts: Vec<String> = pattern.split('*').map(glob::Pattern::escape).collect();
+    let mut escaped = parts.join("*");
+    while escaped.contains("**") {
+        escaped = escaped.replace("**", "*");
+    }
+    glob::Pattern::new(&escaped).is_ok_and(|pattern| pattern.matches(text))
+}

@@ -1,0 +1,41 @@
+//! Specs: what the documents mean. Only Hearten's own crates use them.
+//!
+//! A spec is never stored. The log has the signed text, and each host parses it again. So a new key
+//! is one row in a `table!`, and changes no stored byte and no released type.
+//!
+//! - `check` has the keys of all checks, and `kinds` has a file for each kind.
+//! - `field` lists the types that a row can have.
+//! - A table without a spec of its own is read into its released type. It gets one when it grows.
+
+pub(crate) mod check;
+mod connection;
+mod document;
+pub(crate) mod field;
+pub(crate) mod items;
+pub(crate) mod kind;
+pub(crate) mod kinds;
+mod text_match;
+mod thresholds;
+
+pub use crate::{
+    parse::{
+        mesh_settings::SettingsSpec,
+        notifier::NotifierSpec,
+        runbook::{RunbookSpec, TriggerSpec},
+        step::StepSpec,
+    },
+    released::{
+        channel::ChannelSpec,
+        runbook::{ActionSpec, OnSpec},
+    },
+};
+pub use check::{CheckSpec, FromSpec, OverrideSpec};
+pub use connection::ConnectionSpec;
+pub use document::{Spec, Specs};
+pub use field::{Octal, Size};
+pub use items::ItemsSpec;
+pub use kind::Secrets;
+pub use kinds::*;
+
+#[cfg(test)]
+mod tests;
