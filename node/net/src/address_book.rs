@@ -9,7 +9,7 @@
 
 use parking_lot::Mutex;
 use protocol::{
-    ledger::gossip_cell::SMALL_MESH_MAX,
+    ledger::internal::gossip_core::SMALL_MESH_MAX,
     types::{id::PeerId, peer_info::PeerInfo},
 };
 use serde::{Deserialize, Serialize};

@@ -165,9 +165,13 @@ async fn changes_without_a_trusted_operator_key_are_refused() {
 #[tokio::test]
 async fn signed_operator_commands_take_effect() {
     let host = Host::begin(Sample::with_failing_check());
-    let tokens = host.with(|sample| sample.agent.ledger().tokens().len());
+    let tokens =
+        host.with(|sample| sample.agent.ledger().whole().expect("not a slice").tokens().len());
     assert_eq!(host.run("token create --uses 3 --ttl 5m").await, 0);
-    assert_eq!(host.with(|sample| sample.agent.ledger().tokens().len()), tokens + 1);
+    assert_eq!(
+        host.with(|sample| sample.agent.ledger().whole().expect("not a slice").tokens().len()),
+        tokens + 1
+    );
     assert_eq!(host.run("freeze --reason storm").await, 0);
     assert!(host.with(|sample| sample.agent.ledger().frozen().is_some()));
     assert_eq!(host.run("unfreeze").await, 0);

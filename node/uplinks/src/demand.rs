@@ -45,7 +45,7 @@ impl Demand {
     /// Returns at once if the agent has the whole ledger.
     pub async fn fetch(&self, agent: &SharedAgent) -> Result<(), Failure> {
         let began = Instant::now();
-        if agent.lock().context().gossip_cell().is_some() {
+        if agent.lock().context().gossip_core().is_some() {
             self.0.send_modify(|need| *need = Need::Until(began + KEPT_FOR).max(*need));
         }
         while agent.has_slice() {
@@ -65,7 +65,7 @@ pub fn only_a_slice(agent: &SharedAgent) -> Failure {
     let agent = agent.lock();
     let mut hosts: Vec<_> = agent
         .context()
-        .gossip_cell()
+        .gossip_core()
         .into_iter()
         .flatten()
         .map(|peer| agent.ledger().roster().name(*peer))

@@ -219,7 +219,7 @@ impl HealthRelay {
             let collects = {
                 let agent = self.uplink.agent.lock();
                 let collects =
-                    agent.context().gossip_cell().is_some() && agent.context().is_in_group();
+                    agent.context().gossip_core().is_some() && agent.context().is_in_group();
                 voters.extend(
                     agent
                         .raft_status()

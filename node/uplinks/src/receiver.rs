@@ -60,7 +60,7 @@ impl<'a> Receiver<'a> {
             (
                 agent.ledger().position().index,
                 agent.ledger().is_slice(),
-                agent.context().gossip_cell().is_some(),
+                agent.context().gossip_core().is_some(),
             )
         };
         let wants_whole_ledger = is_large && (may_vote || uplink.demand.is_active());
@@ -102,7 +102,7 @@ impl<'a> Receiver<'a> {
     #[doc(hidden)]
     pub async fn next_any(&mut self) -> Result<AnyFrame, End> {
         let (uplink, voter) = (self.uplink, self.voter());
-        let is_large = uplink.agent.lock().context().gossip_cell().is_some();
+        let is_large = uplink.agent.lock().context().gossip_core().is_some();
         if is_large && self.asked_for_whole != (self.may_vote || uplink.demand.is_active()) {
             return Err(End::Replaced);
         }

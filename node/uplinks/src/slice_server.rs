@@ -88,7 +88,7 @@ impl SliceServer {
     fn refresh(&self) {
         let (agent, mut slicer) = (self.agent.lock(), self.slicer.lock());
         let (context, ledger) = (agent.context(), agent.ledger());
-        if ledger.is_slice() || context.gossip_cell().is_none() || !ledger.may_vote(agent.info().id)
+        if ledger.is_slice() || context.gossip_core().is_none() || !ledger.may_vote(agent.info().id)
         {
             *slicer = None;
         } else if slicer.as_ref().is_none_or(|it| it.position() != ledger.position()) {

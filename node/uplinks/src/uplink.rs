@@ -68,7 +68,7 @@ impl Uplink {
 
     /// `None` in a small mesh.
     pub fn voter(&self) -> Option<PeerId> {
-        self.agent.lock().context().gossip_cell()?;
+        self.agent.lock().context().gossip_core()?;
         if self.voter.borrow().is_none() {
             self.turn_to(*self.choices().first()?);
         }
@@ -119,7 +119,7 @@ impl Uplink {
         let Record::Assigned { worker, .. } = *record else { return };
         let agent = self.agent.lock();
         if agent.raft_status().leads
-            && agent.context().gossip_cell().is_some()
+            && agent.context().gossip_core().is_some()
             && !agent.ledger().may_vote(worker)
         {
             let uplink = Arc::clone(self);

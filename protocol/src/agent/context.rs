@@ -33,8 +33,8 @@ use std::{
 #[derive(Debug, Clone)]
 pub(crate) struct Expected {
     pub(crate) count: usize,
-    gossip_cell: Option<BTreeSet<PeerId>>,
-    cell: OnceLock<Vec<PeerId>>,
+    gossip_core: Option<BTreeSet<PeerId>>,
+    shard: OnceLock<Vec<PeerId>>,
 }
 
 #[derive(Debug, Clone)]
@@ -76,27 +76,27 @@ impl AgentContext {
             let topology = self.ledger.roster().topology();
             Expected {
                 count: self.ledger.outline().map_or(topology.running, |outline| outline.members),
-                gossip_cell: crate::ledger::gossip_cell::of(&self.ledger),
-                cell: OnceLock::new(),
+                gossip_core: crate::ledger::internal::gossip_core::of(&self.ledger),
+                shard: OnceLock::new(),
             }
         })
     }
 
     /// The running hosts of which gossip or uplinks tell a voter.
     pub(crate) fn reporting_hosts(&self) -> &[PeerId] {
-        self.expected().cell.get_or_init(|| {
+        self.expected().shard.get_or_init(|| {
             let own = self
                 .ledger
                 .roster()
                 .running()
-                .filter(|(_, member)| member.info().cell == self.info.cell);
+                .filter(|(_, member)| member.info().gossip_shard() == self.info.gossip_shard());
             own.map(|(peer, _)| peer).collect()
         })
     }
 
     /// The running hosts that monitor each other, including this one.
     pub(crate) fn own_cell(&self) -> &[PeerId] {
-        match (self.ledger.outline(), self.gossip_cell()) {
+        match (self.ledger.outline(), self.gossip_core()) {
             (Some(outline), _) => &outline.cell,
             (None, Some(_)) => self.ledger.roster().topology().cell_of(self.info.id),
             (None, None) => self.reporting_hosts(),
@@ -104,20 +104,21 @@ impl AgentContext {
     }
 
     /// The hosts that gossip. `None` in a small mesh, where all do.
-    pub fn gossip_cell(&self) -> Option<&BTreeSet<PeerId>> {
-        self.expected().gossip_cell.as_ref()
+    #[doc(hidden)]
+    pub fn gossip_core(&self) -> Option<&BTreeSet<PeerId>> {
+        self.expected().gossip_core.as_ref()
     }
 
     /// Whether both this host and that one gossip.
     pub fn gossips_with(&self, peer: PeerId) -> bool {
-        self.gossip_cell().is_none_or(|cell| cell.contains(&self.info.id) && cell.contains(&peer))
+        self.gossip_core().is_none_or(|core| core.contains(&self.info.id) && core.contains(&peer))
     }
 
     /// The members that [gossip with](Self::gossips_with) this host. In a large mesh, it visits no others.
     pub fn gossiping_members(&self) -> Vec<(PeerId, &crate::types::member::Member)> {
         let roster = self.ledger.roster();
-        let Some(cell) = self.gossip_cell() else { return roster.members().collect() };
-        cell.iter()
+        let Some(core) = self.gossip_core() else { return roster.members().collect() };
+        core.iter()
             .filter(|peer| self.gossips_with(**peer))
             .filter_map(|peer| Some((*peer, roster.member(*peer)?)))
             .collect()

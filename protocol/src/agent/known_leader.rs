@@ -33,15 +33,17 @@ impl AgentContext {
     }
 
     /// Whether nothing indicates that this host is down: the log says that it runs, and gossip
-    /// hears it. For a host in another cell, only the log counts.
+    /// hears it. For a host in another shard, only the log counts.
     fn may_be_there(&self, peer: PeerId) -> bool {
         if peer == self.info.id {
             return true;
         }
         let roster = self.ledger.roster();
-        let of_my_cell = roster.member(peer).is_some_and(|m| m.info().cell == self.info.cell);
+        let of_my_shard = roster
+            .member(peer)
+            .is_some_and(|m| m.info().gossip_shard() == self.info.gossip_shard());
         let missed =
-            of_my_cell && self.gossips_with(peer) && self.view.is_alive(peer) == Some(false);
+            of_my_shard && self.gossips_with(peer) && self.view.is_alive(peer) == Some(false);
         roster.is_running(peer) && !missed
     }
 }

@@ -484,7 +484,8 @@ impl Agent {
         self.verify_repairs(now);
         self.outlive_incidents(now, out);
         self.work(now, out);
-        self.leader.storms.watch(self.context.ledger.brake(), now.mono);
+        let brake = self.context.ledger.whole().and_then(|whole| whole.brake());
+        self.leader.storms.watch(brake, now.mono);
         if self.context.raft_status.leads && !self.context.ledger.is_slice() {
             self.lead(now, out);
         } else {

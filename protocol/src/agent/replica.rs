@@ -55,7 +55,7 @@ impl Agent {
                 | Record::TrustChanged { .. }
                 | Record::OperatorsChanged { .. }
         ) {
-            // The cell depends on labels and votes.
+            // The gossip core depends on labels and votes.
             self.context.expected = OnceLock::new();
         }
         if applied.is_ok() && matches!(record, Record::Assigned { .. }) {

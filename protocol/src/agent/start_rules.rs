@@ -71,7 +71,10 @@ pub(super) fn may_run(
     }
     context.check_one_epoch()?;
     // The storm brake may have been engaged since the step was assigned.
-    context.ledger.unbraked(incident)?;
+    // A worker with a slice leaves this to the voters, which confirm each step.
+    if let Some(whole) = context.ledger.whole() {
+        whole.unbraked(incident)?;
+    }
     as_signed(context, incident)
 }
 

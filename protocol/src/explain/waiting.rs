@@ -63,7 +63,7 @@ pub fn waiting(
         return timed("attempt-under-way", text, attempt.until);
     }
     if incident.trigger.is_storm()
-        && let Some(until) = ledger.calm_at()
+        && let Some(until) = ledger.whole().and_then(|whole| whole.calm_at())
     {
         let text = format!(
             "neighbors do not act on silent hosts until no other host has fallen silent for {}, or until `hearten unfreeze`",
@@ -173,7 +173,7 @@ pub(super) fn rule(
         return Some(refusal.clone());
     }
     let worker = match incident.next_step() {
-        Some(step) if step.tells().is_some() => return ledger.unbraked(incident).err(),
+        Some(step) if step.tells().is_some() => return ledger.whole()?.unbraked(incident).err(),
         Some(_) if incident.next_part != Part::Act => {
             incident.worker_of(incident.next_step_index).unwrap_or(incident.peer)
         }
@@ -202,7 +202,7 @@ pub(super) fn rule(
                 }
             }
         }
-        None if incident.plan.is_some() => return ledger.unbraked(incident).err(),
+        None if incident.plan.is_some() => return ledger.whole()?.unbraked(incident).err(),
         None if incident.state == IncidentState::HandedOver => return Some(Refusal::NoRunbook),
         // People are notified unless one of these rules applies.
         None => {

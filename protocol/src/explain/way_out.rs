@@ -60,7 +60,7 @@ pub(super) fn way_out(
         "; a host can't vote while it reboots or is replaced, so first run `hearten host promote` for another one"
             .to_owned()
     } else if let Refusal::Maintenance { name, .. } = refusal
-        && ledger.windows().contains_key(name)
+        && ledger.whole().is_some_and(|whole| whole.windows().contains_key(name))
     {
         format!("; `hearten maintenance end {name}` ends it")
     } else {

@@ -165,11 +165,11 @@ impl Agent {
             let text = format!("nothing is heard of {called}: {} is open about that", silence.id);
             let incident = Some(silence.id);
             // The storm brake may also hold that incident back.
-            if let (Some(brake), Err(refusal)) =
-                (self.context.ledger.brake(), self.context.ledger.unbraked(silence))
+            if let Some(whole) = self.context.ledger.whole()
+                && let (Some(brake), Err(refusal)) = (whole.brake(), whole.unbraked(silence))
             {
                 let text = format!("{text}; {refusal}");
-                let until = self.context.ledger.calm_at();
+                let until = whole.calm_at();
                 let incident = brake.incident.or(incident);
                 return WhyNot { incident, until, ..WhyNot::trigger(Reason::StormBrake, text) };
             }

@@ -163,7 +163,8 @@ fn storm_brake_stays_engaged_after_a_leader_change() {
     driver.pass(200_000);
     assert_eq!(driver.executed(), [], "the next leader is held back by the same brake");
     assert_eq!(called(&driver), 1, "and tells nobody again");
-    driver.until("released", |driver| driver.ledger.brake().is_none());
+    driver
+        .until("released", |driver| driver.ledger.whole().expect("not a slice").brake().is_none());
     driver.until("acted", |driver| !driver.executed().is_empty());
 }
 
@@ -173,11 +174,15 @@ fn waiting_repairs_continue_after_the_storm_brake_is_released() {
     rack().for_each(|n| driver.kill(n));
     driver.until("a storm", |driver| storm(driver).is_some());
     let engaged = driver.now;
-    driver.until("released", |driver| driver.ledger.brake().is_none());
+    driver
+        .until("released", |driver| driver.ledger.whole().expect("not a slice").brake().is_none());
     let took = driver.now - engaged;
     assert!((300_000..320_000).contains(&took), "{took} ms");
     driver.until("every silence was acted on", |driver| driver.executed().len() >= 10);
-    assert!(driver.ledger.brake().is_none(), "they are no storm again");
+    assert!(
+        driver.ledger.whole().expect("not a slice").brake().is_none(),
+        "they are no storm again"
+    );
     let resolved = driver.count(
         |output| matches!(output, Output::Notify { message, .. } if message.text.contains("the storm is over")),
     );
@@ -192,7 +197,10 @@ fn clock_jump_does_not_release_the_storm_brake() {
     driver.pass(5_000);
     driver.host(1).ahead = 3_600_000;
     driver.pass(60_000);
-    assert!(driver.ledger.brake().is_some(), "an hour by one clock, a minute by the other");
+    assert!(
+        driver.ledger.whole().expect("not a slice").brake().is_some(),
+        "an hour by one clock, a minute by the other"
+    );
     assert_eq!(driver.executed(), []);
 }
 
@@ -221,9 +229,10 @@ fn leader_that_reaches_only_half_of_the_mesh_starts_no_repairs() {
     // The brake is released only when the leader hears more than half of the mesh, however long it
     // is calm.
     driver.pass(600_000);
-    assert!(driver.ledger.brake().is_some());
+    assert!(driver.ledger.whole().expect("not a slice").brake().is_some());
     driver.restart(4);
-    driver.until("released", |driver| driver.ledger.brake().is_none());
+    driver
+        .until("released", |driver| driver.ledger.whole().expect("not a slice").brake().is_none());
 }
 
 #[test]

@@ -99,7 +99,7 @@ fn silences_are_limited_in_time_size_and_number() {
     assert!(mesh.refused(1, created("s", "a=b", HOUR)).to_string().contains("256 silences"));
     mesh.wait(86_400);
     mesh.done(1, created("s", "a=b", mesh.now + HOUR));
-    assert_eq!(mesh.ledger.silences().len(), 1);
+    assert_eq!(mesh.ledger.whole().expect("not a slice").silences().len(), 1);
 }
 
 #[test]

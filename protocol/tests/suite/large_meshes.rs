@@ -94,7 +94,7 @@ fn storm_check(is_lost: impl Fn(u64) -> bool) -> (bool, usize) {
                 });
             }
         }
-        if leader.ledger().brake().is_some() {
+        if leader.ledger().whole().expect("not a slice").brake().is_some() {
             return (true, probed.len());
         }
     }
@@ -117,12 +117,12 @@ fn one_lost_host_takes_only_a_sample() {
 fn few_hosts_gossip_once_a_large_mesh_is_upgraded() {
     for (size, expected) in [(128, None), (129, Some(3))] {
         let mut mesh = Mesh::ready(size);
-        assert_eq!(first_agent(&mesh).context().gossip_cell(), None);
+        assert_eq!(first_agent(&mesh).context().gossip_core(), None);
         mesh.upgrade();
         let agent = first_agent(&mesh);
         let members = agent
             .context()
-            .gossip_cell()
+            .gossip_core()
             .map(|cell| cell.iter().filter(|peer| !mesh.ledger.may_vote(**peer)).count());
         assert_eq!(members, expected);
     }

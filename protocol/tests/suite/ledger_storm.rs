@@ -59,7 +59,7 @@ fn too_many_silent_hosts_engage_the_storm_brake() {
         fall(&mut mesh, n, [2, 3]);
     }
     let third = fall(&mut mesh, 10, [2, 3]);
-    assert!(mesh.ledger.brake().is_none(), "3 of 10 are 30 %");
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none(), "3 of 10 are 30 %");
     // A leader that ignores the storm can still assign the third repair, but none after the fourth
     // silence.
     mesh.assign(third, 4);
@@ -80,13 +80,16 @@ fn silences_outside_the_time_window_are_not_a_storm() {
         fall(&mut mesh, n, [2, 3]);
         mesh.wait(31);
     }
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     let mut mesh = Mesh::ready(10);
     for n in [7, 8, 9, 10] {
         fall(&mut mesh, n, [2, 3]);
         mesh.wait(19);
     }
-    assert!(mesh.ledger.brake().is_some(), "the same four within 57 seconds");
+    assert!(
+        mesh.ledger.whole().expect("not a slice").brake().is_some(),
+        "the same four within 57 seconds"
+    );
 }
 
 #[test]
@@ -95,10 +98,13 @@ fn two_of_five_silent_hosts_are_not_a_storm_but_three_are() {
     // These hosts are in two zones, so that no zone is silent as a whole.
     fall(&mut mesh, 5, [2, 3]);
     fall(&mut mesh, 4, [2, 3]);
-    assert!(mesh.ledger.brake().is_none(), "40 %, but at least 3 have to be");
+    assert!(
+        mesh.ledger.whole().expect("not a slice").brake().is_none(),
+        "40 %, but at least 3 have to be"
+    );
     let trigger = silent(mesh.now, &[(1, ProbeResult::NoAnswer), (2, ProbeResult::NoAnswer)]);
     mesh.opened(3, trigger);
-    assert!(mesh.ledger.brake().is_some());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_some());
 }
 
 #[test]
@@ -106,13 +112,13 @@ fn silent_zone_is_a_storm_only_with_at_least_two_hosts() {
     // Of 8 hosts, only 3 and 6 are in zone a.
     let mut mesh = Mesh::ready(8);
     fall(&mut mesh, 3, [2, 4]);
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     fall(&mut mesh, 6, [2, 4]);
-    assert!(mesh.ledger.brake().is_some());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_some());
     // Of 4 hosts, only 3 is in zone a.
     let mut mesh = Mesh::ready(4);
     fall(&mut mesh, 3, [2, 4]);
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
 }
 
 #[test]
@@ -207,7 +213,7 @@ fn storm_brake_is_released_only_after_a_calm_period() {
     assert_eq!(word(&mesh.refused(1, over())), "storm-brake");
     mesh.wait(1);
     mesh.done(1, over());
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     // The waiting repairs continue within the usual limits.
     mesh.assign(fallen[0], 4);
 }
@@ -219,19 +225,19 @@ fn unfreeze_releases_the_storm_brake_and_resets_the_count() {
     let opened = mesh.opened(1, trigger);
     mesh.order(Action::Unfreeze).expect("without a freeze");
     assert_eq!(mesh.incident(opened).state, IncidentState::Resolved);
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     mesh.assign(fallen[0], 4);
     mesh.wait(1);
     fall(&mut mesh, 6, [2, 3]);
-    assert!(mesh.ledger.brake().is_none(), "one after the unfreeze");
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none(), "one after the unfreeze");
     // Three of ten hosts are still below the limit. The fourth makes it a storm.
     for n in [5, 4] {
         fall(&mut mesh, n, [2, 3]);
-        assert!(mesh.ledger.brake().is_none());
+        assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     }
     let trigger = silent(mesh.now, &[(1, ProbeResult::NoAnswer), (2, ProbeResult::NoAnswer)]);
     mesh.opened(3, trigger);
-    assert!(mesh.ledger.brake().is_some());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_some());
 }
 
 #[test]
@@ -241,7 +247,7 @@ fn closing_the_storm_incident_releases_the_storm_brake() {
     let incident = mesh.opened(1, trigger);
     let reason = "the switch is back".to_owned();
     mesh.order(Action::Close { incident, reason }).expect("closed");
-    assert!(mesh.ledger.brake().is_none());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_none());
     mesh.assign(fallen[0], 4);
 }
 
@@ -249,7 +255,7 @@ fn closing_the_storm_incident_releases_the_storm_brake() {
 fn storm_does_not_block_check_repairs_or_operator_orders() {
     let (mut mesh, _) = four_of_ten();
     mesh.documents("[limits]\nat_once = 2").expect("valid");
-    assert!(mesh.ledger.brake().is_some());
+    assert!(mesh.ledger.whole().expect("not a slice").brake().is_some());
     let check = mesh.open(2);
     mesh.assign(check, 2);
     let reason = "I have looked".to_owned();
@@ -268,8 +274,11 @@ fn storm_threshold_and_calm_period_are_configurable() {
     for n in [7, 8, 9, 10, 6] {
         fall(&mut mesh, n, [2, 3]);
     }
-    assert!(mesh.ledger.brake().is_none(), "half is not more than half");
+    assert!(
+        mesh.ledger.whole().expect("not a slice").brake().is_none(),
+        "half is not more than half"
+    );
     fall(&mut mesh, 5, [2, 3]);
-    let calm_at = mesh.ledger.calm_at().expect("engaged");
+    let calm_at = mesh.ledger.whole().expect("not a slice").calm_at().expect("engaged");
     assert_eq!(calm_at.millis(), mesh.now + 20_000);
 }

@@ -39,7 +39,10 @@ fn open_incidents_run_no_further_step_after_a_recovery() {
     let (trust, reached, at) = (chain(&mesh), mesh.ledger.position(), mesh.ledger.last_at());
     let reason = "records were lost".to_owned();
     mesh.ledger.recover(Recovery { trust, endorsed: Vec::new(), reached, at, host: id(1), reason });
-    assert!(mesh.ledger.frozen().is_some() && mesh.ledger.tokens().is_empty());
+    assert!(
+        mesh.ledger.frozen().is_some()
+            && mesh.ledger.whole().expect("not a slice").tokens().is_empty()
+    );
     assert!(mesh.ledger.position().index > reached.index + 999_999, "new incident numbers");
     assert_eq!(mesh.incident(running).attempts[0].outcome(), Some(Outcome::Unknown));
     mesh.order(Action::Unfreeze).expect("signed");

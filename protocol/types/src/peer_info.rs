@@ -42,6 +42,13 @@ pub struct Run {
 }
 
 impl PeerInfo {
+    /// Hosts gossip only within their shard. Only simulations have more than one. It has nothing to
+    /// do with the cells of a large mesh.
+    #[doc(hidden)]
+    pub const fn gossip_shard(&self) -> u32 {
+        self.cell
+    }
+
     /// The bytes that a host signs when it starts.
     pub fn signed_start(&self) -> Vec<u8> {
         let mut bytes = b"hearten start 1\n".to_vec();

@@ -4,10 +4,7 @@ use super::Observed;
 use crate::invariants::invariant::is_there;
 use protocol::{
     document::{Check, Quiet},
-    ledger::{
-        incident::{Fact, Incident},
-        repair_rules::maintenance,
-    },
+    ledger::incident::{Fact, Incident},
     record::Trigger,
     types::{
         id::{Name, PeerId},
@@ -86,7 +83,13 @@ pub(super) fn is_under_maintenance(world: &dyn Observed, problem: &Problem) -> b
     let ledger = world.truth();
     let covers = |peer: PeerId| {
         let member = ledger.roster().member(peer);
-        member.is_some_and(|it| maintenance(ledger, (peer, &it.labels), world.now()).is_some())
+        member.is_some_and(|it| {
+            ledger
+                .whole()
+                .expect("not a slice")
+                .maintenance((peer, &it.labels), world.now())
+                .is_some()
+        })
     };
     match problem {
         Problem::Check(peer, _) | Problem::Silence(peer) => covers(*peer),

@@ -45,7 +45,10 @@ impl Invariant for Brake {
     fn after(&mut self, world: &dyn Observed, agent_step: &AgentStep<'_>) -> Result<(), String> {
         for execution in executions(world, agent_step) {
             let (incident, attempt) = execution?;
-            let known = world.replica(agent_step.peer).and_then(Ledger::brake);
+            let known = world
+                .replica(agent_step.peer)
+                .and_then(Ledger::whole)
+                .and_then(|ledger| ledger.brake());
             let is_silence = matches!(incident.trigger, Trigger::Silent { .. });
             if let Some(brake) = known.filter(|_| is_silence) {
                 return Err(format!(
@@ -179,7 +182,13 @@ impl Brake {
             if let Some(notice) = incident.notices.iter().find(is_call) {
                 // The ledger may already be past another storm that this invariant has not
                 // processed yet.
-                if world.truth().brake().is_some_and(|brake| notice.due_at >= brake.since) {
+                if world
+                    .truth()
+                    .whole()
+                    .expect("not a slice")
+                    .brake()
+                    .is_some_and(|brake| notice.due_at >= brake.since)
+                {
                     return Err(format!(
                         "a person is called only about {}, during a storm",
                         world.name(*peer)

@@ -2,7 +2,7 @@
 //! one token, and the operator applies the first documents. All of this is in the log, with real
 //! signatures.
 
-use super::host::{Cell, Disk, EPOCH, Host};
+use super::host::{Disk, EPOCH, Host, Shard};
 use crate::{rng::Random, scenario::Scenario};
 use ed25519_dalek::SigningKey;
 use protocol::{
@@ -60,8 +60,8 @@ pub(crate) fn hosts(scenario: &Scenario, random: &mut Random) -> Vec<Host> {
         let mut host = Host {
             info,
             place,
-            cell: 0,
-            place_in_cell: 0,
+            shard: 0,
+            place_in_shard: 0,
             key,
             epoch: scenario.model.epoch,
             powered: true,
@@ -80,9 +80,9 @@ pub(crate) fn hosts(scenario: &Scenario, random: &mut Random) -> Vec<Host> {
         host.sign_start(u64::from(scenario.runs_already));
         hosts.push(host);
     }
-    for (number, cell) in Cell::all(&scenario.peers).into_iter().enumerate() {
-        for (place_in_cell, host) in hosts[cell.places].iter_mut().enumerate() {
-            (host.cell, host.place_in_cell) = (number, place_in_cell);
+    for (number, shard) in Shard::all(&scenario.peers).into_iter().enumerate() {
+        for (place_in_shard, host) in hosts[shard.places].iter_mut().enumerate() {
+            (host.shard, host.place_in_shard) = (number, place_in_shard);
         }
     }
     hosts
@@ -93,8 +93,11 @@ pub(crate) fn first_entries(scenario: &Scenario, hosts: &[Host]) -> Vec<Entry> {
     let founder = &hosts[0].info;
     let mesh = Name::parse("model").unwrap_or_else(|_| unreachable!("it is a name"));
     let mut trust = TrustDocument::first(mesh, [42; 16], &operator(), founder).document;
-    // Voters must be in the cell of the leader.
-    let voters = hosts.iter().map(|host| &host.info).filter(|info| info.cell == founder.cell);
+    // Voters must be in the shard of the leader.
+    let voters = hosts
+        .iter()
+        .map(|host| &host.info)
+        .filter(|info| info.gossip_shard() == founder.gossip_shard());
     let voters = voters.take(scenario.model.voters.map_or(usize::MAX, |(_, may_vote)| may_vote));
     trust.voters = voters.map(|info| (info.id, info.public_key)).collect();
     let trust = trust.sign(&operator());

@@ -43,7 +43,10 @@ impl World<'_> {
         outcome: &ledger::outcome::Outcome,
     ) {
         self.saw_if(CoverageGoal::DecisionOfAnEarlierTerm, is_stale(position, entry));
-        self.saw_if(CoverageGoal::BrakeEngaged, self.raft.truth.brake().is_some());
+        self.saw_if(
+            CoverageGoal::BrakeEngaged,
+            self.raft.truth.whole().expect("not a slice").brake().is_some(),
+        );
         if outcome.is_err() {
             return;
         }

@@ -47,7 +47,7 @@ impl World<'_> {
         host.disk.is_restored &= !is_known;
         host.info.generation = host.disk.starts;
         host.sign_start(host.boot);
-        let cell = self.cells[host.cell].places.len();
+        let shard = self.shards[host.shard].places.len();
         let mut agent = Agent::new(AgentConfig {
             card: host.info.clone(),
             trust: bootstrap::trust(),
@@ -73,7 +73,7 @@ impl World<'_> {
             raft_status: RaftStatus::default(),
             members_known: 0,
             degraded_since: None,
-            rumours: GossipState::new(cell),
+            rumours: GossipState::new(shard),
             dozes: false,
             rounds: 0,
             watched: BTreeMap::new(),

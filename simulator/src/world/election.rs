@@ -110,7 +110,8 @@ impl World<'_> {
             return;
         };
         let old_term = self.raft.term;
-        let brake = self.raft.truth.brake().is_some() && self.raft.elections > 0;
+        let brake = self.raft.truth.whole().expect("not a slice").brake().is_some()
+            && self.raft.elections > 0;
         self.saw_if(CoverageGoal::BrakeThroughAnElection, brake);
         // From now on, the new leader commits the entries. Hosts that it does not reach, perhaps
         // including the old leader, do not learn of them.

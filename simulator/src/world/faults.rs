@@ -64,7 +64,9 @@ impl World<'_> {
                 }
             }
             ScenarioAction::Unfreeze => {
-                if self.raft.truth.frozen().is_some() || self.raft.truth.brake().is_some() {
+                if self.raft.truth.frozen().is_some()
+                    || self.raft.truth.whole().expect("not a slice").brake().is_some()
+                {
                     self.order(Action::Unfreeze);
                     self.after(LOOKS_AGAIN, Event::Action(Box::new(ScenarioAction::Unfreeze)));
                 }

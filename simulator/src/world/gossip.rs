@@ -54,7 +54,7 @@ impl World<'_> {
         let Some(process) = host.process.as_mut() else { return };
         process.rumours.count += 1;
         let host = &self.hosts[&daemon.peer];
-        let (own, places) = (host.place_in_cell, self.cells[host.cell].places.clone());
+        let (own, places) = (host.place_in_shard, self.shards[host.shard].places.clone());
         let Some(gossip) = host.gossip(false).map(Rc::new) else { return };
         for to in self.random.others(places.len(), own, FANOUT) {
             self.send_gossip(daemon.peer, self.order[places.start + to], &gossip);
@@ -76,7 +76,7 @@ impl World<'_> {
     pub(super) fn gossip_arrives(&mut self, from: PeerId, to: PeerId, gossip: &Gossip) {
         let time = self.time;
         let Some(host) = self.hosts.get_mut(&to).filter(|host| host.is_active()) else { return };
-        let (daemon, own) = (host.daemon(), host.place_in_cell);
+        let (daemon, own) = (host.daemon(), host.place_in_shard);
         let Some(process) = &mut host.process else { return };
         let beats = gossip.beats.iter().enumerate();
         for (place, beat) in beats.filter(|(place, beat)| *place != own && **beat != (0, 0)) {
@@ -110,7 +110,7 @@ impl World<'_> {
     fn suspect(&mut self, daemon: Daemon) {
         let time = self.time;
         let Some(host) = self.hosts.get_mut(&daemon.peer) else { return };
-        let first = self.cells[host.cell].places.start;
+        let first = self.shards[host.shard].places.start;
         let Some(process) = &mut host.process else { return };
         let mut changes = Vec::new();
         for (place, heard) in process.rumours.heard.iter_mut().enumerate() {
@@ -133,12 +133,12 @@ impl World<'_> {
         let report = &reported.signed.report;
         let peer = report.peer;
         let Some(of) = self.hosts.get(&peer) else { return };
-        let (place, cell) = (of.place_in_cell, of.cell);
+        let (place, shard) = (of.place_in_shard, of.shard);
         let Some(host) = self.hosts.get_mut(&to) else { return };
-        let same_cell = host.cell == cell;
+        let same_shard = host.shard == shard;
         let Some(process) = &mut host.process else { return };
-        // Gossip stores only reports of its own cell. A report from another cell was sent directly.
-        let known = if same_cell {
+        // Gossip stores only reports of its own shard. A report from another shard was sent directly.
+        let known = if same_shard {
             process.rumours.reports[place].as_ref().map(|known| &known.signed.report)
         } else {
             process.agent.view().report(peer)
@@ -146,7 +146,7 @@ impl World<'_> {
         if known.is_some_and(|known| !report.is_newer_than(known)) {
             return;
         }
-        if same_cell {
+        if same_shard {
             Rc::make_mut(&mut process.rumours.reports)[place] = Some(Rc::clone(reported));
         }
         match &reported.verified {
@@ -167,7 +167,7 @@ impl World<'_> {
         let signed = SignedReport { report: report.clone(), signature };
         let verified = Verified::new(signed.clone(), host.info.public_key);
         let reported = Rc::new(Told { signed, verified });
-        let place = host.place_in_cell;
+        let place = host.place_in_shard;
         let Some(process) = &mut host.process else { return };
         Rc::make_mut(&mut process.rumours.reports)[place] = Some(Rc::clone(&reported));
         if self.scenario.model.has_uplinks && !self.raft.truth.may_vote(daemon.peer) {

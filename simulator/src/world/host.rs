@@ -39,22 +39,22 @@ pub(crate) struct Daemon {
 
 /// A part of the mesh within which hosts gossip and monitor each other.
 #[derive(Debug)]
-pub(crate) struct Cell {
+pub(crate) struct Shard {
     /// The indexes of its hosts in the scenario.
     pub(crate) places: Range<usize>,
     pub(super) rests_since: Option<Duration>,
 }
 
-impl Cell {
-    /// Creates the cells. Consecutive hosts with the same cell number share a cell.
+impl Shard {
+    /// Creates the shards. Consecutive hosts with the same shard number share a shard.
     pub(super) fn all(peers: &[Peer]) -> Vec<Self> {
         let mut start = 0;
-        let cell = |same: &[Peer]| {
+        let shard = |same: &[Peer]| {
             let places = start..start + same.len();
             start = places.end;
             Self { places, rests_since: None }
         };
-        peers.chunk_by(|one, other| one.cell == other.cell).map(cell).collect()
+        peers.chunk_by(|one, other| one.cell == other.cell).map(shard).collect()
     }
 }
 
@@ -63,9 +63,9 @@ pub(crate) struct Host {
     /// The host's entry in the roster, with the generation of its latest start.
     pub(crate) info: PeerInfo,
     pub(crate) place: usize,
-    /// The index of its cell.
-    pub(crate) cell: usize,
-    pub(crate) place_in_cell: usize,
+    /// The index of its shard.
+    pub(crate) shard: usize,
+    pub(crate) place_in_shard: usize,
     pub(crate) key: SigningKey,
     /// The wall clock at the start of the scenario.
     pub(crate) epoch: Timestamp,
@@ -123,7 +123,7 @@ pub(crate) struct Process {
     /// Since when the agent has not heard of a leader with a majority.
     pub(crate) degraded_since: Option<Duration>,
     pub(crate) rumours: GossipState,
-    /// Whether its gossip and monitoring rounds are suspended because its cell is idle.
+    /// Whether its gossip and monitoring rounds are suspended because its shard is idle.
     pub(crate) dozes: bool,
     /// The number of monitoring rounds so far.
     pub(crate) rounds: u64,
@@ -153,7 +153,7 @@ impl Process {
     }
 }
 
-/// The gossip state of an agent. The vectors have one element for each host of its cell.
+/// The gossip state of an agent. The vectors have one element for each host of its shard.
 #[derive(Debug)]
 pub(crate) struct GossipState {
     pub(crate) count: u64,
@@ -164,7 +164,7 @@ pub(crate) struct GossipState {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Gossip {
-    /// The start number and heartbeat of each host, by its index in the cell. Zeros mean unknown.
+    /// The start number and heartbeat of each host, by its index in the shard. Zeros mean unknown.
     pub(crate) beats: Vec<(u64, u64)>,
     pub(crate) reports: Reports,
     pub(crate) answer: bool,
@@ -279,7 +279,7 @@ impl Host {
         let rumours = &self.process.as_ref()?.rumours;
         let beat = |heard: &Option<Heard>| heard.as_ref().map_or((0, 0), |heard| heard.beat);
         let mut beats: Vec<(u64, u64)> = rumours.heard.iter().map(beat).collect();
-        beats[self.place_in_cell] = (self.boot, rumours.count);
+        beats[self.place_in_shard] = (self.boot, rumours.count);
         Some(Gossip { beats, reports: Rc::clone(&rumours.reports), answer })
     }
 }

@@ -18,7 +18,7 @@ mod executions;
 mod faults;
 mod gossip;
 pub(crate) mod host;
-mod idle_cells;
+mod idle_shards;
 mod job_clients;
 mod kafka;
 mod kernel;
@@ -38,7 +38,7 @@ mod uplinks;
 use crate::{invariants, rng::Random, scenario::Scenario, trace::Trace};
 use agentless_hosts::surgeons::Surgeons;
 use event_queue::{Event, Queue, Touch};
-use host::{Cell, Host};
+use host::{Host, Shard};
 use ledger_cache::LedgerCache;
 use network::Network;
 use protocol::types::id::PeerId;
@@ -91,8 +91,8 @@ impl<'s> World<'s> {
             trace: Trace::new(keep_trace),
             summary_lines: Vec::new(),
             hosts: hosts.into_iter().map(|host| (host.id(), host)).collect(),
-            cells: Cell::all(&scenario.peers),
-            cells_may_rest: is_large && !scenario.model.has_uplinks,
+            shards: Shard::all(&scenario.peers),
+            shards_may_rest: is_large && !scenario.model.has_uplinks,
             order,
             raft,
             broken: BTreeMap::new(),

@@ -5,7 +5,7 @@ use super::{
     agentless_hosts::surgeons::Surgeons,
     event_queue::{Event, Queue},
     execution::{Execution, Happened},
-    host::{Cell, Daemon, Host},
+    host::{Daemon, Host, Shard},
     ledger_cache::LedgerCache,
     network::Network,
     raft::Raft,
@@ -42,9 +42,9 @@ pub(crate) struct World<'s> {
     /// The hosts, sorted by number.
     pub(crate) order: Vec<PeerId>,
     /// The parts of the mesh within which hosts gossip.
-    pub(super) cells: Vec<Cell>,
-    /// Whether idle cells are suspended. See [`super::idle_cells`].
-    pub(super) cells_may_rest: bool,
+    pub(super) shards: Vec<Shard>,
+    /// Whether idle shards are suspended. See [`super::idle_shards`].
+    pub(super) shards_may_rest: bool,
     pub(crate) raft: Raft,
     /// The broken services, with the verdicts of their checks.
     pub(crate) broken: BTreeMap<(PeerId, Name), Verdict>,

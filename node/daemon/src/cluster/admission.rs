@@ -90,7 +90,8 @@ async fn admit(
     };
     let request: JoinRequest =
         JoinRequest::decode(request).map_err(|error| malformed(error.to_string()))?;
-    let ordinary = ledger.tokens().get(&request.token).map(|token| token.grant.verifying_key);
+    let whole = ledger.whole().expect("Raft applies the log to a whole ledger");
+    let ordinary = whole.tokens().get(&request.token).map(|token| token.grant.verifying_key);
     let replaced = ledger.replacement(request.token).filter(|_| ordinary.is_none());
     let key = ordinary.or(replaced.map(|(_, replacement)| replacement.verifying_key));
     if !key.is_some_and(|key| request.verify(binding, &key)) {

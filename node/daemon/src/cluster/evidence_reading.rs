@@ -8,7 +8,7 @@ use data_encoding::{BASE64, HEXLOWER};
 use futures::{StreamExt, stream::FuturesUnordered};
 use node_api::{
     Exit, Failure,
-    peer_messages::{PeerRequest, PeerResponse},
+    peer_messages::{Lookup, PeerRequest, PeerResponse},
     views::{EvidenceTextView, envelope::SCHEMA},
 };
 use node_host::evidence::store::Bundle;
@@ -30,6 +30,9 @@ use std::{sync::Arc, time::Duration};
 
 /// Time limit for fetching the text from another host.
 const FETCH_WITHIN: Duration = Duration::from_secs(5);
+
+/// A slice doesn't change when an order is logged, so its host has to ask again.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 fn authorize(
     daemon: &Daemon,
@@ -114,11 +117,20 @@ pub(crate) async fn hand_out_as_ordered(
         Err(denied) => return PeerResponse::Refused(denied.to_string()),
     };
     // The log limits how long an order holds, and records who has read the evidence.
-    let is_logged = || daemon.agent().ledger().has_carried_out(signed.order.nonce);
-    let mut applied = daemon.log.applied.subscribe();
-    let waiting = async { while !is_logged() && applied.changed().await.is_ok() {} };
-    if tokio::time::timeout(FETCH_WITHIN / 2, waiting).await.is_err() || !is_logged() {
-        return PeerResponse::Refused("the order to read it is not in the log".to_owned());
+    let waiting = async {
+        while !crate::control::lookups::ask::<bool>(daemon, Lookup::Order(signed.order.nonce))
+            .await?
+        {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+        Ok::<(), Failure>(())
+    };
+    match tokio::time::timeout(FETCH_WITHIN / 2, waiting).await {
+        Ok(Ok(())) => {}
+        Ok(Err(failure)) => return PeerResponse::Refused(failure.message),
+        Err(_elapsed) => {
+            return PeerResponse::Refused("the order to read it is not in the log".to_owned());
+        }
     }
     own_copy(daemon, incident, hash).await
 }

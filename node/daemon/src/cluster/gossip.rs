@@ -23,7 +23,7 @@ use node_net::{Book, Net};
 use node_setup::pinned_trust::PinnedTrust;
 use protocol::{
     agent::Input,
-    ledger::gossip_cell::SMALL_MESH_MAX,
+    ledger::internal::gossip_core::SMALL_MESH_MAX,
     types::{health_report::SignedReport, id::PeerId},
 };
 use protocol_gossip::pace::{Beat, LARGE, QUIET_CYCLE, Situation, TICK};
@@ -70,7 +70,7 @@ pub(crate) struct GossipTask {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scope {
     Mesh,
-    Cell,
+    Core,
     NoOne,
 }
 
@@ -78,8 +78,8 @@ impl Scope {
     fn of(task: &GossipTask) -> Self {
         let agent = task.agent.lock();
         let is_new = agent.ledger().roster().member(task.me).is_none();
-        match agent.context().gossip_cell() {
-            Some(cell) if cell.contains(&task.me) => Self::Cell,
+        match agent.context().gossip_core() {
+            Some(core) if core.contains(&task.me) => Self::Core,
             // A new host has no log yet, so every mesh looks small to it.
             None if !is_new || task.book.entries().len() <= SMALL_MESH_MAX => Self::Mesh,
             Some(_) | None => Self::NoOne,
@@ -90,8 +90,8 @@ impl Scope {
 /// The part of the address book that gossip covers.
 pub(super) fn partners(task: &GossipTask) -> Arc<node_net::Contacts> {
     let agent = task.agent.lock();
-    let Some(cell) = agent.context().gossip_cell() else { return task.book.entries() };
-    Arc::new(cell.iter().filter_map(|peer| Some((*peer, task.book.contact(*peer)?))).collect())
+    let Some(core) = agent.context().gossip_core() else { return task.book.entries() };
+    Arc::new(core.iter().filter_map(|peer| Some((*peer, task.book.contact(*peer)?))).collect())
 }
 
 pub(crate) async fn run(task: Arc<GossipTask>) {
@@ -130,7 +130,14 @@ async fn begin(task: &Arc<GossipTask>, restarts: u64) -> anyhow::Result<Chitchat
     let (info, cluster) = {
         let agent = task.agent.lock();
         let info = agent.info().clone();
-        (info, format!("{}/{}", HEXLOWER.encode(&task.trust.chain().mesh_id()), agent.info().cell))
+        (
+            info,
+            format!(
+                "{}/{}",
+                HEXLOWER.encode(&task.trust.chain().mesh_id()),
+                agent.info().gossip_shard()
+            ),
+        )
     };
     let config = ChitchatConfig {
         chitchat_id: ChitchatId::new(
@@ -295,20 +302,21 @@ fn adapt_pace(
 ) {
     let situation = {
         let agent = task.agent.lock();
-        let (ledger, cell) = (agent.ledger(), agent.info().cell);
+        let (ledger, shard) = (agent.ledger(), agent.info().gossip_shard());
         let others = || {
-            let in_cell =
+            let in_shard =
                 agent.context().gossiping_members().into_iter().filter(|(peer, member)| {
-                    member.info().cell == cell && ledger.roster().is_running(*peer)
+                    member.info().gossip_shard() == shard && ledger.roster().is_running(*peer)
                 });
-            in_cell.map(|(peer, _)| peer).filter(|peer| *peer != task.me)
+            in_shard.map(|(peer, _)| peer).filter(|peer| *peer != task.me)
         };
         let is_suspect =
             |peer: &PeerId| agent.is_suspected(*peer) || ledger.incident_store().is_silent(*peer);
         Situation {
             beats: others().map(|peer| (peer, beats.get(&peer).copied().unwrap_or(0))).collect(),
             suspects: others().filter(is_suspect).collect(),
-            is_emergency: !agent.context().has_quorum() || ledger.brake().is_some(),
+            is_emergency: !agent.context().has_quorum()
+                || ledger.whole().is_some_and(|whole| whole.brake().is_some()),
             leads: agent.context().led_by() == Some(task.me),
         }
     };

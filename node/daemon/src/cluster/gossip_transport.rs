@@ -167,13 +167,13 @@ fn accept(
     Some((address, message))
 }
 
-/// The members of this host's cell. Gossip does not cover other cells.
+/// The members of this host's shard. Gossip does not cover other shards.
 fn members(task: &GossipTask) -> BTreeMap<PeerId, Listed> {
     let agent = task.agent.lock();
-    let cell = agent.info().cell;
+    let shard = agent.info().gossip_shard();
     let members = agent.context().gossiping_members().into_iter();
     members
-        .filter(|(_, member)| member.info().cell == cell)
+        .filter(|(_, member)| member.info().gossip_shard() == shard)
         .map(|(peer, member)| (peer, Listed::new(member.info())))
         .collect()
 }

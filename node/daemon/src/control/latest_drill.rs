@@ -32,7 +32,7 @@ pub(crate) async fn store(daemon: &Daemon, report: &DrillReport) -> Result<(), F
     written.map_err(io::Error::other).flatten().map_err(|error| failed(error.to_string()))
 }
 
-/// Answers with the number of hosts that have it. In a large mesh, only the gossip cell gets it.
+/// Answers with the number of hosts that have it. In a large mesh, only the gossip core gets it.
 pub(crate) async fn share(daemon: &Daemon, report: DrillReport) -> Answer {
     store(daemon, &report).await?;
     let may_send = daemon.trust.chain().may_vote(daemon.me);

@@ -58,7 +58,12 @@ fn answer(daemon: &Daemon, lookup: Lookup) -> Result<Value, Failure> {
         ),
         Lookup::Contact(peer) => queries::json(&daemon.cluster.book.contact(peer)),
         Lookup::Job(name) => queries::json(&ledger.job_store().named(&name).map(|job| job.id)),
-        Lookup::Order(nonce) => Ok(ledger.has_carried_out(nonce).into()),
+        Lookup::Order(nonce) => {
+            let is_done = ledger.whole().map(|whole| whole.has_carried_out(nonce));
+            // `only_a_slice` takes the lock itself.
+            drop(agent);
+            is_done.map(Value::from).ok_or_else(|| only_a_slice(&daemon.agent))
+        }
         Lookup::Alert { event, host } => {
             if let Some(host) = host
                 && let Some(hint) = ledger.unknown_host(ledger.documents().documents(), &host)

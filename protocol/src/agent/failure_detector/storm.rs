@@ -90,7 +90,9 @@ impl Storms {
         if !incident.trigger.is_silence() {
             return HoldReason::Not;
         }
-        if let Err(refusal) = context.ledger.unbraked(incident) {
+        if let Some(whole) = context.ledger.whole()
+            && let Err(refusal) = whole.unbraked(incident)
+        {
             return HoldReason::For(refusal);
         }
         match &self.clear {
@@ -113,7 +115,7 @@ impl Storms {
         let is_late = |since: &Duration| now.mono >= *since + ANSWERS_SOON;
         let late = self.owing.iter().filter(|(_, since)| is_late(since));
         self.late = late.map(|(peer, _)| *peer).collect();
-        if let Some(brake) = context.ledger.brake() {
+        if let Some(brake) = context.ledger.whole().and_then(|whole| whole.brake()) {
             let reported = brake.incident.is_some();
             let rechecking = self.look.take().filter(|look| look.rechecks.is_some());
             self.forget();
@@ -147,7 +149,7 @@ impl Storms {
         }
         self.clear = None;
         if self.look.is_none() && self.rests_until.is_none() {
-            self.rests_until = context.gossip_cell().map(|_| now.mono + CHECKS_APART);
+            self.rests_until = context.gossip_core().map(|_| now.mono + CHECKS_APART);
             self.look =
                 Some(Look { suspects: unheard, sample: Sample::new(context), ..Look::default() });
             self.begin_round(context, now, 1, out);
@@ -235,7 +237,8 @@ impl Storms {
         now: Now,
         at: Timestamp,
     ) -> Option<String> {
-        let brake = context.ledger.brake().filter(|brake| brake.incident == Some(storm))?;
+        let brake =
+            context.ledger.whole()?.brake().filter(|brake| brake.incident == Some(storm))?;
         let calm = context.ledger.settings().storm_calm;
         let lasted = |(latest, since): (Timestamp, Duration)| {
             latest == brake.latest && now.mono >= since.saturating_add(calm)

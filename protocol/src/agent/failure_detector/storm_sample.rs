@@ -4,7 +4,9 @@
 //! Each wave also has hosts from the zones of the suspects, because one zone can be a small part of the mesh.
 
 use crate::types::rendezvous_hash;
-use crate::{agent::context::AgentContext, ledger::gossip_cell::SMALL_MESH_MAX, types::id::PeerId};
+use crate::{
+    agent::context::AgentContext, ledger::internal::gossip_core::SMALL_MESH_MAX, types::id::PeerId,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With the default share, six silent hosts among these still rule out a storm.
@@ -62,7 +64,7 @@ impl Sample {
         });
         let mut wave: BTreeSet<PeerId> = near.take(WAVE / 2).collect();
         // With uplinks, most probes need a handshake, however few hosts are running.
-        let is_small = self.order.len() <= SMALL_MESH_MAX && context.gossip_cell().is_none();
+        let is_small = self.order.len() <= SMALL_MESH_MAX && context.gossip_core().is_none();
         let step = if is_small { SMALL_MESH_MAX } else { WAVE };
         self.size = self.order.len().min(self.size + step);
         wave.extend(self.order[..self.size].iter().filter(|peer| !self.asked.contains(peer)));

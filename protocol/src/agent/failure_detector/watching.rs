@@ -86,7 +86,7 @@ impl SuspicionTracker {
                 reported.push((*peer, missed.seen));
             }
         }
-        if context.gossip_cell().is_some() {
+        if context.gossip_core().is_some() {
             // The leader knows these, and thousands of monitors would repeat them each second.
             reported.retain(|(peer, _)| !context.ledger.incidents.is_silent(*peer));
         }

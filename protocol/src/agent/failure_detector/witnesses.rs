@@ -71,9 +71,10 @@ impl SuspicionTracker {
     }
 
     /// Whether gossip hears this host and no monitoring host contradicts. Gossip does not cover
-    /// other cells, so for their hosts only the monitoring hosts count.
+    /// other shards, so for their hosts only the monitoring hosts count.
     pub(crate) fn is_heard(&self, context: &AgentContext, peer: PeerId) -> bool {
-        let heard = context.view.is_alive(peer).unwrap_or_else(|| context.is_of_another_cell(peer));
+        let heard =
+            context.view.is_alive(peer).unwrap_or_else(|| context.is_of_another_shard(peer));
         peer == context.info.id || (heard && !self.is_missed(context, peer))
     }
 
@@ -244,8 +245,8 @@ impl SuspicionTracker {
         }
         let roster = context.ledger.roster();
         let zone = roster.member(peer).map_or("", |member| member.zone());
-        // The gossip cell spans all sites, so it stands in if the suspect's cell is lost as a whole.
-        let (cell, candidates): (&[PeerId], BTreeSet<PeerId>) = match context.gossip_cell() {
+        // The gossip core spans all sites, so it stands in if the suspect's cell is lost as a whole.
+        let (cell, candidates): (&[PeerId], BTreeSet<PeerId>) = match context.gossip_core() {
             Some(others) => {
                 let cell = roster.topology().cell_of(peer);
                 (
@@ -349,7 +350,7 @@ impl AgentContext {
     /// leader's probe, because thousands can return at once.
     fn has_just_returned(&self, peer: PeerId, now: Now) -> bool {
         let silence =
-            self.ledger.incidents.silence_of(peer).filter(|_| self.gossip_cell().is_some());
+            self.ledger.incidents.silence_of(peer).filter(|_| self.gossip_core().is_some());
         silence.zip(self.ledger.roster().member(peer)).is_some_and(|(silence, member)| {
             let is_heard = self.view.is_alive(peer) == Some(true) && !self.gossips_with(peer);
             let is_fresh = self.clock.now(now).since(member.since) < crate::uplink::HEARTBEAT_EVERY;
@@ -360,14 +361,14 @@ impl AgentContext {
 
     /// Whether this is a voter, and so many other hosts run that it need not be a witness.
     pub fn is_spared_as_witness(&self, peer: PeerId) -> bool {
-        self.expected().count > crate::ledger::gossip_cell::SMALL_MESH_MAX
+        self.expected().count > crate::ledger::internal::gossip_core::SMALL_MESH_MAX
             && self.raft_status.voters.contains_key(&peer)
     }
 
-    /// Whether this host is in another cell, which this agent's gossip does not cover.
-    pub(in crate::agent) fn is_of_another_cell(&self, peer: PeerId) -> bool {
+    /// Whether this host is in another shard, which this agent's gossip does not cover.
+    pub(in crate::agent) fn is_of_another_shard(&self, peer: PeerId) -> bool {
         let member = self.ledger.roster().member(peer);
-        member.is_some_and(|member| member.info().cell != self.info.cell)
+        member.is_some_and(|member| member.info().gossip_shard() != self.info.gossip_shard())
     }
 
     /// The time that identifies a silence which is suspected since then. If it outlasts its incident,

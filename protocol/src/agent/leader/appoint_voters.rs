@@ -8,7 +8,7 @@ use crate::{
         leader::proposals::{PROPOSE_AGAIN, PendingProposals},
         voters::{self, Candidate},
     },
-    ledger::{incident::Incident, repair_rules},
+    ledger::incident::Incident,
     record::{Record, Trigger},
     types::{
         id::{PeerId, RaftId},
@@ -150,10 +150,10 @@ fn candidate(
 ) -> Option<Candidate> {
     let member = context.ledger.roster().member(peer)?;
     let (at, gone_after) = (context.clock.now(now), context.ledger.settings().voter_gone_after);
-    // Voters must be in the leader's cell. Gossip would not notice that a voter in another cell
+    // Voters must be in the leader's shard. Gossip would not notice that a voter in another shard
     // is down.
     let alive = peer == context.info.id
-        || (suspicions.is_heard(context, peer) && !context.is_of_another_cell(peer));
+        || (suspicions.is_heard(context, peer) && !context.is_of_another_shard(peer));
     // Any member can send a suspicion, so a suspicion says nothing about how long a host is gone.
     let unheard = context.view.since(peer).filter(|_| context.view.is_alive(peer) == Some(false));
     let attested = context.ledger.incidents.silence_of(peer).map(|one| one.trigger.since());
@@ -189,7 +189,7 @@ fn report_lost_voter(
     let trigger = Trigger::VoterLost { store_failed: false, since };
     let (host, at) = ((peer, &member.labels), context.clock.now(now));
     if context.ledger.incidents.can_open(peer, &trigger).is_ok()
-        && repair_rules::maintenance(&context.ledger, host, at).is_none()
+        && context.ledger.whole().is_some_and(|whole| whole.maintenance(host, at).is_none())
     {
         let record = Record::Opened { peer, trigger };
         proposals.propose(context, now, Proposal::OpenVoter(peer), record, out);

@@ -7,7 +7,6 @@ use crate::{
         failure_detector::suspicion::{Finding, SuspicionTracker},
         leader::{Leader, check_incidents, notifications, proposals::PendingProposals},
     },
-    ledger::repair_rules,
     record::{Record, Trigger},
     types::{id::PeerId, member::RETURNS_WITHIN, silence::Silence, time::Now},
 };
@@ -117,13 +116,13 @@ impl Leader {
     }
 
     /// Marks hosts as unheard that gossip has not reported at all for [`REPORTED_WITHIN`]. This covers
-    /// only hosts of the same cell, because gossip does not cover others.
+    /// only hosts of the same shard, because gossip does not cover others.
     fn suspect_unreported_hosts(&mut self, context: &mut AgentContext, now: Now) {
         let since = *self.leader_since.get_or_insert(now.mono);
         if now.mono < self.unreported_due.max(since + REPORTED_WITHIN) {
             return;
         }
-        if context.gossip_cell().is_some() {
+        if context.gossip_core().is_some() {
             self.unreported_due = now.mono + crate::uplink::HEARTBEAT_EVERY;
         }
         let at = context.clock.now(now);
@@ -194,7 +193,7 @@ fn miss_stopped_hosts(
         let trigger = Trigger::Silent { kind, since, witnesses: Vec::new() };
         let host = (peer, &member.labels);
         if context.ledger.incidents.can_open(peer, &trigger).is_ok()
-            && repair_rules::maintenance(&context.ledger, host, at).is_none()
+            && context.ledger.whole().is_some_and(|whole| whole.maintenance(host, at).is_none())
             && !context.is_being_replaced(peer, now)
         {
             let record = Record::Opened { peer, trigger };

@@ -131,7 +131,7 @@ impl Leader {
                 let is_pending =
                     || self.proposals.under_way.contains_key(&Proposal::Step(id).into());
                 let is_due =
-                    context.gossip_cell().is_none() || (!is_pending() && turns.take(incident));
+                    context.gossip_core().is_none() || (!is_pending() && turns.take(incident));
                 is_due.then(|| self.next_step_record(context, incident, at))?
             }
         }

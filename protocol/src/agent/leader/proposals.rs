@@ -55,7 +55,7 @@ impl PendingProposals {
         out: &mut Vec<Output>,
     ) {
         let (proposal, entry) = (proposal.into(), context.entry(now, record.into()));
-        let can_wait = context.gossip_cell().is_some()
+        let can_wait = context.gossip_core().is_some()
             && matches!(
                 entry.released_record(),
                 Some(Record::Resolved { .. } | Record::Held { .. })

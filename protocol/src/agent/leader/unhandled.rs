@@ -77,7 +77,10 @@ fn unconfirmed_silences(
     now: Now,
 ) -> Vec<Found> {
     // The incident of a storm already names these hosts.
-    let all = suspicions.unconfirmed.iter().filter(|_| context.ledger.brake().is_none());
+    let all = suspicions
+        .unconfirmed
+        .iter()
+        .filter(|_| context.ledger.whole().is_some_and(|whole| whole.brake().is_none()));
     let lasting = all.filter(|(_, since)| now.mono >= **since + UNCONFIRMED_FOR);
     let lasting = lasting.filter(|(peer, _)| !context.is_being_replaced(**peer, now));
     let found = lasting.filter_map(|(peer, _)| {

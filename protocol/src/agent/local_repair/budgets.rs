@@ -55,7 +55,7 @@ impl Agent {
         let (ledger, me) = (Arc::clone(&self.context.ledger), self.context.info.id);
         let hosts = u64::try_from(self.context.expected().count).unwrap_or_default().max(1);
         let (random, is_large) =
-            (weight(now.wall.millis(), me), self.context.gossip_cell().is_some());
+            (weight(now.wall.millis(), me), self.context.gossip_core().is_some());
         let spread = if is_large { 0 } else { random % (hosts * SPREAD_MILLIS) };
         self.local.next_request = now.mono + TICK + Duration::from_millis(spread);
         let runbooks = ledger.documents_for(me).runbooks();

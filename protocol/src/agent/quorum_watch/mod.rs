@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     document::Severity,
-    ledger::{incident::NotificationKind, repair_rules},
+    ledger::incident::NotificationKind,
     trigger::description::shortened,
     types::{
         id::PeerId,
@@ -132,7 +132,9 @@ impl AgentContext {
         let is_heard =
             |peer: PeerId| peer == self.info.id || self.view.is_alive(peer) == Some(true);
         let works = |peer: PeerId, member: &Member| {
-            repair_rules::maintenance(&self.ledger, (peer, &member.labels), at).is_none()
+            self.ledger
+                .whole()
+                .is_none_or(|whole| whole.maintenance((peer, &member.labels), at).is_none())
         };
         let members = self.gossiping_members().into_iter();
         let group = members.filter(|(peer, member)| is_heard(*peer) && works(*peer, member));

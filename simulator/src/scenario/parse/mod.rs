@@ -7,7 +7,7 @@ use super::{
     file::{self, File},
 };
 use names::Names;
-use protocol::ledger::gossip_cell::SMALL_MESH_MAX;
+use protocol::ledger::internal::gossip_core::SMALL_MESH_MAX;
 use protocol::{
     document::{
         Document,

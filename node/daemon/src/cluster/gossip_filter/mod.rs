@@ -135,7 +135,7 @@ pub(crate) struct Filter<'a> {
     /// The host that sent the message.
     pub(crate) from: PeerId,
     pub(crate) me: &'a ChitchatId,
-    /// The members of this host's cell.
+    /// The members of this host's shard.
     pub(crate) members: &'a BTreeMap<PeerId, Listed>,
     /// What chitchat remembers, including this host.
     pub(crate) known: &'a BTreeMap<ChitchatId, NodeState>,

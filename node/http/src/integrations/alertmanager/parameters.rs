@@ -20,6 +20,11 @@ impl AlertmanagerError {
         Self(ApiError::new(StatusCode::BAD_REQUEST, why))
     }
 
+    pub(super) fn only_a_slice() -> Self {
+        let why = "this host keeps only its own part of a large mesh's data: ask a voter";
+        Self(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why))
+    }
+
     pub(super) fn unknown_silence() -> Self {
         let why = "there is no such silence: `amtool silence query` lists them";
         Self(ApiError::new(StatusCode::NOT_FOUND, why))

@@ -71,7 +71,8 @@ pub(crate) async fn silences(
     let filter = ListOptions::parse(query).map_err(AlertmanagerError::invalid)?.filter;
     let at = shared.backend.log_now();
     let agent = shared.backend.agent();
-    let all = agent.ledger().silences().values();
+    let all =
+        agent.ledger().whole().ok_or_else(AlertmanagerError::only_a_slice)?.silences().values();
     let wanted =
         all.filter(|stored| filter.iter().all(|one| stored.silence.matchers.contains(one)));
     Ok(Json(wanted.map(|stored| silence_json(stored, at)).collect()))
@@ -84,7 +85,12 @@ pub(crate) async fn silence(
 ) -> Result<Json<Value>, AlertmanagerError> {
     let at = shared.backend.log_now();
     let agent = shared.backend.agent();
-    let stored = agent.ledger().silences().get(&silence_id(id)?);
+    let stored = agent
+        .ledger()
+        .whole()
+        .ok_or_else(AlertmanagerError::only_a_slice)?
+        .silences()
+        .get(&silence_id(id)?);
     Ok(Json(silence_json(stored.ok_or_else(AlertmanagerError::unknown_silence)?, at)))
 }
 

@@ -1,9 +1,9 @@
-//! Cells, the parts of the mesh within which hosts gossip and monitor each other, and an
-//! optimization that suspends idle cells.
+//! Shards, the parts of the mesh within which hosts gossip and monitor each other, and an
+//! optimization that suspends idle shards.
 //!
-//! A cell is idle if all its agents run, hear each other and know the latest reports, and the
+//! A shard is idle if all its agents run, hear each other and know the latest reports, and the
 //! network has no faults. Gossip and monitoring then change nothing. In a large mesh, the rounds of
-//! an idle cell are skipped until something happens in the cell, or to any host or the network.
+//! an idle shard are skipped until something happens in the shard, or to any host or the network.
 //! Then they continue as if they had never stopped. All other work of the agents goes on meanwhile.
 
 use super::{event_queue::Event, host::Daemon, state::World};
@@ -11,31 +11,31 @@ use protocol::record::ProbeResult;
 use std::{rc::Rc, time::Duration};
 
 impl World<'_> {
-    /// Whether this agent's cell is idle, so that its round can be skipped. Suspends the cell if
+    /// Whether this agent's shard is idle, so that its round can be skipped. Suspends the shard if
     /// possible.
     pub(super) fn rests(&mut self, daemon: Daemon) -> bool {
         let Some(host) = self.hosts.get(&daemon.peer) else { return false };
-        let (cell, place) = (host.cell, host.place);
-        // Only the first host of the cell checks this for all.
-        if self.cells[cell].rests_since.is_none()
-            && self.cells[cell].places.start == place
-            && self.may_rest(cell)
+        let (shard, place) = (host.shard, host.place);
+        // Only the first host of the shard checks this for all.
+        if self.shards[shard].rests_since.is_none()
+            && self.shards[shard].places.start == place
+            && self.may_rest(shard)
         {
-            self.lie_down(cell);
+            self.lie_down(shard);
         }
-        let rests = self.cells[cell].rests_since.is_some();
+        let rests = self.shards[shard].rests_since.is_some();
         if let Some(process) = self.hosts.get_mut(&daemon.peer).and_then(|h| h.process.as_mut()) {
             process.dozes = rests;
         }
         rests
     }
 
-    /// Whether gossip and monitoring have nothing new for any agent of this cell.
-    fn may_rest(&self, cell: usize) -> bool {
-        if !self.cells_may_rest || !self.network.is_whole_and_lossless() {
+    /// Whether gossip and monitoring have nothing new for any agent of this shard.
+    fn may_rest(&self, shard: usize) -> bool {
+        if !self.shards_may_rest || !self.network.is_whole_and_lossless() {
             return false;
         }
-        let places = self.cells[cell].places.clone();
+        let places = self.shards[shard].places.clone();
         let first = self.hosts[&self.order[places.start]].process.as_ref();
         let Some(reports) = first.map(|process| &process.rumours.reports) else { return false };
         if reports.iter().any(Option::is_none) {
@@ -64,9 +64,9 @@ impl World<'_> {
         })
     }
 
-    fn lie_down(&mut self, cell: usize) {
-        self.cells[cell].rests_since = Some(self.time);
-        let places = self.cells[cell].places.clone();
+    fn lie_down(&mut self, shard: usize) {
+        self.shards[shard].rests_since = Some(self.time);
+        let places = self.shards[shard].places.clone();
         let mut known = None;
         for place in places {
             let Some(host) = self.hosts.get_mut(&self.order[place]) else { continue };
@@ -77,24 +77,24 @@ impl World<'_> {
         }
     }
 
-    /// Resumes the cell of this agent, because something happened that the cell must learn of.
+    /// Resumes the shard of this agent, because something happened that the shard must learn of.
     pub(super) fn rouse(&mut self, daemon: Daemon) {
-        if let Some(cell) = self.hosts.get(&daemon.peer).map(|host| host.cell) {
-            self.rouse_cell(cell);
+        if let Some(shard) = self.hosts.get(&daemon.peer).map(|host| host.shard) {
+            self.rouse_shard(shard);
         }
     }
 
-    /// Resumes all cells, because something happened to a host or the network.
+    /// Resumes all shards, because something happened to a host or the network.
     pub(super) fn rouse_all(&mut self) {
-        for cell in 0..self.cells.len() {
-            self.rouse_cell(cell);
+        for shard in 0..self.shards.len() {
+            self.rouse_shard(shard);
         }
     }
 
-    fn rouse_cell(&mut self, cell: usize) {
-        let Some(since) = self.cells[cell].rests_since.take() else { return };
+    fn rouse_shard(&mut self, shard: usize) {
+        let Some(since) = self.shards[shard].rests_since.take() else { return };
         let slept = self.time.saturating_sub(since);
-        for place in self.cells[cell].places.clone() {
+        for place in self.shards[shard].places.clone() {
             let peer = self.order[place];
             let jitter = self.random.between(Duration::ZERO, super::gossip::EVERY);
             let Some(host) = self.hosts.get_mut(&peer) else { continue };
@@ -123,11 +123,11 @@ mod tests {
     }
 
     #[test]
-    fn gossip_view_contains_only_hosts_of_the_same_cell() {
+    fn gossip_view_contains_only_hosts_of_the_same_shard() {
         let scenario = scenario();
         let mut world = World::new(&scenario, 1, false);
         world.run_until(Duration::from_secs(5));
-        let places: Vec<_> = world.cells.iter().map(|cell| cell.places.clone()).collect();
+        let places: Vec<_> = world.shards.iter().map(|shard| shard.places.clone()).collect();
         assert_eq!(places, [0..4, 4..8, 8..12]);
         for (place, peer) in world.order.iter().enumerate() {
             let view = world.hosts[peer].process.as_ref().unwrap().agent.view();
@@ -139,24 +139,23 @@ mod tests {
     }
 
     #[test]
-    fn idle_cell_pauses_until_an_event_wakes_it() {
+    fn idle_shard_pauses_until_an_event_wakes_it() {
         let scenario = scenario();
         for seed in 0..10 {
             let mut world = World::new(&scenario, seed, false);
-            world.cells_may_rest = true;
+            world.shards_may_rest = true;
             world.run_until(Duration::from_millis(9_900));
             let rest = |world: &World<'_>| {
-                world.cells.iter().filter(|cell| cell.rests_since.is_some()).count()
+                world.shards.iter().filter(|shard| shard.rests_since.is_some()).count()
             };
             assert_eq!(rest(&world), 3, "seed {seed}");
             let before = world.queue.pushed();
             world.run_until(Duration::from_millis(9_999));
             assert!(world.queue.pushed() - before < 12, "no round is played");
             world.run_until(Duration::from_millis(10_001));
-            let woken = world
-                .cells
-                .iter()
-                .all(|cell| cell.rests_since.is_none_or(|since| since >= Duration::from_secs(10)));
+            let woken = world.shards.iter().all(|shard| {
+                shard.rests_since.is_none_or(|since| since >= Duration::from_secs(10))
+            });
             assert!(woken, "a service broke");
             world.run();
             assert_eq!(world.violation, None);
@@ -172,12 +171,12 @@ mod tests {
         scenario.events[0].at = Duration::from_secs(1_000);
         scenario.expectations.clear();
         let mut world = World::new(&scenario, 3, true);
-        world.cells_may_rest = true;
+        world.shards_may_rest = true;
         world.run_until(Duration::from_secs(999));
-        let rests = |cell: &crate::world::host::Cell| {
-            cell.rests_since.is_some_and(|since| since < Duration::from_secs(100))
+        let rests = |shard: &crate::world::host::Shard| {
+            shard.rests_since.is_some_and(|since| since < Duration::from_secs(100))
         };
-        assert!(world.cells.iter().all(rests));
+        assert!(world.shards.iter().all(rests));
         world.run();
         assert_eq!(world.violation, None);
         let suspicions =
