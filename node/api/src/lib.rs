@@ -21,6 +21,7 @@ pub mod internal;
 pub mod job_socket;
 pub mod peer_messages;
 pub mod queries;
+mod released;
 pub mod remote;
 pub mod requests;
 pub mod server;

@@ -87,6 +87,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
     }
     match output {
         Output::RunCheck { check, variables } => {
+            let check = daemon.agent().scheduled_check(&check.name)?.clone();
             let ran = crate::checks::check_runner::run_scheduled(daemon, check, variables).await?;
             daemon.agent.send_any(Envelope::New(ran)).await;
             None

@@ -61,6 +61,10 @@ pub struct FrameSource {
     _under_way: InFlight,
 }
 
+// A release has published these traits, and a lock without poisoning lacks them.
+impl std::panic::UnwindSafe for FrameSource {}
+impl std::panic::RefUnwindSafe for FrameSource {}
+
 impl FrameSource {
     pub const fn new(peer: PeerId, reader: Reader, under_way: InFlight) -> Self {
         Self { peer, reader, _under_way: under_way }

@@ -4,7 +4,7 @@ use crate::recipe::{Recipe, Rule, Values};
 use data_encoding::HEXLOWER;
 use node_host::inventory::{Inventory, Listeners};
 use protocol::{
-    document::{Check, Document, bundle::Source, items::wildcard_fits, parse::parse},
+    document::{Check, bundle::Source, items::wildcard_fits, parse::parse, spec::CheckSpec},
     types::{id::LABEL_BYTES_MAX, verdict::Verdict},
 };
 use serde::{Deserialize, Serialize};
@@ -213,12 +213,13 @@ impl<'a> Finding<'a> {
     }
 
     pub fn checks(&self) -> Vec<Check> {
+        self.check_specs().iter().map(CheckSpec::to_released).collect()
+    }
+
+    #[doc(hidden)]
+    pub fn check_specs(&self) -> Vec<CheckSpec> {
         // `plan` reports a recipe that these values break.
         let documents = parse(&self.source(&self.name)).unwrap_or_default().into_iter();
-        documents
-            .filter_map(
-                |one| if let Document::Check(check) = one.document { Some(check) } else { None },
-            )
-            .collect()
+        documents.filter_map(|one| one.spec().as_check().cloned()).collect()
     }
 }

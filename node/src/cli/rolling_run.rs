@@ -14,15 +14,13 @@ use super::{
     host_choice::{self, scope_of},
     session::{Operator, Session},
 };
-use node_api::views::IncidentView;
 use node_api::{
     Exit, Failure, Query,
     views::{
-        IncidentRow, OpenedView, PeerRow, PeerState, PeerView, Role as Vote, SCHEMA,
-        check_history::has_history, checks::TrialView, envelope::read,
+        IncidentRow, IncidentView, OpenedView, PeerRow, PeerState, PeerView, Role as Vote, SCHEMA,
+        check_history::is_recorded, checks::TrialView, envelope::read,
     },
 };
-use protocol::document::Probe;
 use protocol::{
     document::{Document, Mode, Runbook},
     explain::cause,
@@ -279,16 +277,15 @@ impl Run<'_> {
         {
             if let std::collections::btree_map::Entry::Vacant(kind) = kinds.entry(name.base()) {
                 let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };
-                let check = host_choice::document(self.session, key)?.document;
-                kind.insert(matches!(check, Document::Check(check) if has_history(&check)));
+                let check = host_choice::document(self.session, key)?.spec();
+                kind.insert(check.as_check().is_some_and(is_recorded));
             }
             passing.push((name.clone(), kinds[&name.base()]));
         }
         for name in before.pending_checks.iter().filter(|name| !kinds.contains_key(*name)) {
             let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };
-            let check = host_choice::document(self.session, key)?.document;
-            if matches!(check, Document::Check(check) if has_history(&check) && !matches!(check.probe, Probe::Remote(..)))
-            {
+            let check = host_choice::document(self.session, key)?.spec();
+            if check.as_check().is_some_and(|check| is_recorded(check) && check.from.is_none()) {
                 let trial: TrialView =
                     self.session.ask_for(signed_request(&self.operator, name, before.row.id)?)?;
                 passing.extend((trial.verdict == "pass").then(|| (name.clone(), true)));

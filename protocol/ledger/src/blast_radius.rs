@@ -8,9 +8,9 @@ use crate::{
     Ledger, default_limits,
     incident::Incident,
     recent_repairs::{Begun, HOUR},
-    shared_check::check_of_others,
+    shared_check::spec_of_others,
 };
-use protocol_documents::{Bounds, GROUP_MIN, Probe, Rollout, Runbook, Selector};
+use protocol_documents::{Bounds, GROUP_MIN, Rollout, Runbook, Selector, spec::ProbeSpec};
 use protocol_records::Trigger;
 use protocol_types::{
     id::{Name, PeerId},
@@ -277,9 +277,9 @@ fn needs_no_minimum(ledger: &Ledger, incident: &Incident, group: &BTreeSet<PeerI
     // A drained host must not stay out of service because another one fails meanwhile.
     let has_begun = !incident.attempts.is_empty();
     // A ladder and the runbook of an aggregate check exist for the case that too few hosts are healthy.
-    let check = incident.trigger.check().and_then(|check| ledger.documents().check(check));
+    let check = incident.trigger.check().and_then(|check| ledger.documents().check_spec(check));
     let is_for_group = incident.ladder().is_some()
-        || check.is_some_and(|check| matches!(check.probe, Probe::Aggregate { .. }));
+        || check.is_some_and(|check| matches!(check.probe, ProbeSpec::Aggregate { .. }));
     let has_own = incident.plan.as_ref().is_some_and(|plan| {
         plan.bounds.min_healthy_percent.is_some() && plan.bounds != Bounds::DEFAULT
     });
@@ -293,7 +293,7 @@ fn needs_no_minimum(ledger: &Ledger, incident: &Incident, group: &BTreeSet<PeerI
 fn ill_peers(ledger: &Ledger, incident: &Incident) -> Vec<PeerId> {
     let is_ill = match &incident.trigger {
         Trigger::Check { verdict, .. } => {
-            *verdict == Verdict::Fail && check_of_others(ledger, incident).is_none()
+            *verdict == Verdict::Fail && spec_of_others(ledger, incident).is_none()
         }
         Trigger::Ladder { failing, .. } => return failing.iter().map(|one| one.peer).collect(),
         Trigger::Silent { .. } => true,
@@ -329,13 +329,13 @@ fn within_zone(
 /// The peers that a runbook is for: its own selector and that of its check both match.
 fn peers_in_scope(ledger: &Ledger, plan: &Runbook) -> BTreeSet<PeerId> {
     let everyone = Selector::default();
-    let check = plan.on.check().and_then(|check| ledger.documents().check(check));
+    let check = plan.on.check().and_then(|check| ledger.documents().check_spec(check));
     let signal = check.map_or(&everyone, |check| &check.selector);
     ledger
         .roster()
         .hosts()
         .filter(|(_, member)| plan.selector.fits(&member.labels))
-        .filter(|(_, member)| match check.and_then(|check| check.probe.subject()) {
+        .filter(|(_, member)| match check.and_then(|check| check.subject()) {
             Some(host) => member.info().name == *host,
             None => signal.fits(&member.labels),
         })

@@ -3,11 +3,13 @@
 //! The next revision without a canary ends this. It either repeats the new documents for all hosts,
 //! or restores the old ones.
 
-use crate::{Ledger, documents::DocumentStore};
+use crate::{
+    Ledger,
+    documents::{DocumentStore, specs::Draft},
+};
 use protocol_documents::{
-    Check, Document, Probe,
     bundle::{Bundle, Canary},
-    diff::difference,
+    spec::{CheckSpec, ProbeSpec, Spec},
     validate::parse_bundle,
 };
 use protocol_types::{
@@ -15,7 +17,6 @@ use protocol_types::{
     id::{Name, PeerId},
     refusal::Refusal,
 };
-use std::collections::BTreeMap;
 
 impl DocumentStore {
     pub fn canary(&self) -> Option<&Canary> {
@@ -36,8 +37,9 @@ impl Ledger {
     }
 
     /// A check as this host runs it.
-    pub fn check_for(&self, peer: PeerId, name: &Name) -> Option<&Check> {
-        let check = self.documents_for(peer).check(name)?;
+    #[doc(hidden)]
+    pub fn check_spec_for(&self, peer: PeerId, name: &Name) -> Option<&CheckSpec> {
+        let check = self.documents_for(peer).check_spec(name)?;
         Some(self.roster.current_or_former(peer).map_or(check, |host| check.for_host(&host.labels)))
     }
 
@@ -60,27 +62,35 @@ pub(crate) fn stable_documents(ledger: &Ledger) -> &DocumentStore {
     ledger.stable.as_ref().unwrap_or(&ledger.documents)
 }
 
+/// The stable documents have no revisions of their own. Call this after they were loaded.
+pub(crate) fn read_stable_specs(ledger: &mut Ledger) {
+    if let Some(stable) = &mut ledger.stable {
+        stable.specs =
+            ledger.documents.read_specs(&stable.documents, ledger.documents.stable_revision());
+    }
+}
+
 /// Starts, continues or ends a canary. Call it before the documents change.
 pub(crate) fn follow_canary(ledger: &mut Ledger, bundle: &Bundle) {
     if bundle.canary.is_none() {
         ledger.stable = None;
     } else if ledger.stable.is_none() {
-        ledger.stable.insert(DocumentStore::default()).set(ledger.documents.documents.clone());
+        let (documents, specs) =
+            (ledger.documents.documents.clone(), ledger.documents.specs.clone());
+        ledger.stable.insert(DocumentStore::default()).set_with(documents, specs);
     }
 }
 
 /// Checks that a revision brings no untried document to all hosts by accident, and that hosts
 /// can differ in everything that its canary changes.
-pub(crate) fn check_canary(
-    ledger: &Ledger,
-    bundle: &Bundle,
-    after: &BTreeMap<DocumentKey, Document>,
-) -> Result<(), Refusal> {
+pub(crate) fn check_canary(ledger: &Ledger, bundle: &Bundle, after: &Draft) -> Result<(), Refusal> {
     let invalid = |problem| Err(Refusal::InvalidDocuments { problem });
     let (stable, number) = (stable_documents(ledger), ledger.documents.stable_revision());
     if let Some(running) = ledger.documents.canary() {
         let named = parse_bundle(bundle).unwrap_or_default();
-        for change in difference(stable.documents(), ledger.documents.documents()) {
+        for change in
+            ledger.documents.changes(stable, ledger.documents.documents(), ledger.documents.specs())
+        {
             if !named.iter().any(|one| one.document.key() == change.key) {
                 return invalid(format!(
                     "{} is still {running}: apply its file without --canary, or run `hearten document rollback {number}`",
@@ -97,8 +107,8 @@ pub(crate) fn check_canary(
     if let Some(name) = canary.hosts.iter().find(|name| !exists(name)) {
         return Err(Refusal::UnknownPeer { peer: name.to_string() });
     }
-    for change in difference(stable.documents(), after) {
-        if let Some(why) = obstacle(stable, &change.key, after.get(&change.key)) {
+    for change in ledger.documents.changes(stable, &after.documents, &after.specs) {
+        if let Some(why) = obstacle(stable, &change.key, after.specs.get(&change.key)) {
             let key = change.key;
             return invalid(format!(
                 "{key} can't start on a few hosts, because {why}: apply it without --canary"
@@ -109,26 +119,22 @@ pub(crate) fn check_canary(
 }
 
 /// Why all hosts need the same version of a document.
-fn obstacle(
-    stable: &DocumentStore,
-    key: &DocumentKey,
-    new: Option<&Document>,
-) -> Option<&'static str> {
+fn obstacle(stable: &DocumentStore, key: &DocumentKey, new: Option<&Spec>) -> Option<&'static str> {
     match new {
         None => Some("it is removed"),
-        Some(Document::Check(_)) if affects_groups(stable, &key.name) => {
+        Some(Spec::Check(_)) if affects_groups(stable, &key.name) => {
             Some("a ladder or a group check uses its results")
         }
-        Some(Document::Check(new)) => {
-            stable.check(&key.name).into_iter().chain([new]).find_map(|check| {
-                if check.probe.is_judged_by_leader() || matches!(check.probe, Probe::Alert(_)) {
+        Some(Spec::Check(new)) => {
+            stable.check_spec(&key.name).into_iter().chain([new]).find_map(|check| {
+                if check.is_judged_by_leader() || matches!(check.probe, ProbeSpec::Alert(_)) {
                     Some("it is about alerts, jobs or a group")
                 } else {
                     (check.selector != new.selector).then_some("its `where` changes")
                 }
             })
         }
-        Some(Document::Runbook(_)) => {
+        Some(Spec::Runbook(_)) => {
             let mut levels = stable.ladders().flat_map(|ladder| &ladder.levels);
             levels.any(|level| level.runbook == key.name).then_some("a ladder runs it")
         }
@@ -138,7 +144,7 @@ fn obstacle(
 
 fn affects_groups(documents: &DocumentStore, check: &Name) -> bool {
     documents.ladders().any(|ladder| ladder.level_of(check).is_some())
-        || documents
-            .checks()
-            .any(|other| matches!(&other.probe, Probe::Aggregate(group) if group.check == *check))
+        || documents.check_specs().any(
+            |other| matches!(&other.probe, ProbeSpec::Aggregate(group) if group.check == *check),
+        )
 }

@@ -1,7 +1,7 @@
 //! Finds the hosts and open incidents that a change of documents affects.
 
 use crate::{Ledger, incident::Incident};
-use protocol_documents::{Action, Document, Runbook, Step};
+use protocol_documents::{Action, Document, Runbook, Step, spec::Spec};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
     id::{IncidentId, PeerId},
@@ -27,7 +27,7 @@ pub fn touched(
     let before = ledger.documents().documents();
     let mut touched = ChangeImpact::default();
     for documents in [before, after] {
-        let Some(document) = documents.get(key) else { continue };
+        let Some(document) = &documents.get(key).map(Document::to_spec) else { continue };
         let of_it =
             |(peer, member): (PeerId, &Member)| is_for(document, documents, member).then_some(peer);
         touched.peers.extend(ledger.roster().hosts().filter_map(of_it));
@@ -39,27 +39,22 @@ pub fn touched(
     touched
 }
 
-fn is_for(
-    document: &Document,
-    documents: &BTreeMap<DocumentKey, Document>,
-    member: &Member,
-) -> bool {
+fn is_for(document: &Spec, documents: &BTreeMap<DocumentKey, Document>, member: &Member) -> bool {
     let labels = &member.labels;
     match document {
-        Document::Host(host) => host.name == member.info().name,
-        Document::Check(check) => check.selector.fits(labels),
-        Document::Runbook(runbook) => {
+        Spec::Host(host) => host.name == member.info().name,
+        Spec::Check(check) => check.selector.fits(labels),
+        Spec::Runbook(runbook) => {
             runbook.selector.fits(labels) && signal_is_for(runbook, documents, labels)
         }
-        Document::Ladder(ladder) => ladder.selector.fits(labels),
-        Document::Maintenance(window) => window.selector.fits(labels),
-        Document::Limits(_) | Document::Mesh(_) | Document::MeshWith(..) => true,
-        Document::Notifier(_)
-        | Document::NotifierWith(..)
-        | Document::Stream(_)
-        | Document::AgentlessHost(_)
-        | Document::Secret(_)
-        | Document::Remove(_) => false,
+        Spec::Ladder(ladder) => ladder.selector.fits(labels),
+        Spec::Maintenance(window) => window.selector.fits(labels),
+        Spec::Limits(_) | Spec::Mesh(_) => true,
+        Spec::Notifier(_)
+        | Spec::Stream(_)
+        | Spec::AgentlessHost(_)
+        | Spec::Secret(_)
+        | Spec::Remove(_) => false,
     }
 }
 
@@ -74,30 +69,29 @@ fn signal_is_for(
     matches!(documents.get(&key), Some(Document::Check(check)) if check.selector.fits(labels))
 }
 
-fn concerns(document: &Document, key: &DocumentKey, incident: &Incident) -> bool {
+fn concerns(document: &Spec, key: &DocumentKey, incident: &Incident) -> bool {
     let plan = incident.plan.as_ref();
     match document {
-        Document::Check(_) => {
+        Spec::Check(_) => {
             incident.trigger.checks(incident.peer).any(|(_, check)| check.base() == key.name)
         }
-        Document::Runbook(_) => plan.is_some_and(|plan| {
+        Spec::Runbook(_) => plan.is_some_and(|plan| {
             let of_level =
                 |step: &Step| step.level.as_ref().is_some_and(|level| level.runbook == key.name);
             plan.name == key.name || plan.steps.iter().any(of_level)
         }),
-        Document::Ladder(_) => plan.is_some_and(|plan| plan.name == key.name),
-        Document::Notifier(_) | Document::NotifierWith(..) => plan.is_some_and(|plan| {
+        Spec::Ladder(_) => plan.is_some_and(|plan| plan.name == key.name),
+        Spec::Notifier(_) => plan.is_some_and(|plan| {
             plan.steps.iter().any(
                 |step| matches!(&step.action, Action::Notify(notifier) if *notifier == key.name),
             )
         }),
-        Document::Limits(_) | Document::Maintenance(_) => true,
-        Document::Mesh(_)
-        | Document::MeshWith(..)
-        | Document::Stream(_)
-        | Document::AgentlessHost(_)
-        | Document::Secret(_)
-        | Document::Host(_)
-        | Document::Remove(_) => false,
+        Spec::Limits(_) | Spec::Maintenance(_) => true,
+        Spec::Mesh(_)
+        | Spec::Stream(_)
+        | Spec::AgentlessHost(_)
+        | Spec::Secret(_)
+        | Spec::Host(_)
+        | Spec::Remove(_) => false,
     }
 }

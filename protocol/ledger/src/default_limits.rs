@@ -3,7 +3,7 @@
 //! A repair can't make a dead service worse. So those go on, one host at a time, and more slowly
 //! if they don't help. A host that only warns still serves. It waits until enough others do.
 
-use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::check_of_others};
+use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::spec_of_others};
 use protocol_documents::Bounds;
 use protocol_records::Trigger;
 use protocol_types::{
@@ -56,7 +56,7 @@ pub(crate) fn unhealthy(
     let is_related = |other: &&Incident| {
         let fails = matches!(other.trigger, Trigger::Check { verdict: Verdict::Fail, .. })
             && other.trigger.check() == incident.trigger.check()
-            && check_of_others(ledger, other).is_none();
+            && spec_of_others(ledger, other).is_none();
         fails || other.trigger.is_silence() || other.is_under_repair()
     };
     let mut ill: BTreeSet<PeerId> =

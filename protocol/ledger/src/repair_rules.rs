@@ -25,7 +25,7 @@ use std::time::Duration;
 
 pub use crate::released::maintenance;
 
-pub use crate::shared_check::check_of_others;
+pub use crate::shared_check::spec_of_others;
 
 /// Checks whether the next step of an incident may be assigned at a given time.
 type Holds = fn(&Ledger, &Incident, Timestamp) -> Result<(), Refusal>;
@@ -115,7 +115,7 @@ pub fn may_notify(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result
     if matches!(&incident.trigger, Trigger::Unhandled { problem, .. } if problem.has_no_host()) {
         return Ok(());
     }
-    let Some(check) = check_of_others(ledger, incident) else {
+    let Some(check) = spec_of_others(ledger, incident) else {
         return under_maintenance(ledger, incident, at);
     };
     let hosts = ledger.roster().hosts().filter(|(_, host)| check.selector.fits(&host.labels));

@@ -3,11 +3,11 @@
 use crate::{Ledger, documents::DocumentStore};
 use protocol_documents::{
     bundle::{Bundle, Source},
-    diff::{Change, difference},
+    diff::Change,
     signatures::SignedRevision,
     source_text::{Written, removal, written},
     valid_documents::{SignedList, ValidDocuments},
-    validate::read_bundle,
+    validate::parse_bundle,
 };
 use protocol_types::document_key::DocumentKey;
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,10 +76,9 @@ impl DocumentStore {
     /// Creates the next revision from valid files, ready to be signed.
     pub fn next_bundle(&self, mesh: [u8; 32], sources: Vec<Source>) -> Bundle {
         let mut bundle = Bundle::new(mesh, self.revision() + 1, sources);
-        if let Ok(after) = read_bundle(&bundle, self.documents()) {
-            let (mut valid, changes) =
-                (self.valid_at(self.revision()), difference(self.documents(), &after));
-            valid.change(bundle.revision, &changes, bundle.files_hash());
+        if let Ok(draft) = parse_bundle(&bundle).and_then(|parsed| self.draft(&parsed)) {
+            let mut valid = self.valid_at(self.revision());
+            valid.change(bundle.revision, &draft.changes, bundle.files_hash());
             bundle.valid = valid.hash();
         }
         bundle
@@ -107,7 +106,7 @@ impl DocumentStore {
     pub fn rollback(&self, revision: u64) -> Option<(Source, Vec<Change>)> {
         let wanted = self.written_at(revision)?;
         let after = wanted.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect();
-        let changes = difference(self.documents(), &after);
+        let changes = self.changes(self, &after, &self.read_specs(&after, revision));
         let mut text = format!("# Restores the documents of revision {revision}.\n");
         for change in &changes {
             text.push('\n');

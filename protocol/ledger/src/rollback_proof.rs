@@ -8,7 +8,7 @@ use protocol_documents::{
     Document,
     bundle::{Bundle, Source},
     diff::Change,
-    parse::parse,
+    parse::{parse, part::Parsed},
     signatures::Endorsed,
     valid_documents::SignedList,
     validate::parse_bundle,
@@ -47,27 +47,25 @@ impl RollbackProof {
         let (mesh, origins) = (chain.mesh_id(), list.valid.by_revision());
         let mut then = BTreeMap::new();
         for bundle in bundles.iter().filter(|bundle| list.valid.names(bundle)) {
-            let all = parse_bundle(bundle)
-                .into_iter()
-                .flatten()
-                .map(|one| (one.document.key(), one.document));
+            let all =
+                parse_bundle(bundle).into_iter().flatten().map(|one| (one.document.key(), one));
             then.extend(all.filter(|(key, _)| {
                 origins.get(&bundle.revision).is_some_and(|keys| keys.contains(key))
             }));
         }
-        let is_restored = |document: &Document| {
-            if let Document::Remove(key) = document {
+        let is_restored = |one: &Parsed| {
+            if let Document::Remove(key) = &one.document {
                 origins.values().all(|keys| !keys.contains(key))
             } else {
-                then.get(&document.key()) == Some(document)
+                then.get(&one.document.key()).is_some_and(|old| old.spec() == one.spec())
             }
         };
         list.revision.as_ref().map_or(0, |one| one.number) == to
             && chain
                 .newest_first()
                 .any(|one| list.is_authorised(&mesh, &one.trust, &Endorsed::default()))
-            && sources.iter().all(|source| {
-                parse(source).is_ok_and(|all| all.iter().all(|one| is_restored(&one.document)))
-            })
+            && sources
+                .iter()
+                .all(|source| parse(source).is_ok_and(|all| all.iter().all(is_restored)))
     }
 }

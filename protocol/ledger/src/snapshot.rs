@@ -4,7 +4,7 @@
 //! first, unchanged. `LaterState` and `NewState` follow only if the format has them. So an older
 //! release can read our snapshots until the whole mesh is upgraded.
 
-use crate::{Ledger, apply::formats, later_state::LaterState, new_state::NewState};
+use crate::{Ledger, apply::formats, canary, later_state::LaterState, new_state::NewState};
 use protocol_types::{
     format::{Feature, Format},
     internal::since,
@@ -74,6 +74,7 @@ impl<'de> Visitor<'de> for LedgerVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Ledger, A::Error> {
         let mut ledger = read(&mut fields)?;
+        canary::read_stable_specs(&mut ledger);
         formats::follow_settings(&mut ledger);
         Ok(ledger)
     }

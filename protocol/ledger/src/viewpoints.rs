@@ -1,16 +1,19 @@
 //! Chooses the hosts that run a check with `from`.
 
 use crate::Ledger;
-use protocol_documents::{Check, Probe};
+use protocol_documents::spec::CheckSpec;
 use protocol_types::{id::PeerId, rendezvous_hash};
 use std::collections::BTreeMap;
 
+pub use crate::released::checks::viewpoints as of;
+
 /// One from each zone first, and the checked host last. A slice knows them only if its host is among them.
-pub fn of(ledger: &Ledger, check: &Check) -> Vec<PeerId> {
+#[doc(hidden)]
+pub fn hosts_for(ledger: &Ledger, check: &CheckSpec) -> Vec<PeerId> {
     if let Some(outline) = &ledger.outline {
         return outline.viewpoints.get(&check.name).cloned().unwrap_or_default();
     }
-    let Probe::Remote(_, from) = &check.probe else { return Vec::new() };
+    let Some(from) = &check.from else { return Vec::new() };
     let seed = check
         .name
         .as_str()

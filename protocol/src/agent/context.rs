@@ -11,12 +11,13 @@ use crate::{
         log_clock::LogClock,
         peer_view::View,
     },
-    document::{Document, HostFacts},
+    document::HostFacts,
     ledger::Ledger,
     record::{
         ProbeResult,
         internal::{AnyEntry, AnyRecord},
     },
+    released::signed_documents::SignedDocuments,
     types::{
         id::{IncidentId, Labels, Name, PeerId},
         operators::Trust,
@@ -55,9 +56,7 @@ pub struct AgentContext {
     pub(crate) expected: OnceLock<Expected>,
     /// The documents that are valid after a revision, as operators signed it: for the newest revision,
     /// and those of open incidents.
-    pub(crate) authorised: BTreeMap<u64, Vec<Document>>,
-    /// The checks in each of these revisions that set `fail_after`. A stored check doesn't tell.
-    pub(crate) with_fail_after: BTreeMap<u64, BTreeSet<Name>>,
+    pub(crate) authorised: BTreeMap<u64, SignedDocuments>,
     /// The incidents that were open when a newer revision came. They finish with their runbooks.
     pub(crate) finishing: BTreeSet<IncidentId>,
     /// The newest revision whose signatures this host has ever verified, also before a restart.

@@ -4,13 +4,23 @@
 //! each revision. A host remembers the newest revision that it has verified, and starts no step while
 //! its ledger has only older ones.
 
-use crate::document::parse::part::Parsed;
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{Document, ladder::is_made_of, parse::parse, signatures::Endorsed},
+    document::{
+        Document, Step,
+        parse::{parse, part::Parsed},
+        signatures::Endorsed,
+        spec::{CheckSpec, Spec, StepSpec},
+    },
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
-    types::{id::PeerId, operators::Trust, refusal::Refusal},
+    released::signed_documents::SignedDocuments,
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        id::PeerId,
+        operators::Trust,
+        refusal::Refusal,
+    },
 };
 use std::collections::BTreeSet;
 
@@ -48,18 +58,12 @@ impl AgentContext {
             .chain([latest, stable])
             .collect();
         self.authorised.retain(|revision, _| wanted.contains(revision));
-        self.with_fail_after.retain(|revision, _| wanted.contains(revision));
+
         for number in wanted {
             if !self.authorised.contains_key(&number)
                 && let Some(documents) = valid_documents(ledger, number, &self.trust)
             {
-                let written = documents.iter().filter(|one| one.sets_fail_after());
-                self.with_fail_after
-                    .insert(number, written.map(|one| one.document.key().name).collect());
-                self.authorised.insert(
-                    number,
-                    documents.into_iter().map(|one| one.document.without_marks()).collect(),
-                );
+                self.authorised.insert(number, SignedDocuments::of(documents));
             }
         }
         if self.authorised.contains_key(&latest) {
@@ -106,29 +110,40 @@ impl AgentContext {
     /// Like [`Self::is_authorised`], for a host that may have another revision because of a canary.
     pub(crate) fn is_authorised_for(&self, host: PeerId, document: &Document) -> bool {
         let current = self.authorised.get(&self.ledger.revision_for(host));
-        current.is_some_and(|documents| documents.contains(document))
+        current.is_some_and(|signed| signed.documents.contains(document))
+    }
+
+    /// Like [`Self::is_authorised`], with the keys that the stored form lacks.
+    pub(crate) fn is_signed_check(&self, check: &CheckSpec) -> bool {
+        let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
+        self.signed_spec(self.ledger.revision_for(self.info.id), &key).and_then(Spec::as_check)
+            == Some(check)
+    }
+
+    fn signed_spec(&self, revision: u64, key: &DocumentKey) -> Option<&Spec> {
+        self.authorised.get(&revision)?.specs.get(key)
+    }
+
+    /// The keys of a step, as they were signed when its incident was opened. The plan has only those of format 6.
+    pub(crate) fn step_spec(&self, incident: &Incident, step: &Step) -> StepSpec {
+        let signed = || {
+            let name =
+                step.level.as_ref().map_or(&incident.plan.as_ref()?.name, |level| &level.runbook);
+            let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
+            let runbook = self.signed_spec(incident.revision, &key)?.as_runbook()?;
+            runbook.step_specs.get(runbook.steps.iter().position(|own| own.name == step.name)?)
+        };
+        signed().cloned().unwrap_or_else(|| step.to_spec())
     }
 
     /// Whether the documents behind this incident's steps were valid when it was opened. An incident
     /// finishes with the runbook that it started with.
     pub(crate) fn plan_is_authorised(&self, incident: &Incident) -> bool {
-        let (Some(plan), Some(documents)) =
-            (&incident.plan, self.authorised.get(&incident.revision))
+        let (Some(plan), Some(signed)) = (&incident.plan, self.authorised.get(&incident.revision))
         else {
             return false;
         };
-        if !self.may_finish(incident) {
-            return false;
-        }
-        // Whether a plan has the marks depends on when the mesh got its format.
-        let plan = &plan.clone().without_marks();
-        match incident.ladder() {
-            None => documents.contains(&Document::Runbook(plan.clone())),
-            Some((ladder, _)) => documents.iter().any(|document| {
-                matches!(document, Document::Ladder(known)
-                    if known.name == *ladder && is_made_of(plan, known, documents))
-            }),
-        }
+        self.may_finish(incident) && signed.have_plan(plan, incident.ladder().map(|(name, _)| name))
     }
 }
 

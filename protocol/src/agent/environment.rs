@@ -3,7 +3,10 @@
 use super::output::Variables;
 use crate::{
     agent::context::AgentContext,
-    document::{Check, Probe, Scope},
+    document::{
+        Scope,
+        spec::{CheckSpec, ProbeSpec},
+    },
     ledger::incident::{Attempt, Incident},
     record::Trigger,
     types::{id::PeerId, outcome::Part},
@@ -22,7 +25,7 @@ pub const CONTAINER_SOCKET: &str = "HEARTEN_CONTAINER_SOCKET";
 /// Only for `log` checks: the latest repair. When it changes, earlier lines no longer count.
 pub const LAST_REPAIR: &str = "HEARTEN_LAST_REPAIR";
 
-pub(super) fn for_check(context: &AgentContext, check: &Check) -> Variables {
+pub(super) fn for_check(context: &AgentContext, check: &CheckSpec) -> Variables {
     let mut variables = about_peer(context, context.info.id, context.info.id);
     set(&mut variables, "CHECK", check.name.base().to_string());
     variables
@@ -57,9 +60,9 @@ pub(super) fn for_incident(
         if let Some(item) = check.item() {
             set(&mut variables, "ITEM", item.to_owned());
         }
-        let known = context.ledger.check_for(peer, check);
+        let known = context.ledger.check_spec_for(peer, check);
         let of_item = known.zip(check.item()).and_then(|(known, item)| known.for_item(item));
-        if let Some(Probe::Container(container)) =
+        if let Some(ProbeSpec::Container(container)) =
             of_item.as_ref().or(known).map(|known| &known.probe)
             && !container.name.contains('*')
         {
@@ -96,9 +99,10 @@ pub(super) fn for_incident(
     }
     if let Some(step) = step {
         set(&mut variables, "STEP", step.name.clone());
-        let umask = step.umask(context.ledger.format());
+        let spec = context.step_spec(incident, step);
+        let umask = spec.umask_in(context.ledger.format());
         variables.extend(umask.map(|mask| (UMASK.to_owned(), format!("{mask:03o}"))));
-        if step.options().replaces_host && attempt.is_some_and(|one| one.part == Part::Act) {
+        if spec.replaces_host && attempt.is_some_and(|one| one.part == Part::Act) {
             variables.insert(JOIN_TOKEN.to_owned(), String::new());
         }
     }

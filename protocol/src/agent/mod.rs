@@ -148,7 +148,6 @@ impl Agent {
             travel_time: Duration::ZERO,
             expected: OnceLock::new(),
             authorised: BTreeMap::new(),
-            with_fail_after: BTreeMap::new(),
             finishing: BTreeSet::new(),
             newest_revision: 0,
             alarms: BTreeMap::new(),

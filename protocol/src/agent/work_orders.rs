@@ -2,7 +2,7 @@
 
 use super::{Work, WorkOrder, context::AgentContext, environment};
 use crate::{
-    document::{Action, Document, Step},
+    document::{Document, Step, spec::ActionSpec},
     ledger::{
         incident::{Attempt, Incident},
         step_facts::check_step,
@@ -56,14 +56,12 @@ impl AgentContext {
         if part == Part::Act {
             check_step(step, &facts()?)?;
         }
-        match (part, &step.action) {
+        match (part, step.action.spec()) {
             (Part::Verify, _) => step.verify.clone().map(Work::Command).ok_or(nothing),
             (Part::Undo, _) => step.undo.clone().map(Work::Command).ok_or(nothing),
-            (Part::Act, Action::Run(command) | Action::RunWith(command, _)) => {
-                Ok(Work::Command(command.clone()))
-            }
-            (Part::Act, Action::Http(call)) => Ok(Work::Http(call.clone())),
-            (Part::Act, Action::Heal) => {
+            (Part::Act, ActionSpec::Run(command)) => Ok(Work::Command(command.clone())),
+            (Part::Act, ActionSpec::Http(call)) => Ok(Work::Http(call.clone())),
+            (Part::Act, ActionSpec::Heal) => {
                 let check = incident.trigger.check();
                 let check = check.and_then(|check| self.ledger.documents_for(worker).check(check));
                 let Some(check) = check else { return Err(nothing) };
@@ -74,17 +72,19 @@ impl AgentContext {
                 let check = check.for_host(self.facts(worker, worker)?.labels);
                 signed.then(|| Work::Heal(Box::new(check.clone()))).ok_or(nothing)
             }
-            (Part::Act, Action::Fence(fence)) => {
+            (Part::Act, ActionSpec::Fence(fence)) => {
                 let (agent, power) = (fence.agent.clone(), fence.power);
                 Ok(Work::Fence { agent, power, params: fence.resolve(&facts()?)? })
             }
-            (Part::Act, Action::Wake(wake)) => {
+            (Part::Act, ActionSpec::Wake(wake)) => {
                 let (mac, broadcast) = wake.resolve(&facts()?)?;
                 Ok(Work::Wake { mac, broadcast })
             }
-            (Part::Act, Action::Ssh(ssh)) => Ok(Work::Ssh(ssh.clone())),
-            (Part::Act, Action::RestartContainer(name)) => Ok(Work::RestartContainer(name.clone())),
-            (Part::Act, Action::Notify(_)) => Err(nothing),
+            (Part::Act, ActionSpec::Ssh(ssh)) => Ok(Work::Ssh(ssh.clone())),
+            (Part::Act, ActionSpec::RestartContainer(name)) => {
+                Ok(Work::RestartContainer(name.clone()))
+            }
+            (Part::Act, ActionSpec::Notify(_)) => Err(nothing),
         }
     }
 }

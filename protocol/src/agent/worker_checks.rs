@@ -11,7 +11,7 @@ use crate::{
         incident::{Attempt, Incident},
     },
     record::operator_command::{Action, SignedOrder},
-    types::{outcome::Part, refusal::Refusal},
+    types::{document_key::DocumentKind, outcome::Part, refusal::Refusal},
 };
 use std::collections::BTreeMap;
 
@@ -21,10 +21,13 @@ impl AgentContext {
         let Some(plan) = incident.plan.as_ref().filter(|_| incident.peer == self.info.id) else {
             return Ok(());
         };
-        let current =
-            self.authorised.get(&self.ledger.documents().revision()).into_iter().flatten();
+        let current = self
+            .authorised
+            .get(&self.ledger.documents().revision())
+            .into_iter()
+            .flat_map(|signed| &signed.documents);
         let own = current.filter(|one| {
-            matches!(one, Document::Mesh(_) | Document::MeshWith(..))
+            one.key().kind == DocumentKind::Mesh
                 || matches!(one, Document::Host(host) if host.name == self.info.name)
         });
         let mut signed = DocumentStore::default();

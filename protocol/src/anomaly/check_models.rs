@@ -6,7 +6,7 @@ use crate::{
         forecast::{Forecast, Trend},
         metric_model::{Expected, Metric},
     },
-    document::{Ahead, Check},
+    document::{Ahead, spec::CheckSpec},
     types::{
         id::Name,
         perfdata::Datum,
@@ -33,9 +33,10 @@ pub struct CheckModels {
 impl CheckModels {
     /// Makes the verdict of a run worse if a metric is unusual or will soon fail. The returned
     /// summary begins with the reason.
-    pub fn judge(
+    #[doc(hidden)]
+    pub fn judge_run(
         &mut self,
-        check: &Check,
+        check: &CheckSpec,
         run: (Verdict, &str),
         data: &[Datum],
         at: Timestamp,
@@ -55,7 +56,7 @@ impl CheckModels {
     /// Records the values and describes the metrics that will soon reach their failure threshold.
     fn look_ahead(
         &mut self,
-        check: &Check,
+        check: &CheckSpec,
         ahead: &Ahead,
         data: &[Datum],
         at: Timestamp,
@@ -80,7 +81,7 @@ impl CheckModels {
     /// because a known failure must not become normal.
     fn judge_unusual(
         &mut self,
-        check: &Check,
+        check: &CheckSpec,
         run: (Verdict, &str),
         data: &[Datum],
         at: Timestamp,
@@ -117,9 +118,10 @@ impl CheckModels {
     }
 
     /// The expected values of a check's metrics at a given time, by label.
-    pub fn expected(
+    #[doc(hidden)]
+    pub fn expectations(
         &self,
-        check: &Check,
+        check: &CheckSpec,
         at: Timestamp,
     ) -> BTreeMap<&str, (&Metric, Option<Expected>)> {
         let Some(unusual) = &check.unusual else { return BTreeMap::new() };
@@ -178,6 +180,7 @@ pub fn short(number: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::document::Check;
     use crate::{
         anomaly::metric_model::SEEN_MIN,
         document::{LoadProbe, Probe, Thresholds, Unusual},

@@ -2,7 +2,7 @@
 //! the first one.
 
 use crate::{
-    document::{Action, Power, Step, command::Command},
+    document::{Power, Step, command::Command, spec::ActionSpec},
     ledger::{Ledger, repair_rules::RULES},
     types::{
         id::{Name, PeerId},
@@ -68,29 +68,31 @@ pub fn planned(step: &Step) -> PlannedStep {
             notes.push(format!("{note} {}", in_words(command)));
         }
     }
-    let does = match &step.action {
-        Action::Run(command) | Action::RunWith(command, _) => {
+    let does = match step.action.spec() {
+        ActionSpec::Run(command) => {
             notes.extend(step.options().umask.map(|mask| format!("umask {mask:03o}")));
             notes.extend(step.options().replaces_host.then(|| "replaces the host".to_owned()));
             format!("runs {}", in_words(command))
         }
-        Action::Notify(notifier) => {
+        ActionSpec::Notify(notifier) => {
             notes.clear();
             format!("notifies a person through notifier \"{notifier}\"")
         }
-        Action::RestartContainer(Some(name)) => format!("restarts the container {name}"),
-        Action::RestartContainer(None) => "restarts the container of the check".to_owned(),
-        Action::Heal => "runs the heal phase of the check's plugin".to_owned(),
-        Action::Http(call) => format!("requests {} {}", call.method, call.url),
-        Action::Fence(fence) => match fence.power {
+        ActionSpec::RestartContainer(Some(name)) => format!("restarts the container {name}"),
+        ActionSpec::RestartContainer(None) => "restarts the container of the check".to_owned(),
+        ActionSpec::Heal => "runs the heal phase of the check's plugin".to_owned(),
+        ActionSpec::Http(call) => format!("requests {} {}", call.method, call.url),
+        ActionSpec::Fence(fence) => match fence.power {
             Power::Off => format!("powers the host off with {} and verifies it", fence.agent),
             Power::On => format!("powers the host on with {} and verifies it", fence.agent),
             Power::Reboot => {
                 format!("powers the host off and on with {} and verifies both", fence.agent)
             }
         },
-        Action::Wake(_) => "wakes the host with Wake-on-LAN".to_owned(),
-        Action::Ssh(ssh) => format!("runs over ssh, as {} on the host: {}", ssh.user, ssh.command),
+        ActionSpec::Wake(_) => "wakes the host with Wake-on-LAN".to_owned(),
+        ActionSpec::Ssh(ssh) => {
+            format!("runs over ssh, as {} on the host: {}", ssh.user, ssh.command)
+        }
     };
     PlannedStep { step: step.name.clone(), does, by: step.by.as_str(), notes }
 }

@@ -7,7 +7,11 @@
 use super::waiting::{NO_QUORUM, rule, waiting};
 use crate::{
     agent::{Agent, leader::Count},
-    document::{Check, Probe, Runbook, Selector, problem::did_you_mean},
+    document::{
+        Runbook, Selector,
+        problem::did_you_mean,
+        spec::{CheckSpec, ProbeSpec},
+    },
     ledger::incident::{Incident, Subject},
     record::Trigger,
     types::{
@@ -83,8 +87,9 @@ impl Agent {
     pub fn why_not(&self, now: Now, name: &Name, peer: PeerId) -> WhyNot {
         let roster = self.context.ledger.roster();
         let called = roster.name(peer);
-        let Some(check) = self.context.ledger.documents().check(name) else {
-            let known = self.context.ledger.documents().checks().map(|check| check.name.as_str());
+        let Some(check) = self.context.ledger.documents().check_spec(name) else {
+            let known =
+                self.context.ledger.documents().check_specs().map(|check| check.name.as_str());
             let hint = did_you_mean(name.as_str(), known)
                 .unwrap_or_else(|| "`hearten document list` shows all checks".to_owned());
             let text = format!("there is no check \"{name}\"; {hint}");
@@ -97,7 +102,7 @@ impl Agent {
         let labels = &member.labels;
         let check = check.for_host(labels);
         if name.item().is_none()
-            && check.probe.items().is_some()
+            && check.items().is_some()
             && let Some((item, _)) =
                 self.context.view.report(peer).into_iter().flat_map(|report| &report.checks).find(
                     |(one, state)| {
@@ -115,7 +120,7 @@ impl Agent {
             return WhyNot::trigger(Reason::NotForThisPeer, text);
         }
         if let Some(canary) = self.context.ledger.documents().canary()
-            && self.context.ledger.documents_for(peer).check(name).is_none()
+            && self.context.ledger.documents_for(peer).check_spec(name).is_none()
         {
             return WhyNot::trigger(
                 Reason::NotForThisPeer,
@@ -124,7 +129,7 @@ impl Agent {
         }
         let about = self.context.ledger.incidents.latest_about(peer, Subject::Check(name.clone()));
         // A check over a group opens one incident for the whole group, on one of its peers.
-        let is_counted = check.probe.is_judged_by_leader();
+        let is_counted = check.is_judged_by_leader();
         let on_ladder = || {
             let mut open = self.context.ledger.open_incidents();
             open.find(|open| {
@@ -136,7 +141,9 @@ impl Agent {
         }
         let documents = self.context.ledger.documents_for(peer);
         let at = self.context.clock.now(now);
-        if let Some(until) = documents.check(name).and_then(|own| documents.closed_until(own, at)) {
+        if let Some(until) =
+            documents.check_spec(name).and_then(|own| documents.reopens_at(own, at))
+        {
             let text = Refusal::ServiceHours { check: name.clone(), until }.to_string();
             return WhyNot { until: Some(until), ..WhyNot::trigger(Reason::ServiceHours, text) };
         }
@@ -151,10 +158,10 @@ impl Agent {
                 format!("check \"{name}\" runs in several places: {}", opinion.summary),
             );
         }
-        if let Some(count) = self.context.count(check) {
+        if let Some(count) = self.context.count_hosts(check) {
             return self.counted(name, &count);
         }
-        if matches!(check.probe, Probe::Job(_)) {
+        if matches!(check.probe, ProbeSpec::Job(_)) {
             return self.waits_for_jobs(check);
         }
         if member.status() != MemberStatus::Running {
@@ -236,20 +243,20 @@ impl Agent {
     }
 
     /// Explains a check on jobs that has no open incident.
-    fn waits_for_jobs(&self, check: &Check) -> WhyNot {
+    fn waits_for_jobs(&self, check: &CheckSpec) -> WhyNot {
         let name = &check.name;
         let job_store = self.context.ledger.job_store();
-        let count = job_store.jobs().filter(|job| job.is_subject_of(check)).count();
-        let mut troubled = job_store.troubled().filter(|job| job.is_subject_of(check));
+        let count = job_store.jobs().filter(|job| job.is_watched_by(check)).count();
+        let mut troubled = job_store.troubled().filter(|job| job.is_watched_by(check));
         let (text, reason) = match (troubled.next(), count) {
             (Some(job), _) if self.context.acting_leader().is_none() => {
                 let text = format!("{}; {NO_QUORUM}", job.in_words(None));
                 (text, Reason::NoLeader)
             }
             (Some(job), _)
-                if job_store.lacks(job, check, self.context.ledger.last_at()).is_some() =>
+                if job_store.lacks_in(job, check, self.context.ledger.last_at()).is_some() =>
             {
-                let lacks = job_store.lacks(job, check, self.context.ledger.last_at());
+                let lacks = job_store.lacks_in(job, check, self.context.ledger.last_at());
                 let text = format!(
                     "{}; an incident is opened if this lasts for another {}",
                     job.in_words(None),
@@ -271,9 +278,9 @@ impl Agent {
     }
 
     /// Explains a check that has no incident and does not warn or fail.
-    fn well(&self, peer: PeerId, check: &Check, state: Option<&CheckState>) -> WhyNot {
+    fn well(&self, peer: PeerId, check: &CheckSpec, state: Option<&CheckState>) -> WhyNot {
         let (name, called) = (&check.name, self.context.ledger.roster().name(peer));
-        let needed = check.fail_after;
+        let needed = check.runs_to_fail();
         // Only the peer itself counts its consecutive failures.
         let failed = if peer == self.context.info.id { self.checks.bad_in_row(name) } else { 0 };
         match state.map(|state| (state.verdict, state.since)) {
@@ -313,7 +320,7 @@ impl Agent {
         &self,
         now: Now,
         peer: PeerId,
-        check: &Check,
+        check: &CheckSpec,
         state: &CheckState,
         latest: Option<&Incident>,
     ) -> WhyNot {

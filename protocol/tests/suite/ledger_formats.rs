@@ -9,7 +9,7 @@ use protocol::{
     types::format::Format,
 };
 
-fn started(host: u64, format: Format) -> Record {
+pub(crate) fn started(host: u64, format: Format) -> Record {
     let mut peer = info(host);
     peer.run.format = format;
     peer.run.signature = peer_key(host).sign(&peer.signed_start()).to_vec();

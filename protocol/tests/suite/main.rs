@@ -83,6 +83,7 @@ mod rollouts;
 mod server_checks;
 mod service_hours;
 mod slices;
+mod specs;
 mod statistics;
 mod step_privileges;
 mod summary_wording;

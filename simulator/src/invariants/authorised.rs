@@ -5,7 +5,10 @@ use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
     document::{
-        Action, Check, Collect, Document, EvidenceItem, Probe, command::Command, parse::parse,
+        Check, Collect, EvidenceItem,
+        command::Command,
+        parse::parse,
+        spec::{CheckSpec, ProbeSpec, Spec},
     },
 };
 
@@ -14,6 +17,8 @@ use protocol::{
 pub(super) struct Authorised {
     /// All commands that the scenario's operator signed.
     signed: Option<Vec<Command>>,
+    /// Each check is examined at its first run.
+    seen: Vec<Check>,
 }
 
 impl Invariant for Authorised {
@@ -22,14 +27,17 @@ impl Invariant for Authorised {
     }
 
     fn after(&mut self, world: &dyn Observed, agent_step: &AgentStep<'_>) -> Result<(), String> {
-        let mut wanted: Vec<&Command> = Vec::new();
+        let mut wanted: Vec<Command> = Vec::new();
         for output in agent_step.outputs {
             if let Output::RunCheck { check, .. } = output {
-                wanted.extend(of_check(check));
+                if !self.seen.contains(check) {
+                    self.seen.push(check.clone());
+                    wanted.extend(of_check(&check.to_spec()));
+                }
             } else if let Output::Execute(order) = output {
                 match &order.work {
-                    Work::Command(command) => wanted.push(command),
-                    Work::Heal(check) => wanted.extend(of_check(check)),
+                    Work::Command(command) => wanted.push(command.clone()),
+                    Work::Heal(check) => wanted.extend(of_check(&check.to_spec())),
                     Work::Http(_)
                     | Work::Fence { .. }
                     | Work::Wake { .. }
@@ -37,14 +45,14 @@ impl Invariant for Authorised {
                     | Work::RestartContainer(_) => {}
                 }
             } else if let Output::TakeEvidence { items, .. } = output {
-                wanted.extend(of_evidence(items));
+                wanted.extend(of_evidence(items).cloned());
             }
         }
         if wanted.is_empty() {
             return Ok(());
         }
         let signed = self.signed.get_or_insert_with(|| commands(world));
-        match wanted.into_iter().find(|command| !signed.contains(*command)) {
+        match wanted.into_iter().find(|command| !signed.contains(command)) {
             None => Ok(()),
             Some(command) => {
                 let who = world.name(agent_step.peer);
@@ -54,13 +62,8 @@ impl Invariant for Authorised {
     }
 }
 
-fn of_check(check: &Check) -> Option<&Command> {
-    let probe = if let Probe::Remote(probe, _) = &check.probe { probe } else { &check.probe };
-    if let Probe::Command(command) | Probe::CommandWith(command, _) = probe {
-        Some(command)
-    } else {
-        None
-    }
+fn of_check(check: &CheckSpec) -> Option<Command> {
+    if let ProbeSpec::Command(probe) = &check.probe { Some(probe.command.clone()) } else { None }
 }
 
 fn of_evidence(items: &[EvidenceItem]) -> impl Iterator<Item = &Command> {
@@ -73,15 +76,13 @@ fn commands(world: &dyn Observed) -> Vec<Command> {
     let sources = world.documents();
     let parsed = sources.iter().flat_map(|source| parse(source).unwrap_or_default());
     let mut commands = Vec::new();
-    for document in parsed.map(|parsed| parsed.document) {
-        if let Document::Check(check) = document {
-            commands.extend(check.variants().filter_map(of_check).cloned());
-        } else if let Document::Runbook(runbook) = document {
+    for document in parsed.map(|parsed| parsed.spec().clone()) {
+        if let Spec::Check(check) = document {
+            commands.extend(check.variants().filter_map(of_check));
+        } else if let Spec::Runbook(runbook) = document {
             commands.extend(of_evidence(&runbook.evidence).cloned());
-            for step in runbook.steps {
-                if let Action::Run(command) | Action::RunWith(command, _) = step.action {
-                    commands.push(command);
-                }
+            for step in runbook.plan.steps {
+                commands.extend(step.action.command().cloned());
                 commands.extend(step.undo.into_iter().chain(step.verify));
             }
         }

@@ -4,7 +4,7 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
-    document::{On, Selector},
+    document::{Selector, spec::OnSpec},
     ledger::incident::Incident,
     types::id::PeerId,
 };
@@ -88,11 +88,11 @@ impl Invariant for Limits {
 fn in_scope(world: &dyn Observed, incident: &Incident) -> BTreeSet<PeerId> {
     let ledger = world.truth();
     let Some(plan) = &incident.plan else { return BTreeSet::new() };
-    let signal = match &plan.on {
-        On::Check(check) | On::StartedCheck { check, .. } => {
-            ledger.documents().check(check).map(|check| check.selector.clone())
+    let signal = match plan.on.spec() {
+        OnSpec::Check(check) => {
+            ledger.documents().check_spec(check).map(|check| check.selector.clone())
         }
-        On::Peer(_) | On::Ladder(_) | On::Operator => None,
+        OnSpec::Peer(_) | OnSpec::Ladder(_) | OnSpec::Operator => None,
     };
     let signal: Selector = signal.unwrap_or_default();
     ledger

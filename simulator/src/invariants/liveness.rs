@@ -9,7 +9,7 @@ use super::{
 use crate::invariants::invariant::{AgentStep, Invariant, is_there};
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::Probe,
+    document::spec::ProbeSpec,
     ledger::incident::{Incident, Notice, Subject},
     types::{
         id::{Name, PeerId},
@@ -124,9 +124,9 @@ fn well_held(
     let is_wrong = match Subject::of(&incident.trigger) {
         Subject::Check(check) => {
             // An aggregate depends on the checks of many hosts.
-            let known = world.truth().documents().check(&check);
-            let is_aggregate =
-                known.is_some_and(|it| matches!(it.probe, Probe::Aggregate(_) | Probe::Remote(..)));
+            let known = world.truth().documents().check_spec(&check);
+            let is_aggregate = known
+                .is_some_and(|it| matches!(it.probe, ProbeSpec::Aggregate(_)) || it.from.is_some());
             is_aggregate || !runs || ailing.contains(&(incident.peer, check))
         }
         Subject::Silence => !runs,

@@ -12,7 +12,7 @@ use super::{
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
-    document::{Probe, Retry, Runbook, later_formats::TIME_TO_RECOVER},
+    document::{Retry, Runbook, later_formats::TIME_TO_RECOVER, spec::ProbeSpec},
     ledger::{
         incident::{EVIDENCE_MARGIN, Incident},
         replacements::JOINS_WITHIN,
@@ -120,9 +120,9 @@ fn within(world: &dyn Observed, problem: &Problem, plan: Option<&Runbook>) -> Du
         Problem::Check(peer, name) => {
             let fails = world.broken().get(&(*peer, name.clone())) == Some(&Verdict::Fail);
             let unclear = if fails { Duration::ZERO } else { NOTICED_AFTER };
-            ledger.check_for(*peer, name).map_or(unclear, |check| {
-                let runs = check.fail_after.max(check.pass_after) + 1;
-                let analyses = u32::from(matches!(check.probe, Probe::Plugin(_)));
+            ledger.check_spec_for(*peer, name).map_or(unclear, |check| {
+                let runs = check.runs_to_fail().max(check.pass_after) + 1;
+                let analyses = u32::from(matches!(check.probe, ProbeSpec::Plugin(_)));
                 (check.every + check.jitter + check.timeout) * runs
                     + unclear
                     + check.timeout * analyses

@@ -3,7 +3,7 @@
 use super::Observed;
 use crate::invariants::invariant::is_there;
 use protocol::{
-    document::{Check, Quiet},
+    document::{Quiet, spec::CheckSpec},
     ledger::incident::{Fact, Incident},
     record::Trigger,
     types::{
@@ -25,29 +25,25 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let ledger = world.truth();
     let ailing = world.ailing();
     let is_explained = |peer: PeerId, check: &Name| {
-        let check = ledger.documents().check(check);
+        let check = ledger.documents().check_spec(check);
         check.is_some_and(|check| {
             check.depends_on.iter().any(|parent| ailing.contains(&(peer, parent.clone())))
         })
     };
     let documents = ledger.documents();
-    let is_closed = |check: &Check| documents.closed_until(check, world.now()).is_some();
+    let is_closed = |check: &CheckSpec| documents.reopens_at(check, world.now()).is_some();
     let checks = ailing
         .iter()
-        .filter(|(_, check)| !documents.check(check).is_some_and(is_closed))
+        .filter(|(_, check)| !documents.check_spec(check).is_some_and(is_closed))
         // One host that sees a failure is no problem for a check with `from`.
-        .filter(|(_, check)| {
-            !documents
-                .check(check)
-                .is_some_and(|it| matches!(it.probe, protocol::document::Probe::Remote(..)))
-        })
+        .filter(|(_, check)| documents.check_spec(check).is_none_or(|it| it.from.is_none()))
         .filter(|(peer, check)| is_there(world, *peer) && !is_explained(*peer, check))
         .map(|(peer, check)| Problem::Check(*peer, check.clone()));
     let is_silent =
         |peer: &&PeerId| !world.runs(**peer) && ledger.roster().member(**peer).is_some();
     let silent = world.peers().iter().filter(is_silent).map(|peer| Problem::Silence(*peer));
     let missed = ledger.job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
-        !documents.checks().any(|check| job.is_subject_of(check) && is_closed(check))
+        !documents.check_specs().any(|check| job.is_watched_by(check) && is_closed(check))
     });
     checks.chain(silent).chain(missed.map(|job| Problem::Job(job.name.clone()))).collect()
 }

@@ -15,10 +15,12 @@ use crate::{
     invariants::AttemptKey,
     scenario::{HostAction, Moment, ScenarioAction, Who},
 };
-use protocol::agent::Observation;
 use protocol::{
-    agent::{Input, Work, WorkOrder},
-    document::{AlertProbe, Check, EvidenceItem, Power, Probe},
+    agent::{Input, Observation, Work, WorkOrder},
+    document::{
+        AlertProbe, Check, EvidenceItem, Power,
+        spec::{CheckSpec, ProbeSpec},
+    },
     record::attempt_report::{AttemptReport, EvidenceSummary},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -36,11 +38,14 @@ const TAKES: Duration = Duration::from_millis(300);
 const BOOT_TAKES: Duration = Duration::from_secs(20);
 
 impl World<'_> {
-    pub(super) fn run_check(&mut self, daemon: Daemon, check: &Check) {
-        if let Probe::Alert(probe) = &check.probe {
+    pub(super) fn run_check(&mut self, daemon: Daemon, stored: &Check) {
+        let process = self.hosts[&daemon.peer].process.as_ref();
+        let scheduled = process.and_then(|it| it.agent.scheduled_check(&stored.name));
+        let check = &scheduled.cloned().unwrap_or_else(|| stored.to_spec());
+        if let ProbeSpec::Alert(probe) = &check.probe {
             return self.look_at_alerts(daemon, check, probe);
         }
-        if check.probe.items().is_some() {
+        if check.items().is_some() {
             let own = self
                 .broken
                 .keys()
@@ -66,7 +71,7 @@ impl World<'_> {
     }
 
     /// Evaluates alerts of external systems, as they are in the agent's own ledger.
-    fn look_at_alerts(&mut self, daemon: Daemon, check: &Check, probe: &AlertProbe) {
+    fn look_at_alerts(&mut self, daemon: Daemon, check: &CheckSpec, probe: &AlertProbe) {
         let host = &self.hosts[&daemon.peer];
         let Some(process) = &host.process else { return };
         let (verdict, summary) = process.agent.context().judge_alerts(probe, host.now(self.time));
@@ -244,8 +249,8 @@ impl World<'_> {
             Some(check) => {
                 self.restart_service((execution.target, check.clone()), key);
                 // All hosts see the same service.
-                let known = self.raft.truth.documents().check(check);
-                if known.is_some_and(|known| matches!(known.probe, Probe::Remote(..))) {
+                let known = self.raft.truth.documents().check_spec(check);
+                if known.is_some_and(|known| known.from.is_some()) {
                     self.broken.retain(|(_, name), _| name != check);
                 }
                 self.note(execution.target, &format!("{check} works again"));

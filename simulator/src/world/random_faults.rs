@@ -182,7 +182,7 @@ impl World<'_> {
             .raft
             .truth
             .documents()
-            .checks()
+            .check_specs()
             .filter(|check| check.selector.fits(labels))
             .map(|check| &check.name)
             .collect();

@@ -6,9 +6,10 @@
 use crate::mesh::{HOSTS_MAX, Mesh};
 use protocol::{
     document::{
-        By, Check, Document, On, Probe, Runbook,
+        By, Document, Runbook,
         bundle::{Bundle, Source},
         source_text::{Written, written},
+        spec::{CheckSpec, OnSpec, ProbeSpec, Spec, Specs},
         validate::read_bundle,
     },
     types::{
@@ -26,7 +27,10 @@ use std::{
 pub(crate) const SLOW: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default)]
-pub struct Catalog(BTreeMap<DocumentKey, Written>);
+pub struct Catalog {
+    texts: BTreeMap<DocumentKey, Written>,
+    specs: Specs,
+}
 
 /// Some documents of a catalog.
 #[derive(Debug, Clone)]
@@ -47,17 +51,21 @@ impl Catalog {
     /// # Errors
     /// The problems, one per line.
     pub fn with(&self, sources: &[Source]) -> Result<Self, String> {
-        let current = self.0.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect();
+        let current =
+            self.texts.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect();
         let after = read_bundle(&Bundle::new([0; 32], 1, sources.to_vec()), &current)
             .map_err(|problems| problems.to_string())?;
-        let mut all = self.0.clone();
+        let mut all = self.texts.clone();
         all.extend(sources.iter().flat_map(written));
         all.retain(|key, _| after.contains_key(key));
-        Ok(Self(all))
+        Ok(Self {
+            specs: all.iter().map(|(key, one)| (key.clone(), one.spec())).collect(),
+            texts: all,
+        })
     }
 
     pub fn documents(&self) -> impl Iterator<Item = &Document> {
-        self.0.values().map(|one| &one.document)
+        self.texts.values().map(|one| &one.document)
     }
 
     /// The hosts that `[[host]]` documents describe.
@@ -71,9 +79,8 @@ impl Catalog {
         })
     }
 
-    pub(crate) fn checks(&self) -> impl Iterator<Item = &Check> {
-        self.documents()
-            .filter_map(|it| if let Document::Check(check) = it { Some(check) } else { None })
+    pub(crate) fn checks(&self) -> impl Iterator<Item = &CheckSpec> {
+        self.specs.values().filter_map(Spec::as_check)
     }
 
     pub(crate) fn runbooks(&self) -> impl Iterator<Item = &Runbook> {
@@ -81,15 +88,11 @@ impl Catalog {
     }
 
     pub(crate) fn get(&self, kind: DocumentKind, name: &Name) -> Option<&Document> {
-        self.0.get(&DocumentKey { kind, name: name.base() }).map(|one| &one.document)
+        self.texts.get(&DocumentKey { kind, name: name.base() }).map(|one| &one.document)
     }
 
-    pub(crate) fn check(&self, name: &Name) -> Option<&Check> {
-        if let Document::Check(check) = self.get(DocumentKind::Check, name)? {
-            Some(check)
-        } else {
-            None
-        }
+    pub(crate) fn check(&self, name: &Name) -> Option<&CheckSpec> {
+        self.specs.get(&DocumentKey { kind: DocumentKind::Check, name: name.base() })?.as_check()
     }
 
     /// What decides about these checks and ordered runbooks, and about lost hosts if there are any.
@@ -108,9 +111,9 @@ impl Catalog {
         let mut ladders = BTreeSet::new();
         loop {
             let before = names.len() + ladders.len();
-            for Written { text, document, .. } in self.0.values() {
-                if let Document::Check(check) = document {
-                    if let Probe::Aggregate(all) = &check.probe
+            for (Written { text, .. }, spec) in self.texts.values().zip(self.specs.values()) {
+                if let Spec::Check(check) = spec {
+                    if let ProbeSpec::Aggregate(all) = &check.probe
                         && (loses_hosts
                             || names.contains(&all.check)
                             || names.contains(&check.name))
@@ -120,7 +123,7 @@ impl Catalog {
                     if names.contains(&check.name) {
                         names.extend(check.depends_on.iter().cloned());
                     }
-                } else if let Document::Ladder(ladder) = document {
+                } else if let Spec::Ladder(ladder) = spec {
                     let named: Vec<&Name> = self
                         .checks()
                         .map(|it| &it.name)
@@ -140,11 +143,11 @@ impl Catalog {
             }
         }
         let is_kept = |(key, one): &(&DocumentKey, &Written)| match as_runbook(&one.document) {
-            Some(runbook) => match &runbook.on {
-                On::Check(check) | On::StartedCheck { check, .. } => names.contains(check),
-                On::Ladder(ladder) => ladders.contains(ladder),
-                On::Peer(_) => loses_hosts || !ladders.is_empty(),
-                On::Operator => ordered.contains(&&runbook.name),
+            Some(runbook) => match runbook.on.spec() {
+                OnSpec::Check(check) => names.contains(check),
+                OnSpec::Ladder(ladder) => ladders.contains(ladder),
+                OnSpec::Peer(_) => loses_hosts || !ladders.is_empty(),
+                OnSpec::Operator => ordered.contains(&&runbook.name),
             },
             None if key.kind == DocumentKind::Check => names.contains(&key.name),
             None if key.kind == DocumentKind::Ladder => ladders.contains(&key.name),
@@ -152,7 +155,7 @@ impl Catalog {
         };
         Slice {
             catalog: self,
-            documents: self.0.iter().filter(is_kept).map(|(_, one)| one).collect(),
+            documents: self.texts.iter().filter(is_kept).map(|(_, one)| one).collect(),
         }
     }
 }
@@ -162,6 +165,10 @@ const fn as_runbook(document: &Document) -> Option<&Runbook> {
 }
 
 impl<'a> Slice<'a> {
+    pub(crate) fn check_of(&self, one: &Written) -> Option<&'a CheckSpec> {
+        self.catalog.specs.get(&one.document.key())?.as_check()
+    }
+
     pub(crate) fn runbooks(&self) -> impl Iterator<Item = &'a Runbook> {
         self.documents.iter().filter_map(|one| as_runbook(&one.document))
     }
@@ -188,8 +195,7 @@ impl<'a> Slice<'a> {
     /// With `hurries`, a check with a longer interval than [`SLOW`] gets that one.
     pub(crate) fn player(&self, mesh: &Mesh, hurries: bool) -> Result<Player, String> {
         let source = |one: &Written| {
-            let is_slow =
-                matches!(&one.document, Document::Check(check) if hurries && is_slow(check));
+            let is_slow = hurries && self.check_of(one).is_some_and(is_slow);
             let text = is_slow.then(|| hurried(&one.text)).flatten();
             Source {
                 file: one.document.key().to_string(),
@@ -210,15 +216,15 @@ impl<'a> Slice<'a> {
             .chain([Source { file: String::new(), text: PLACEHOLDER.to_owned() }]);
         // A document of the slice can name one that was left out.
         Player::new(join(sources.collect()))
-            .or_else(|_incomplete| Player::new(self.catalog.0.values().map(source).collect()))
+            .or_else(|_incomplete| Player::new(self.catalog.texts.values().map(source).collect()))
     }
 }
 
 /// A revision needs at least one document.
 const PLACEHOLDER: &str = "[[host]]\nname = \"no-such-host\"\n";
 
-pub(crate) fn is_slow(check: &Check) -> bool {
-    !check.probe.is_judged_by_leader() && check.variants().any(|one| one.every > SLOW)
+pub(crate) fn is_slow(check: &CheckSpec) -> bool {
+    !check.is_judged_by_leader() && check.variants().any(|one| one.every > SLOW)
 }
 
 fn hurried(text: &str) -> Option<String> {

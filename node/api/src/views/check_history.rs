@@ -2,7 +2,7 @@
 
 use protocol::{
     agent::Agent,
-    document::{Check, Probe},
+    document::spec::{CheckSpec, ProbeSpec},
     history::{Excerpt, MetricExcerpt, Outage, Period, Reading, Times},
     ledger::{Ledger, statistics::DAYS_MAX},
     types::{
@@ -14,6 +14,8 @@ use protocol::{
     },
 };
 use serde::{Deserialize, Serialize};
+
+pub use crate::released::checks::{has_history, hosts_of};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CheckHistoryView {
@@ -79,8 +81,9 @@ impl Availability {
 }
 
 /// Whether hosts run this check. Otherwise, its incidents are its only history.
-pub const fn has_history(check: &Check) -> bool {
-    !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_) | Probe::Alert(_))
+#[doc(hidden)]
+pub const fn is_recorded(check: &CheckSpec) -> bool {
+    !matches!(check.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_) | ProbeSpec::Alert(_))
 }
 
 /// The worst current verdict of a check and its items on a host.
@@ -93,9 +96,10 @@ pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> 
 }
 
 /// The hosts that run a check, by name. Those on which it doesn't pass come first.
-pub fn hosts_of<'a>(agent: &'a Agent, check: &'a Check) -> Vec<(PeerId, &'a Member)> {
-    let is_shared = matches!(check.probe, Probe::Remote(..));
-    let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| has_history(check));
+#[doc(hidden)]
+pub fn hosts_running<'a>(agent: &'a Agent, check: &'a CheckSpec) -> Vec<(PeerId, &'a Member)> {
+    let is_shared = check.from.is_some();
+    let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| is_recorded(check));
     let mut hosts: Vec<_> = hosts
         .filter(|(peer, _)| !is_shared || verdict_of(agent, *peer, &check.name).is_some())
         .collect();

@@ -10,7 +10,7 @@ use protocol::{
         Metric,
         metric_model::{Expected, Seen, Side},
     },
-    document::Check,
+    document::spec::CheckSpec,
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::Name,
@@ -22,6 +22,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+
+pub use crate::released::checks::trial;
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
@@ -98,7 +100,7 @@ pub struct ExpectedView {
 
 pub fn checks(agent: &Agent) -> Value {
     let (documents, labels) = (agent.ledger().documents(), agent.context().labels());
-    let row = |check: &Check| {
+    let row = |check: &CheckSpec| {
         let key = DocumentKey { kind: DocumentKind::Check, name: check.name.clone() };
         let here = check.selector.fits(&labels);
         let used = check.override_for(&labels).filter(|_| here);
@@ -117,13 +119,14 @@ pub fn checks(agent: &Agent) -> Value {
             revision: documents.origin(&key).unwrap_or(0),
         }
     };
-    list(documents.checks().map(row))
+    list(documents.check_specs().map(row))
 }
 
 /// One run of a check, with all details that help to write it. `expected` contains the models of
 /// its metrics and the values that they predict.
-pub fn trial(
-    check: &Check,
+#[doc(hidden)]
+pub fn of_run(
+    check: &CheckSpec,
     host: &str,
     environment: &Environment,
     run: &CheckRun,

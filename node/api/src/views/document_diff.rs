@@ -4,7 +4,7 @@ use crate::views::envelope::SCHEMA;
 use protocol::{
     agent::Agent,
     codec,
-    document::{bundle::Source, diff::difference as changes, source_text::Written},
+    document::{bundle::Source, diff::changes, source_text::Written},
     ledger::{documents::DocumentStore, rollback_proof::RollbackProof},
     types::document_key::DocumentKey,
 };
@@ -83,7 +83,8 @@ fn between(store: &DocumentStore, from: u64, to: u64) -> Option<Vec<DiffRow>> {
     let documents = |texts: &Texts| {
         texts.iter().map(|(key, one)| (key.clone(), one.document.clone())).collect()
     };
-    let changes = changes(&documents(&before), &documents(&after));
+    let changes =
+        changes(&documents(&before), &documents(&after), |key| !before[key].is_like(&after[key]));
     let shown = changes.iter().map(|change| {
         let text = |texts: &Texts| texts.get(&change.key).map_or("", |one| &one.text).to_owned();
         let (old, new, title) = (text(&before), text(&after), change.key.to_string());

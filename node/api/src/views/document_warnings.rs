@@ -3,8 +3,12 @@
 use super::{status::NO_NOTIFIER, time_zones::TimeZones};
 use protocol::{
     document::{
-        By, Check, Document, HostFacts, Probe, Runbook, Selector, bundle::Source, command::Command,
-        parse::parse, problem::nearest,
+        By, Document, HostFacts, Runbook, Selector,
+        bundle::Source,
+        command::Command,
+        parse::parse,
+        problem::nearest,
+        spec::{CheckSpec, CommandSpec, ProbeSpec, Spec},
     },
     ledger::{Ledger, change_impact::touched, step_facts::check_step},
     types::{
@@ -49,7 +53,7 @@ pub(super) fn warnings(
             let place = format!("{}:{}", parsed.file, parsed.line);
             warnings.extend(missing.into_iter().map(|missing| format!("{place}: {missing}")));
         }
-        if let Document::Check(check) = &parsed.document {
+        if let Spec::Check(check) = parsed.spec() {
             let found = [exit_code_hint(check), missing_subject(ledger, check, after)];
             let place = format!("{}:{}: check \"{}\"", parsed.file, parsed.line, check.name);
             warnings
@@ -58,7 +62,7 @@ pub(super) fn warnings(
         if let Some(warning) = zones.warning(ledger, &parsed) {
             warnings.push(format!("{}:{}: {warning}", parsed.file, parsed.line));
         }
-        for (title, selector) in selectors(&parsed.document) {
+        for (title, selector) in selectors(parsed.spec()) {
             if let Some(problem) = mismatch(selector, &hosts) {
                 warnings.push(format!("{}:{}: {title} {problem}", parsed.file, parsed.line));
             }
@@ -95,9 +99,10 @@ const PLAIN_PROGRAMS: [&str; 24] = [
     "varnishadm",
 ];
 
-fn exit_code_hint(check: &Check) -> Option<String> {
-    let probe = if let Probe::Remote(probe, _) = &check.probe { probe } else { &check.probe };
-    let Probe::Command(command) = probe else { return None };
+fn exit_code_hint(check: &CheckSpec) -> Option<String> {
+    let ProbeSpec::Command(CommandSpec { command, exit_codes: None, .. }) = &check.probe else {
+        return None;
+    };
     let words: Vec<&str> = match command {
         Command::Script(script) => {
             script.split(|c: char| c.is_whitespace() || ";|&()".contains(c)).collect()
@@ -119,10 +124,10 @@ fn exit_code_hint(check: &Check) -> Option<String> {
 
 fn missing_subject(
     ledger: &Ledger,
-    check: &Check,
+    check: &CheckSpec,
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Option<String> {
-    let host = check.probe.subject()?;
+    let host = check.subject()?;
     let is_agentless =
         after.contains_key(&DocumentKey { kind: DocumentKind::AgentlessHost, name: host.clone() });
     (ledger.roster().by_name(host.as_str()).is_none() && !is_agentless)
@@ -159,9 +164,9 @@ fn missing_facts(
 }
 
 /// The selectors of a document that choose hosts, each with the name of what they belong to.
-fn selectors(document: &Document) -> Vec<(String, &Selector)> {
+fn selectors(document: &Spec) -> Vec<(String, &Selector)> {
     match document {
-        Document::Check(check) => {
+        Spec::Check(check) => {
             let title = format!("check \"{}\"", check.name);
             let mut all = vec![(title.clone(), &check.selector)];
             for (number, one) in (1..).zip(&check.overrides) {
@@ -169,11 +174,11 @@ fn selectors(document: &Document) -> Vec<(String, &Selector)> {
             }
             all
         }
-        Document::Ladder(ladder) => vec![(format!("ladder \"{}\"", ladder.name), &ladder.selector)],
-        Document::Maintenance(window) => {
+        Spec::Ladder(ladder) => vec![(format!("ladder \"{}\"", ladder.name), &ladder.selector)],
+        Spec::Maintenance(window) => {
             vec![(format!("maintenance \"{}\"", window.name), &window.selector)]
         }
-        Document::Runbook(runbook) => {
+        Spec::Runbook(runbook) => {
             let title = format!("runbook \"{}\"", runbook.name);
             let mut all = vec![(title.clone(), &runbook.selector)];
             for step in &runbook.steps {
@@ -181,16 +186,14 @@ fn selectors(document: &Document) -> Vec<(String, &Selector)> {
             }
             all
         }
-        Document::Notifier(_)
-        | Document::NotifierWith(..)
-        | Document::Limits(_)
-        | Document::Mesh(_)
-        | Document::MeshWith(..)
-        | Document::Remove(_)
-        | Document::Stream(_)
-        | Document::AgentlessHost(_)
-        | Document::Secret(_)
-        | Document::Host(_) => Vec::new(),
+        Spec::Notifier(_)
+        | Spec::Limits(_)
+        | Spec::Mesh(_)
+        | Spec::Remove(_)
+        | Spec::Stream(_)
+        | Spec::AgentlessHost(_)
+        | Spec::Secret(_)
+        | Spec::Host(_) => Vec::new(),
     }
 }
 

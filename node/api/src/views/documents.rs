@@ -8,7 +8,7 @@ use protocol::{
     document::{
         Document,
         bundle::{Bundle, Source},
-        diff::{Change, difference},
+        diff::Change,
         problem::Problem,
         source_text::written,
     },
@@ -16,6 +16,7 @@ use protocol::{
         Ledger,
         change_impact::{ChangeImpact, touched},
         documents::Revision,
+        internal::Draft,
     },
     types::{document_key::DocumentKey, time::Timestamp},
 };
@@ -191,9 +192,8 @@ impl PreviewView {
         let bundle = Bundle::new([0; 32], revision + 1, sources.to_vec());
         let signed_list = data_encoding::HEXLOWER.encode(&codec::encode(&documents.signed_list()));
         let view = Self { schema: SCHEMA, revision, signed_list, ..Self::default() };
-        match ledger.read_documents(&bundle) {
-            Ok(after) => {
-                let changes = difference(documents.documents(), &after);
+        match ledger.draft(&bundle) {
+            Ok(Draft { documents: after, changes, .. }) => {
                 let changes = changes.iter().map(|change| TouchView::of(ledger, change, &after));
                 let changes = changes.collect();
                 Self { changes, warnings: warnings(ledger, zones, sources, &after), ..view }

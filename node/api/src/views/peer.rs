@@ -257,10 +257,10 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Va
     });
     let open = ledger.open_incidents().filter(|incident| incident.peer == peer);
     let current = report.filter(|report| report.generation == member.info().generation);
-    let pending = ledger.documents_for(peer).checks().filter(|check| {
+    let pending = ledger.documents_for(peer).check_specs().filter(|check| {
         let state = current.and_then(|report| report.checks.get(&check.name));
         check.selector.fits(&member.labels)
-            && !check.probe.is_judged_by_leader()
+            && !check.is_judged_by_leader()
             && state.is_none_or(|state| state.verdict == Verdict::Unknown)
     });
     json!(PeerView {

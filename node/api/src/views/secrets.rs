@@ -3,7 +3,10 @@
 use super::envelope::{Row, list};
 use node_host::{checks, http_request::secrets_in_texts};
 use protocol::{
-    document::{Action, By, Channel, Document, Given, HostFacts, Notifier, Runbook, Step, Where},
+    document::{
+        Action, By, Document, Given, HostFacts, Notifier, Runbook, Step, Where,
+        spec::{ChannelSpec, CheckSpec, Spec},
+    },
     ledger::Ledger,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -100,7 +103,7 @@ pub fn unsealed_needs(
 ) -> BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> {
     let mut all: BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> = BTreeMap::new();
     for (key, document) in documents {
-        for (names, is_needed_by) in needs(document, documents) {
+        for (names, is_needed_by) in needs(&document.to_spec(), documents) {
             let names: Vec<Name> = names.iter().filter_map(|name| Name::parse(name).ok()).collect();
             if names.is_empty() {
                 continue;
@@ -128,21 +131,21 @@ pub fn unsealed_needs(
 type IsNeededBy<'a> = Box<dyn Fn(&Labels, bool) -> bool + 'a>;
 
 fn needs<'a>(
-    document: &'a Document,
+    document: &'a Spec,
     documents: &'a Documents,
 ) -> Vec<(BTreeSet<String>, IsNeededBy<'a>)> {
     let voters = || -> IsNeededBy<'a> { Box::new(|_, may_vote| may_vote) };
     match document {
-        Document::Check(check) => {
-            let of = |variant: &'a protocol::document::Check| -> (_, IsNeededBy<'a>) {
+        Spec::Check(check) => {
+            let of = |variant: &'a CheckSpec| -> (_, IsNeededBy<'a>) {
                 let runs = move |labels: &Labels, _| {
                     check.selector.fits(labels) && std::ptr::eq(check.for_host(labels), variant)
                 };
-                (checks::secrets_named_in(&variant.probe), Box::new(runs))
+                (checks::secrets_of(&variant.probe), Box::new(runs))
             };
             check.variants().map(of).collect()
         }
-        Document::Runbook(runbook) => {
+        Spec::Runbook(runbook) => {
             let workers = |step: &'a Step| -> IsNeededBy<'a> {
                 match step.by {
                     By::Affected => Box::new(|labels, _| repairs(runbook, documents, labels)),
@@ -152,22 +155,21 @@ fn needs<'a>(
             };
             runbook.steps.iter().map(|step| (of_step(step), workers(step))).collect()
         }
-        Document::Notifier(notifier) | Document::NotifierWith(notifier, _) => {
+        Spec::Notifier(notifier) => {
             vec![(of_notifier(notifier), voters())]
         }
-        Document::Stream(stream) => {
+        Spec::Stream(stream) => {
             let names = stream.login.iter().map(|(_, login)| login.password.to_string());
             vec![(names.collect(), voters())]
         }
-        Document::Limits(_)
-        | Document::Mesh(_)
-        | Document::MeshWith(..)
-        | Document::Remove(_)
-        | Document::Ladder(_)
-        | Document::Maintenance(_)
-        | Document::AgentlessHost(_)
-        | Document::Host(_)
-        | Document::Secret(_) => Vec::new(),
+        Spec::Limits(_)
+        | Spec::Mesh(_)
+        | Spec::Remove(_)
+        | Spec::Ladder(_)
+        | Spec::Maintenance(_)
+        | Spec::AgentlessHost(_)
+        | Spec::Host(_)
+        | Spec::Secret(_) => Vec::new(),
     }
 }
 
@@ -196,20 +198,20 @@ pub fn of_notifier(notifier: &Notifier) -> BTreeSet<String> {
         if let Where::Secret(name) = value { Some(name) } else { None }
     }
     let mut texts: Vec<String> = notifier.body.iter().map(|body| body.as_str().into()).collect();
-    let names = match &notifier.channel {
-        Channel::SignedWebhook { secret, .. } => vec![Some(secret)],
-        Channel::Slack { url } => vec![named(url)],
-        Channel::PagerDuty { routing_key, .. } => vec![Some(routing_key)],
-        Channel::Ntfy { token, .. } => vec![token.as_ref()],
-        Channel::Mail(mail) => vec![mail.login.as_ref().map(|login| &login.password)],
-        Channel::Request(request) => {
+    let channel = notifier.channel.spec();
+    let names = match &channel {
+        ChannelSpec::Slack { url } => vec![named(url)],
+        ChannelSpec::PagerDuty { routing_key, .. } => vec![Some(*routing_key)],
+        ChannelSpec::Ntfy { token, .. } => vec![token.as_ref()],
+        ChannelSpec::Mail(mail) => vec![mail.login.as_ref().map(|login| &login.password)],
+        ChannelSpec::Webhook(request) => {
             texts.extend(request.headers.values().cloned());
             vec![named(&request.url), request.secret.as_ref()]
         }
-        Channel::Service(to) => {
+        ChannelSpec::Service(to) => {
             vec![named(&to.url), to.token.as_ref(), to.recipient.as_ref().and_then(named)]
         }
-        Channel::Webhook { .. } | Channel::Command { .. } | Channel::Route(_) => Vec::new(),
+        ChannelSpec::Command { .. } | ChannelSpec::Route(_) => Vec::new(),
     };
     names.into_iter().flatten().map(Name::to_string).chain(secrets_in_texts(texts.iter())).collect()
 }

@@ -2,7 +2,11 @@
 
 use protocol::{
     agent::Agent,
-    document::{Document, JobProbe, Jobs, Probe, parse::part::Parsed},
+    document::{
+        Jobs,
+        parse::part::Parsed,
+        spec::{JobSpec, ProbeSpec},
+    },
     ledger::Ledger,
     types::{
         health_report::TIME_ZONE,
@@ -24,8 +28,10 @@ impl TimeZones {
     }
 
     pub(super) fn warning(&self, ledger: &Ledger, parsed: &Parsed) -> Option<String> {
-        let Document::Check(check) = &parsed.document else { return None };
-        let Probe::Job(JobProbe { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
+        let check = parsed.spec().as_check()?;
+        let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else {
+            return None;
+        };
         if parsed.has_time_zone() {
             return None;
         }

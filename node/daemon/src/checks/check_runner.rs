@@ -3,14 +3,14 @@
 use crate::context::Daemon;
 use node_agent::shared_agent::SharedAgent;
 use node_host::{
-    checks::{self, CheckRun, starts_process},
+    checks::{self, CheckRun, runs_program},
     environment::Environment,
     secrets::Secrets,
     service_watch::{Ended, ServiceWatch},
 };
 use protocol::{
     agent::{Input, Observation, output::Variables},
-    document::Check,
+    document::spec::CheckSpec,
     internal::{CheckDetails, NewInput},
     types::{id::Name, verdict::Verdict},
 };
@@ -27,25 +27,25 @@ const TIDY_EVERY: Duration = Duration::from_secs(60);
 /// Returns `None` if the agent stops.
 pub(crate) async fn run_scheduled(
     daemon: &Daemon,
-    check: Check,
+    check: CheckSpec,
     variables: Variables,
 ) -> Option<NewInput> {
-    if starts_process(&check.probe) {
+    if runs_program(&check.probe) {
         let _turn = daemon.checks.starts.lock().await;
         tokio::time::sleep(BETWEEN_STARTS).await;
     }
     let observed = async {
         let (mut run, observation) = run(daemon, &check, variables).await;
-        let explained = daemon.checks.service_watch.explain(&check, &mut run).await;
+        let explained = daemon.checks.service_watch.explain_run(&check, &mut run).await;
         (run, explained.or(observation))
     };
     let (mut run, observation) =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
-    daemon.checks.service_watch.watch(&check, run.verdict);
+    daemon.checks.service_watch.follow(&check, run.verdict);
     let usual = daemon.checks.models.usual(&check, daemon.now().wall);
     daemon.checks.models.judge(&check, &mut run, daemon.now().wall);
     // The run that lists the items of a check says nothing about their health.
-    if check.probe.items().is_none() {
+    if check.items().is_none() {
         daemon.history.recorder.record(&check, &run, &usual, daemon.log_now());
     }
     let is_starting = observation == Some(Observation::Starting);
@@ -64,13 +64,13 @@ pub(crate) async fn run_scheduled(
 /// Runs a check with the secrets that it names.
 pub(crate) async fn run(
     daemon: &Daemon,
-    check: &Check,
+    check: &CheckSpec,
     mut variables: Variables,
 ) -> (CheckRun, Option<Observation>) {
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None);
     }
-    checks::observe(
+    checks::run_spec(
         check,
         &Environment::from(variables),
         &daemon.tools(),
@@ -79,9 +79,13 @@ pub(crate) async fn run(
     .await
 }
 
-fn add_secrets(secrets: &Secrets, check: &Check, variables: &mut Variables) -> Result<(), String> {
+fn add_secrets(
+    secrets: &Secrets,
+    check: &CheckSpec,
+    variables: &mut Variables,
+) -> Result<(), String> {
     let host = variables.get("HEARTEN_HOST").cloned().unwrap_or_default();
-    for named in checks::secrets_named_in(&check.probe) {
+    for named in checks::secrets_of(&check.probe) {
         let missing = |why: &dyn std::fmt::Display| format!("secret \"{named}\": {why}");
         let name = Name::parse(&named).map_err(|error| missing(&error))?;
         let value = secrets.load().and_then(|all| Ok(all.value(&host, &name)?.to_owned()));

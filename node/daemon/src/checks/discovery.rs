@@ -21,7 +21,7 @@ use node_recipes::{HostReport, Recipe, Trial, findings};
 use protocol::{
     agent::Observation,
     codec,
-    document::Check,
+    document::spec::CheckSpec,
     types::{id::PeerId, verdict::Verdict},
 };
 use std::{
@@ -82,9 +82,9 @@ impl Discovery {
         });
         let mut all = Vec::new();
         for finding in findings(&recipes, &inventory).0 {
-            let checks = finding.checks();
+            let checks = finding.check_specs();
             if finding.recipe.file.is_none()
-                || !checks.iter().any(|check| checks::starts_process(&check.probe))
+                || !checks.iter().any(|check| checks::runs_program(&check.probe))
             {
                 all.push((finding.id(), checks));
             }
@@ -95,11 +95,11 @@ impl Discovery {
         Ok(HostReport { inventory, trials: trials.concat().await })
     }
 
-    async fn try_out(&self, finding: String, checks: Vec<Check>) -> Vec<Trial> {
+    async fn try_out(&self, finding: String, checks: Vec<CheckSpec>) -> Vec<Trial> {
         let (mut trials, environment) = (Vec::new(), Environment::default());
-        for check in checks.iter().filter(|check| !check.probe.is_judged_by_leader()) {
+        for check in checks.iter().filter(|check| !check.is_judged_by_leader()) {
             let (run, observed) =
-                checks::observe(check, &environment, &self.tools, Some(&self.secrets)).await;
+                checks::run_spec(check, &environment, &self.tools, Some(&self.secrets)).await;
             trials.push(Trial {
                 finding: finding.clone(),
                 item: None,
@@ -113,7 +113,8 @@ impl Discovery {
             for item in items {
                 let Some(of_item) = check.for_item(&item) else { continue };
                 let (run, _) =
-                    checks::observe(&of_item, &environment, &self.tools, Some(&self.secrets)).await;
+                    checks::run_spec(&of_item, &environment, &self.tools, Some(&self.secrets))
+                        .await;
                 if run.verdict != Verdict::Pass {
                     trials.push(Trial {
                         finding: finding.clone(),

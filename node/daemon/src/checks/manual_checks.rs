@@ -9,6 +9,7 @@ use node_api::{
 use node_host::{checks::CheckRun, environment::Environment};
 use protocol::{
     agent::checks::manual_run::ManualRunError,
+    document::spec::ProbeSpec,
     record::check_request::SignedCheckRequest,
     types::{id::Name, operators::Scope},
 };
@@ -59,16 +60,16 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
         .agent()
         .ledger()
         .documents()
-        .check(name)
-        .is_some_and(|check| matches!(check.probe, protocol::document::Probe::Aggregate(_)))
+        .check_spec(name)
+        .is_some_and(|check| matches!(check.probe, ProbeSpec::Aggregate(_)))
     {
         daemon.need_whole_ledger().await?;
         daemon.cluster.health.refresh().await;
     }
     let (tried, count, peer) = {
         let agent = daemon.agent();
-        let tried = agent.trial(name);
-        let count = tried.as_ref().ok().and_then(|(check, _)| agent.context().count(check));
+        let tried = agent.signed_check(name);
+        let count = tried.as_ref().ok().and_then(|(check, _)| agent.context().count_hosts(check));
         (tried, count, agent.info().name.to_string())
     };
     let (check, variables) = tried.map_err(|why| {
@@ -96,9 +97,16 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
             };
             // Judges the result as in a regular run, but learns nothing from it.
             let text = (run.verdict, run.summary.as_str());
-            (run.verdict, run.summary) = check_models.clone().judge(&check, text, &run.data, at);
+            (run.verdict, run.summary) =
+                check_models.clone().judge_run(&check, text, &run.data, at);
             run
         }
     };
-    Ok(views::trial(&check, &peer, &environment, &run, &check_models.expected(&check, at)))
+    Ok(views::checks::of_run(
+        &check,
+        &peer,
+        &environment,
+        &run,
+        &check_models.expectations(&check, at),
+    ))
 }

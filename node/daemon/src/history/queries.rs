@@ -122,14 +122,14 @@ pub(crate) async fn of_check(
         let agent = daemon.agent();
         let unknown =
             || Failure::not_found(ManualRunError::Unknown { check: name.clone() }.to_string());
-        let check = agent.ledger().documents().check(&name).ok_or_else(unknown)?;
-        if !check_history::has_history(check) {
+        let check = agent.ledger().documents().check_spec(&name).ok_or_else(unknown)?;
+        if !check_history::is_recorded(check) {
             return Err(Failure::not_found(format!(
                 "no host runs check \"{name}\", so only `hearten incident list` has its history"
             )));
         }
         let named = host.as_ref().map(|name| find_peer(&agent, name).map(|(peer, _)| peer));
-        let hosts = check_history::hosts_of(&agent, check).into_iter();
+        let hosts = check_history::hosts_running(&agent, check).into_iter();
         let hosts = hosts.filter(|(peer, member)| {
             scope.contains(&Scope(member.labels.clone()))
                 && named.is_none_or(|named| named == Some(*peer))

@@ -7,7 +7,7 @@ use node_host::{
     process::ExitReason,
 };
 use protocol::{
-    document::{Check, PluginProbe, Probe},
+    document::spec::{CheckSpec, PluginSpec, ProbeSpec},
     ledger::incident::ANALYSIS_MAX,
     types::{id::Name, outcome::Outcome},
 };
@@ -22,11 +22,11 @@ type Ended = (Outcome, Option<i32>, String);
 /// agent, the earlier phases run first.
 pub(crate) async fn heal(
     daemon: &Daemon,
-    check: &Check,
+    check: &CheckSpec,
     environment: &Environment,
     timeout: Duration,
 ) -> Ended {
-    let Probe::Plugin(probe) = &check.probe else {
+    let ProbeSpec::Plugin(probe) = &check.probe else {
         let text =
             format!("check \"{}\" has no heal phase, because it is not a plugin", check.name);
         return (Outcome::Refused, None, text);
@@ -69,9 +69,9 @@ pub(crate) async fn heal(
 pub(crate) async fn analyse(daemon: &Daemon, environment: &Environment) -> String {
     let named = environment.get("HEARTEN_CHECK").and_then(|name| Name::parse(name).ok());
     // Runs only checks that operators have signed and that are meant for this host.
-    let tried = named.and_then(|name| daemon.agent().trial(&name).ok());
+    let tried = named.and_then(|name| daemon.agent().signed_check(&name).ok());
     let Some((check, _)) = tried else { return String::new() };
-    let Probe::Plugin(probe) = &check.probe else { return String::new() };
+    let ProbeSpec::Plugin(probe) = &check.probe else { return String::new() };
     let within = check.timeout.min(ANALYSIS_MAX);
     let run = run(daemon, Phase::Analyse, (&check, probe), environment, within).await;
     report(&run)
@@ -89,7 +89,7 @@ fn report(run: &PhaseRun) -> String {
 async fn run(
     daemon: &Daemon,
     phase: Phase,
-    subject: (&Check, &PluginProbe),
+    subject: (&CheckSpec, &PluginSpec),
     environment: &Environment,
     timeout: Duration,
 ) -> PhaseRun {

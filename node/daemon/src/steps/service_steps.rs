@@ -131,7 +131,7 @@ impl Repair<'_> {
                 let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
                 let (_, check) =
                     check.ok_or("`hearten repair restart` needs a runbook for a check")?;
-                agent.trial(check).map_err(|error| error.to_string())?
+                agent.signed_check(check).map_err(|error| error.to_string())?
             };
             let passes = async {
                 check_runner::run(self.daemon, &check, variables).await.0.verdict == Verdict::Pass

@@ -8,7 +8,7 @@ use crate::{
 };
 use protocol::{
     agent::Observation,
-    document::{Check, host_probes::ContainerProbe},
+    document::spec::{CheckSpec, ContainerSpec},
     service::CrashLoop,
     types::verdict::Verdict,
 };
@@ -22,8 +22,8 @@ const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);
 /// An item of a pattern may also be stopped or removed on purpose.
 pub(super) async fn probe(
     facts: &Facts,
-    check: &Check,
-    probe: &ContainerProbe,
+    check: &CheckSpec,
+    probe: &ContainerSpec,
 ) -> (CheckRun, Option<Observation>) {
     let is_item = check.name.item().is_some();
     let run = match judge(facts, check, probe).await {
@@ -48,8 +48,8 @@ pub(super) async fn probe(
 
 async fn judge(
     facts: &Facts,
-    check: &Check,
-    probe: &ContainerProbe,
+    check: &CheckSpec,
+    probe: &ContainerSpec,
 ) -> Result<(CheckRun, Option<Observation>), ContainerError> {
     let (name, is_item) = (&probe.name, check.name.item().is_some());
     let container = Container::find(name, probe.socket.as_deref()).await?;

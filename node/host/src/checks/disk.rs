@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use protocol::{
-    document::{Check, DiskProbe},
+    document::spec::{CheckSpec, DiskSpec},
     types::verdict::Verdict,
 };
 use std::{
@@ -20,13 +20,8 @@ use std::{
 };
 
 /// Also tries to write. File systems can refuse that although they are mounted for writing.
-pub(super) async fn probe_writable(
-    facts: &Facts,
-    check: &Check,
-    probe: &DiskProbe,
-    must_be_mounted: bool,
-) -> CheckRun {
-    let run = self::probe(facts, check, probe, must_be_mounted).await;
+pub(super) async fn probe_writable(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> CheckRun {
+    let run = self::probe(facts, check, probe).await;
     if run.data.is_empty() {
         return run;
     }
@@ -52,23 +47,18 @@ fn try_to_write(folder: &Path) -> io::Result<()> {
     tempfile::tempfile_in(folder)?.write_all(b"\n")
 }
 
-pub(super) async fn probe(
-    facts: &Facts,
-    check: &Check,
-    probe: &DiskProbe,
-    must_be_mounted: bool,
-) -> CheckRun {
+pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> CheckRun {
     let space = match facts.usage(Path::new(&probe.path)).await.as_ref() {
         Ok(Usage::Measured { is_mount_point: false, .. } | Usage::Missing(_))
-            if check.name.item().is_some() && !must_be_mounted =>
+            if check.name.item().is_some() && !probe.mounted =>
         {
             return CheckRun::new(Verdict::Pass, format!("{} is no longer mounted", probe.path));
         }
-        Ok(Usage::Measured { is_mount_point: false, .. }) if must_be_mounted => {
+        Ok(Usage::Measured { is_mount_point: false, .. }) if probe.mounted => {
             return CheckRun::new(Verdict::Fail, format!("nothing is mounted on {}", probe.path));
         }
         Ok(Usage::Measured { space, .. }) => *space,
-        Ok(Usage::Missing(why)) if must_be_mounted => {
+        Ok(Usage::Missing(why)) if probe.mounted => {
             return CheckRun::new(Verdict::Fail, why.clone());
         }
         Ok(Usage::Broken(why)) => return CheckRun::new(Verdict::Fail, why.clone()),

@@ -2,7 +2,7 @@
 
 use crate::checks::result::{CheckRun, timed_out};
 use protocol::{
-    document::network_probes::{DnsProbe, RecordType},
+    document::{network_probes::RecordType, spec::DnsSpec},
     types::verdict::Verdict,
 };
 use resolv_conf::{Config, ScopedIp};
@@ -26,7 +26,7 @@ const SERVERS_MAX: usize = 3;
 /// A datagram can get lost.
 const RESEND_AFTER: Duration = Duration::from_secs(1);
 
-pub(super) async fn probe(probe: &DnsProbe, timeout: Duration) -> CheckRun {
+pub(super) async fn probe(probe: &DnsSpec, timeout: Duration) -> CheckRun {
     let (id, began) = (rand::random(), Instant::now());
     let mut query = Packet::new_query(id);
     query.set_flags(PacketFlag::RECURSION_DESIRED);
@@ -47,7 +47,7 @@ pub(super) async fn probe(probe: &DnsProbe, timeout: Duration) -> CheckRun {
     let share = timeout * 49 / 50 / u32::try_from(servers.len()).unwrap_or(u32::MAX).max(1);
     let mut reasons = Vec::new();
     for server in servers {
-        let reply = time::timeout(share, ask(server, &query, probe.uses_tcp)).await;
+        let reply = time::timeout(share, ask(server, &query, probe.tcp)).await;
         let reply = reply.map_or_else(
             |_elapsed| Err(timed_out(share)),
             |reply| reply.map_err(|error| error.to_string()),
@@ -120,13 +120,13 @@ async fn ask_over_udp(server: SocketAddr, query: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 /// An error means that another server may know better.
-fn judge(probe: &DnsProbe, reply: &[u8]) -> Result<CheckRun, String> {
+fn judge(probe: &DnsSpec, reply: &[u8]) -> Result<CheckRun, String> {
     let reply =
         Packet::parse(reply).map_err(|error| format!("its answer is malformed: {error}"))?;
     let (name, kind, code) = (&probe.name, probe.record_type.as_str(), reply.rcode());
     if !reply.has_flags(PacketFlag::RESPONSE) {
         return Err("its answer is no DNS reply".to_owned());
-    } else if probe.accepts_any_reply {
+    } else if probe.any_reply {
         return Ok(CheckRun::new(Verdict::Pass, format!("the server has replied ({code:?})")));
     } else if code == RCODE::NameError {
         return Ok(CheckRun::new(Verdict::Fail, format!("{name} does not exist (NXDOMAIN)")));

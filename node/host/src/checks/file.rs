@@ -7,7 +7,7 @@ use crate::{
     system::{Facts, FileFacts},
 };
 use protocol::{
-    document::{Check, FileProbe, host_probes::FileOptions},
+    document::spec::{CheckSpec, FileSpec},
     types::{time::format_span, verdict::Verdict},
 };
 use sha2::{Digest, Sha256};
@@ -24,31 +24,23 @@ const SEARCHED_BYTES_MAX: u64 = 16 << 20;
 
 type Fault = (Verdict, String);
 
-pub(super) async fn probe(
-    facts: &Facts,
-    check: &Check,
-    probe: &FileProbe,
-    options: &FileOptions,
-) -> CheckRun {
+pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &FileSpec) -> CheckRun {
     let examined = async {
         let mut ids = [None; 2];
         for (id, (name, is_group)) in
-            ids.iter_mut().zip([(&options.owner, false), (&options.group, true)])
+            ids.iter_mut().zip([(&probe.owner, false), (&probe.group, true)])
         {
             if let Some(name) = name {
                 *id = Some(account::id_of(name, is_group).await?);
             }
         }
-        let (probe, options) = (probe.clone(), options.clone());
-        facts
-            .run_memory()
-            .blocking(check, move |(): &mut ()| Ok(examine(&probe, &options, ids)))
-            .await
+        let probe = probe.clone();
+        facts.run_memory().blocking(check, move |(): &mut ()| Ok(examine(&probe, ids))).await
     };
     examined.await.unwrap_or_else(|why| CheckRun::new(Verdict::Unknown, why))
 }
 
-fn examine(probe: &FileProbe, options: &FileOptions, ids: [Option<u32>; 2]) -> CheckRun {
+fn examine(probe: &FileSpec, ids: [Option<u32>; 2]) -> CheckRun {
     let files = match matching(&probe.path) {
         Ok(files) => files,
         // A file that cannot be examined fails the check, just like a missing one.
@@ -63,7 +55,7 @@ fn examine(probe: &FileProbe, options: &FileOptions, ids: [Option<u32>; 2]) -> C
     let run = judge_newest(probe, path, newest);
     let fault = files.iter().find_map(|(path, found)| {
         let (verdict, what) =
-            metadata_fault(options, ids, found).or_else(|| content_fault(options, path, found))?;
+            metadata_fault(probe, ids, found).or_else(|| content_fault(probe, path, found))?;
         Some((verdict, format!("{} {what}", path.display())))
     });
     match fault {
@@ -96,7 +88,7 @@ fn matching(pattern: &str) -> Result<Vec<(PathBuf, Metadata)>, String> {
     }
 }
 
-fn judge_newest(probe: &FileProbe, path: &Path, found: FileFacts) -> CheckRun {
+fn judge_newest(probe: &FileSpec, path: &Path, found: FileFacts) -> CheckRun {
     // A file with a modification time in the future has age 0.
     let age = found.written.elapsed().unwrap_or(Duration::ZERO);
     let (path, shown) = (path.display(), format_span(Duration::from_secs(age.as_secs())));
@@ -123,37 +115,38 @@ fn judge_newest(probe: &FileProbe, path: &Path, found: FileFacts) -> CheckRun {
 }
 
 fn metadata_fault(
-    options: &FileOptions,
+    probe: &FileSpec,
     [uid, gid]: [Option<u32>; 2],
     found: &Metadata,
 ) -> Option<Fault> {
     let mode = found.mode() & 0o7777;
-    let what = if let Some(most) = options.max_bytes.filter(|most| found.len() > *most) {
-        format!("holds {} bytes; the limit is {most}", found.len())
-    } else if let Some(owner) = options.owner.as_ref().filter(|_| uid != Some(found.uid())) {
-        format!("belongs to user {}, not to {owner}", found.uid())
-    } else if let Some(group) = options.group.as_ref().filter(|_| gid != Some(found.gid())) {
-        format!("has the group {}, not {group}", found.gid())
-    } else {
-        format!(
-            "has the mode {mode:04o}, not {:04o}",
-            options.mode.filter(|wanted| *wanted != mode)?
-        )
-    };
+    let what =
+        if let Some(most) = probe.max_size.map(|size| size.0).filter(|most| found.len() > *most) {
+            format!("holds {} bytes; the limit is {most}", found.len())
+        } else if let Some(owner) = probe.owner.as_ref().filter(|_| uid != Some(found.uid())) {
+            format!("belongs to user {}, not to {owner}", found.uid())
+        } else if let Some(group) = probe.group.as_ref().filter(|_| gid != Some(found.gid())) {
+            format!("has the group {}, not {group}", found.gid())
+        } else {
+            format!(
+                "has the mode {mode:04o}, not {:04o}",
+                probe.mode.map(|mode| mode.0).filter(|wanted| *wanted != mode)?
+            )
+        };
     Some((Verdict::Fail, what))
 }
 
-fn content_fault(options: &FileOptions, path: &Path, found: &Metadata) -> Option<Fault> {
-    if options.contains.is_none() && options.not_contains.is_none() && options.sha256.is_none() {
+fn content_fault(probe: &FileSpec, path: &Path, found: &Metadata) -> Option<Fault> {
+    if probe.contains.is_none() && probe.not_contains.is_none() && probe.sha256.is_none() {
         return None;
     } else if !found.is_file() {
         return Some((Verdict::Unknown, "is not a regular file".to_owned()));
     }
-    read_content(options, path)
+    read_content(probe, path)
         .unwrap_or_else(|error| Some((Verdict::Unknown, format!("cannot be read: {error}"))))
 }
 
-fn read_content(options: &FileOptions, path: &Path) -> io::Result<Option<Fault>> {
+fn read_content(probe: &FileSpec, path: &Path) -> io::Result<Option<Fault>> {
     let mut file = File::options()
         .read(true)
         .custom_flags(rustix::fs::OFlags::NONBLOCK.bits().cast_signed())
@@ -162,21 +155,20 @@ fn read_content(options: &FileOptions, path: &Path) -> io::Result<Option<Fault>>
     file.by_ref().take(SEARCHED_BYTES_MAX).read_to_end(&mut bytes)?;
     let mut hash = Sha256::new_with_prefix(&bytes);
     let is_cut =
-        io::copy(&mut file.take(if options.sha256.is_some() { u64::MAX } else { 1 }), &mut hash)?
-            > 0;
+        io::copy(&mut file.take(if probe.sha256.is_some() { u64::MAX } else { 1 }), &mut hash)? > 0;
     let fail = |what: String| Ok(Some((Verdict::Fail, what)));
-    if options.sha256.is_some_and(|wanted| wanted != <[u8; 32]>::from(hash.finalize())) {
+    if probe.sha256.is_some_and(|wanted| wanted != <[u8; 32]>::from(hash.finalize())) {
         return fail("has changed: its SHA-256 differs".to_owned());
     }
     let text = protocol::text::decode_output(&bytes);
-    if let Some(unwanted) = &options.not_contains
+    if let Some(unwanted) = &probe.not_contains
         && let Some(place) = text.lines().position(|line| unwanted.fits(line))
     {
         return fail(format!("must not {}, but line {} does", describe(unwanted), place + 1));
     }
     let missing =
-        options.contains.as_ref().filter(|wanted| !text.lines().any(|line| wanted.fits(line)));
-    if is_cut && (missing.is_some() || options.not_contains.is_some()) {
+        probe.contains.as_ref().filter(|wanted| !text.lines().any(|line| wanted.fits(line)));
+    if is_cut && (missing.is_some() || probe.not_contains.is_some()) {
         return Ok(Some((
             Verdict::Unknown,
             "is too large to search: use a `log` check".to_owned(),

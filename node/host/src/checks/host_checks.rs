@@ -9,7 +9,7 @@ use crate::{
 };
 use nix::net::if_::InterfaceFlags;
 use protocol::{
-    document::{LoadProbe, Thresholds},
+    document::{Thresholds, spec::LoadSpec},
     types::verdict::Verdict,
 };
 use std::fs;
@@ -65,7 +65,7 @@ fn zfs_cache_kilobytes(facts: &Facts, total: u64) -> Option<u64> {
     size.checked_sub(kilobytes("c_min")?)
 }
 
-pub(super) fn load(facts: &Facts, probe: &LoadProbe, is_per_cpu: bool) -> CheckRun {
+pub(super) fn load(facts: &Facts, probe: &LoadSpec) -> CheckRun {
     let read = |name: &str| fs::read_to_string(facts.places().proc.join(name)).unwrap_or_default();
     let place = match probe.minutes {
         1 => 0,
@@ -85,8 +85,8 @@ pub(super) fn load(facts: &Facts, probe: &LoadProbe, is_per_cpu: bool) -> CheckR
     };
     let each = load.div_ceil(processors);
     let number = |hundredths: u32| f64::from(hundredths) / 100.0;
-    let limits = probe.per_cpu_hundredths;
-    if !is_per_cpu {
+    let limits = probe.hundredths;
+    if !probe.per_cpu {
         let run = CheckRun::new(
             limits.judge(load),
             format!("load {:.2} over {} min", number(load), probe.minutes),

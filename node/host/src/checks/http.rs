@@ -21,8 +21,9 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use protocol::{
     document::{
-        Expiry, HttpProbe, TextMatch,
-        network_probes::{JsonTest, RequestOptions, UNIX},
+        Expiry, TextMatch,
+        network_probes::{JsonTest, UNIX},
+        spec::HttpSpec,
     },
     types::verdict::Verdict,
 };
@@ -39,17 +40,17 @@ const SHORT_VALUE_BYTES: usize = 60;
 
 pub(super) async fn probe(
     http: &HttpClient,
-    (probe, options): (&HttpProbe, &RequestOptions),
+    probe: &HttpSpec,
     environment: &Environment,
     timeout: Duration,
 ) -> Result<CheckRun, Unanswered> {
-    let (request, redirects) = request(http, &probe.url, options, environment).await?;
+    let (request, redirects) = request(http, &probe.url, probe, environment).await?;
     let began = Instant::now();
     let fetched = redirects.fetch(request).await.map_err(|error| {
         let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
         Unanswered { why: socket.unwrap_or_default() + &error.why, ..error }
     })?;
-    Ok(judge(probe, options, fetched, began, timeout).await)
+    Ok(judge(probe, fetched, began, timeout).await)
 }
 
 /// The socket and the path in `unix:///run/app.sock:/health`.
@@ -61,27 +62,27 @@ pub(crate) fn unix_socket(url: &str) -> Option<(&str, &str)> {
 async fn request(
     http: &HttpClient,
     url: &str,
-    options: &RequestOptions,
+    probe: &HttpSpec,
     environment: &Environment,
 ) -> Result<(RequestBuilder, Redirects), (Verdict, String)> {
     let unknown = |why: String| (Verdict::Unknown, why);
     let socket = unix_socket(url);
     let url = socket.map_or_else(|| url.to_owned(), |(_, path)| format!("http://localhost/{path}"));
     let mut url = parse_url(&url).map_err(|error| unknown(error.to_string()))?;
-    let trust = if url.scheme() == "http" && !options.follows_redirects {
+    let trust = if url.scheme() == "http" && !probe.follow_redirects {
         Arc::new(Trust::anyone())
     } else {
-        tls::trust(http, &options.tls).await.map_err(unknown)?
+        tls::trust(http, &probe.connection.tls).await.map_err(unknown)?
     };
-    let identity = tls::identity(options.identity.as_ref()).await.map_err(unknown)?;
+    let identity = tls::identity(probe.connection.identity.as_ref()).await.map_err(unknown)?;
     let mut client =
         HttpClient::for_check(trust, identity).map_err(|error| unknown(error.to_string()))?;
     if let Some((socket, _)) = socket {
         client = client.unix_socket(socket);
     }
     let mut alias = None;
-    if let Some(host) = options.headers.get("host")
-        && options.follows_redirects
+    if let Some(host) = probe.headers.get("host")
+        && probe.follow_redirects
     {
         let host = filled(host, environment, Escaping::None).map_err(unknown)?;
         // Only a name can be the target of a redirect and have another address.
@@ -95,7 +96,7 @@ async fn request(
         let addresses = addresses_of(&url).await?;
         client = client.resolve_to_addrs(name, &addresses);
     }
-    if let Some(name) = &options.tls.server_name {
+    if let Some(name) = &probe.connection.tls.server_name {
         let addresses = addresses_of(&url).await?;
         let renamed = url.set_host(Some(name.trim_end_matches('.'))).ok().and(url.domain());
         let name =
@@ -103,19 +104,20 @@ async fn request(
         client = client.resolve_to_addrs(name, &addresses);
     }
     let client = client.build().map_err(|error| unknown(root_cause(&error)))?;
-    let usual = if options.body.is_some() { "POST" } else { "GET" };
-    let method = Method::from_bytes(options.method.as_deref().unwrap_or(usual).as_bytes());
+    let usual = if probe.request_body.is_some() { "POST" } else { "GET" };
+    let method = Method::from_bytes(probe.method.as_deref().unwrap_or(usual).as_bytes());
     let mut request = client.request(method.map_err(|error| unknown(error.to_string()))?, url);
-    if let Some((user, secret)) = &options.login {
+    if let Some((user, secret)) = &probe.login {
         let password = environment.get(&format!("secret:{secret}"));
         request = request.basic_auth(
             user,
             Some(password.ok_or_else(|| unknown(format!("secret:{secret} is not set here")))?),
         );
     }
-    let has_secrets = !secrets_in_texts(options.headers.values().chain(&options.body)).is_empty();
-    let redirects = Redirects { are_followed: options.follows_redirects, has_secrets, alias };
-    let request = with_content(request, &options.headers, options.body.as_deref(), environment);
+    let has_secrets =
+        !secrets_in_texts(probe.headers.values().chain(&probe.request_body)).is_empty();
+    let redirects = Redirects { are_followed: probe.follow_redirects, has_secrets, alias };
+    let request = with_content(request, &probe.headers, probe.request_body.as_deref(), environment);
     Ok((request.map_err(unknown)?, redirects))
 }
 
@@ -211,25 +213,26 @@ fn json_fault(test: &JsonTest, text: &str) -> Option<String> {
 }
 
 async fn judge(
-    probe: &HttpProbe,
-    options: &RequestOptions,
+    probe: &HttpSpec,
     Fetched { response, certificates, moved_to }: Fetched,
     began: Instant,
     timeout: Duration,
 ) -> CheckRun {
     let answered = response.status();
     let has_several = moved_to.is_some() || certificates.windows(2).any(|two| two[0] != two[1]);
-    let certificate =
-        probe.tls_expires_within.map(|expiry| worst_lifetime(&certificates, expiry, has_several));
+    let certificate = probe
+        .connection
+        .tls_expires_within
+        .map(|expiry| worst_lifetime(&certificates, expiry, has_several));
     let moved = moved_to.map(|origin| (Verdict::Pass, format!("after a redirect to {origin}")));
-    let is_searched = probe.body.is_some() || options.json.is_some();
+    let is_searched = probe.body.is_some() || probe.json.is_some();
     let bytes = if is_searched { http_body::BYTES_MAX } else { UNMASKED_BYTES_MAX };
     let body = match Body::read(response, bytes, began + timeout / 2).await {
         Ok(body) => body,
         Err(why) => return CheckRun::new(Verdict::Fail, format!("answered {answered}, but {why}")),
     };
     let took = began.elapsed();
-    let (wanted, json) = (probe.body.clone(), options.json.clone());
+    let (wanted, json) = (probe.body.clone(), probe.json.clone());
     let searched = if body.is_quick_to_decode() {
         Ok(search(body, wanted.as_ref(), json.as_ref()))
     } else {
@@ -239,8 +242,7 @@ async fn judge(
         Ok(searched) => searched,
         Err(error) => return CheckRun::new(Verdict::Unknown, error.to_string()),
     };
-    let single = [(probe.status, probe.status)];
-    let ranges = if options.statuses.is_empty() { &single[..] } else { &options.statuses };
+    let ranges = &probe.statuses;
     let run = if ranges.iter().any(|(first, last)| (*first..=*last).contains(&answered.as_u16())) {
         CheckRun::new(Verdict::Pass, format!("answered {answered}")).and(fault)
     } else {
@@ -250,5 +252,8 @@ async fn judge(
         let wanted: Vec<String> = ranges.iter().map(text).collect();
         CheckRun::new(Verdict::Fail, format!("answered {answered}, not {}", wanted.join(" or ")))
     };
-    CheckRun { output, ..run }.and(moved).and(certificate).timed(took, options.response_millis)
+    CheckRun { output, ..run }
+        .and(moved)
+        .and(certificate)
+        .timed(took, probe.connection.response_millis)
 }

@@ -3,7 +3,7 @@
 use super::result::CheckRun;
 use node_net::echo::{ECHO_V4, ECHO_V6, echo, open};
 use protocol::{
-    document::{IcmpProbe, Thresholds},
+    document::{Thresholds, spec::IcmpSpec},
     types::verdict::Verdict,
 };
 use std::{
@@ -12,7 +12,7 @@ use std::{
 };
 use tokio::{net::lookup_host, time};
 
-pub(super) async fn probe(probe: &IcmpProbe, timeout: Duration) -> CheckRun {
+pub(super) async fn probe(probe: &IcmpSpec, timeout: Duration) -> CheckRun {
     let (host, started) = (probe.host.as_str(), Instant::now());
     let failed = |why: String| CheckRun::new(Verdict::Fail, format!("{host}: {why}"));
     let address = match lookup_host((host, 0)).await.map(|mut all| all.next()) {
@@ -47,8 +47,8 @@ pub(super) async fn probe(probe: &IcmpProbe, timeout: Duration) -> CheckRun {
     run
 }
 
-fn judge(probe: &IcmpProbe, times: &[Duration]) -> CheckRun {
-    let IcmpProbe { host, count, loss_percent, rtt_millis } = probe;
+fn judge(probe: &IcmpSpec, times: &[Duration]) -> CheckRun {
+    let IcmpSpec { host, count, loss_percent, rtt_millis, .. } = probe;
     let limits = |of: &Thresholds| [of.warn, of.fail].map(|limit| limit.map(f64::from));
     let answered = u32::try_from(times.len()).unwrap_or(*count);
     let loss = (count - answered) * 100 / count;

@@ -6,16 +6,16 @@ use crate::{
     system::{Facts, mounts, systemd_units::Unit},
 };
 use protocol::{
-    document::{Probe, items::Items},
+    document::spec::{ItemsSpec, ProbeSpec},
     types::verdict::Verdict,
 };
 
 /// The check itself never fails, because a repair needs an item.
 pub(super) async fn list(
     facts: &Facts,
-    items: Items<'_>,
+    items: ItemsSpec<'_>,
 ) -> Result<(CheckRun, Vec<String>), String> {
-    let (noun, mut names) = if let Probe::Container(probe) = items.probe {
+    let (noun, mut names) = if let ProbeSpec::Container(probe) = items.probe {
         let mut names = containers::running(probe.socket.as_deref())
             .await
             .map_err(|error| error.to_string())?;
@@ -26,7 +26,7 @@ pub(super) async fn list(
         names.sort();
         names.dedup();
         ("containers", names)
-    } else if let Probe::UnitWith { .. } = items.probe {
+    } else if let ProbeSpec::Unit(_) = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?))
     } else {
         let points = mounts::mount_points(&facts.places().proc, |point| items.covers(point));

@@ -11,9 +11,9 @@ use node_net::identity::token;
 use protocol::{
     agent::environment::LAST_REPAIR,
     document::{
-        Check,
         command::Command,
-        host_probes::{LogProbe, LogSource},
+        host_probes::LogSource,
+        spec::{CheckSpec, LogSpec},
     },
     types::{time::format_span, verdict::Verdict},
 };
@@ -42,8 +42,8 @@ struct Followed {
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &Check,
-    probe: &LogProbe,
+    check: &CheckSpec,
+    probe: &LogSpec,
     environment: &Environment,
 ) -> Result<CheckRun, String> {
     let mut journal = (Vec::new(), false);
@@ -91,7 +91,7 @@ fn judge_deletion(deleted_for: Duration, within: Duration) -> (Verdict, String) 
     (verdict, "but the file was deleted: let its program open a new one".to_owned())
 }
 
-fn judge(probe: &LogProbe, followed: &Followed) -> CheckRun {
+fn judge(probe: &LogSpec, followed: &Followed) -> CheckRun {
     let count = followed.matches.iter().fold(0_u32, |sum, (_, count)| sum.saturating_add(*count));
     let (within, last) = (format_span(probe.within), token::redacted(&followed.last_line));
     let summary = match count {
@@ -112,7 +112,7 @@ fn judge(probe: &LogProbe, followed: &Followed) -> CheckRun {
 async fn read_journal(
     cursor: &mut Option<String>,
     unit: Option<&str>,
-    check: &Check,
+    check: &CheckSpec,
 ) -> Result<(Vec<String>, bool), String> {
     let mut argv: Vec<String> = [
         "journalctl",

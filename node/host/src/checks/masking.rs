@@ -5,33 +5,11 @@
 
 use super::result::{CheckRun, OUTPUT_MAX_BYTES};
 use crate::secrets::Mask;
-use protocol::document::Probe;
 use serde_json::{Map, Value};
 use std::mem::take;
 
 /// A probe may cut a text here. That leaves room for the shown part and an encoded secret of 16 KiB.
 pub(super) const UNMASKED_BYTES_MAX: usize = 64 << 10;
-
-/// Whether the result can contain text from another program on this host, or from a server.
-pub(super) fn may_quote(probe: &Probe) -> bool {
-    probe.items().is_none()
-        && !matches!(
-            probe,
-            Probe::Alert(_)
-                | Probe::Mesh(_)
-                | Probe::Tcp { .. }
-                | Probe::Icmp(_)
-                | Probe::Link(_)
-                | Probe::Disk(_)
-                | Probe::DiskWith(..)
-                | Probe::Mount(_)
-                | Probe::Memory(_)
-                | Probe::Swap(_)
-                | Probe::Cpu(..)
-                | Probe::Load(_)
-                | Probe::TotalLoad(_)
-        )
-}
 
 pub(super) fn mask_and_cut(run: &mut CheckRun, mask: &Mask) {
     // Each field is named, so that a new one can't be forgotten. The command is from a document.

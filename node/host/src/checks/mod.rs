@@ -46,9 +46,8 @@ use crate::{
 use protocol::{
     agent::Observation,
     document::{
-        Check, Probe,
-        host_probes::{ExitCodes, FileOptions, ProcessOptions},
-        network_probes::RequestOptions,
+        host_probes::ExitCodes,
+        spec::{CheckSpec, ProbeSpec},
     },
     types::{health_report::STARTING, verdict::Verdict},
 };
@@ -60,21 +59,17 @@ use std::{
 use tokio::time;
 use tools::Tools;
 
+pub use crate::released::stored_checks::{run_check, secrets_named_in, starts_process};
+
+pub use crate::released::stored_checks::observe;
+
 /// Limit for the summary. It is short, because gossip repeats it often.
 const SUMMARY_MAX_BYTES: usize = 200;
 
-/// Runs a check once, within its timeout.
-///
-/// If a command does not end by itself, the call can take up to [`process::RunOptions::longest`].
-///
-/// [`process::RunOptions::longest`]: crate::process::RunOptions::longest
-pub async fn run_check(check: &Check, environment: &Environment, tools: &Tools) -> CheckRun {
-    observe(check, environment, tools, None).await.0
-}
-
-/// Like [`run_check`], and returns what else the run has found. It masks the `secrets` of the host.
-pub async fn observe(
-    check: &Check,
+/// Runs a check once, within its timeout, and returns what else the run has found. It masks the `secrets` of the host.
+#[doc(hidden)]
+pub async fn run_spec(
+    check: &CheckSpec,
     environment: &Environment,
     tools: &Tools,
     secrets: Option<&Secrets>,
@@ -82,9 +77,9 @@ pub async fn observe(
     let (started, facts) = (Instant::now(), &tools.facts);
     let was_short = shortage::of_descriptors();
     facts.run_memory().expire();
-    let may_quote = masking::may_quote(&check.probe);
+    let may_quote = check.items().is_none() && check.probe.secrets().may_be_quoted;
     let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();
-    let (mut run, mut observation) = match check.probe.items() {
+    let (mut run, mut observation) = match check.items() {
         Some(items) => match time::timeout(check.timeout, items::list(facts, items)).await {
             Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
             Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
@@ -114,116 +109,96 @@ pub async fn observe(
 }
 
 /// The secrets that a check needs, as variables with the names `secret:NAME`.
-pub fn secrets_named_in(probe: &Probe) -> BTreeSet<String> {
-    use crate::http_request::secrets_in_texts;
-    if let Probe::Request(_, options) = probe {
-        let mut names = secrets_in_texts(options.headers.values().chain(&options.body));
-        names.extend(options.login.iter().map(|(_, secret)| secret.to_string()));
-        names
-    } else if let Probe::Socket(probe) = probe {
-        secrets_in_texts(probe.send.iter())
-    } else {
-        BTreeSet::new()
-    }
+#[doc(hidden)]
+pub fn secrets_of(probe: &ProbeSpec) -> BTreeSet<String> {
+    let secrets = probe.secrets();
+    let mut names = crate::http_request::secrets_in_texts(secrets.texts.into_iter());
+    names.extend(secrets.names.iter().map(ToString::to_string));
+    names
 }
 
 async fn probe(
-    check: &Check,
+    check: &CheckSpec,
     environment: &Environment,
     tools: &Tools,
     mask: &Mask,
 ) -> (CheckRun, Option<Observation>) {
     let (limit, facts) = (check.timeout, &tools.facts);
-    let request = async |probe, options: &RequestOptions| {
-        ask_server(limit, http::probe(&tools.http, (probe, options), environment, limit)).await
-    };
+    if check.from.is_some() {
+        return (
+            CheckRun::new(Verdict::Unknown, "only a running agent can divide this check"),
+            None,
+        );
+    }
     let run = match &check.probe {
-        Probe::Command(command) => {
-            command::run(command, ExitCodes::Plugin, environment, limit, mask).await
+        ProbeSpec::Command(probe) => {
+            let codes = probe.exit_codes.unwrap_or(ExitCodes::Plugin);
+            command::run(&probe.command, codes, environment, limit, mask).await
         }
-        Probe::CommandWith(command, codes) => {
-            command::run(command, *codes, environment, limit, mask).await
+        ProbeSpec::Http(probe) => {
+            return ask_server(limit, http::probe(&tools.http, probe, environment, limit)).await;
         }
-        Probe::Http(probe) => return request(probe, &RequestOptions::default()).await,
-        Probe::HttpWith(probe, tls) => {
-            let mut options = RequestOptions::default();
-            options.tls.clone_from(tls);
-            return request(probe, &options).await;
-        }
-        Probe::Request(probe, options) => return request(probe, options).await,
-        Probe::Tcp { address } => return ask_server(limit, tcp::probe(address, limit)).await,
-        Probe::Socket(probe) => {
+        ProbeSpec::Tcp(probe) => {
             return ask_server(limit, tcp::exchange(&tools.http, probe, environment, limit)).await;
         }
-        Probe::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
-        Probe::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
-        Probe::Smart(probe) => smart::probe(probe, environment, limit).await,
-        Probe::Process(probe) => {
-            in_time(limit, processes::probe(facts, check, probe, &ProcessOptions::default())).await
-        }
-        Probe::ProcessWith(probe, options) => {
-            in_time(limit, processes::probe(facts, check, probe, options)).await
-        }
-        Probe::Unit(name) | Probe::UnitWith { name, .. } => {
-            let only_failed = matches!(check.probe, Probe::UnitWith { only_failed: true, .. });
+        ProbeSpec::Dns(probe) => in_time(limit, dns::probe(probe, limit)).await,
+        ProbeSpec::Icmp(probe) => in_time(limit, icmp::probe(probe, limit)).await,
+        ProbeSpec::Smart(probe) => smart::probe(probe, environment, limit).await,
+        ProbeSpec::Process(probe) => in_time(limit, processes::probe(facts, check, probe)).await,
+        ProbeSpec::Unit(unit) => {
             // A slow systemd says nothing about the unit.
             let late = |_elapsed| {
                 (CheckRun::new(Verdict::Unknown, format!("systemctl {}", timed_out(limit))), None)
             };
-            return time::timeout(limit, systemd_unit::probe(facts, check, name, only_failed))
-                .await
-                .unwrap_or_else(late);
+            return time::timeout(
+                limit,
+                systemd_unit::probe(facts, check, &unit.name, unit.only_failed),
+            )
+            .await
+            .unwrap_or_else(late);
         }
-        Probe::Container(probe) => {
+        ProbeSpec::Container(probe) => {
             let late = |_elapsed| (CheckRun::new(Verdict::Unknown, timed_out(limit)), None);
             return time::timeout(limit, container::probe(facts, check, probe))
                 .await
                 .unwrap_or_else(late);
         }
-        Probe::Disk(probe) => in_time(limit, disk::probe(facts, check, probe, false)).await,
-        Probe::Mount(probe) => in_time(limit, disk::probe(facts, check, probe, true)).await,
-        Probe::DiskWith(probe, options) if options.must_be_writable => {
-            in_time(limit, disk::probe_writable(facts, check, probe, options.must_be_mounted)).await
+        ProbeSpec::Disk(probe) if probe.writable => {
+            in_time(limit, disk::probe_writable(facts, check, probe)).await
         }
-        Probe::DiskWith(probe, options) => {
-            in_time(limit, disk::probe(facts, check, probe, options.must_be_mounted)).await
+        ProbeSpec::Disk(probe) => in_time(limit, disk::probe(facts, check, probe)).await,
+        ProbeSpec::Memory(probe) => host_checks::memory(facts, &probe.percent),
+        ProbeSpec::Load(probe) => host_checks::load(facts, probe),
+        ProbeSpec::Cpu(probe) => {
+            or_unknown(limit, averages::cpu(facts, check, probe.average, probe.of)).await
         }
-        Probe::Memory(limits) => host_checks::memory(facts, limits),
-        Probe::Load(probe) => host_checks::load(facts, probe, true),
-        Probe::TotalLoad(probe) => host_checks::load(facts, probe, false),
-        Probe::Cpu(average, of) => {
-            or_unknown(limit, averages::cpu(facts, check, *average, *of)).await
+        ProbeSpec::Swap(probe) => {
+            or_unknown(limit, averages::swap(facts, check, probe.average)).await
         }
-        Probe::Swap(average) => or_unknown(limit, averages::swap(facts, check, *average)).await,
-        Probe::Link(name) => host_checks::link(name),
-        Probe::File(probe) => {
-            in_time(limit, file::probe(facts, check, probe, &FileOptions::default())).await
+        ProbeSpec::Link(probe) => host_checks::link(&probe.link),
+        ProbeSpec::File(probe) => in_time(limit, file::probe(facts, check, probe)).await,
+        ProbeSpec::Log(probe) => {
+            or_unknown(limit, log::probe(facts, check, probe, environment)).await
         }
-        Probe::FileWith(probe, options) => {
-            in_time(limit, file::probe(facts, check, probe, options)).await
-        }
-        Probe::Log(probe) => or_unknown(limit, log::probe(facts, check, probe, environment)).await,
-        Probe::Each(..) | Probe::Remote(..) => {
-            CheckRun::new(Verdict::Unknown, "only a running agent can divide this check")
-        }
-        Probe::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
-        Probe::Aggregate(_) => {
+
+        ProbeSpec::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
+        ProbeSpec::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }
-        Probe::Job(_) => {
+        ProbeSpec::Job(_) => {
             CheckRun::new(Verdict::Unknown, "jobs are monitored by the leader, not on a host")
         }
-        Probe::Mesh(probe) => match &tools.own {
+        ProbeSpec::Mesh(probe) => match &tools.own {
             Some(own) => {
                 let looked = async {
-                    let (verdict, summary) = probe.judge(&own.measure(*probe).await);
+                    let (verdict, summary) = probe.part.judge(&own.measure(probe.part).await);
                     CheckRun::new(verdict, summary)
                 };
                 in_time(limit, looked).await
             }
             None => CheckRun::new(Verdict::Unknown, "only a running agent can check the mesh"),
         },
-        Probe::Alert(probe) => match &tools.own {
+        ProbeSpec::Alert(probe) => match &tools.own {
             Some(own) => {
                 let (verdict, summary) = own.alerts(probe);
                 CheckRun::new(verdict, summary)
@@ -259,16 +234,17 @@ async fn or_unknown(
 }
 
 /// Whether the agent itself may have caused a bad result.
-fn lacks_resources(probe: &Probe, before: Option<Shortage>) -> Option<Shortage> {
-    if matches!(probe, Probe::Alert(_) | Probe::Mesh(_)) {
+fn lacks_resources(probe: &ProbeSpec, before: Option<Shortage>) -> Option<Shortage> {
+    if matches!(probe, ProbeSpec::Alert(_) | ProbeSpec::Mesh(_)) {
         return None;
     }
-    let forks = || starts_process(probe).then(shortage::of_processes).flatten();
+    let forks = || runs_program(probe).then(shortage::of_processes).flatten();
     before.or_else(shortage::of_descriptors).or_else(forks)
 }
 
-pub const fn starts_process(probe: &Probe) -> bool {
-    matches!(probe, Probe::Command(_) | Probe::CommandWith(..) | Probe::Plugin(_) | Probe::Smart(_))
+#[doc(hidden)]
+pub const fn runs_program(probe: &ProbeSpec) -> bool {
+    matches!(probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_) | ProbeSpec::Smart(_))
 }
 
 async fn in_time(timeout: Duration, probe: impl Future<Output = CheckRun>) -> CheckRun {

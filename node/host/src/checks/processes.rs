@@ -10,7 +10,10 @@ use crate::{
 };
 use node_net::identity::token;
 use protocol::{
-    document::{Check, ProcessProbe, Thresholds, host_probes::ProcessOptions},
+    document::{
+        Thresholds,
+        spec::{CheckSpec, ProcessSpec},
+    },
     types::verdict::Verdict,
 };
 use std::{
@@ -34,33 +37,28 @@ struct CpuSample {
 /// How many processes the output lists.
 const NAMED_MAX: usize = 20;
 
-pub(super) async fn probe(
-    facts: &Facts,
-    check: &Check,
-    probe: &ProcessProbe,
-    options: &ProcessOptions,
-) -> CheckRun {
-    let found = match find(facts, probe, options).await {
+pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &ProcessSpec) -> CheckRun {
+    let found = match find(facts, probe).await {
         Ok(found) => found,
         Err(reason) => return CheckRun::new(Verdict::Unknown, reason),
     };
-    let mut run = judge(probe, options, &found);
-    if options.memory_kib != Thresholds::default() {
+    let mut run = judge(probe, &found);
+    if probe.memory_kib != Thresholds::default() {
         let kib = u32::try_from(found.iter().map(|one| one.rss_bytes >> 10).sum::<u64>())
             .unwrap_or(u32::MAX);
         run = run.limited(
             ("memory", kib, "KB"),
-            options.memory_kib,
+            probe.memory_kib,
             format!("using {} MiB of memory", kib >> 10),
         );
     }
-    if options.cpu_percent != Thresholds::default()
+    if probe.cpu_percent != Thresholds::default()
         && let Some(percent) =
             facts.run_memory().lock::<CpuSample>(check).await.update(&facts.places().proc, &found)
     {
         run = run.limited(
             ("cpu", percent, "%"),
-            options.cpu_percent,
+            probe.cpu_percent,
             format!("using {percent} % of a core"),
         );
     }
@@ -95,30 +93,26 @@ impl CpuSample {
     }
 }
 
-pub(crate) async fn find(
-    facts: &Facts,
-    probe: &ProcessProbe,
-    options: &ProcessOptions,
-) -> Result<Vec<Process>, String> {
+pub(crate) async fn find(facts: &Facts, probe: &ProcessSpec) -> Result<Vec<Process>, String> {
     let uid = match &probe.user {
         None => None,
         Some(user) => Some(account::id_of(user, false).await?),
     };
-    let needs_all = options.pidfile.is_none() || options.includes_children;
+    let needs_all = probe.pidfile.is_none() || probe.children;
     let all = if needs_all { facts.processes().await } else { Arc::new(Ok(Vec::new())) };
-    let (proc, probe, options) = (facts.places().proc.clone(), probe.clone(), options.clone());
+    let (proc, probe) = (facts.places().proc.clone(), probe.clone());
     let search = move || {
         let all = all.as_ref().as_ref()?;
-        let named = options.pidfile.as_deref().map(|path| in_pidfile(&proc, path)).transpose()?;
+        let named = probe.pidfile.as_deref().map(|path| in_pidfile(&proc, path)).transpose()?;
         let wanted = |one: &&Process| {
             !one.is_dead()
                 && uid.is_none_or(|uid| one.uid == uid)
                 && fits(&proc, &probe, one)
-                && !(options.is_host_only && processes::is_in_container(&proc, one.pid))
+                && !(probe.host_only && processes::is_in_container(&proc, one.pid))
         };
         let candidates = named.as_ref().map_or(all.as_slice(), Option::as_slice);
         let mut found: Vec<Process> = candidates.iter().filter(wanted).cloned().collect();
-        if options.includes_children {
+        if probe.children {
             add_descendants(&mut found, all);
         }
         Ok(found)
@@ -161,12 +155,12 @@ fn add_descendants(found: &mut Vec<Process>, all: &[Process]) {
     }
 }
 
-fn fits(proc: &Path, probe: &ProcessProbe, process: &Process) -> bool {
+fn fits(proc: &Path, probe: &ProcessSpec, process: &Process) -> bool {
     probe.name.as_ref().is_none_or(|name| process.has_name(proc, name))
         && probe.pattern.as_ref().is_none_or(|pattern| pattern.fits(&process.whole_command(proc)))
 }
 
-fn judge(probe: &ProcessProbe, options: &ProcessOptions, found: &[Process]) -> CheckRun {
+fn judge(probe: &ProcessSpec, found: &[Process]) -> CheckRun {
     let count = u32::try_from(found.len()).unwrap_or(u32::MAX);
     let wanted = match (probe.min, probe.max) {
         (min, None) => format!("at least {min}"),
@@ -177,12 +171,12 @@ fn judge(probe: &ProcessProbe, options: &ProcessOptions, found: &[Process]) -> C
         probe.name.as_ref().map(|name| format!("called {name}")),
         probe.pattern.as_ref().map(|pattern| format!("matching {pattern}")),
         probe.user.as_ref().map(|user| format!("of {user}")),
-        options.pidfile.as_ref().map(|path| format!("named in {path}")),
-        options.includes_children.then(|| "with children".to_owned()),
+        probe.pidfile.as_ref().map(|path| format!("named in {path}")),
+        probe.children.then(|| "with children".to_owned()),
     ];
     let what: Vec<String> = what.into_iter().flatten().collect();
     let noun = if count == 1 { "process" } else { "processes" };
-    let verdict = probe.judge(count);
+    let verdict = if probe.allows(count) { Verdict::Pass } else { Verdict::Fail };
     let mut summary = format!("{count} {noun} {}", what.join(", "));
     if verdict != Verdict::Pass {
         summary = format!("{summary}; wanted {wanted}");

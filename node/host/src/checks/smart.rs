@@ -9,7 +9,7 @@ use crate::{
     process::{self, ExitReason, RunOptions},
 };
 use protocol::{
-    document::{SmartProbe, command::Command},
+    document::{command::Command, spec::SmartSpec},
     types::verdict::Verdict,
 };
 use serde_json::Value;
@@ -24,7 +24,7 @@ const UNREADABLE: [&str; 3] =
     ["Current_Pending_Sector", "Offline_Uncorrectable", "Offline_Scan_UNC_SectCt"];
 
 pub(super) async fn probe(
-    probe: &SmartProbe,
+    probe: &SmartSpec,
     environment: &Environment,
     timeout: Duration,
 ) -> CheckRun {
@@ -60,7 +60,7 @@ pub(super) async fn probe(
     CheckRun { errors: ran.errors, command: argv, end: Some(ran.end), ..run }
 }
 
-fn judge(probe: &SmartProbe, report: &Value) -> CheckRun {
+fn judge(probe: &SmartSpec, report: &Value) -> CheckRun {
     let device = &probe.device;
     let mut run = match report["smart_status"]["passed"].as_bool() {
         Some(true) => CheckRun::new(Verdict::Pass, format!("{device} passes its self-assessment")),

@@ -13,11 +13,13 @@ use crate::{
         systemd_units::{self, Unit, UnitState},
     },
 };
-use protocol::{agent::Observation, document::Check, service::CrashLoop, types::verdict::Verdict};
+use protocol::{
+    agent::Observation, document::spec::CheckSpec, service::CrashLoop, types::verdict::Verdict,
+};
 
 pub(super) async fn probe(
     facts: &Facts,
-    check: &Check,
+    check: &CheckSpec,
     name: &str,
     only_failed: bool,
 ) -> (CheckRun, Option<Observation>) {
@@ -29,7 +31,7 @@ pub(super) async fn probe(
 
 async fn judge(
     facts: &Facts,
-    check: &Check,
+    check: &CheckSpec,
     name: &str,
     only_failed: bool,
 ) -> Result<(CheckRun, bool), String> {

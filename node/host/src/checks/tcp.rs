@@ -9,10 +9,7 @@ use crate::{
     http_request::filled,
 };
 use protocol::{
-    document::{
-        TextMatch, Thresholds,
-        network_probes::{SocketProbe, UNIX},
-    },
+    document::{TextMatch, network_probes::UNIX, spec::TcpSpec},
     types::verdict::Verdict,
 };
 use rustls_pki_types::ServerName;
@@ -29,16 +26,9 @@ const ANSWER_BYTES_MAX: usize = 64 << 10;
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
-pub(super) async fn probe(address: &str, timeout: Duration) -> Result<CheckRun, Unanswered> {
-    let began = Instant::now();
-    let (_, peer) = connect(address, timeout).await?;
-    Ok(CheckRun::new(Verdict::Pass, format!("connected to {peer}"))
-        .timed(began.elapsed(), Thresholds::default()))
-}
-
 pub(super) async fn exchange(
     http: &HttpClient,
-    probe: &SocketProbe,
+    probe: &TcpSpec,
     environment: &Environment,
     timeout: Duration,
 ) -> Result<CheckRun, Unanswered> {
@@ -52,9 +42,10 @@ pub(super) async fn exchange(
         .transpose()
         .map_err(unknown)?;
     let mut handshake = None;
-    if let Some(options) = &probe.tls {
+    if probe.tls {
+        let options = &probe.connection.tls;
         let trust = tls::trust(http, options).await.map_err(unknown)?;
-        let identity = tls::identity(probe.identity.as_ref()).await.map_err(unknown)?;
+        let identity = tls::identity(probe.connection.identity.as_ref()).await.map_err(unknown)?;
         let config = trust.client_config(identity).map_err(|error| unknown(error.to_string()))?;
         let host = probe.address.rsplit_once(':').filter(|_| !probe.address.starts_with(UNIX));
         let name = options
@@ -75,6 +66,7 @@ pub(super) async fn exchange(
             connector.connect(name, stream).await.map_err(|error| tls::explained(&error))?;
         let certificate = secured.get_ref().1.peer_certificates().and_then(<[_]>::first);
         lifetime = probe
+            .connection
             .tls_expires_within
             .map(|expiry| tls::lifetime(certificate.map(AsRef::as_ref), expiry));
         stream = Box::new(secured);
@@ -93,7 +85,7 @@ pub(super) async fn exchange(
         run = run.and(fault.map(|fault| (Verdict::Fail, format!("but {fault}"))));
         run.output = answer;
     }
-    Ok(run.and(lifetime).timed(began.elapsed(), probe.response_millis))
+    Ok(run.and(lifetime).timed(began.elapsed(), probe.connection.response_millis))
 }
 
 /// Returns the answer, and why it is not the wanted one.

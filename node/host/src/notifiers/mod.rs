@@ -29,6 +29,7 @@ use protocol::{
         Channel, Mail, Notifier, Where,
         command::Command,
         notifier::{ServiceChannel, WebhookRequest},
+        spec::ChannelSpec,
         template::{CAUSE, MESH_ID, PROBLEM},
     },
     types::id::Name,
@@ -85,10 +86,10 @@ fn mask_for(channel: &Channel, url: &str) -> Mask {
     /// Shorter parts are words such as `services`.
     const TOKEN_BYTES_MIN: usize = 9;
     let is_secret = matches!(
-        channel,
-        Channel::Slack { url: Where::Secret(_) }
-            | Channel::Request(WebhookRequest { url: Where::Secret(_), .. })
-            | Channel::Service(ServiceChannel { url: Where::Secret(_), .. })
+        channel.spec(),
+        ChannelSpec::Slack { url: Where::Secret(_) }
+            | ChannelSpec::Webhook(WebhookRequest { url: Where::Secret(_), .. })
+            | ChannelSpec::Service(ServiceChannel { url: Where::Secret(_), .. })
     );
     let parts = url.split(['/', '?', '&', '=']).skip(3);
     Mask::of(parts.filter(|part| is_secret && part.len() >= TOKEN_BYTES_MIN))
@@ -261,8 +262,8 @@ fn way<'a>(
         Where::At(text) => Ok(text.clone()),
         Where::Secret(name) => secret(name),
     };
-    let post = match &notifier.channel {
-        Channel::Request(own) => {
+    let post = match notifier.channel.spec() {
+        ChannelSpec::Webhook(own) => {
             let mut post = webhook(&filled(&own.url)?, notifier, message, &secret)?;
             if let Some(name) = &own.secret {
                 post.headers.push((SIGNATURE, signature(&secret(name)?, &post.body)));
@@ -275,7 +276,7 @@ fn way<'a>(
             }
             return Ok(Way::Post(request));
         }
-        Channel::Service(to) => {
+        ChannelSpec::Service(to) => {
             let account = services::Account {
                 url: &filled(&to.url)?,
                 token: &to.token.as_ref().map(&secret).transpose()?.unwrap_or_default(),
@@ -283,14 +284,8 @@ fn way<'a>(
             };
             return Ok(Way::Post(services::request(to.service, &account, message)));
         }
-        Channel::Webhook { url } => webhook(url, notifier, message, &secret)?,
-        Channel::SignedWebhook { url, secret: name } => {
-            let mut post = webhook(url, notifier, message, &secret)?;
-            let signature = signature(&secret(name)?, &post.body);
-            post.headers.push((SIGNATURE, signature));
-            post
-        }
-        Channel::Slack { url } => {
+
+        ChannelSpec::Slack { url } => {
             let url = filled(url)?;
             let post =
                 Post::json(&url, slack::message(notifier, message, &url).to_string().into_bytes());
@@ -298,7 +293,7 @@ fn way<'a>(
             // administrator forbids it, or the webhook or channel no longer exists.
             Post { permanent_errors: &[400, 403, 404, 410, 413], ..post }
         }
-        Channel::PagerDuty { url, routing_key, severity } => {
+        ChannelSpec::PagerDuty { url, routing_key, severity } => {
             let event = pagerduty(message, &secret(routing_key)?, severity.as_deref());
             // https://developer.pagerduty.com/docs/events-api-v2-overview#response-codes--retry-logic
             Post {
@@ -306,7 +301,7 @@ fn way<'a>(
                 ..Post::json(url, event.to_string().into_bytes())
             }
         }
-        Channel::Ntfy { url, token, priority } => {
+        ChannelSpec::Ntfy { url, token, priority } => {
             let link = message.facts.get("link").map_or("", String::as_str);
             let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
             let mut post = Post::new(url, "text/plain; charset=utf-8", text.into_bytes());
@@ -326,12 +321,12 @@ fn way<'a>(
             }
             post
         }
-        Channel::Mail(mail) => {
+        ChannelSpec::Mail(mail) => {
             let password = mail.login.as_ref().map(|login| secret(&login.password)).transpose()?;
             return Ok(Way::Mail(mail, password));
         }
-        Channel::Command { command, timeout } => return Ok(Way::Run(command, *timeout)),
-        Channel::Route(_) => {
+        ChannelSpec::Command { command, timeout } => return Ok(Way::Run(command, *timeout)),
+        ChannelSpec::Route(_) => {
             return Err(DeliveryError::this_time(format!(
                 "\"{}\" is a route: it sends nothing itself, only its notifiers do",
                 notifier.name

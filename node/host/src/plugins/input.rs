@@ -1,12 +1,20 @@
 //! Builds the input of a plugin: one JSON object on standard input.
 
 use crate::{checks::tools::Tools, plugins::phase::Phase};
-use protocol::document::{Check, PluginProbe, Setting};
+use protocol::document::{
+    Setting,
+    spec::{CheckSpec, PluginSpec},
+};
 use serde_json::{Map, Value, json};
 
 const SCHEMA: u32 = 1;
 
-pub(super) async fn of(phase: Phase, check: &Check, probe: &PluginProbe, tools: &Tools) -> Vec<u8> {
+pub(super) async fn of(
+    phase: Phase,
+    check: &CheckSpec,
+    probe: &PluginSpec,
+    tools: &Tools,
+) -> Vec<u8> {
     let mut facts = Map::new();
     for kind in &probe.facts {
         facts.insert(kind.as_str().to_owned(), tools.facts.as_json(*kind).await);

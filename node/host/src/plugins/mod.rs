@@ -27,11 +27,16 @@ use crate::{
 };
 pub use output::{Answer, Evidence};
 use protocol::{
-    document::{Check, PluginProbe, command::Command},
+    document::{
+        command::Command,
+        spec::{CheckSpec, PluginSpec},
+    },
     types::verdict::Verdict,
 };
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
+
+pub use crate::released::stored_checks::run_phase;
 
 /// Limit for the output that is kept for people to read.
 const SHOWN_MAX_BYTES: usize = 4096;
@@ -55,22 +60,12 @@ pub struct PhaseRun {
 ///
 /// The answer is stored in `Tools::plugins` for later phases. Processes that a scan or an analysis
 /// leaves running are ended. The heal phase may leave a service running.
-pub async fn run_phase(
-    phase: Phase,
-    (check, probe): (&Check, &PluginProbe),
-    environment: &Environment,
-    tools: &Tools,
-    timeout: Duration,
-    cancel: &CancellationToken,
-) -> PhaseRun {
-    run_masked(phase, (check, probe), environment, tools, timeout, cancel, &Mask::default()).await
-}
-
+///
 /// Masks the output before it is cut or quoted. The answer stays unchanged, for later phases.
 #[doc(hidden)]
 pub async fn run_masked(
     phase: Phase,
-    (check, probe): (&Check, &PluginProbe),
+    (check, probe): (&CheckSpec, &PluginSpec),
     environment: &Environment,
     tools: &Tools,
     timeout: Duration,
@@ -133,8 +128,8 @@ pub async fn run_masked(
 
 /// Runs a check whose probe is a plugin.
 pub(super) async fn scan(
-    check: &Check,
-    probe: &PluginProbe,
+    check: &CheckSpec,
+    probe: &PluginSpec,
     environment: &Environment,
     tools: &Tools,
     mask: &Mask,

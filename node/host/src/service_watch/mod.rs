@@ -24,7 +24,7 @@ use kill_events::KillEvents;
 use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
-    document::{Check, Probe, host_probes::ContainerProbe},
+    document::spec::{CheckSpec, ContainerSpec, ProbeSpec, UnitSpec},
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
 use std::{
@@ -70,7 +70,7 @@ struct Sources {
 }
 
 struct Watch {
-    probe: Probe,
+    check: CheckSpec,
     task: AbortOnDropHandle<()>,
     since: Instant,
     burst: u32,
@@ -100,15 +100,17 @@ impl ServiceWatch {
     }
 
     /// Watches the service of a check that has just run, unless that is done already.
-    pub fn watch(&self, check: &Check, verdict: Verdict) {
+    #[doc(hidden)]
+    pub fn follow(&self, check: &CheckSpec, verdict: Verdict) {
         let kind = check.probe.kind();
-        let is_up =
-            matches!(verdict, Verdict::Pass | Verdict::Warn) && check.probe.items().is_none();
+        let is_up = matches!(verdict, Verdict::Pass | Verdict::Warn) && check.items().is_none();
         if kind != "unit" && !(is_up && ["process", "http", "tcp", "container"].contains(&kind)) {
             return;
         }
         let mut watches = self.watches.lock();
-        let known = watches.get(&check.name).filter(|watch| watch.probe == check.probe);
+        let known = watches
+            .get(&check.name)
+            .filter(|watch| watch.check.probe == check.probe && watch.check.except == check.except);
         if known.is_some_and(|watch| !watch.task.is_finished()) {
             return;
         }
@@ -134,12 +136,13 @@ impl ServiceWatch {
         }));
         watches.insert(
             check.name.clone(),
-            Watch { probe: check.probe.clone(), task, since: Instant::now(), burst, service },
+            Watch { check: check.clone(), task, since: Instant::now(), burst, service },
         );
     }
 
     /// Asks systemd why the service of a check fails. It is not broken while systemd restarts it.
-    pub async fn explain(&self, check: &Check, run: &mut CheckRun) -> Option<Observation> {
+    #[doc(hidden)]
+    pub async fn explain_run(&self, check: &CheckSpec, run: &mut CheckRun) -> Option<Observation> {
         let unit = self
             .watches
             .lock()
@@ -169,10 +172,10 @@ impl Sources {
     }
 
     /// Returns whether the end was a crash, or `None` if there is nothing to wait for.
-    async fn wait(&self, check: &Check, service: &Mutex<Service>) -> Option<bool> {
+    async fn wait(&self, check: &CheckSpec, service: &Mutex<Service>) -> Option<bool> {
         if check.probe.kind() == "unit" {
             return self.follow_units(check).await;
-        } else if let Probe::Container(probe) = &check.probe {
+        } else if let ProbeSpec::Container(probe) = &check.probe {
             return self.wait_for_container(probe).await;
         }
         let kills = self.kills.get_or_init(KillEvents::listen);
@@ -202,11 +205,11 @@ impl Sources {
     }
 
     /// The check itself finds out whether a unit has crashed.
-    async fn follow_units(&self, check: &Check) -> Option<bool> {
+    async fn follow_units(&self, check: &CheckSpec) -> Option<bool> {
         let places = self.facts.places();
         let mut stops = self.units.get_or_init(|| UnitEvents::listen(places)).as_ref()?.subscribe();
-        let (items, mut name) = (check.probe.items(), check.name.item().map(str::to_owned));
-        if let (Probe::Unit(written) | Probe::UnitWith { name: written, .. }, None, None) =
+        let (items, mut name) = (check.items(), check.name.item().map(str::to_owned));
+        if let (ProbeSpec::Unit(UnitSpec { name: written, .. }), None, None) =
             (&check.probe, items, &name)
         {
             // The name can be an alias, or lack its type.
@@ -231,7 +234,7 @@ impl Sources {
         }
     }
 
-    async fn wait_for_container(&self, probe: &ContainerProbe) -> Option<bool> {
+    async fn wait_for_container(&self, probe: &ContainerSpec) -> Option<bool> {
         let find = || Container::find(&probe.name, probe.socket.as_deref());
         let running = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?;
         let pid = running.details.state.pid;

@@ -6,18 +6,16 @@ use crate::{
     system::{Facts, processes::Process, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::document::{Probe, ProcessProbe, host_probes::ProcessOptions};
+use protocol::document::spec::{ProbeSpec, ProcessSpec};
 use std::{net::UdpSocket, path::Path};
 
 /// A check that needs more processes is only partly watched.
 const WATCHED_MAX: usize = 16;
 
 /// `None` if there are none on this host, or if the agent may not see them.
-pub(super) async fn processes(facts: &Facts, probe: &Probe) -> Option<Vec<Process>> {
-    if let Probe::Process(probe) = probe {
-        oldest(facts, probe, &ProcessOptions::default()).await
-    } else if let Probe::ProcessWith(probe, options) = probe {
-        oldest(facts, probe, options).await
+pub(super) async fn processes(facts: &Facts, probe: &ProbeSpec) -> Option<Vec<Process>> {
+    if let ProbeSpec::Process(probe) = probe {
+        oldest(facts, probe).await
     } else {
         Some(vec![listener(facts, probe).await?])
     }
@@ -25,12 +23,8 @@ pub(super) async fn processes(facts: &Facts, probe: &Probe) -> Option<Vec<Proces
 
 /// Fewer than `min` processes can only remain if one of any `min` has ended. The oldest ones are
 /// chosen, because workers come and go.
-async fn oldest(
-    facts: &Facts,
-    probe: &ProcessProbe,
-    options: &ProcessOptions,
-) -> Option<Vec<Process>> {
-    let mut found = find(facts, probe, options).await.ok()?;
+async fn oldest(facts: &Facts, probe: &ProcessSpec) -> Option<Vec<Process>> {
+    let mut found = find(facts, probe).await.ok()?;
     sort_by_age(&mut found);
     found.truncate(usize::try_from(probe.min).ok()?.min(WATCHED_MAX));
     Some(found)
@@ -43,20 +37,17 @@ fn sort_by_age(processes: &mut [Process]) {
 }
 
 /// The address that a check connects to.
-pub(crate) fn address(probe: &Probe) -> Option<String> {
-    let address =
-        if let Probe::Http(probe) | Probe::HttpWith(probe, _) | Probe::Request(probe, _) = probe {
-            match parse_url(&probe.url) {
-                Ok(url) => format!("{}:{}", url.host_str()?, url.port_or_known_default()?),
-                Err(_) => probe.url.clone(),
-            }
-        } else if let Probe::Socket(probe) = probe {
-            probe.address.clone()
-        } else if let Probe::Tcp { address } = probe {
-            address.clone()
-        } else {
-            return None;
-        };
+pub(crate) fn address(probe: &ProbeSpec) -> Option<String> {
+    let address = if let ProbeSpec::Http(probe) = probe {
+        match parse_url(&probe.url) {
+            Ok(url) => format!("{}:{}", url.host_str()?, url.port_or_known_default()?),
+            Err(_) => probe.url.clone(),
+        }
+    } else if let ProbeSpec::Tcp(probe) = probe {
+        probe.address.clone()
+    } else {
+        return None;
+    };
     Some(address)
 }
 
@@ -74,7 +65,7 @@ pub(crate) fn sockets_at(proc: &Path, address: &str) -> Vec<u64> {
     }
 }
 
-async fn listener(facts: &Facts, probe: &Probe) -> Option<Process> {
+async fn listener(facts: &Facts, probe: &ProbeSpec) -> Option<Process> {
     let (address, proc) = (address(probe)?, facts.places().proc.clone());
     let inodes = run_blocking(move || sockets_at(&proc, &address));
     let inodes = inodes.await.ok().filter(|inodes| !inodes.is_empty())?;

@@ -7,7 +7,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::Probe,
+    document::spec::ProbeSpec,
     service::{Activity, Listener},
 };
 use std::{
@@ -32,7 +32,7 @@ struct Sample {
 pub(super) async fn observe(
     proc: &Path,
     members: impl Fn() -> Vec<i32> + Clone + Send + 'static,
-    probe: &Probe,
+    probe: &ProbeSpec,
     passes: impl Future<Output = bool>,
 ) -> Result<Activity, String> {
     let take = || {

@@ -8,7 +8,7 @@ use crate::system::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{Probe, command::Command},
+    document::{command::Command, spec::ProbeSpec},
     service::{
         Activity, Circumstances, End, Exit, Phase, Purpose, ServiceAction, ServiceFacts,
         ServiceHistory, ServiceRun,
@@ -114,7 +114,7 @@ impl UnitService {
     /// Watches a running unit while its check runs, and reads it again afterward.
     pub async fn observe(
         self,
-        probe: &Probe,
+        probe: &ProbeSpec,
         passes: impl Future<Output = bool>,
     ) -> Result<Self, String> {
         let Phase::Running(_) = self.facts.phase else { return Ok(self) };

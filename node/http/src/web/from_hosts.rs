@@ -5,11 +5,11 @@ use crate::backend::{Backend, Fetched};
 use axum::http::Uri;
 use futures::future::join_all;
 use node_api::views::{
-    StepOutputView, check_history::hosts_of, discovery::FoundService, find_peer,
+    StepOutputView, check_history::hosts_running, discovery::FoundService, find_peer,
 };
 use protocol::{
     agent::Agent,
-    document::Check,
+    document::spec::CheckSpec,
     history::Period,
     types::id::{IncidentId, Name, PeerId},
 };
@@ -48,8 +48,8 @@ pub(super) fn period(query: &Parameters) -> Period {
         .unwrap_or(Period::Day)
 }
 
-pub(super) fn shown_hosts(agent: &Agent, check: &Check, query: &Parameters) -> ShownHosts {
-    let (mut all, wanted) = (hosts_of(agent, check), query.text("q").to_lowercase());
+pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) -> ShownHosts {
+    let (mut all, wanted) = (hosts_running(agent, check), query.text("q").to_lowercase());
     let chosen = all
         .iter()
         .find(|(_, member)| member.info().name.as_str() == query.text("host"))
@@ -73,7 +73,7 @@ fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId
     }
     let name = Name::parse(uri.path().strip_prefix("/checks/")?).ok()?;
     let ShownHosts { mut rows, charted, .. } =
-        shown_hosts(agent, agent.ledger().documents().check(&name)?, query);
+        shown_hosts(agent, agent.ledger().documents().check_spec(&name)?, query);
     rows.extend(charted.filter(|peer| !rows.contains(peer)));
     Some((rows, Some(name)))
 }

@@ -3,9 +3,9 @@
 use crate::{
     Ledger,
     incident::{Incident, Subject},
-    shared_check::check_of_others,
+    shared_check::spec_of_others,
 };
-use protocol_documents::Probe;
+use protocol_documents::spec::ProbeSpec;
 use protocol_records::{Trigger, alert_silence::AlertSilence};
 use protocol_types::{
     alert::Alert,
@@ -32,10 +32,12 @@ impl Ledger {
             active_silences(self, at)
                 .find(|one| sets.iter().any(|set| one.matches(set, &mut budget)))
         };
-        let check =
-            incident.trigger.check().and_then(|name| self.documents_for(incident.peer).check(name));
+        let check = incident
+            .trigger
+            .check()
+            .and_then(|name| self.documents_for(incident.peer).check_spec(name));
         let silence = if let Some(check) = check
-            && let Probe::Alert(probe) = &check.probe
+            && let ProbeSpec::Alert(probe) = &check.probe
         {
             let host = self.roster.current_or_former(incident.peer)?;
             let mut found = None;
@@ -69,8 +71,8 @@ impl Ledger {
                 .map(|one| &one.id)
                 .collect()
         };
-        for check in self.documents.checks() {
-            let Probe::Alert(probe) = &check.probe else { continue };
+        for check in self.documents.check_specs() {
+            let ProbeSpec::Alert(probe) = &check.probe else { continue };
             if !probe.labels.fits(&alert.labels) {
                 continue;
             }
@@ -107,7 +109,7 @@ fn labels_for_silences(ledger: &Ledger, incident: &Incident) -> Option<Vec<Label
     };
     let allowed = ledger.settings().silences?.selector;
     let host = ledger.roster.current_or_former(incident.peer)?;
-    let group = check_of_others(ledger, incident);
+    let group = spec_of_others(ledger, incident);
     let members = group.into_iter().flat_map(|check| {
         ledger.roster.hosts().filter(|(_, one)| check.selector.fits(&one.labels))
     });

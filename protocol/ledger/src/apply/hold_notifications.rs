@@ -21,7 +21,7 @@ pub(crate) fn recipients_of_hold(
     at: Timestamp,
 ) -> BTreeSet<Name> {
     // The maintenance of a host does not silence the problems of others.
-    let is_for_others = || crate::shared_check::check_of_others(ledger, incident).is_some();
+    let is_for_others = || crate::shared_check::spec_of_others(ledger, incident).is_some();
     let since = incident.on_hold_since(false);
     let since = since.or_else(|| incident.on_hold_since(true).filter(|_| is_for_others()));
     let Some(since) = since else { return BTreeSet::new() };

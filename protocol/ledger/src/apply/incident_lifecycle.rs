@@ -16,7 +16,7 @@ use crate::{
     outcome::{Context, Effect, Outcome},
     repair_results, repair_rules, storm_brake,
 };
-use protocol_documents::{Probe, Step};
+use protocol_documents::{Step, spec::ProbeSpec};
 use protocol_records::{Trigger, attempt_report::EvidenceSummary};
 use protocol_types::{
     id::{IncidentId, PeerId},
@@ -125,14 +125,14 @@ pub(crate) fn draft(
     ledger.incidents.can_open(peer, trigger)?;
     let job_check = trigger.check().filter(|_| trigger.is_about_job());
     let has_no_host =
-        job_check.and_then(|check| ledger.documents.check(check)).is_some_and(|check| {
+        job_check.and_then(|check| ledger.documents.check_spec(check)).is_some_and(|check| {
             !check.selector.fits(&member.labels)
                 && !ledger.roster.members().any(|(_, other)| check.selector.fits(&other.labels))
         });
     match trigger {
         Trigger::Job { .. } if has_no_host => jobs::apply::job_is_due(ledger, trigger)?,
         Trigger::Check { check, .. } | Trigger::Job { check, .. } => {
-            let known = ledger.documents_for(peer).check(check);
+            let known = ledger.documents_for(peer).check_spec(check);
             if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                 return Err(Refusal::Misassigned {
                     why: format!("check \"{check}\" is not for this host"),
@@ -186,8 +186,8 @@ pub(crate) fn draft(
         }
     };
     let (severity, source_labels) = severity::severity_of(ledger, member, trigger, context.at);
-    let check = trigger.check().and_then(|check| ledger.check_for(peer, check));
-    let plugin = check.filter(|check| matches!(check.probe, Probe::Plugin(_)));
+    let check = trigger.check().and_then(|check| ledger.check_spec_for(peer, check));
+    let plugin = check.filter(|check| matches!(check.probe, ProbeSpec::Plugin(_)));
     let analysis = plugin.map(|check| check.timeout.min(ANALYSIS_MAX));
     let steps: Duration = plan
         .iter()

@@ -48,7 +48,7 @@ pub(crate) fn ladder_is_due(
         let member = ledger.roster.member(*failing);
         let runs = member.is_some_and(|member| {
             let labels = &member.labels;
-            let known = ledger.documents.check(check);
+            let known = ledger.documents.check_spec(check);
             ladder.selector.fits(labels) && known.is_some_and(|c| c.selector.fits(labels))
         });
         if !runs || ladder.level_of(check).is_none() {

@@ -83,7 +83,7 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
             // Ladders, groups, storms, notifiers and votes concern more than one host.
             let about_host = ledger.incidents.all.get(incident).filter(|one| {
                 one.ladder().is_none()
-                    && crate::shared_check::check_of_others(ledger, one).is_none()
+                    && crate::shared_check::spec_of_others(ledger, one).is_none()
                     && (one.plan.is_some()
                         || matches!(
                             one.trigger,

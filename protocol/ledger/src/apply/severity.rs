@@ -6,7 +6,7 @@
 //! lowers it. A severity in a runbook or check wins over all labels, because operators signed it.
 
 use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
-use protocol_documents::{AlertProbe, Probe, Runbook, Severity};
+use protocol_documents::{AlertProbe, Runbook, Severity, spec::ProbeSpec};
 use protocol_records::{Trigger, Unhandled};
 use protocol_types::{
     alert::{Alert, AlertEvent},
@@ -24,7 +24,8 @@ pub(crate) fn declared_severity(
     plan: Option<&Runbook>,
 ) -> Option<Severity> {
     plan.and_then(|plan| plan.severity).or_else(|| {
-        let all = trigger.checks(peer).map(|(peer, name)| ledger.check_for(peer, name)?.severity);
+        let all =
+            trigger.checks(peer).map(|(peer, name)| ledger.check_spec_for(peer, name)?.severity);
         all.collect::<Option<Vec<_>>>()?.into_iter().max()
     })
 }
@@ -37,7 +38,9 @@ pub(crate) fn declared_owner(
     plan: Option<&Runbook>,
 ) -> Option<String> {
     plan.and_then(|plan| plan.owner.clone()).or_else(|| {
-        trigger.checks(peer).find_map(|(peer, name)| ledger.check_for(peer, name)?.owner.clone())
+        trigger
+            .checks(peer)
+            .find_map(|(peer, name)| ledger.check_spec_for(peer, name)?.owner.clone())
     })
 }
 
@@ -121,7 +124,11 @@ impl Roster {
 
 impl DocumentStore {
     fn probe_of_alerts(&self, check: &Name) -> Option<&AlertProbe> {
-        if let Probe::Alert(probe) = &self.check(check)?.probe { Some(probe) } else { None }
+        if let ProbeSpec::Alert(probe) = &self.check_spec(check)?.probe {
+            Some(probe)
+        } else {
+            None
+        }
     }
 }
 

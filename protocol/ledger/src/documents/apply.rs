@@ -2,19 +2,21 @@
 
 use crate::{
     Ledger,
-    apply::{formats, reviews},
+    apply::reviews,
     canary,
-    documents::Revision,
+    documents::{Revision, specs::Draft},
     outcome::{Context, Effect, Outcome},
+    released::older_documents::in_own_format,
     replacements, revisions,
 };
 use protocol_documents::{
-    Document, JobProbe, Jobs, Probe,
+    Document, Jobs,
     bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle},
-    diff::{Change, difference},
+    diff::Change,
     parse::part::Parsed,
     problem::{Problem, Problems, quoted},
-    validate::{parse_bundle, validate},
+    spec::{JobSpec, ProbeSpec},
+    validate::parse_bundle_in,
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -32,10 +34,16 @@ impl Ledger {
         &self,
         bundle: &Bundle,
     ) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
-        let parsed = formats::in_own_format(self, parse_bundle(bundle)?)?;
-        let after = validate(&self.documents.documents, &parsed)?;
-        let unknown = parsed.iter().filter_map(|one| host_problem(self, one, &after));
-        Problems::of(unknown.collect()).map_or(Ok(after), Err)
+        Ok(self.draft(bundle)?.documents)
+    }
+
+    /// Like [`Self::read_documents`], with the specs and the changes.
+    #[doc(hidden)]
+    pub fn draft(&self, bundle: &Bundle) -> Result<Draft, Problems> {
+        let parsed = in_own_format(self, parse_bundle_in(bundle, self.format)?)?;
+        let draft = self.documents.draft(&parsed)?;
+        let unknown = parsed.iter().filter_map(|one| host_problem(self, one, &draft.documents));
+        Problems::of(unknown.collect()).map_or(Ok(draft), Err)
     }
 }
 
@@ -46,8 +54,8 @@ fn host_problem(
     one: &Parsed,
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Option<Problem> {
-    let Document::Check(check) = &one.document else { return None };
-    let Probe::Job(JobProbe { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
+    let check = one.spec().as_check()?;
+    let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
     let host = job.labels.get("host")?;
     let is_unchanged = ledger.documents.documents.get(&one.document.key()) == Some(&one.document);
     if is_unchanged {
@@ -66,25 +74,24 @@ fn host_problem(
 }
 
 /// Checks everything about the next revision but its signatures. Returns the documents after it.
-pub(crate) fn check_revision(
-    ledger: &Ledger,
-    bundle: &Bundle,
-) -> Result<(BTreeMap<DocumentKey, Document>, Vec<Change>), Refusal> {
+pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, Refusal> {
     let (current, number) = (ledger.documents.revision(), bundle.revision);
     if number != current + 1 {
         return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
     }
-    let documents = ledger
-        .read_documents(bundle)
+    let draft = ledger
+        .draft(bundle)
         .map_err(|problems| Refusal::InvalidDocuments { problem: problems.to_string() })?;
-    ledger.roster.agentless_hosts_are_free(&documents)?;
-    let changes = difference(&ledger.documents.documents, &documents);
-    canary::check_canary(ledger, bundle, &documents)?;
+    let Draft { documents, specs, changes } = &draft;
+    ledger.roster.agentless_hosts_are_free(documents)?;
+    canary::check_canary(ledger, bundle, &draft)?;
     let scope = &bundle.terms.scope;
-    let stable = canary::stable_documents(ledger).documents();
-    for Change { key, .. } in changes.iter().chain(&difference(stable, &documents)) {
+    let stable = canary::stable_documents(ledger);
+    for Change { key, .. } in
+        changes.iter().chain(&ledger.documents.changes(stable, documents, specs))
+    {
         for document in
-            [stable, &ledger.documents.documents, &documents].iter().filter_map(|all| all.get(key))
+            [stable.specs(), ledger.documents.specs(), specs].iter().filter_map(|all| all.get(key))
         {
             let forbidden = |why: &dyn std::fmt::Display| Refusal::Forbidden {
                 why: format!(
@@ -92,16 +99,16 @@ pub(crate) fn check_revision(
                 ),
             };
             document.check_scope(scope).map_err(|why| forbidden(&why))?;
-            document.check_trigger_scope(scope, &documents).map_err(|why| forbidden(&why))?;
+            document.check_trigger_scope(scope, specs).map_err(|why| forbidden(&why))?;
         }
     }
     let mut valid = ledger.documents.valid_at(current);
-    valid.change(number, &changes, bundle.files_hash());
+    valid.change(number, changes, bundle.files_hash());
     if valid.hash() != bundle.valid {
         let problem = "the signed list of valid documents is not that of this mesh: apply the documents from another host, because this one may be compromised";
         return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
     }
-    Ok((documents, changes))
+    Ok(draft)
 }
 
 pub(crate) fn apply_documents(
@@ -123,7 +130,7 @@ pub(crate) fn apply_documents(
     {
         reviews::check_not_suspended(ledger, &alone.key, context.at)?;
     }
-    let (documents, changes) = check_revision(ledger, &bundle.bundle)?;
+    let Draft { documents, specs, changes } = check_revision(ledger, &bundle.bundle)?;
     replacements::rules::check_replacing_documents(ledger, bundle, &documents, &changes)?;
     let (number, files) = (bundle.bundle.revision, bundle.bundle.files_hash());
     reviews::complete_proposal(ledger, &bundle.bundle.signed_bytes());
@@ -139,7 +146,7 @@ pub(crate) fn apply_documents(
             store.origin.remove(&change.key);
         }
     }
-    store.set(documents);
+    store.set_with(documents, specs.into());
     ledger.job_store.declare(store, context.at);
     ledger.roster.receive(store, number, context.at);
     let (at, by) = (context.at, context.by);

@@ -1,10 +1,14 @@
 //! The current documents, and the recent revisions that led to them.
 
 pub(crate) mod apply;
+pub(crate) mod specs;
 
 use protocol_documents::{
     AgentlessHost, Bounds, Check, Document, Host, Ladder, Limits, Maintenance, MeshSettings,
-    Notifier, On, Runbook, Secret, Stream, bundle::SignedBundle, diff::Change,
+    Notifier, Runbook, Secret, Stream,
+    bundle::SignedBundle,
+    diff::Change,
+    spec::{OnSpec, Specs},
     valid_documents::ValidDocuments,
 };
 use protocol_records::Trigger;
@@ -15,7 +19,7 @@ use protocol_types::{
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// A revision: the changes that an operator applied at once.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -45,6 +49,12 @@ pub struct DocumentStore {
     /// peers. It is derived from the documents and not stored.
     #[serde(skip)]
     answers: BTreeMap<Option<Name>, Vec<Name>>,
+    /// What the documents mean. It is read from their texts, and not stored.
+    #[serde(skip)]
+    pub(crate) specs: Arc<Specs>,
+    /// Whether another spec is a change. It follows from the format.
+    #[serde(skip)]
+    pub(crate) compares_specs: bool,
 }
 
 /// The stored form of a [`DocumentStore`].
@@ -111,43 +121,39 @@ impl DocumentStore {
 
     /// Whether the messages of this notifier may contain what programs have printed.
     pub fn quotes(&self, notifier: &Name) -> bool {
-        !matches!(self.notifier_document(notifier), Some(Document::NotifierWith(_, options)) if !options.quotes)
+        self.notifier_spec(notifier).is_none_or(|spec| spec.quotes)
     }
 
     /// All addresses of the web interface, in the order in which they are preferred.
     pub fn web_urls(&self) -> Vec<String> {
-        let more = self.of_kind(DocumentKind::Mesh).find_map(|document| {
-            if let Document::MeshWith(_, later) = document {
-                Some(later.more_web_urls.clone())
-            } else {
-                None
-            }
-        });
-        self.settings().web_url.into_iter().chain(more.unwrap_or_default()).collect()
+        self.mesh_spec().web_urls.clone()
     }
 
     /// For the name of an item, this is the check that covers it.
     pub fn check(&self, name: &Name) -> Option<&Check> {
-        let key = DocumentKey { kind: DocumentKind::Check, name: name.base() };
-        let Document::Check(check) = self.documents.get(&key)? else { return None };
-        let is_known = match name.item() {
-            Some(item) => {
-                check.variants().filter_map(|one| one.probe.items()).any(|items| items.covers(item))
-            }
-            None => !name.is_remote(),
-        };
-        is_known.then_some(check)
+        let key =
+            DocumentKey { kind: DocumentKind::Check, name: self.check_spec(name)?.name.clone() };
+        if let Document::Check(check) = self.documents.get(&key)? { Some(check) } else { None }
     }
 
     pub fn set(&mut self, documents: BTreeMap<DocumentKey, Document>) {
-        self.documents = documents;
+        let specs = self.read_specs(&documents, self.revision());
+        self.set_with(documents, specs);
+    }
+
+    pub(crate) fn set_with(
+        &mut self,
+        documents: BTreeMap<DocumentKey, Document>,
+        specs: Arc<Specs>,
+    ) {
+        (self.documents, self.specs) = (documents, specs);
         let mut answers: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();
         for runbook in self.runbooks() {
-            let signal = match &runbook.on {
-                On::Check(check) | On::StartedCheck { check, .. } => Some(check.clone()),
-                On::Peer(_) => None,
+            let signal = match runbook.on.spec() {
+                OnSpec::Check(check) => Some(check.clone()),
+                OnSpec::Peer(_) => None,
                 // Ladders and operators refer to a runbook by its name.
-                On::Ladder(_) | On::Operator => continue,
+                OnSpec::Ladder(_) | OnSpec::Operator => continue,
             };
             answers.entry(signal).or_default().push(runbook.name.clone());
         }
@@ -218,26 +224,12 @@ impl DocumentStore {
     }
 
     pub fn settings(&self) -> MeshSettings {
-        let settings = self.of_kind(DocumentKind::Mesh).find_map(|document| {
-            if let Document::Mesh(settings) | Document::MeshWith(settings, _) = document {
-                Some(settings.clone())
-            } else {
-                None
-            }
-        });
-        settings.unwrap_or_default()
+        self.mesh_spec().settings.clone()
     }
 
     /// How long an alert without an end stays active if it isn't repeated.
     pub fn alert_lifetime(&self) -> std::time::Duration {
-        let written = self.of_kind(DocumentKind::Mesh).find_map(|document| {
-            if let Document::MeshWith(_, later) = document {
-                later.alerts_expire_after
-            } else {
-                None
-            }
-        });
-        written.unwrap_or(protocol_types::alert::FIRES_FOR)
+        self.mesh_spec().alerts_expire_after
     }
 
     /// The runbook for a trigger on a peer with these labels, if there is one.

@@ -86,11 +86,11 @@ pub(crate) fn job_is_due(ledger: &Ledger, trigger: &Trigger) -> Result<(), Refus
     let Some(known) = ledger.job_store.named(job) else {
         return not(format!("there is no job \"{job}\""));
     };
-    let about = ledger.documents.check(check).filter(|check| known.is_subject_of(check));
+    let about = ledger.documents.check_spec(check).filter(|check| known.is_watched_by(check));
     let Some(about) = about else {
         return not(format!("check \"{check}\" is not about job \"{job}\""));
     };
-    if let Some(needed) = ledger.job_store.lacks(known, about, ledger.last_at) {
+    if let Some(needed) = ledger.job_store.lacks_in(known, about, ledger.last_at) {
         let needed = format_span(needed);
         return not(format!("job \"{job}\" has to keep failing for another {needed} first"));
     }

@@ -6,7 +6,7 @@ use crate::{
     incident::Incident,
     outcome::{Context, Effect, Outcome},
     pauses::RECHECK_WITHIN,
-    shared_check::check_of_others,
+    shared_check::spec_of_others,
 };
 use protocol_records::{
     Trigger,
@@ -46,7 +46,7 @@ impl Ledger {
         let holds = is_about_checks
             && [incident.peer, incident.next_target()].contains(&peer)
             && pause.except != Some(incident.id)
-            && check_of_others(self, incident).is_none();
+            && spec_of_others(self, incident).is_none();
         if !holds {
             return Ok(());
         }

@@ -1,5 +1,7 @@
 //! Names and signatures that a release has published, and that Hearten itself no longer needs.
 
+pub(crate) mod checks;
+pub(crate) mod older_documents;
 mod unchecked;
 
 pub use unchecked::maintenance;

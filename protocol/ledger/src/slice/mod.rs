@@ -11,21 +11,26 @@ mod slicer;
 
 use crate::{Ledger, Outline, apply::formats};
 use item::{Item, Key, Part};
+use protocol_documents::spec::Specs;
 use protocol_records::Position;
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use slicer::{Affected, Slicer};
 
 /// The mesh, the documents, the cell, and the host itself. Slices share the first three.
 const PARTS: usize = 4;
+const DOCUMENTS: usize = 1;
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Slice {
     position: Position,
     last_at: Timestamp,
     parts: [Arc<Part>; PARTS],
+    /// Those of the newest and of the stable documents. Most updates don't change them.
+    #[serde(skip)]
+    specs: OnceLock<[Arc<Specs>; 2]>,
 }
 
 /// Tells another voter which parts a member has.
@@ -82,6 +87,9 @@ impl Slice {
 
     pub fn apply(&mut self, update: SliceUpdate) {
         (self.position, self.last_at) = (update.position, update.last_at);
+        if !matches!(&update.parts[DOCUMENTS], PartUpdate::Changes(changes) if changes.is_empty()) {
+            self.specs.take();
+        }
         for (part, update) in self.parts.iter_mut().zip(update.parts) {
             match update {
                 PartUpdate::Whole(whole) => *part = whole,
@@ -98,9 +106,19 @@ impl Slice {
             .iter()
             .flat_map(|part| part.items())
             .for_each(|item| item.add_to(&mut ledger, &mut outline));
-        for store in ledger.stable.iter_mut().chain([&mut ledger.documents]) {
+        let specs = self.specs.get_or_init(|| {
+            let all = &ledger.documents;
+            let stable = ledger
+                .stable
+                .as_ref()
+                .map(|it| all.read_specs(&it.documents, all.stable_revision()));
+            [all.read_specs(&all.documents, all.revision()), stable.unwrap_or_default()]
+        });
+        for (store, specs) in
+            [&mut ledger.documents].into_iter().chain(&mut ledger.stable).zip(specs)
+        {
             let documents = std::mem::take(&mut store.documents);
-            store.set(documents);
+            store.set_with(documents, Arc::clone(specs));
         }
         ledger.outline = Some(Box::new(outline));
         self.advance(&mut ledger);

@@ -11,7 +11,10 @@ use crate::{
     Ledger, alert_hosts::hosts_of, alerts::Firing, gossip_core, host_table::HostTable,
     incident::Incident, pauses::HostPauses, viewpoints,
 };
-use protocol_documents::{AlertProbe, Check, HostLabel, Probe};
+use protocol_documents::{
+    AlertProbe, HostLabel,
+    spec::{CheckSpec, ProbeSpec},
+};
 use protocol_records::{Position, operator_command::SignedOrder};
 use protocol_types::{
     alert::AlertId,
@@ -103,10 +106,10 @@ impl Slicer {
 
         let mut has_new_viewpoints = false;
         if has_new_documents || !affected.is_empty() {
-            let remote =
-                ledger.documents.checks().filter(|check| matches!(check.probe, Probe::Remote(..)));
-            let chosen =
-                remote.map(|check| (check.name.clone(), viewpoints::of(ledger, check))).collect();
+            let remote = ledger.documents.check_specs().filter(|check| check.from.is_some());
+            let chosen = remote
+                .map(|check| (check.name.clone(), viewpoints::hosts_for(ledger, check)))
+                .collect();
             has_new_viewpoints = std::mem::replace(&mut self.chosen, chosen) != self.chosen;
         }
         affected.extend(self.viewpoints.follow(&self.chosen, false, |check, hosts| {
@@ -226,7 +229,7 @@ impl Slicer {
             .chain(self.renames.of(peer));
         let own = Part::of(items.cloned().chain(hosts));
         let parts = [Arc::clone(&self.mesh), Arc::clone(&self.documents), self.cell(peer), own];
-        Slice { position: self.position, last_at: self.last_at, parts }
+        Slice { specs: Default::default(), position: self.position, last_at: self.last_at, parts }
     }
 }
 
@@ -242,9 +245,11 @@ fn named_in(incident: &Incident) -> impl Iterator<Item = PeerId> {
 }
 
 fn alert_probes(ledger: &Ledger) -> Vec<&AlertProbe> {
-    let checks = ledger.documents.checks().flat_map(Check::variants);
+    let checks = ledger.documents.check_specs().flat_map(CheckSpec::variants);
     checks
-        .filter_map(|check| if let Probe::Alert(probe) = &check.probe { Some(probe) } else { None })
+        .filter_map(|check| {
+            if let ProbeSpec::Alert(probe) = &check.probe { Some(&probe.filter) } else { None }
+        })
         .collect()
 }
 

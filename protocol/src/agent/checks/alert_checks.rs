@@ -5,7 +5,10 @@
 
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{AlertProbe, Check, Probe},
+    document::{
+        AlertProbe,
+        spec::{CheckSpec, ProbeSpec},
+    },
     record::{Record, operator_command::Action},
     types::{
         alert::{Alert, EXPIRED},
@@ -31,10 +34,10 @@ impl AgentContext {
     pub(in crate::agent) fn has_expired_alert(
         &self,
         peer: PeerId,
-        check: &Check,
+        check: &CheckSpec,
         at: Timestamp,
     ) -> bool {
-        let Probe::Alert(probe) = &check.probe else { return false };
+        let ProbeSpec::Alert(probe) = &check.probe else { return false };
         let Some(member) = self.ledger.roster().member(peer) else { return false };
         self.ledger
             .alerts()
@@ -81,7 +84,7 @@ impl Agent {
         if is_ended
             || matches!(record, Record::AlertEventsReceived { .. } | Record::Streamed { .. })
         {
-            self.checks.run_now(now.mono, |check| matches!(check.probe, Probe::Alert(_)));
+            self.checks.make_due(now.mono, |check| matches!(check.probe, ProbeSpec::Alert(_)));
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use super::CheckScheduler;
 use crate::{
-    document::Check,
+    document::spec::CheckSpec,
     types::{id::Name, verdict::Verdict},
 };
 use std::{
@@ -20,7 +20,7 @@ pub(in crate::agent) struct KnownItems(BTreeMap<Name, BTreeMap<Name, Option<Dura
 
 impl KnownItems {
     /// Adds the checks of all items.
-    pub(super) fn expand(&mut self, checks: &mut Vec<Check>) {
+    pub(super) fn expand(&mut self, checks: &mut Vec<CheckSpec>) {
         self.0.retain(|name, _| checks.iter().any(|check| check.name == *name));
         let mut expanded = Vec::new();
         for check in checks.iter() {
@@ -41,7 +41,7 @@ impl KnownItems {
         open: impl Iterator<Item = &'a Name>,
         mono: Duration,
     ) -> bool {
-        let Some(rules) = checks.tracked.get(check).and_then(|one| one.check.probe.items()) else {
+        let Some(rules) = checks.tracked.get(check).and_then(|one| one.check.items()) else {
             return false;
         };
         let max = usize::try_from(rules.max).unwrap_or(usize::MAX);

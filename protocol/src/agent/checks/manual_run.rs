@@ -2,7 +2,7 @@
 
 use crate::{
     agent::{Agent, environment, output::Variables},
-    document::{Check, Document, Probe},
+    document::spec::CheckSpec,
     types::id::Name,
 };
 
@@ -24,16 +24,17 @@ impl Agent {
     ///
     /// # Errors
     /// Returns a [`ManualRunError`] if the check does not exist or must not run here.
-    pub fn trial(&self, name: &Name) -> Result<(Check, Variables), ManualRunError> {
+    #[doc(hidden)]
+    pub fn signed_check(&self, name: &Name) -> Result<(CheckSpec, Variables), ManualRunError> {
         let documents = self.context.ledger.documents_for(self.context.info.id);
         let unknown = || ManualRunError::Unknown { check: name.clone() };
-        let check = documents.check(name).ok_or_else(unknown)?;
+        let check = documents.check_spec(name).ok_or_else(unknown)?;
         if !check.selector.fits(&self.context.labels()) {
             let selector = check.selector.to_string();
             return Err(ManualRunError::NotMeant { check: name.clone(), selector });
         }
-        let document = Document::Check(check.clone());
-        if !self.context.is_authorised(&document) {
+
+        if !self.context.is_signed_check(check) {
             return Err(ManualRunError::NotAuthorised { check: name.clone() });
         }
         let check = check.for_host(&self.context.labels());
@@ -41,9 +42,7 @@ impl Agent {
             Some(item) => check.for_item(item).ok_or_else(unknown)?,
             None => check.clone(),
         };
-        if let Probe::Remote(probe, _) = &check.probe {
-            check.probe = (**probe).clone();
-        }
+        check.from = None;
         let variables = environment::for_check(&self.context, &check);
         Ok((check, variables))
     }

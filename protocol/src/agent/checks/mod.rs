@@ -17,7 +17,7 @@ mod starting;
 pub(crate) mod suspended;
 
 use crate::{
-    document::Check,
+    document::spec::CheckSpec,
     released::wording,
     types::{
         format::{Feature, Format},
@@ -46,7 +46,7 @@ const RECHECK_PARTS: u32 = 8;
 
 #[derive(Debug, Clone)]
 struct ScheduledCheck {
-    check: Check,
+    check: CheckSpec,
     due: Duration,
     /// The part of `due` that is jitter.
     jitter: Duration,
@@ -109,7 +109,12 @@ pub struct CheckScheduler {
 impl CheckScheduler {
     /// Replaces the set of checks. New and changed checks start without history; unchanged ones
     /// keep it. Returns whether a check with a result was removed, which has to be reported.
-    pub fn set(&mut self, checks: impl Iterator<Item = Check>, mono: Duration, seed: u64) -> bool {
+    pub(crate) fn set_specs(
+        &mut self,
+        checks: impl Iterator<Item = CheckSpec>,
+        mono: Duration,
+        seed: u64,
+    ) -> bool {
         let mut before = std::mem::take(&mut self.tracked);
         self.seed = seed;
         for check in checks {
@@ -146,7 +151,7 @@ impl CheckScheduler {
     }
 
     /// Returns the checks to run now. Each counts as running until [`Self::record_result`].
-    pub fn due(&mut self, mono: Duration) -> Vec<Check> {
+    pub(crate) fn start_due(&mut self, mono: Duration) -> Vec<CheckSpec> {
         let mut due = Vec::new();
         for tracked in self.tracked.values_mut() {
             if tracked.running_since.is_none() && tracked.due <= mono {
@@ -159,7 +164,7 @@ impl CheckScheduler {
 
     /// Schedules the selected checks immediately. A check that is already running runs again
     /// afterwards.
-    pub fn run_now(&mut self, mono: Duration, which: impl Fn(&Check) -> bool) {
+    pub(crate) fn make_due(&mut self, mono: Duration, which: impl Fn(&CheckSpec) -> bool) {
         for tracked in self.tracked.values_mut().filter(|tracked| which(&tracked.check)) {
             tracked.due = mono;
         }
@@ -290,7 +295,7 @@ impl CheckScheduler {
         tracked.hear(began, mono);
         tracked.has_passed |= result == Verdict::Pass;
         if tracked.history.take(result) && self.format.has(Feature::NoHiddenFailure) {
-            tracked.history.end_if_dead(tracked.check.fail_after);
+            tracked.history.end_if_dead(tracked.check.runs_to_fail());
         }
         let flapping = tracked.history.flaps() && tracked.check.flapping;
         tracked.hasten(result, began, mono);
@@ -476,7 +481,7 @@ impl ScheduledCheck {
                 // A run without a result does not clear a bad verdict.
                 let keeps = matches!(current, Some(Verdict::Fail | Verdict::Warn))
                     && result == Verdict::Unknown;
-                if keeps || self.bad_in_row < self.check.fail_after {
+                if keeps || self.bad_in_row < self.check.runs_to_fail() {
                     current
                 } else {
                     Some(result)
@@ -527,12 +532,12 @@ fn just_after(moment: Timestamp) -> Timestamp {
 }
 
 /// The delay of the first run, within the first second. It differs between hosts.
-fn first_run(check: &Check, seed: u64) -> Duration {
+fn first_run(check: &CheckSpec, seed: u64) -> Duration {
     spread(check, seed, check.every.min(FIRST_RUN_SPREAD))
 }
 
 /// The delay of this run. It differs between runs and between hosts.
-fn jitter(check: &Check, seed: u64, run: u64) -> Duration {
+fn jitter(check: &CheckSpec, seed: u64, run: u64) -> Duration {
     if check.jitter.is_zero() {
         return Duration::ZERO;
     }
@@ -540,7 +545,7 @@ fn jitter(check: &Check, seed: u64, run: u64) -> Duration {
 }
 
 /// A hash of the check's name, scaled to the span.
-fn spread(check: &Check, seed: u64, span: Duration) -> Duration {
+fn spread(check: &CheckSpec, seed: u64, span: Duration) -> Duration {
     let millis = u64::try_from(span.as_millis()).unwrap_or(1).max(1);
     let name: u64 = check
         .name

@@ -3,7 +3,7 @@
 use super::{Verifying, quiet_time};
 use crate::{
     agent::{Agent, BOOT_ID, Observation, Output, context::AgentContext, environment},
-    document::{Check, Document, Probe},
+    document::spec::{CheckSpec, ProbeSpec},
     record::Trigger,
     types::{
         format::Feature, id::Name, incident_state::IncidentState, outcome::Outcome, time::Now,
@@ -26,36 +26,31 @@ impl Agent {
             let mut mine = self.context.own_checks();
             mine.retain(|check| !self.suspended.names.contains(&check.name));
             mine.retain_mut(|check| {
-                let Probe::Remote(probe, _) = &check.probe else { return true };
+                if check.from.take().is_none() {
+                    return true;
+                }
                 let is_chosen = self.viewpoints.1.contains(&check.name);
-                (check.name, check.probe) = (check.name.remote(), (**probe).clone());
+                check.name = check.name.remote();
                 is_chosen
             });
             self.items.expand(&mut mine);
-            removed = self.checks.set(mine.into_iter(), now.mono, self.context.info.id.bits());
-            let written = self
-                .context
-                .with_fail_after
-                .get(&self.context.ledger.revision_for(self.context.info.id));
-            for (name, tracked) in &mut self.checks.tracked {
-                tracked.events.has_fail_after =
-                    written.is_some_and(|all| all.contains(&name.base()));
-            }
+            removed =
+                self.checks.set_specs(mine.into_iter(), now.mono, self.context.info.id.bits());
         }
         let at = self.context.clock.now(now);
         if self.checks.expire(now.mono, at) || removed {
             self.tell(now, out);
         }
-        for check in self.checks.due(now.mono) {
+        for check in self.checks.start_due(now.mono) {
             let mut variables = environment::for_check(&self.context, &check);
             let repair = self.checks.tracked.get(&check.name).and_then(|tracked| tracked.verifying);
-            if let (Probe::Log(_), Some(repair)) =
+            if let (ProbeSpec::Log(_), Some(repair)) =
                 (&check.probe, repair.filter(|it| it.has_succeeded && !it.is_bystander))
             {
                 let value = format!("{}/{}", repair.incident, repair.attempt);
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
             }
-            out.push(Output::RunCheck { check, variables });
+            out.push(Output::RunCheck { check: check.to_released(), variables });
         }
     }
 
@@ -65,7 +60,7 @@ impl Agent {
         if self.viewpoints.0 == index {
             return false;
         }
-        let checks = context.ledger.documents().checks();
+        let checks = context.ledger.documents().check_specs();
         let chosen = checks.filter(|check| context.viewpoints(check).contains(&context.info.id));
         let chosen = chosen.map(|check| check.name.clone()).collect();
         std::mem::replace(&mut self.viewpoints, (index, chosen)).1 != self.viewpoints.1
@@ -74,6 +69,12 @@ impl Agent {
     /// The checks and items that this host runs.
     pub fn own_checks(&self) -> impl Iterator<Item = &Name> {
         self.checks.tracked.keys()
+    }
+
+    /// What to run for an [`Output::RunCheck`], which has only the keys of format 6. `None` if it was removed since.
+    #[doc(hidden)]
+    pub fn scheduled_check(&self, name: &Name) -> Option<&CheckSpec> {
+        self.checks.tracked.get(name).map(|tracked| &tracked.check)
     }
 
     /// Whether this host runs a check or an item with this name.
@@ -116,11 +117,16 @@ impl Agent {
             let checks = incident.trigger.checks(incident.peer).filter(|(peer, _)| *peer == me);
             for (_, check) in checks {
                 // For an aggregate, verify the underlying check on this host.
-                let check =
-                    match self.context.ledger.documents().check(check).map(|check| &check.probe) {
-                        Some(Probe::Aggregate(aggregate)) => &aggregate.check,
-                        Some(_) | None => check,
-                    };
+                let check = match self
+                    .context
+                    .ledger
+                    .documents()
+                    .check_spec(check)
+                    .map(|check| &check.probe)
+                {
+                    Some(ProbeSpec::Aggregate(aggregate)) => &aggregate.check,
+                    Some(_) | None => check,
+                };
                 self.checks.verify_step(
                     check,
                     (incident.id, attempt.number),
@@ -143,7 +149,7 @@ impl Agent {
                 let others = self.checks.tracked.iter().filter(|(name, tracked)| {
                     !repaired.contains(name)
                         && !name.is_remote()
-                        && !matches!(tracked.check.probe, Probe::Alert(_))
+                        && !matches!(tracked.check.probe, ProbeSpec::Alert(_))
                 });
                 let (from, settled_at) = (now.mono, now.mono + settle);
                 let verifying = Verifying {
@@ -211,16 +217,13 @@ impl Agent {
 impl AgentContext {
     /// The checks that this host runs: their selector matches its labels, and enough operators
     /// signed them.
-    fn own_checks(&self) -> Vec<Check> {
+    fn own_checks(&self) -> Vec<CheckSpec> {
         let (documents, labels) = (self.ledger.documents_for(self.info.id), self.labels());
         documents
-            .checks()
+            .check_specs()
             .filter(|check| check.selector.fits(&labels))
-            .filter(|check| !matches!(check.probe, Probe::Aggregate(_) | Probe::Job(_)))
-            .filter(|check| {
-                let document = Document::Check((*check).clone());
-                self.is_authorised(&document)
-            })
+            .filter(|check| !matches!(check.probe, ProbeSpec::Aggregate(_) | ProbeSpec::Job(_)))
+            .filter(|check| self.is_signed_check(check))
             .map(|check| check.for_host(&labels).clone())
             .collect()
     }

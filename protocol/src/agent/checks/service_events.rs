@@ -24,8 +24,6 @@ const OUTAGES_WITHIN: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct ServiceEvents {
-    /// Whether the document sets `fail_after`, which then always applies.
-    pub(super) has_fail_after: bool,
     /// When the service has crashed, and whether a run has passed since.
     crash: Option<(Duration, bool)>,
     ended_at: Option<Duration>,
@@ -44,7 +42,7 @@ impl CheckScheduler {
         events.outages.retain(|at| mono.saturating_sub(*at) < OUTAGES_WITHIN);
         if is_crash {
             events.crash = Some((mono, false));
-        } else if tracked.check.probe.items().is_none() {
+        } else if tracked.check.items().is_none() {
             events.ended_at = Some(mono);
             if events.grace.is_none() {
                 if events.outages.len() >= OUTAGES_MAX {
@@ -113,13 +111,14 @@ impl ScheduledCheck {
                 self.events.crash.filter(|_| result != Verdict::Fail).map(|(at, _)| (at, true));
         }
         let was_refused = std::mem::take(&mut self.events.was_refused);
-        if result != Verdict::Fail || self.events.has_fail_after {
+        // A written `fail_after` always applies.
+        if result != Verdict::Fail || self.check.fail_after.is_some() {
             return;
         }
         let is_restarting = self.events.ended_at.is_some_and(|at| mono < at + self.check.every);
         if is_crash {
-            self.bad_in_row = self.bad_in_row.max(self.check.fail_after);
-        } else if was_refused && !is_restarting && self.bad_in_row + 1 < self.check.fail_after {
+            self.bad_in_row = self.bad_in_row.max(self.check.runs_to_fail());
+        } else if was_refused && !is_restarting && self.bad_in_row + 1 < self.check.runs_to_fail() {
             self.due = self.due.min(mono + AFTER_REFUSAL);
         }
     }

@@ -6,7 +6,7 @@
 use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
     agent::{Agent, context::AgentContext},
-    document::{Check, On, Probe, later_formats::START_DELAY},
+    document::{later_formats::START_DELAY, spec::CheckSpec},
     record::Trigger,
     types::{
         format::Feature,
@@ -31,7 +31,7 @@ impl Agent {
     ) -> bool {
         let at = self.context.clock.now(now);
         let lists_items =
-            self.checks.tracked.get(name).is_some_and(|one| one.check.probe.items().is_some());
+            self.checks.tracked.get(name).is_some_and(|one| one.check.items().is_some());
         if lists_items && !self.context.ledger.has(Feature::ServiceEvents) {
             let why = "a pattern needs format 6: upgrade all hosts first";
             return self.checks.record_run(
@@ -100,7 +100,7 @@ impl AgentContext {
     pub(super) fn start_delay(
         &self,
         (peer, labels): (PeerId, &Labels),
-        check: &Check,
+        check: &CheckSpec,
         verdict: Verdict,
         usual: Option<Duration>,
     ) -> Option<Duration> {
@@ -108,23 +108,8 @@ impl AgentContext {
         let trigger = Trigger::Check { check: check.name.base(), verdict, since, summary };
         let documents = self.ledger.documents_for(peer);
         let runbook = documents.runbook_for(&trigger, labels);
-        if let Some(On::StartedCheck { start_delay, .. }) = runbook.map(|runbook| &runbook.on) {
-            return Some(*start_delay);
-        }
-        // These don't get better by waiting.
-        let is_service = !matches!(
-            check.probe,
-            Probe::Alert(_)
-                | Probe::Mesh(_)
-                | Probe::Disk(_)
-                | Probe::Mount(_)
-                | Probe::Smart(_)
-                | Probe::DiskWith(..)
-                | Probe::Swap(_)
-                | Probe::Log(_)
-                | Probe::Memory(_)
-        );
-        usual.filter(|_| is_service)
+        let written = runbook.and_then(|it| documents.runbook_spec(&it.name)?.trigger.start_delay);
+        written.or(usual.filter(|_| check.probe.has_boot_delay()))
     }
 }
 
@@ -147,7 +132,7 @@ impl CheckScheduler {
         let state = tracked.state.as_ref();
         // A short reload does not change the verdict.
         let passes = state.is_some_and(|state| state.verdict == Verdict::Pass);
-        if !passes || tracked.bad_in_row >= tracked.check.fail_after {
+        if !passes || tracked.bad_in_row >= tracked.check.runs_to_fail() {
             let verified = verified.or(state.and_then(|state| state.verified));
             let moment = Moment { began, ended: mono, at };
             tracked.say(

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::Probe,
+    document::spec::ProbeSpec,
     types::{id::Name, time::Now},
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -25,9 +25,11 @@ impl SuspendedChecks {
         let names = context
             .ledger
             .documents_for(me)
-            .checks()
-            .filter(|check| check.service_hours.is_some() && !matches!(check.probe, Probe::Job(_)))
-            .filter(|check| context.ledger.is_suspended(check, Some(me), at))
+            .check_specs()
+            .filter(|check| {
+                check.service_hours.is_some() && !matches!(check.probe, ProbeSpec::Job(_))
+            })
+            .filter(|check| context.ledger.suspends(check, Some(me), at))
             .map(|check| check.name.clone());
         std::mem::replace(&mut self.names, names.collect()) != self.names
     }

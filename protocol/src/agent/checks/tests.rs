@@ -2,7 +2,7 @@
 //! jitter.
 
 use super::*;
-use crate::document::{Probe, command::Command};
+use crate::document::{Check, Probe, command::Command};
 
 fn name() -> Name {
     Name::parse("web-alive").unwrap()
@@ -54,7 +54,7 @@ fn removed_check_has_no_result_and_mutes_no_other_check() {
     turn(&mut own, 3_000, [("host", Fail), ("app", Fail)]);
     assert_eq!(muted(&own), Some(named("host")));
     let all = |own: &CheckScheduler| -> Vec<Check> {
-        own.tracked.values().map(|tracked| tracked.check.clone()).collect()
+        own.tracked.values().map(|tracked| tracked.check.to_released()).collect()
     };
     let same = all(&own);
     assert!(!own.set(same.into_iter(), second(4), 1), "nothing was removed");

@@ -9,7 +9,7 @@ use crate::{
         failure_detector::suspicion::SuspicionTracker,
         leader::{aggregate_checks::LeaderChecks, proposals::PendingProposals},
     },
-    document::Probe,
+    document::spec::ProbeSpec,
     ledger::incident::Incident,
     record::Record,
     types::{
@@ -89,11 +89,11 @@ impl AgentContext {
         at: Timestamp,
     ) -> BTreeMap<(PeerId, Name), CheckState> {
         let mut states = BTreeMap::new();
-        for check in self.ledger.documents().checks() {
-            let Probe::Alert(probe) = &check.probe else { continue };
+        for check in self.ledger.documents().check_specs() {
+            let ProbeSpec::Alert(probe) = &check.probe else { continue };
             for (agentless_host, member) in self.ledger.roster().agentless_hosts() {
                 if !check.selector.fits(&member.labels)
-                    || self.ledger.is_suspended(check, Some(agentless_host), at)
+                    || self.ledger.suspends(check, Some(agentless_host), at)
                 {
                     continue;
                 }

@@ -7,7 +7,7 @@
 use super::check_incidents::failure;
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::{AggregateProbe, Check, Probe},
+    document::spec::{AggregateSpec, CheckSpec, ProbeSpec},
     record::{Failing, Record, Trigger},
     types::{
         health_report::CheckState,
@@ -95,11 +95,13 @@ enum Says {
 impl AgentContext {
     /// Counts an aggregate check with the results that this host knows; `None` for other kinds of
     /// checks.
-    pub fn count(&self, check: &Check) -> Option<Count> {
-        let Probe::Aggregate(AggregateProbe { check: counted, quorum }) = &check.probe else {
+    #[doc(hidden)]
+    pub fn count_hosts(&self, check: &CheckSpec) -> Option<Count> {
+        let ProbeSpec::Aggregate(AggregateSpec { check: counted, quorum, .. }) = &check.probe
+        else {
             return None;
         };
-        let meant = self.ledger.documents().check(counted)?;
+        let meant = self.ledger.documents().check_spec(counted)?;
         let mut count = Count::default();
         let mut group = BTreeMap::new();
         let mut there = BTreeMap::new();
@@ -187,14 +189,14 @@ impl LeaderChecks {
         out: &mut Vec<Output>,
     ) {
         let at = context.clock.now(now);
-        let counts: Vec<(Check, Count)> = context
+        let counts: Vec<(CheckSpec, Count)> = context
             .ledger
             .documents()
-            .checks()
+            .check_specs()
             // `count` returns `None` for other kinds of checks, which avoids cloning thousands of
             // them each time.
-            .filter_map(|check| context.count(check).map(|count| (check.clone(), count)))
-            .filter(|(check, _)| !context.ledger.is_suspended(check, None, at))
+            .filter_map(|check| context.count_hosts(check).map(|count| (check.clone(), count)))
+            .filter(|(check, _)| !context.ledger.suspends(check, None, at))
             .collect();
         let before = std::mem::take(&mut self.aggregates);
         for (check, count) in counts {
@@ -227,7 +229,7 @@ impl LeaderChecks {
 /// Turns a count into a verdict. A new verdict must last for `fail_after` or `pass_after`
 /// intervals.
 fn judge(
-    check: &Check,
+    check: &CheckSpec,
     count: &Count,
     known: Option<&Counted>,
     (mono, at): (Duration, Timestamp),
@@ -239,7 +241,7 @@ fn judge(
     };
     let turns = match verdict {
         Verdict::Pass => check.pass_after,
-        Verdict::Fail | Verdict::Warn | Verdict::Unknown => check.fail_after,
+        Verdict::Fail | Verdict::Warn | Verdict::Unknown => check.runs_to_fail(),
     };
     let lasting = check.every.saturating_mul(turns.saturating_sub(1));
     let reported = known.map(|known| &known.state);

@@ -6,7 +6,7 @@
 
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::Check,
+    document::spec::CheckSpec,
     ledger::incident::Subject,
     record::{Record, Trigger},
     types::{
@@ -51,11 +51,9 @@ pub(super) fn open_failing_checks(
             continue;
         }
         for check in checks {
-            let meant = context.ledger.documents_for(peer).check(check);
-            let meant = meant.filter(|meant| {
-                meant.selector.fits(&member.labels)
-                    && !matches!(meant.probe, crate::document::Probe::Remote(..))
-            });
+            let meant = context.ledger.documents_for(peer).check_spec(check);
+            let meant =
+                meant.filter(|meant| meant.selector.fits(&member.labels) && meant.from.is_none());
             let known = meant.zip(report.checks.get(check));
             let trigger = known.and_then(|(meant, state)| {
                 context.needed(member, report, (check, meant), state, at)
@@ -79,7 +77,7 @@ impl AgentContext {
         &self,
         member: &Member,
         report: &Report,
-        (name, check): (&Name, &Check),
+        (name, check): (&Name, &CheckSpec),
         state: &CheckState,
         at: Timestamp,
     ) -> Option<Trigger> {

@@ -7,7 +7,7 @@
 
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
-    document::{Check, Probe},
+    document::spec::{CheckSpec, ProbeSpec},
     ledger::jobs::{Deadline, Job, RETRIES_WITHIN, WORDS_MAX},
     record::{Missing, Record, Silence, Trigger},
     types::{
@@ -172,11 +172,11 @@ fn open_jobs(
         return;
     }
     let at = context.clock.now(now);
-    let checks: Vec<&Check> = context
+    let checks: Vec<&CheckSpec> = context
         .ledger
         .documents()
-        .checks()
-        .filter(|check| matches!(check.probe, Probe::Job(_)))
+        .check_specs()
+        .filter(|check| matches!(check.probe, ProbeSpec::Job(_)))
         .collect();
     let mut closed: BTreeMap<&Name, bool> = BTreeMap::new();
     let server = context.info.address.ip().to_string();
@@ -192,14 +192,14 @@ fn open_jobs(
             if open + found.len() >= OPEN_MAX {
                 break;
             }
-            if trouble.told.contains(&check.name) || !job.is_subject_of(check) {
+            if trouble.told.contains(&check.name) || !job.is_watched_by(check) {
                 continue;
             }
-            if context.ledger.job_store().lacks(job, check, at).is_some() {
+            if context.ledger.job_store().lacks_in(job, check, at).is_some() {
                 continue;
             }
             // The problem is reported when the service hours begin, if it still exists.
-            let is_closed = || context.ledger.documents().closed_until(check, at).is_some();
+            let is_closed = || context.ledger.documents().reopens_at(check, at).is_some();
             if *closed.entry(&check.name).or_insert_with(is_closed) {
                 continue;
             }
@@ -211,7 +211,7 @@ fn open_jobs(
             if job.has_no_next_run() {
                 break;
             }
-            let Some(peer) = context.stands_for(job, check) else { continue };
+            let Some(peer) = context.stand_in_for(job, check) else { continue };
             let trigger = Trigger::Job {
                 check: check.name.clone(),
                 job: job.name.clone(),
@@ -230,7 +230,8 @@ fn open_jobs(
 impl AgentContext {
     /// The host that an incident about a job is opened for. This is the job's own host if the check
     /// selects it. Otherwise it is the first selected host by name, preferably one that is up.
-    pub fn stands_for(&self, job: &Job, check: &Check) -> Option<PeerId> {
+    #[doc(hidden)]
+    pub fn stand_in_for(&self, job: &Job, check: &CheckSpec) -> Option<PeerId> {
         let fits = |member: &Member| check.selector.fits(&member.labels);
         let group = || self.ledger.roster().hosts().filter(|(_, member)| fits(member));
         let named = job.labels.get("host");
@@ -259,8 +260,8 @@ impl AgentContext {
 
     /// Returns a description if the problem of the job is over.
     pub(super) fn job_is_well(&self, check: &Name, name: &str, since: Timestamp) -> Option<String> {
-        let known = self.ledger.documents().check(check);
-        if !known.is_some_and(|check| matches!(check.probe, Probe::Job(_))) {
+        let known = self.ledger.documents().check_spec(check);
+        if !known.is_some_and(|check| matches!(check.probe, ProbeSpec::Job(_))) {
             return Some(format!("check \"{check}\" no longer monitors jobs"));
         }
         let Some(job) = self.ledger.job_store().named(name) else {
@@ -290,10 +291,10 @@ impl AgentContext {
 
     /// The checks that monitor a job, each with the host that its incident would be opened for.
     pub fn checks_of_job(&self, job: &Job) -> Vec<(Name, Option<PeerId>)> {
-        let checks = self.ledger.documents().checks();
+        let checks = self.ledger.documents().check_specs();
         checks
-            .filter(|check| job.is_subject_of(check))
-            .map(|check| (check.name.clone(), self.stands_for(job, check)))
+            .filter(|check| job.is_watched_by(check))
+            .map(|check| (check.name.clone(), self.stand_in_for(job, check)))
             .collect()
     }
 }

@@ -134,7 +134,7 @@ pub(super) fn passes_since(
     one: &Failing,
 ) -> bool {
     let member = context.ledger.roster().member(one.peer);
-    let known = context.ledger.documents().check(&one.check);
+    let known = context.ledger.documents().check_spec(&one.check);
     let meant =
         member.zip(known).is_some_and(|(member, check)| check.selector.fits(&member.labels));
     !meant
@@ -156,7 +156,7 @@ fn failing_on(
             && member.status() == Running::Running
             && ladder.selector.fits(labels);
         for check in checks.iter().filter(|_| current) {
-            let known = context.ledger.documents().check(check);
+            let known = context.ledger.documents().check_spec(check);
             let meant = known.is_some_and(|known| known.selector.fits(labels));
             let fails = |s: &&CheckState| s.verdict == Verdict::Fail && !s.is_left_alone();
             let state = report.checks.get(check).filter(fails);

@@ -5,7 +5,8 @@ use super::notification_facts::fill_templates;
 use crate::{
     agent::{Agent, Notification},
     document::{
-        Collect, Notifier, Probe,
+        Collect, Notifier,
+        spec::ProbeSpec,
         template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::Incident,
@@ -44,10 +45,12 @@ impl Agent {
             && !message.facts.contains_key(CAUSE)
             && self.ledger().documents().quotes(&message.notifier)
             && self.view().is_alive(incident.peer) != Some(false);
-        let check =
-            incident.trigger.check().and_then(|name| self.ledger().check_for(incident.peer, name));
+        let check = incident
+            .trigger
+            .check()
+            .and_then(|name| self.ledger().check_spec_for(incident.peer, name));
         let has_unit = unit_in_evidence(incident).is_some()
-            || check.is_some_and(|check| is_about_unit(&check.probe));
+            || check.is_some_and(|check| matches!(check.probe, ProbeSpec::Unit(_)));
         (is_wanted && has_unit).then_some(incident.peer)
     }
 
@@ -64,19 +67,11 @@ impl Agent {
             return None;
         }
         let of_check = || {
-            let (check, _) = self.trial(name).ok()?;
-            let (Probe::Unit(unit) | Probe::UnitWith { name: unit, .. }) = check.probe else {
-                return None;
-            };
-            Some(unit)
+            let (check, _) = self.signed_check(name).ok()?;
+            if let ProbeSpec::Unit(unit) = check.probe { Some(unit.name) } else { None }
         };
         Some((incident, of_check().or_else(|| unit_in_evidence(incident).cloned())?))
     }
-}
-
-fn is_about_unit(probe: &Probe) -> bool {
-    matches!(probe, Probe::Unit(_) | Probe::UnitWith { .. })
-        || matches!(probe, Probe::Each(inner, _) if is_about_unit(inner))
 }
 
 fn unit_in_evidence(incident: &Incident) -> Option<&String> {

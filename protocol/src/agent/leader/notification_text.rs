@@ -14,7 +14,7 @@ use crate::{
     ledger::{
         incident::{Fact, Incident, Notice, NotificationKind},
         repair_results::RECURRING_AT,
-        shared_check::check_of_others,
+        shared_check::spec_of_others,
     },
     record::{Trigger, Unhandled},
     trigger::{Problem, description::shortened},
@@ -175,7 +175,7 @@ impl AgentContext {
     fn problem(&self, incident: &Incident, quotes: bool) -> Words {
         let roster = self.ledger.roster();
         // A group or a job that runs elsewhere is not the problem of this host.
-        let stands_in = check_of_others(&self.ledger, incident).is_some();
+        let stands_in = spec_of_others(&self.ledger, incident).is_some();
         let elsewhere = || incident.source_labels.get("host").cloned().unwrap_or_default();
         let host = if stands_in { elsewhere() } else { roster.name(incident.peer) };
         let Problem { who, what, details } =

@@ -6,7 +6,10 @@ use crate::{
     mesh::{Host, Vote},
 };
 use protocol::{
-    document::{Action, Check, Document, On, Probe, Runbook},
+    document::{
+        Action, Document, On, Runbook,
+        spec::{CheckSpec, LinkSpec, ProbeSpec},
+    },
     types::{document_key::DocumentKind, id::Name},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +34,7 @@ impl Choice {
             let (Some(name), hosts) = (failing_name(check), hosts_of(stage, check)) else {
                 // The faults of the check below it make an aggregate fail.
                 choice.unplayable.extend(
-                    (!matches!(check.probe, Probe::Aggregate(_))).then(|| check.name.clone()),
+                    (!matches!(check.probe, ProbeSpec::Aggregate(_))).then(|| check.name.clone()),
                 );
                 continue;
             };
@@ -82,7 +85,7 @@ impl Choice {
     fn add_check(
         &mut self,
         stage: &Stage<'_>,
-        (check, name): (&Check, &Name),
+        (check, name): (&CheckSpec, &Name),
         slice: &Slice<'_>,
         hosts: &[&Host],
     ) {
@@ -98,7 +101,7 @@ impl Choice {
             };
             repairs.iter().map(part).collect::<Vec<_>>()
         };
-        if matches!(check.probe, Probe::Remote(..)) {
+        if check.from.is_some() {
             return self.add([((), fails(hosts, Place::Everywhere, repairs))]);
         }
         // A voter has to be in the simulation anyway.
@@ -145,16 +148,17 @@ fn by_zone<'a>(
 }
 
 /// The name under which a check fails. `None` if it takes an alert, a stream or an unknown job for that.
-pub(super) fn failing_name(check: &Check) -> Option<Name> {
-    if let Some(items) = check.probe.items() {
+pub(super) fn failing_name(check: &CheckSpec) -> Option<Name> {
+    if let Some(items) = check.items() {
         return Some(check.for_item(&items.pattern.replace('*', "example"))?.name);
     }
-    let is_outside = matches!(check.probe, Probe::Alert(_) | Probe::Aggregate(_) | Probe::Job(_));
+    let is_outside =
+        matches!(check.probe, ProbeSpec::Alert(_) | ProbeSpec::Aggregate(_) | ProbeSpec::Job(_));
     (!is_outside || job_of(check).is_some()).then(|| check.name.clone())
 }
 
 /// A job is not on a host of the mesh, so any one stands for it.
-pub(super) fn hosts_of<'a>(stage: &Stage<'a>, check: &Check) -> Vec<&'a Host> {
+pub(super) fn hosts_of<'a>(stage: &Stage<'a>, check: &CheckSpec) -> Vec<&'a Host> {
     let hosts =
         stage.mesh.hosts.iter().filter(|host| host.is_up && check.selector.fits(&host.labels));
     hosts.take(if job_of(check).is_some() { 1 } else { usize::MAX }).collect()
@@ -193,17 +197,24 @@ fn classes<'a>(stage: &Stage<'a>, slice: &Slice<'a>) -> impl Fn(&Host) -> String
 }
 
 /// All that decisions about a check depend on. Its name and its commands are not among that.
-fn shape(check: &Check, slice: &Slice<'_>, hosts: &[&Host]) -> String {
+fn shape(check: &CheckSpec, slice: &Slice<'_>, hosts: &[&Host]) -> String {
     let blank = || Name::parse("x").unwrap_or_else(|_| unreachable!("it is a name"));
     let own: Vec<&str> =
         slice.runbooks().map(|it| it.name.as_str()).chain([check.name.as_str()]).collect();
     let mut shape = format!("{:?}", names(hosts));
     for one in &slice.documents {
-        shape += &if let Document::Check(other) = &one.document {
-            let kind = (other.probe.items().is_some(), matches!(other.probe, Probe::Log(_)));
+        shape += &if let Some(other) = slice.check_of(one) {
+            let kind = (other.items().is_some(), matches!(other.probe, ProbeSpec::Log(_)));
             let is_plain = other == check
-                && !matches!(other.probe, Probe::Remote(..) | Probe::Job(_) | Probe::Plugin(_));
-            let plain = Check { name: blank(), probe: Probe::Unit(String::new()), ..other.clone() };
+                && other.from.is_none()
+                && !matches!(other.probe, ProbeSpec::Job(_) | ProbeSpec::Plugin(_));
+            let plain = CheckSpec {
+                name: blank(),
+                probe: ProbeSpec::Link(LinkSpec { link: String::new() }),
+                except: Vec::new(),
+                max_items: None,
+                ..other.clone()
+            };
             format!("{kind:?}{:?}", if is_plain { &plain } else { other })
         } else if let Document::Runbook(runbook) = &one.document {
             let on =

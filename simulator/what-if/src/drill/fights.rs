@@ -9,7 +9,7 @@ use super::{
 };
 use crate::script::{Script, check_says, row};
 use protocol::{
-    document::{Mode, Probe, Runbook, Step},
+    document::{Mode, Runbook, Step, spec::ProbeSpec},
     drill_report::{Surprise, SurpriseKind},
     service::ServiceStep,
     types::id::Name,
@@ -76,7 +76,7 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<Candidate<'a>> {
             };
             for unit in units(step, &STOPS).into_iter().filter(|unit| !comes_back(unit)) {
                 let starts = |other: &&Runbook| {
-                    let watches = check_of(other).is_some_and(|it| matches!(&it.probe, Probe::Unit(name) if name.trim_end_matches(".service") == unit));
+                    let watches = check_of(other).is_some_and(|it| matches!(&it.probe, ProbeSpec::Unit(it) if !it.only_failed && it.name.trim_end_matches(".service") == unit));
                     // A recipe leaves a stopped service alone.
                     let mut commands = other.steps.iter().filter_map(|it| it.action.command());
                     let watches = watches && !commands.any(ServiceStep::is_meant_by);
@@ -153,7 +153,7 @@ pub(super) fn play(
         let slowest = checks
             .iter()
             .filter_map(|name| stage.catalog.check(name))
-            .map(|it| it.every * (it.fail_after + 1))
+            .map(|it| it.every * (it.runs_to_fail() + 1))
             .max();
         script.lasts += stage.within + slowest.unwrap_or_default();
         let ended =

@@ -178,7 +178,7 @@ impl Drill<'_> {
             it.mode == Mode::Ask || it.steps.iter().any(|step| step.approve.is_some())
         };
         let nowhere = checks()
-            .filter(|it| !it.probe.is_judged_by_leader() && choice::hosts_of(stage, it).is_empty());
+            .filter(|it| !it.is_judged_by_leader() && choice::hosts_of(stage, it).is_empty());
         let agentless =
             self.catalog.documents().filter(|it| matches!(it, Document::AgentlessHost(_))).count();
         [

@@ -40,7 +40,7 @@ pub(super) fn sample(stage: &Stage<'_>, singles: &[(Fault, Ending)]) -> (Vec<Fau
     let is_job = |part: &Part| {
         part.check()
             .and_then(|name| stage.catalog.check(name))
-            .is_some_and(|it| it.probe.is_judged_by_leader())
+            .is_some_and(|it| it.is_judged_by_leader())
     };
     let fits = |(first, second): &(&Part, &Part)| {
         let is_on_lost_host =

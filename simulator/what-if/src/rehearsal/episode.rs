@@ -7,7 +7,7 @@ use crate::{
     script::{Script, check_says, names, row},
 };
 use protocol::{
-    document::{Check, Probe},
+    document::spec::{CheckSpec, ProbeSpec},
     ledger::past::{Cause, HumanAction, PastIncident},
     types::{document_key::DocumentKind, id::Name, time::Timestamp},
 };
@@ -68,13 +68,13 @@ impl<'a> Case<'a> {
         for name in checks_of(&past.cause) {
             let check =
                 present.check(name).ok_or("of checks that no longer exist")?.for_host(&host.labels);
-            if matches!(check.probe, Probe::Job(_)) && job_of(check).is_none()
-                || matches!(check.probe, Probe::Alert(_) | Probe::Aggregate(_))
+            if matches!(check.probe, ProbeSpec::Job(_)) && job_of(check).is_none()
+                || matches!(check.probe, ProbeSpec::Alert(_) | ProbeSpec::Aggregate(_))
             {
                 return Err("of alerts, of groups, or of jobs that register themselves");
             } else if job_of(check).is_none() {
                 lag = lag.max((
-                    check.every * check.fail_after.saturating_sub(1) + check.every / 2,
+                    check.every * check.runs_to_fail().saturating_sub(1) + check.every / 2,
                     check.every,
                 ));
             }
@@ -125,14 +125,14 @@ impl<'a> Case<'a> {
     fn add_to(&self, script: &mut Script, catalog: &Catalog) {
         let (past, starts, host) = (self.past, script.starts, self.past.host.as_str());
         let known = |name: &&Name| script.mesh.host(name).is_some();
-        let seen_by = |check: &Check, own: &Name| {
+        let seen_by = |check: &CheckSpec, own: &Name| {
             let all = script
                 .mesh
                 .hosts
                 .iter()
                 .filter(|host| check.selector.fits(&host.labels))
                 .map(|host| &host.name);
-            if matches!(check.probe, Probe::Remote(..)) { names(all) } else { names([own]) }
+            if check.from.is_some() { names(all) } else { names([own]) }
         };
         let says = |check: &Name, own: &Name, verdict: &str| {
             let document = catalog.check(check).filter(|_| known(&own))?;

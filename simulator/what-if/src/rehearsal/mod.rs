@@ -200,9 +200,9 @@ impl Rehearsal<'_> {
             |((Case { past, onset, .. }, present), changed): ((&Case<'_>, Replayed), Replayed)| {
                 let checks = checks_of(&past.cause);
                 let probe = |catalog: &Catalog, mesh: &Mesh, name: &Name| {
-                    Some(
-                        catalog.check(name)?.for_host(&mesh.host(&past.host)?.labels).probe.clone(),
-                    )
+                    let check =
+                        catalog.check(name)?.for_host(&mesh.host(&past.host)?.labels).clone();
+                    Some((check.probe, check.from, check.except, check.max_items))
                 };
                 let other = checks.iter().find(|name| {
                     probe(new, new_mesh, name)

@@ -13,7 +13,7 @@ use crate::{
     checks::tools::HostInfo, http_client::HttpClient, plugins::phase_results::Plugins,
     system::Facts,
 };
-use protocol::document::{bundle::Source, parse::parse};
+use protocol::document::{Check, bundle::Source, parse::parse};
 use std::collections::BTreeMap;
 
 const LONG: Duration = Duration::from_secs(10);

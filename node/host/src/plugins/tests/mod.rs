@@ -8,7 +8,7 @@ use crate::{
     process::tests::{HOUR, alive_with, must_end},
 };
 use protocol::{
-    document::{FactKind, Probe, Setting},
+    document::{Check, FactKind, PluginProbe, Probe, Setting},
     types::id::Name,
 };
 use serde_json::Value;

@@ -15,9 +15,9 @@ use crate::{
     },
 };
 use maud::{Markup, html};
-use node_api::views::check_history::{has_history, hosts_of, repairs, totals, verdict_of};
+use node_api::views::check_history::{hosts_running, is_recorded, repairs, totals, verdict_of};
 use protocol::{
-    document::Check,
+    document::spec::CheckSpec,
     history::{Excerpt, Period, Times},
     types::{
         id::{Name, PeerId},
@@ -58,7 +58,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
             ailing.entry(name.base()).or_default().insert(peer);
         }
     }
-    let mut all: Vec<&Check> = view.ledger.documents().checks().collect();
+    let mut all: Vec<&CheckSpec> = view.ledger.documents().check_specs().collect();
     let head = view.live(html! { h1 id="head" { (counted(all.len(), "check")) } });
     all.sort_by_key(|check| !ailing.contains_key(&check.name));
     let (checks, more) =
@@ -71,7 +71,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
                     @let bad = ailing.get(&check.name).map_or(0, BTreeSet::len);
                     th scope="row" {
                         (if bad > 0 { Mark::Down } else { Mark::Healthy }) a href={ "/checks/" (check.name) } { (check.name) }
-                        span.sum.plain { (check.probe.kind()) @if has_history(check) { ", every " (duration(check.every)) } }
+                        span.sum.plain { (check.probe.kind()) @if is_recorded(check) { ", every " (duration(check.every)) } }
                     }
                     td.num { (view.ledger.roster().selected(&check.selector).count()) }
                     td.num { (bad) }
@@ -84,7 +84,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
 }
 
 pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
-    let check = Name::parse(name).ok().and_then(|name| view.ledger.documents().check(&name));
+    let check = Name::parse(name).ok().and_then(|name| view.ledger.documents().check_spec(&name));
     let check = check.ok_or_else(|| not_found("check", name))?;
     let (shown, window) = (from_hosts::shown_hosts(view.agent, check, &view.query), view.window());
     let is_own = |name: &Name| {
@@ -102,7 +102,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     let incidents = view.live(html! {
         div id="incidents" { @if !incidents.is_empty() { h2 { "Latest incidents" } (past_list(view, incidents)) } }
     });
-    if !has_history(check) {
+    if !is_recorded(check) {
         return Ok(html! {
             h1 { (name) }
             p.lead { "No host runs this check, so its incidents are its only history." }
@@ -128,8 +128,8 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     })
 }
 
-fn head(view: &View<'_>, check: &Check, shown: &ShownHosts) -> Markup {
-    let verdicts = hosts_of(view.agent, check)
+fn head(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts) -> Markup {
+    let verdicts = hosts_running(view.agent, check)
         .into_iter()
         .map(|(peer, _)| view.current_verdict(peer, verdict_of(view.agent, peer, &check.name)));
     let verdicts: Vec<_> = verdicts.collect();
@@ -158,7 +158,7 @@ fn head(view: &View<'_>, check: &Check, shown: &ShownHosts) -> Markup {
     }
 }
 
-fn strips(view: &View<'_>, check: &Check, shown: &ShownHosts, window: Window) -> Markup {
+fn strips(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts, window: Window) -> Markup {
     let skipped: usize = view.query.text("from").parse().unwrap_or(0);
     html! {
         div id="strips" {

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
-use node_api::views::{Health, PeerRow, PeerState, check_history::has_history, find_peer};
+use node_api::views::{Health, PeerRow, PeerState, check_history::is_recorded, find_peer};
 use protocol::{history::Period, ledger::incident::Incident, types::id::PeerId};
 use std::collections::BTreeMap;
 
@@ -127,10 +127,10 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     let documents = view.ledger.documents();
     let reported =
         view.agent.view().report(peer).into_iter().flat_map(|report| report.checks.keys());
-    let runnable = reported.filter(|name| documents.check(name).is_some_and(has_history));
+    let runnable = reported.filter(|name| documents.check_spec(name).is_some_and(is_recorded));
     let runnable: Vec<String> = runnable.map(ToString::to_string).collect();
     let runbooks = documents.runbooks().filter(|runbook| {
-        let check = runbook.on.check().and_then(|check| documents.check(check));
+        let check = runbook.on.check().and_then(|check| documents.check_spec(check));
         runbook.selector.fits(&member.labels)
             && check.is_none_or(|it| it.selector.fits(&member.labels))
     });
