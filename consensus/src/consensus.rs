@@ -6,8 +6,7 @@ use crate::{
     log_subscription::Feed,
     network::Lines,
     options::Options,
-    raft_types::State,
-    raft_types::{Answer, Member, Raft, StoredMembership, position},
+    raft_types::{Answer, Member, Raft, State, StoredMembership, position},
     state_machine::continued,
     status::{self, GroupStatus, Heard},
     store::{self, OpenError, Opening, log::Log},
@@ -15,6 +14,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use openraft::error::{ClientWriteError, ForwardToLeader, InitializeError, RaftError};
+use parking_lot::Mutex;
 use protocol_ledger::{Ledger, outcome::Outcome};
 use protocol_records::{Entry, Position, internal::AnyEntry};
 use protocol_types::{
@@ -25,13 +25,16 @@ use std::{
     collections::BTreeMap,
     path::Path,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
-use tokio::sync::Semaphore;
-use tokio::{sync::watch, task::AbortHandle, time::Instant};
+use tokio::{
+    sync::{Semaphore, watch},
+    task::AbortHandle,
+    time::Instant,
+};
 
 /// Half a frame. This leaves room for the envelope and for other entries in the same call.
 const ENTRY_BYTES_MAX: usize = FRAME_BYTES_MAX / 2;
@@ -258,7 +261,7 @@ impl Consensus {
     /// Has no effect if this peer is the only voter.
     pub fn step_down(&self, lasts: Duration) {
         let until = Instant::now() + lasts;
-        *self.inner.steps_down.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
+        *self.inner.steps_down.lock() = Some(until);
     }
 
     /// With `false`, this peer steps down until it is called with `true`. It still votes.
@@ -335,7 +338,7 @@ impl Inner {
     /// Whether the period set by [`Consensus::step_down`](crate::Consensus::step_down) is still
     /// running, or this peer may not lead at all.
     pub(crate) fn has_stepped_down(&self) -> bool {
-        let until = *self.steps_down.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = *self.steps_down.lock();
         until.is_some_and(|until| Instant::now() < until) || !self.may_lead.load(Ordering::Relaxed)
     }
 

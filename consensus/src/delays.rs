@@ -3,12 +3,9 @@
 //! openraft neither sends nor answers while it waits for the disk. With fixed limits, a group of slow disks would never
 //! keep a leader. Each voter goes by its own disk, so voters with fast disks still replace a slow leader.
 
+use parking_lot::{Mutex, MutexGuard};
 use protocol_types::id::PeerId;
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::Instant;
 
 /// A heartbeat can wait for a checkpoint and an entry on both hosts.
@@ -40,7 +37,7 @@ struct Measured {
 
 impl Delays {
     fn lock(&self) -> MutexGuard<'_, Measured> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// One slow write is chance, unless it is a vote: the election can't wait for a second one.

@@ -6,8 +6,7 @@
 
 use crate::{
     internal::AnyFeedItem,
-    raft_types::State,
-    raft_types::{LogEntry, position},
+    raft_types::{LogEntry, State, position},
     store::log::Log,
 };
 use futures::{
@@ -16,9 +15,9 @@ use futures::{
 };
 use node_disk::blocking::run_blocking;
 use openraft::EntryPayload;
+use parking_lot::Mutex;
 use protocol_records::{Entry, Position};
 use protocol_types::{codec, internal::envelope::Envelope};
-use std::sync::{Mutex, PoisonError};
 use std::{collections::VecDeque, sync::Arc};
 use tokio::sync::watch;
 
@@ -175,7 +174,7 @@ impl Feed {
     }
 
     fn begin_encoding(&self) -> Option<(Position, Shared<Encoding>)> {
-        let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut latest = self.latest.lock();
         if let Some((position, encoding)) = &*latest
             && position.index > self.reached
             && let Some(encoding) = encoding.upgrade()

@@ -3,18 +3,16 @@
 //! It is computed from openraft's metrics when they change and at every heartbeat. The heartbeat is
 //! necessary because the loss of a quorum causes no event.
 
-use crate::delays::Delays;
 use crate::{
+    delays::Delays,
     options::{Options, millis},
     raft_types::{Group, Member, Raft, StoredMembership, learners, voters},
 };
 use openraft::{RaftMetrics, RaftTypeConfig};
+use parking_lot::Mutex;
 use protocol_records::Position;
 use protocol_types::id::{PeerId, RaftId};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::{sync::watch, task::AbortHandle, time::Instant};
 
 type Metrics = RaftMetrics<<Group as RaftTypeConfig>::NodeId, Member>;
@@ -62,11 +60,11 @@ pub(crate) struct Heard(Arc<Mutex<Option<Instant>>>);
 
 impl Heard {
     pub(crate) fn now(&self) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     pub(crate) fn last(&self) -> Option<Instant> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.lock()
     }
 }
 

@@ -7,16 +7,13 @@ use node_setup::{
     connection::{Connection, MeshAddress},
     operator_key::OperatorKey,
 };
+use parking_lot::Mutex;
 use protocol::{
     ledger::outcome::Effect,
     types::{id::Name, operators::Operator, refusal::Refusal},
 };
 use serde::{Deserialize, Serialize};
-use std::{
-    net::SocketAddr,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use tokio::{runtime::Runtime, time::timeout};
 
 /// The head start of each address before the next one is tried too.
@@ -108,15 +105,13 @@ impl RemoteClient {
 
     /// The next request chooses a host again.
     pub fn disconnect(&self) {
-        if let Some((line, _)) =
-            self.current.lock().unwrap_or_else(PoisonError::into_inner).as_ref()
-        {
+        if let Some((line, _)) = self.current.lock().as_ref() {
             self.runtime.block_on(line.close());
         }
     }
 
     fn line(&self) -> Result<Greeted, Failure> {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.lock();
         if let Some(open) = current.as_ref().filter(|(line, _)| line.is_open()) {
             return Ok(open.clone());
         }
