@@ -4,14 +4,15 @@ use crate::{MigrationError, stored};
 use node_setup::operator_key::OperatorKey;
 use protocol::{
     document::{
-        Document,
         bundle::{Bundle, SignedBundle, Source},
-        diff::difference,
         problem::Problems,
         valid_documents::ValidDocuments,
-        validate::{parse_bundle, validate},
+        validate::parse_bundle,
     },
-    ledger::documents::{DocumentStore, Revision},
+    ledger::{
+        documents::{DocumentStore, Revision},
+        internal::Draft,
+    },
     types::document_key::DocumentKey,
 };
 use protocol_compat::files::{FileKind, upgrade};
@@ -39,10 +40,10 @@ pub(crate) fn convert(
             text: upgrade(FileKind::Documents, text).0,
         });
         let mut bundle = Bundle::new(mesh, number, sources.collect());
-        let documents = match read(&store, &bundle) {
-            Ok((documents, written)) => {
+        let Draft { documents, specs, changes } = match read(&store, &bundle) {
+            Ok((draft, written)) => {
                 read_at.extend(written.into_iter().map(|key| (key, number)));
-                documents
+                draft
             }
             Err(problems) => {
                 progress(&format!("warning: revision {number} is kept as comments: {problems}"));
@@ -50,16 +51,20 @@ pub(crate) fn convert(
                 for source in &mut bundle.sources {
                     source.text = source.text.lines().map(|line| format!("# {line}\n")).collect();
                 }
-                store.documents().clone()
+                Draft {
+                    documents: store.documents().clone(),
+                    specs: store.specs().clone(),
+                    changes: Vec::new(),
+                }
             }
         };
-        let (changes, files) = (difference(store.documents(), &documents), bundle.files_hash());
+        let files = bundle.files_hash();
         valid.change(number, &changes, files);
         bundle.valid = valid.hash();
         let bundle = SignedBundle { signatures: vec![key.sign(&bundle.signed_bytes())?], bundle };
         store.origin.extend(changes.iter().map(|change| (change.key.clone(), number)));
         store.origin.retain(|key, _| documents.contains_key(key));
-        store.set(documents);
+        store.set_with(documents, specs.into());
         store.revisions.push(Revision { number, at, by, bundle, files, changes });
         on_revision(&store);
         if number.is_multiple_of(SHOWN_EVERY) {
@@ -76,17 +81,15 @@ pub(crate) fn convert(
     }
 }
 
-type Documents = BTreeMap<DocumentKey, Document>;
-
 /// Returns all documents after the bundle, as format 4 reads them, and the keys of those in it.
 fn read(
     store: &DocumentStore,
     bundle: &Bundle,
-) -> Result<(Documents, BTreeSet<DocumentKey>), Problems> {
+) -> Result<(Draft, BTreeSet<DocumentKey>), Problems> {
     let mut parsed = parse_bundle(bundle)?;
     for one in &mut parsed {
         one.document = one.document.clone().without_marks();
     }
     let written = parsed.iter().map(|one| one.document.key()).collect();
-    Ok((validate(store.documents(), &parsed)?, written))
+    Ok((store.draft(&parsed)?, written))
 }

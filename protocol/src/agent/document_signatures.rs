@@ -171,7 +171,7 @@ fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Pa
         };
         let parsed = revision.bundle.bundle.sources.iter().filter_map(|source| parse(source).ok());
         let scope = &revision.bundle.bundle.terms.scope;
-        let parsed = parsed.flatten().filter(|one| one.document.check_scope(scope).is_ok());
+        let parsed = parsed.flatten().filter(|one| one.spec().check_scope(scope).is_ok());
         documents.extend(parsed.filter(|one| keys.contains(&one.document.key())));
     }
     Some(documents)

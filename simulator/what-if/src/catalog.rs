@@ -165,6 +165,10 @@ const fn as_runbook(document: &Document) -> Option<&Runbook> {
 }
 
 impl<'a> Slice<'a> {
+    pub(crate) fn specs(&self) -> impl Iterator<Item = &'a Spec> {
+        self.documents.iter().filter_map(|one| self.catalog.specs.get(&one.document.key()))
+    }
+
     pub(crate) fn check_of(&self, one: &Written) -> Option<&'a CheckSpec> {
         self.catalog.specs.get(&one.document.key())?.as_check()
     }

@@ -103,7 +103,14 @@ pub fn unsealed_needs(
 ) -> BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> {
     let mut all: BTreeMap<PeerId, BTreeMap<Name, DocumentKey>> = BTreeMap::new();
     for (key, document) in documents {
-        for (names, is_needed_by) in needs(&document.to_spec(), documents) {
+        // Only a document that is not applied yet lacks its spec.
+        let current = ledger
+            .documents()
+            .specs()
+            .get(key)
+            .filter(|_| ledger.documents().documents().get(key) == Some(document));
+        let spec = current.cloned().unwrap_or_else(|| document.to_spec());
+        for (names, is_needed_by) in needs(&spec, documents) {
             let names: Vec<Name> = names.iter().filter_map(|name| Name::parse(name).ok()).collect();
             if names.is_empty() {
                 continue;

@@ -141,11 +141,8 @@ impl DocumentStore {
         self.set_with(documents, specs);
     }
 
-    pub(crate) fn set_with(
-        &mut self,
-        documents: BTreeMap<DocumentKey, Document>,
-        specs: Arc<Specs>,
-    ) {
+    #[doc(hidden)]
+    pub fn set_with(&mut self, documents: BTreeMap<DocumentKey, Document>, specs: Arc<Specs>) {
         (self.documents, self.specs) = (documents, specs);
         let mut answers: BTreeMap<Option<Name>, Vec<Name>> = BTreeMap::new();
         for runbook in self.runbooks() {

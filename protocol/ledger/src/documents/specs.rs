@@ -101,7 +101,7 @@ impl DocumentStore {
         Arc::new(specs)
     }
 
-    pub(crate) fn draft(&self, parsed: &[Parsed]) -> Result<Draft, Problems> {
+    pub fn draft(&self, parsed: &[Parsed]) -> Result<Draft, Problems> {
         let mut specs = validate_specs(&self.specs, parsed)?;
         let documents = stored_after(&self.documents, parsed);
         if !self.compares_specs {
