@@ -47,6 +47,9 @@ pub struct RemoteClient {
     current: Mutex<Option<Greeted>>,
 }
 
+// Callers may rely on this, and a lock of `parking_lot` does not imply it.
+impl std::panic::RefUnwindSafe for RemoteClient {}
+
 impl RemoteClient {
     pub fn new(connection: Connection, key: Arc<OperatorKey>) -> Result<Self, Failure> {
         // A host doesn't wait while someone types a passphrase.

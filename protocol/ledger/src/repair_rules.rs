@@ -10,6 +10,7 @@ use crate::{
     incident::{Attempt, Incident},
     locks, rollout,
     service_hours::in_service_hours,
+    shared_check::spec_of_others,
     step_facts,
 };
 use protocol_documents::{Effect, Mode};
@@ -23,9 +24,7 @@ use protocol_types::{
 };
 use std::time::Duration;
 
-pub use crate::released::maintenance;
-
-pub use crate::shared_check::spec_of_others;
+pub use crate::released::{checks::check_of_others, maintenance};
 
 /// Checks whether the next step of an incident may be assigned at a given time.
 type Holds = fn(&Ledger, &Incident, Timestamp) -> Result<(), Refusal>;
