@@ -1,4 +1,4 @@
-//! What only Hearten's own crates share. It can change in any release.
+//! Only Hearten's own crates use this module. It can change in any release.
 
 use protocol_records::{Position, internal::AnyEntry};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What exists only because a release has offered it.
+//! These items exist only because a release has offered them.
 
 pub(crate) mod stored_checks;
 mod unwind_safety;
