@@ -60,6 +60,7 @@ pub(crate) struct Inner {
     /// Until this time, this peer neither leads nor stands for election.
     pub(crate) steps_down: Mutex<Option<Instant>>,
     may_lead: AtomicBool,
+    full_disk: store::error::FullDisk,
     watcher: AbortHandle,
 
     queue: Semaphore,
@@ -132,6 +133,7 @@ impl Consensus {
             replication_paused: Arc::default(),
         };
         let (log, state) = (store.log.clone(), store.machine.follow());
+        let full_disk = store.machine.full_disk();
         let (id, config) = (store.raft_id.0, Arc::new(config));
         let raft = Raft::new(id, config, lines.clone(), store.log, store.machine)
             .await
@@ -146,6 +148,7 @@ impl Consensus {
             heard,
             status,
             me,
+            full_disk,
             log,
             state,
             steps_down: Mutex::default(),
@@ -272,6 +275,12 @@ impl Consensus {
         if !may_lead && self.inner.membership().voter_ids().count() > 1 {
             self.inner.lines.pause_replication(true);
         }
+    }
+
+    /// Whether a write of the store has failed for lack of space since it was opened.
+    #[doc(hidden)]
+    pub fn has_met_full_disk(&self) -> bool {
+        self.inner.full_disk.has_happened()
     }
 
     /// Returns a receiver with the group's current status, which is updated on every change.

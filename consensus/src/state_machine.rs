@@ -11,7 +11,7 @@ use crate::{
         StoredMembership, position,
     },
     store::{
-        error::Fault,
+        error::{Fault, FullDisk},
         log::blocking,
         snapshot::{Snapshots, Stored},
     },
@@ -39,6 +39,10 @@ impl Machine {
             None => State::default(),
         };
         Ok(Self { state: watch::Sender::new(state), snapshots })
+    }
+
+    pub(crate) fn full_disk(&self) -> FullDisk {
+        self.snapshots.full_disk.clone()
     }
 
     pub(crate) fn follow(&self) -> watch::Receiver<State> {

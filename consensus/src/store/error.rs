@@ -4,6 +4,10 @@
 use std::{
     io,
     panic::{AssertUnwindSafe, catch_unwind},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 /// Why the store could not be read or written.
@@ -52,9 +56,6 @@ impl Fault {
 
     pub(crate) fn sled(doing: &str, error: sled::Error) -> Self {
         match error {
-            sled::Error::Io(error) if error.to_string().contains("could not acquire lock") => {
-                Self::Busy(error.to_string())
-            }
             sled::Error::Io(error) => Self::io(doing, &error),
             sled::Error::CollectionNotFound(_)
             | sled::Error::Unsupported(_)
@@ -79,4 +80,21 @@ pub(crate) fn guarded<T>(doing: &str, work: impl FnOnce() -> Result<T, Fault>) -
             .unwrap_or("no reason given");
         Err(Fault::Damage(format!("{doing}: panicked: {text}")))
     })
+}
+
+/// Whether a write has failed for lack of space. openraft passes on only the text of an error.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct FullDisk(Arc<AtomicBool>);
+
+impl FullDisk {
+    pub(crate) fn note(&self, fault: &Fault) {
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
+        if matches!(fault, Fault::Refused { kind: StorageFull | QuotaExceeded, .. }) {
+            self.0.store(true, Ordering::Release);
+        }
+    }
+
+    pub(crate) fn has_happened(&self) -> bool {
+        self.0.load(Ordering::Acquire)
+    }
 }

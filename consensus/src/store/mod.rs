@@ -206,7 +206,7 @@ fn load(
     let (files, machine) = guarded("opening the store", || load_files(dir, strict, lock))?;
     let promises = files.witness.promises().clone();
     let (sled_log, extent) = (Arc::clone(&files.sled_log), files.extent.clone());
-    let orders = Writer::start(files, disk.cloned())?;
+    let orders = Writer::start(files, disk.cloned(), machine.full_disk())?;
     Ok((promises, Log::new(sled_log, extent, orders), machine))
 }
 

@@ -14,7 +14,8 @@ use protocol_types::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
-    fs::{File, OpenOptions},
+    fs::{File, OpenOptions, TryLockError},
+    io,
     ops::Range,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
@@ -65,13 +66,16 @@ impl Changes {
 
 impl Tree {
     fn open(dir: &Path) -> Result<Self, Fault> {
+        check_unlocked(dir)?;
         let db = sled::Config::new()
             .path(dir)
             .cache_capacity(CACHE_BYTES)
             // Only `barrier` makes data durable, never a timer.
             .flush_every_ms(None)
             .open()
-            .map_err(|error| Fault::sled("opening sled", error))?;
+            .map_err(|error| {
+                check_unlocked(dir).err().unwrap_or_else(|| Fault::sled("opening sled", error))
+            })?;
         let durable = OpenOptions::new()
             .read(true)
             .write(true)
@@ -81,6 +85,22 @@ impl Tree {
         // durable.
         sync_dir(dir)?;
         Ok(Self { db, durable })
+    }
+}
+
+/// sled reports a locked file like a damaged one, so this tries its lock first. A free lock stays free,
+/// because only the holder of the store's own lock opens sled.
+fn check_unlocked(dir: &Path) -> Result<(), Fault> {
+    let failed = |error| Fault::io("testing the lock of sled's file", &error);
+    let file = match File::open(dir.join("db")) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        opened => opened.map_err(failed)?,
+    };
+    match file.try_lock() {
+        // A child process can share the descriptor for a moment, so closing it is not enough.
+        Ok(()) => file.unlock().map_err(failed),
+        Err(TryLockError::WouldBlock) => Err(Fault::Busy("sled's file is locked".to_owned())),
+        Err(TryLockError::Error(error)) => Err(failed(error)),
     }
 }
 

@@ -6,7 +6,10 @@
 
 use crate::{
     raft_types::{LogId, SnapshotMeta},
-    store::{error::Fault, sled_log::sync_dir},
+    store::{
+        error::{Fault, FullDisk},
+        sled_log::sync_dir,
+    },
 };
 use parking_lot::Mutex;
 use protocol_types::codec;
@@ -26,6 +29,7 @@ pub(crate) struct Snapshots {
     /// The last log entry in the stored snapshot. The lock is held while a snapshot is replaced,
     /// because a local and a received snapshot can finish at the same time.
     newest: Mutex<Option<LogId>>,
+    pub(crate) full_disk: FullDisk,
 }
 
 #[derive(Debug, Clone)]
@@ -37,7 +41,8 @@ pub(crate) struct Stored {
 impl Snapshots {
     /// Opens the directory and reads its snapshot, if there is one.
     pub(crate) fn open(dir: &Path) -> Result<(Self, Option<Stored>), Fault> {
-        let snapshots = Self { dir: dir.to_owned(), newest: Mutex::new(None) };
+        let snapshots =
+            Self { dir: dir.to_owned(), newest: Mutex::new(None), full_disk: FullDisk::default() };
         let stored = snapshots.load()?;
         *snapshots.newest.lock() = stored.as_ref().and_then(|stored| stored.meta.last_log_id);
         Ok((snapshots, stored))
@@ -55,6 +60,10 @@ impl Snapshots {
 
     /// Stores a snapshot durably, unless a newer one exists.
     pub(crate) fn keep(&self, meta: &SnapshotMeta, data: &[u8]) -> Result<(), Fault> {
+        self.replace(meta, data).inspect_err(|fault| self.full_disk.note(fault))
+    }
+
+    fn replace(&self, meta: &SnapshotMeta, data: &[u8]) -> Result<(), Fault> {
         let mut newest = self.newest.lock();
         if *newest > meta.last_log_id {
             return Ok(());

@@ -308,6 +308,17 @@ async fn store_cannot_be_opened_twice_at_once() {
     assert_eq!(reopen(&dir).opening, Opening::Resumed);
 }
 
+#[test]
+fn locked_file_of_sled_is_not_taken_for_damage() {
+    let dir = TempDir::new().unwrap();
+    let open = || sled_log::SledLog::open(dir.path(), true, tempfile::tempfile().unwrap().into());
+    let held = File::create(dir.path().join("db")).unwrap();
+    held.lock().unwrap();
+    assert!(matches!(open(), Err(Fault::Busy(_))));
+    held.unlock().unwrap();
+    open().unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn half_created_store_is_discarded_after_a_crash() {
     let parent = TempDir::new().unwrap();

@@ -8,7 +8,7 @@ use crate::{
     disk_hook::Disk,
     raft_types::{LogEntry, LogId, Vote},
     store::{
-        error::{Fault, guarded},
+        error::{Fault, FullDisk, guarded},
         files::LogFiles,
     },
 };
@@ -64,13 +64,18 @@ pub(crate) struct Writer {
     files: LogFiles,
     /// The error after which the writer stopped writing.
     broken: Option<String>,
+    full_disk: FullDisk,
 }
 
 impl Writer {
     /// Starts the writer thread, or a task if the disk is simulated. It ends at [`Change::Stop`] or
     /// when all senders are dropped.
-    pub(crate) fn start(files: LogFiles, disk: Option<Arc<dyn Disk>>) -> Result<Orders, Fault> {
-        let writer = Self { files, broken: None };
+    pub(crate) fn start(
+        files: LogFiles,
+        disk: Option<Arc<dyn Disk>>,
+        full_disk: FullDisk,
+    ) -> Result<Orders, Fault> {
+        let writer = Self { files, broken: None, full_disk };
         if let Some(disk) = disk {
             let (orders, taken) = unbounded_channel();
             drop(tokio::spawn(writer.run_on(disk, taken)));
@@ -142,6 +147,7 @@ impl Writer {
         let done = guarded(doing, || work(&mut self.files));
         if let Err(fault) = &done {
             tracing::error!(%fault, doing, "the log can no longer be written");
+            self.full_disk.note(fault);
             self.broken = Some(fault.to_string());
         }
         done

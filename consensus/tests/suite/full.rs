@@ -53,6 +53,7 @@ async fn entries_are_rejected_on_a_full_disk_and_none_are_lost() {
     };
     assert!(matches!(refused, ProposeError::Fatal(_)), "{refused:?}");
     until("it says so", || consensus.status().borrow().fatal.is_some()).await;
+    assert!(consensus.has_met_full_disk());
     consensus.shutdown().await;
     drop(consensus);
     fs::write(small.join("rest"), vec![1; 12 << 20]).unwrap_err();
@@ -67,5 +68,6 @@ async fn entries_are_rejected_on_a_full_disk_and_none_are_lost() {
     until("it has applied again", || Some(consensus.ledger().position()) >= last).await;
     until("it leads", || consensus.status().borrow().is_leader).await;
     assert!(consensus.propose(record("there is room")).await.is_ok());
+    assert!(!consensus.has_met_full_disk());
     consensus.shutdown().await;
 }

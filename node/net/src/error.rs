@@ -49,6 +49,7 @@ impl NetError {
 }
 
 /// Comes between the reason of [`Close::NotInRoster`] and the time at which the caller was removed.
+/// It is part of the wire format, so it never changes.
 const REMOVED_AT: &str = "; it was removed at ";
 
 /// Why a connection was closed. Sent as an application error code.

@@ -14,10 +14,7 @@ use node_api::{Failure, Request, Service, server::Listener};
 use node_disk::durable_file;
 use node_setup::data_dir::{self, DataDir};
 use protocol::types::health_report::DISK_PROBLEM;
-use rustix::{
-    fs::{FallocateFlags, fallocate, statvfs},
-    io::Errno,
-};
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::Value;
 use std::{
     io,
@@ -80,10 +77,9 @@ fn advice(data: &Path) -> String {
 
 /// Says what to do if a full disk has stopped the Raft store.
 pub(crate) fn stopped_store(consensus: &Consensus, data: &Path) -> Option<String> {
-    let reason = consensus.status().borrow().fatal.clone()?;
-    // sled and openraft pass on only the text of the error, and sometimes not even that.
-    let names = |errno| reason.contains(&io::Error::from(errno).to_string());
-    let is_full = names(Errno::NOSPC) || names(Errno::DQUOT) || shortage(data).is_some();
+    let has_stopped = consensus.status().borrow().fatal.is_some();
+    // sled can fail in its own threads, and then reports another error.
+    let is_full = has_stopped && (consensus.has_met_full_disk() || shortage(data).is_some());
     is_full.then(|| advice(data))
 }
 
