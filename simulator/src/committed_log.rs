@@ -5,7 +5,10 @@ use crate::{
     scenario::parse::read,
     world::{raft::ReservedEntries, state::World},
 };
-use protocol::record::{Entry, Position};
+use protocol::{
+    internal::{AnyEntry, Envelope},
+    record::{Entry, Position},
+};
 use std::path::Path;
 
 #[derive(Debug, Clone)]
@@ -29,15 +32,31 @@ pub fn play(
     first: u64,
     election: u64,
 ) -> Result<Vec<Committed>, String> {
+    let narrow = |(position, entry): (Position, Option<AnyEntry>)| match entry.map(AnyEntry::narrow)
+    {
+        None => Ok(Committed { position, entry: None }),
+        Some(Envelope::Released(entry)) => Ok(Committed { position, entry: Some(entry) }),
+        Some(Envelope::New(_)) => {
+            Err(format!("entry {} has a record that `Entry` cannot hold", position.index))
+        }
+    };
+    play_any(scenario, seed, first, election)?.into_iter().map(narrow).collect()
+}
+
+/// Like [`play`], with the entries of all formats.
+#[doc(hidden)]
+pub fn play_any(
+    scenario: &Path,
+    seed: u64,
+    first: u64,
+    election: u64,
+) -> Result<Vec<(Position, Option<AnyEntry>)>, String> {
     let scenario = read(scenario)?;
     let mut world = World::with_blanks(&scenario, seed, false, ReservedEntries { first, election });
     world.run();
     if let Some(broken) = world.violation {
         return Err(format!("{}: {}", broken.invariant, broken.what));
     }
-    if let Some(index) = world.raft.new_entries.keys().next() {
-        return Err(format!("entry {index} has a record that `Entry` cannot hold"));
-    }
-    let log = world.raft.log.into_iter();
-    Ok(log.map(|logged| Committed { position: logged.position, entry: logged.entry }).collect())
+    let raft = &world.raft;
+    Ok(raft.log.iter().map(|logged| (logged.position, raft.whole_entry(logged))).collect())
 }

@@ -10,12 +10,8 @@
 
 use crate::common::{BOUND, Group, peer, until};
 use consensus::{Consensus, MemberChange, Options, ProposeError};
-use protocol::{
-    ledger::Ledger,
-    record::{Entry, Position},
-    types::id::RaftId,
-};
-use simulator::committed_log::{self, Committed};
+use protocol::{internal::AnyEntry, ledger::Ledger, record::Position, types::id::RaftId};
+use simulator::committed_log;
 use std::{
     collections::BTreeMap,
     path::Path,
@@ -176,10 +172,10 @@ impl Real {
 
     async fn propose(
         &self,
-        entry: Entry,
+        entry: AnyEntry,
     ) -> Result<(Position, protocol::ledger::outcome::Outcome), OutOfStep> {
         let leader = self.leader().await;
-        match self.members[&leader].propose(entry).await {
+        match self.members[&leader].propose_any(entry).await {
             Ok(committed) => Ok(committed),
             Err(
                 error @ (ProposeError::NotLeader { .. }
@@ -191,20 +187,24 @@ impl Real {
     }
 }
 
-async fn play(real: &mut Real, log: &[Committed], first: u64) -> Result<Ledger, OutOfStep> {
+async fn play(
+    real: &mut Real,
+    log: &[(Position, Option<AnyEntry>)],
+    first: u64,
+) -> Result<Ledger, OutOfStep> {
     let mut expected = Ledger::default();
     let mut terms: BTreeMap<u64, u64> = BTreeMap::new();
     let mut term = 1;
-    for committed in log.iter().filter(|committed| committed.position.index > first) {
-        let at = committed.position.index;
+    for (simulated, entry) in log.iter().filter(|(position, _)| position.index > first) {
+        let at = simulated.index;
         if real.lost.is_some_and(|(.., until)| until <= at) {
             real.bring_back().await;
         } else if at.is_multiple_of(FOLLOWER_EVERY) {
             real.kill_a_follower(at).await;
         }
-        let Some(entry) = &committed.entry else {
-            if committed.position.term != term {
-                term = committed.position.term;
+        let Some(entry) = entry else {
+            if simulated.term != term {
+                term = simulated.term;
                 real.elect(at).await;
             }
             while real.last().await < at {
@@ -214,10 +214,10 @@ async fn play(real: &mut Real, log: &[Committed], first: u64) -> Result<Ledger, 
         };
         let leader = real.leader().await;
         let real_term = real.members[&leader].status().borrow().term;
-        terms.insert(committed.position.term, real_term);
+        terms.insert(simulated.term, real_term);
         // A decision of an earlier term keeps its term.
         let decided = terms.range(..=entry.term).next_back().map_or(0, |(_, term)| *term);
-        let entry = Entry { term: decided, ..entry.clone() };
+        let entry = AnyEntry { term: decided, ..entry.clone() };
         let (position, outcome) = real.propose(entry.clone()).await?;
         if position.index != at {
             return Err(OutOfStep(format!(
@@ -225,7 +225,7 @@ async fn play(real: &mut Real, log: &[Committed], first: u64) -> Result<Ledger, 
                 position.index
             )));
         }
-        assert_eq!(outcome, expected.apply(position, &entry), "entry {at}: {entry:?}");
+        assert_eq!(outcome, expected.apply_any(position, &entry), "entry {at}: {entry:?}");
     }
     Ok(expected)
 }
@@ -236,7 +236,7 @@ async fn agrees(scenario: &str, seed: u64) {
     for _ in 0..4 {
         let mut real = Real::founded().await;
         let first = real.last().await;
-        let log = committed_log::play(&path, seed, first, ELECTION).unwrap();
+        let log = committed_log::play_any(&path, seed, first, ELECTION).unwrap();
         let mut expected = match play(&mut real, &log, first).await {
             Ok(expected) => expected,
             Err(OutOfStep(why)) => {
@@ -245,7 +245,7 @@ async fn agrees(scenario: &str, seed: u64) {
             }
         };
         real.bring_back().await;
-        let commands = log.iter().filter(|committed| committed.entry.is_some()).count();
+        let commands = log.iter().filter(|(_, entry)| entry.is_some()).count();
         assert!(commands > 20, "{scenario} has only {commands} commands");
         let end = real.members[&real.leader().await].ledger().position();
         expected.skip(end);
