@@ -252,8 +252,10 @@ pub(super) async fn notify(
     message: &Notification,
 ) -> Result<String, DeliveryError> {
     let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
+    let notifier = daemon.agent().context().notifier_spec(notifier);
     let sent =
-        notify::send(http, secrets, notifier, message, &daemon.shutdown.cancel_commands).await;
+        notify::send_spec(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands)
+            .await;
     // Answers of servers and programs go into the log, so secrets must be masked.
     let mask = secrets.mask();
     sent.map(|text| mask.apply(text))

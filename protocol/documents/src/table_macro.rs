@@ -30,6 +30,7 @@ macro_rules! table {
         }
 
         impl $crate::spec::field::FromTable for $spec {
+            #[allow(unused_variables, reason = "a spec may have no field yet")]
             fn from_table(table: &mut $crate::parse::reader::Reader<'_, '_>) -> Option<Self> {
                 $($($crate::schema::table!(@gate table $key $option $content);)*)*
                 // All fields are read before one may be missing, so that all problems are reported.
@@ -67,3 +68,17 @@ macro_rules! table {
     (@or_none $one_of:expr) => { $one_of };
 }
 pub(crate) use table;
+
+/// Lets a spec stand in for its released part, so that its readers see all keys in one place.
+macro_rules! extends {
+    ($spec:ident.$field:ident: $released:ty) => {
+        impl std::ops::Deref for $spec {
+            type Target = $released;
+
+            fn deref(&self) -> &$released {
+                &self.$field
+            }
+        }
+    };
+}
+pub(crate) use extends;

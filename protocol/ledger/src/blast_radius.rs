@@ -82,7 +82,7 @@ pub(super) fn within_bounds_with(
     reserved: &[&Incident],
 ) -> Result<(), Refusal> {
     let Some(plan) = &incident.plan else { return Ok(()) };
-    let limits = ledger.documents().limits();
+    let limits = ledger.documents().limits_spec();
     let running = ledger.incidents.under_repair(at).filter(|other| other.id != incident.id);
     let others: Vec<&Incident> = running.chain(reserved.iter().copied()).collect();
     let may_begin: Vec<Begun> = reserved

@@ -143,7 +143,7 @@ fn obstacle(stable: &DocumentStore, key: &DocumentKey, new: Option<&Spec>) -> Op
 }
 
 fn affects_groups(documents: &DocumentStore, check: &Name) -> bool {
-    documents.ladders().any(|ladder| ladder.level_of(check).is_some())
+    documents.ladder_specs().any(|ladder| ladder.level_of(check).is_some())
         || documents.check_specs().any(
             |other| matches!(&other.probe, ProbeSpec::Aggregate(group) if group.check == *check),
         )

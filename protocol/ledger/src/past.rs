@@ -227,7 +227,8 @@ impl PastIncident {
 
 fn human_actions(ledger: &Ledger, incident: &Incident) -> Vec<(Timestamp, HumanAction)> {
     // A rehearsal takes these from the documents, which a change may remove.
-    let is_document = |name: &Name| ledger.documents().maintenances().any(|it| it.name == *name);
+    let is_document =
+        |name: &Name| ledger.documents().maintenance_specs().any(|it| it.name == *name);
     let action = |(place, line): (usize, &crate::incident::TimelineEntry)| {
         let mut later = incident.timeline.iter().skip(place + 1);
         let goes_on = later.find(|it| matches!(it.fact, Fact::Assigned(_) | Fact::Held(_)));

@@ -7,10 +7,10 @@
 use crate::{
     agent::{Agent, context::AgentContext},
     document::{
-        Document, Step,
+        Document, Notifier, Step,
         parse::{parse, part::Parsed},
         signatures::Endorsed,
-        spec::{CheckSpec, Spec, StepSpec},
+        spec::{CheckSpec, NotifierSpec, Spec, StepSpec},
     },
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
@@ -46,6 +46,15 @@ impl Agent {
 }
 
 impl AgentContext {
+    /// The signed keys of the notifier in an [`Output::Notify`](super::Output::Notify).
+    #[doc(hidden)]
+    pub fn notifier_spec(&self, stored: &Notifier) -> NotifierSpec {
+        let key = DocumentKey { kind: DocumentKind::Notifier, name: stored.name.clone() };
+        let signed = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
+        let signed = signed.and_then(Spec::as_notifier).filter(|spec| spec.notifier == *stored);
+        signed.cloned().unwrap_or_else(|| stored.to_spec())
+    }
+
     /// Verifies the newest revision, and those of open incidents. It uses the operator keys that this
     /// host pinned, not those in the ledger: the log only orders documents, operators authorize them.
     pub(super) fn authorise_new_revisions(&mut self) {
@@ -127,11 +136,9 @@ impl AgentContext {
     /// The keys of a step, as they were signed when its incident was opened. The plan has only those of format 6.
     pub(crate) fn step_spec(&self, incident: &Incident, step: &Step) -> StepSpec {
         let signed = || {
-            let name =
-                step.level.as_ref().map_or(&incident.plan.as_ref()?.name, |level| &level.runbook);
-            let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
-            let runbook = self.signed_spec(incident.revision, &key)?.as_runbook()?;
-            runbook.step_specs.get(runbook.steps.iter().position(|own| own.name == step.name)?)
+            let name = incident.runbook_of(step)?.clone();
+            let key = DocumentKey { kind: DocumentKind::Runbook, name };
+            self.signed_spec(incident.revision, &key)?.as_runbook()?.step_spec(&step.name)
         };
         signed().cloned().unwrap_or_else(|| step.to_spec())
     }

@@ -80,7 +80,7 @@ pub(super) fn for_incident(
     }
     if let Some((ladder, _)) = incident.ladder() {
         set(&mut variables, "LADDER", ladder.to_string());
-        let meant = context.ledger.documents().ladder(ladder);
+        let meant = context.ledger.documents().ladder_spec(ladder);
         let number = level.map_or(0, |level| level.number);
         if let Some(Scope::Group(label)) = meant.and_then(|l| l.level(number)).map(|l| &l.scope) {
             let member = context.ledger.roster().current_or_former(target);

@@ -2,7 +2,7 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::{Document, Secret},
+    document::{Document, spec::SecretSpec},
     types::id::Name,
 };
 
@@ -10,11 +10,11 @@ impl AgentContext {
     /// The values that are encrypted for this host. Anyone can encrypt one, so only those in signed
     /// documents count. Otherwise, a compromised voter could replace the address of a notifier.
     pub fn sealed_secrets(&self) -> Vec<(Name, Vec<u8>)> {
-        let own = |secret: &Secret| {
+        let own = |secret: &SecretSpec| {
             let sealed = secret.sealed_for(&self.info.public_key)?;
-            let is_signed = self.is_authorised(&Document::Secret(secret.clone()));
+            let is_signed = self.is_authorised(&Document::Secret(secret.secret.clone()));
             is_signed.then(|| (secret.name.clone(), sealed.bytes.clone()))
         };
-        self.ledger.documents_for(self.info.id).secrets().filter_map(own).collect()
+        self.ledger.documents_for(self.info.id).secret_specs().filter_map(own).collect()
     }
 }

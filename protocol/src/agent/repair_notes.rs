@@ -60,7 +60,7 @@ impl RepairNotes {
 
     pub(super) fn send(&mut self, context: &AgentContext, now: Now, out: &mut Vec<Output>) {
         self.unsent.retain(|number, RepairNote { incident, text, notifier, sending }| {
-            let known = context.ledger.documents().notifier(notifier);
+            let known = context.ledger.documents().notifier_spec(notifier);
             let Some(notifier) = known.filter(|_| sending.result.is_none()) else { return false };
             let (host, at) = (&context.info.name, context.clock.now(now));
             if sending.again_at > now.mono
@@ -80,7 +80,7 @@ impl RepairNotes {
             };
             if let Some(message) = context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
-                out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
+                out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
             }
             true
         });

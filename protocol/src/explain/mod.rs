@@ -79,7 +79,7 @@ pub fn still_in_effect(incident: &Incident) -> Option<String> {
 /// Describes what opened an incident of this peer.
 pub fn signal(ledger: &Ledger, peer: PeerId, trigger: &Trigger) -> String {
     let level = if let Trigger::Ladder { ladder, level, .. } = trigger {
-        ledger.documents().ladder(ladder).and_then(|ladder| ladder.level(*level))
+        ledger.documents().ladder_spec(ladder).and_then(|ladder| ladder.level(*level))
     } else {
         None
     };

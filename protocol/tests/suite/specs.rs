@@ -68,6 +68,25 @@ fn fail_after_that_is_added_or_removed_later_decides_about_a_crash() {
 }
 
 #[test]
+fn open_incident_keeps_the_keys_that_its_step_had_when_it_was_opened() {
+    // The stored plan can't tell whether `settle` was written in formats 4 and 5, but the text can.
+    let text = |settle: &str| {
+        "[[check]]\nname = 'web'\ncommand = 'true'\n[[runbook]]\nname = 'mend'\n".to_owned()
+            + &format!("on.check = 'web'\nstep = [{{ name = 'a', run = 'true'{settle} }}]")
+    };
+    let mut mesh = Mesh::of(2);
+    mesh.documents(&text(", settle = '0s'")).unwrap();
+    let incident = mesh.open(2);
+    for later in [None, Some(text(", settle = '9s'"))] {
+        later.iter().for_each(|text| assert!(changes(&mut mesh, text)));
+        let incident = mesh.incident(incident);
+        let step = incident.step(0).unwrap();
+        assert_eq!(step.to_spec().settle, None);
+        assert_eq!(mesh.ledger.step_spec(incident, step).settle, Some(std::time::Duration::ZERO));
+    }
+}
+
+#[test]
 fn rollback_restores_the_key_and_its_proof_covers_it() {
     let mut mesh = Mesh::newest(1, WRITTEN);
     mesh.documents(PLAIN).unwrap();

@@ -29,7 +29,7 @@ use protocol::{
         Channel, Mail, Notifier, Where,
         command::Command,
         notifier::{ServiceChannel, WebhookRequest},
-        spec::ChannelSpec,
+        spec::{ChannelSpec, NotifierSpec},
         template::{CAUSE, MESH_ID, PROBLEM},
     },
     types::id::Name,
@@ -51,11 +51,14 @@ const NTFY_TITLE_BYTES_MAX: usize = 1_024;
 /// Limit for the stored output of a notifier's command.
 const PRINTED_MAX_BYTES: usize = 500;
 
+pub use crate::released::stored_notifiers::send;
+
 /// Sends a notification and returns the receiver's answer.
-pub async fn send(
+#[doc(hidden)]
+pub async fn send_spec(
     http: &HttpClient,
     secrets: &Secrets,
-    notifier: &Notifier,
+    notifier: &NotifierSpec,
     message: &Notification,
     cancel: &CancellationToken,
 ) -> Result<String, DeliveryError> {

@@ -8,11 +8,14 @@ use super::{
 use crate::{
     AgentlessHost,
     schema::{DURATION, Value, table},
+    table_macro::extends,
 };
 
 table! {
     /// A host without an agent. Its repairs run through a surgeon of Hospital, or over ssh.
-    AGENTLESS = "[[agentless]]";
+    AGENTLESS = "[[agentless]]" => AgentlessHostSpec {
+        agentless_host: AgentlessHost = agentless_host,
+    };
     /// The name of the host.
     name: NAME, required = true, example = "old-db";
     /// Its labels.
@@ -25,7 +28,9 @@ table! {
     claim_within: DURATION, default = "5m";
 }
 
-pub(super) fn agentless_host(reader: &mut Reader<'_, '_>) -> Option<AgentlessHost> {
+extends!(AgentlessHostSpec.agentless_host: AgentlessHost);
+
+fn agentless_host(reader: &mut Reader<'_, '_>) -> Option<AgentlessHost> {
     Some(AgentlessHost {
         name: reader.name("name")?,
         labels: labels(reader),

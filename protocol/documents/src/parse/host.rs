@@ -7,12 +7,15 @@ use super::{
 use crate::{
     Host,
     schema::{Value, table},
+    table_macro::extends,
 };
 use protocol_types::id::{LABELS_MAX, Labels};
 
 table! {
     /// What you say about a host. Other hosts believe only this, and not what the host reports about itself.
-    HOST = "[[host]]";
+    HOST = "[[host]]" => HostSpec {
+        host: Host = host,
+    };
     /// The name of the host. It may join later.
     name: NAME, required = true, example = "db-1";
     /// Labels that win over those in the `hearten.toml` of the host. Steps on other hosts see only these.
@@ -23,7 +26,9 @@ table! {
     description: TEXT, example = "primary database, rack 7";
 }
 
-pub(super) fn host(reader: &mut Reader<'_, '_>) -> Option<Host> {
+extends!(HostSpec.host: Host);
+
+fn host(reader: &mut Reader<'_, '_>) -> Option<Host> {
     Some(Host {
         name: reader.name("name")?,
         labels: labels(reader),

@@ -2,12 +2,13 @@
 
 use super::{
     forms::{NAME, no_reason},
-    part::Part,
     reader::Reader,
 };
 use crate::{
     Ladder, LadderLevel, Scope,
     schema::{DURATION_OR_ZERO, Form, Value, table, words},
+    spec::field::FromTable,
+    table_macro::extends,
 };
 use protocol_types::{id::Name, silence::Silence};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,11 @@ const SCOPE: Value =
 table! {
     /// A ladder restores a whole environment. It runs the highest level that a failing check needs, and then
     /// all levels below it.
-    LADDER = "[[ladder]]";
+    LADDER = "[[ladder]]" => LadderSpec {
+        ladder: Ladder = ladder,
+        /// In the order of the levels of the ladder.
+        level_specs: Vec<LevelSpec> = level_specs,
+    };
     /// The name of the ladder.
     name: NAME, required = true, example = "shop";
     /// The hosts of the environment. Default: all hosts.
@@ -35,7 +40,7 @@ table! {
 
 table! {
     /// One level of a ladder.
-    LEVEL = "[[ladder.level]]";
+    LEVEL = "[[ladder.level]]" => LevelSpec {};
     /// 1 is the widest level. There are no gaps.
     number: Value::Number { min: 1, max: 32 }, required = true, example = "1";
     /// The name of the level.
@@ -52,12 +57,18 @@ table! {
     host: Value::Choice(&words(&Silence::WORDS)), example = "unreachable";
 }
 
-pub(super) fn ladder(reader: &mut Reader<'_, '_>) -> Option<(Ladder, BTreeMap<Part, usize>)> {
-    let found = reader.each("level", |_, table| (level(table), table.offset()));
-    let parts =
-        found.iter().enumerate().map(|(place, (_, at))| (Part::Level(place), *at)).collect();
+extends!(LadderSpec.ladder: Ladder);
+
+fn level_specs(reader: &mut Reader<'_, '_>) -> Option<Vec<LevelSpec>> {
+    let numbered = reader
+        .each("level", |_, table| Some((table.number("number")?, LevelSpec::from_table(table)?)));
+    let by_number: BTreeMap<u32, LevelSpec> = numbered.into_iter().collect::<Option<_>>()?;
+    Some(by_number.into_values().collect())
+}
+
+fn ladder(reader: &mut Reader<'_, '_>) -> Option<Ladder> {
     let levels: Option<Vec<(u32, LadderLevel)>> =
-        found.into_iter().map(|(level, _)| level).collect();
+        reader.each("level", |_, table| level(table)).into_iter().collect();
     let mut levels = levels?;
     levels.sort_by_key(|(number, _)| *number);
     if (1_u32..).zip(&levels).any(|(expected, (number, _))| expected != *number) {
@@ -86,14 +97,13 @@ pub(super) fn ladder(reader: &mut Reader<'_, '_>) -> Option<(Ladder, BTreeMap<Pa
             reader.complain("level", &message, Some("write it in one level"));
         }
     }
-    let ladder = Ladder {
+    Some(Ladder {
         name: reader.name("name")?,
         selector: reader.selector("where"),
         quiesce: reader.duration("quiesce")?,
         tries: reader.number("tries")?,
         levels: levels.into_iter().map(|(_, level)| level).collect(),
-    };
-    Some((ladder, parts))
+    })
 }
 
 fn level(table: &Reader<'_, '_>) -> Option<(u32, LadderLevel)> {

@@ -4,6 +4,7 @@ use super::reader::Reader;
 use crate::{
     Bounds, Limits,
     schema::{Value, table},
+    table_macro::extends,
 };
 
 const COUNT: Value = Value::Number { min: 1, max: 100_000 };
@@ -11,7 +12,9 @@ const PERCENT: Value = Value::Number { min: 1, max: 100 };
 
 table! {
     /// Limits for repairs in the whole mesh. If several limits apply, the strictest one counts.
-    LIMITS = "[limits]";
+    LIMITS = "[limits]" => LimitsSpec {
+        limits: Limits = limits,
+    };
     /// The number of hosts that are repaired at the same time.
     at_once: COUNT, example = "2";
     /// The number of repairs that start within an hour.
@@ -42,9 +45,11 @@ table! {
     at_once_per_zone: COUNT, example = "1";
 }
 
-pub(super) fn limits(reader: &mut Reader<'_, '_>) -> Limits {
+extends!(LimitsSpec.limits: Limits);
+
+fn limits(reader: &mut Reader<'_, '_>) -> Option<Limits> {
     let per_label = reader.each("per_label", |label, table| (label.to_owned(), bounds(table)));
-    Limits { mesh: bounds(reader), per_label: per_label.into_iter().collect() }
+    Some(Limits { mesh: bounds(reader), per_label: per_label.into_iter().collect() })
 }
 
 pub(super) fn bounds(table: &Reader<'_, '_>) -> Bounds {

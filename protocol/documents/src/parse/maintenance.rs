@@ -7,6 +7,7 @@ use super::{
 use crate::{
     Maintenance, Schedule,
     schema::{DURATION, Value, table},
+    table_macro::extends,
 };
 use protocol_types::{
     schedule::{
@@ -18,7 +19,9 @@ use protocol_types::{
 
 table! {
     /// During maintenance, nothing is repaired, and silent hosts open no incident.
-    MAINTENANCE = "[[maintenance]]";
+    MAINTENANCE = "[[maintenance]]" => MaintenanceSpec {
+        maintenance: Maintenance = maintenance,
+    };
     /// The name of the maintenance.
     name: NAME, required = true, example = "backups";
     /// The hosts. Default: all hosts.
@@ -37,7 +40,9 @@ table! {
     lasts: DURATION, needs = "cron", example = "2h";
 }
 
-pub(super) fn maintenance(reader: &mut Reader<'_, '_>) -> Option<Maintenance> {
+extends!(MaintenanceSpec.maintenance: Maintenance);
+
+fn maintenance(reader: &mut Reader<'_, '_>) -> Option<Maintenance> {
     let once = reader.has("from") || reader.has("until");
     if once == reader.has("cron") {
         let hint = "write cron = \"0 3 * * 0\" and lasts = \"2h\", or from = … and until = …";

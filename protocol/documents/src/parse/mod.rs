@@ -8,17 +8,17 @@
 //! text gives the same result everywhere.
 
 pub(crate) mod address;
-mod agentless_host;
+pub(crate) mod agentless_host;
 pub(crate) mod anomaly;
 mod check;
 mod defaults;
 mod evidence;
 pub(crate) mod forms;
-mod host;
+pub(crate) mod host;
 mod host_power;
-mod ladder;
-mod limits;
-mod maintenance;
+pub(crate) mod ladder;
+pub(crate) mod limits;
+pub(crate) mod maintenance;
 pub(crate) mod mesh_settings;
 mod notification_policy;
 pub(crate) mod notifier;
@@ -28,12 +28,12 @@ pub mod part;
 mod privileges;
 pub(crate) mod reader;
 pub(crate) mod runbook;
-mod secret;
+pub(crate) mod secret;
 mod selector;
 pub(crate) mod service_hours;
 mod smtp;
 pub(crate) mod step;
-mod stream;
+pub(crate) mod stream;
 pub(crate) mod table;
 mod test;
 mod test_job;
@@ -232,6 +232,9 @@ impl Walk<'_> {
         let mut parts = match word {
             "check" => check::parts(reader),
             "runbook" => runbook::parts(reader),
+            "ladder" => {
+                (0..).map(Part::Level).zip(reader.each("level", |_, it| it.offset())).collect()
+            }
             _ => BTreeMap::new(),
         };
         let mut stored = None;
@@ -241,18 +244,15 @@ impl Walk<'_> {
                 Spec::Check(spec)
             }),
             "runbook" => FromTable::from_table(reader).map(Spec::Runbook),
-            "ladder" => ladder::ladder(reader).map(|(ladder, found)| {
-                parts = found;
-                Spec::Ladder(ladder)
-            }),
+            "ladder" => FromTable::from_table(reader).map(Spec::Ladder),
             "notifier" => FromTable::from_table(reader).map(Spec::Notifier),
-            "limits" => Some(Spec::Limits(limits::limits(reader))),
+            "limits" => FromTable::from_table(reader).map(Spec::Limits),
             "mesh" => FromTable::from_table(reader).map(Spec::Mesh),
-            "maintenance" => maintenance::maintenance(reader).map(Spec::Maintenance),
-            "host" => host::host(reader).map(Spec::Host),
-            "agentless" => agentless_host::agentless_host(reader).map(Spec::AgentlessHost),
-            "stream" => stream::stream(reader).map(Spec::Stream),
-            "secret" => secret::secret(reader).map(Spec::Secret),
+            "maintenance" => FromTable::from_table(reader).map(Spec::Maintenance),
+            "host" => FromTable::from_table(reader).map(Spec::Host),
+            "agentless" => FromTable::from_table(reader).map(Spec::AgentlessHost),
+            "stream" => FromTable::from_table(reader).map(Spec::Stream),
+            "secret" => FromTable::from_table(reader).map(Spec::Secret),
             "remove" => mesh_settings::remove(reader).map(Spec::Remove),
             _ => {
                 self.tests.extend(test::test(reader, &self.file, self.lines));

@@ -14,8 +14,9 @@ use crate::{
     Channel, Notifier, Security, Template, Where,
     notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
+    table_macro::extends,
 };
-use std::{ops::Deref, time::Duration};
+use std::time::Duration;
 
 /// The default service region of PagerDuty.
 const PAGERDUTY: &str = "https://events.pagerduty.com/v2/enqueue";
@@ -136,13 +137,7 @@ const NOT_FOR_ROUTES: [&str; 7] =
 const URL: (&str, &str) = ("url", "write url = \"https://…\"");
 const TOKEN: (&str, &str) = ("token", "write token = \"secret:NAME\"");
 
-impl Deref for NotifierSpec {
-    type Target = Notifier;
-
-    fn deref(&self) -> &Notifier {
-        &self.notifier
-    }
-}
+extends!(NotifierSpec.notifier: Notifier);
 
 fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let kind = reader.choice("kind", &KINDS)?;

@@ -13,9 +13,10 @@ use crate::{
     Breaker, LOCAL_STEPS_MAX, Mode, On, OnUnknown, Repeat, Rollout, Runbook, Severity, Step,
     problem::{did_you_mean, quoted},
     schema::{DURATION, DURATION_OR_ZERO, Value, table, words},
+    table_macro::extends,
 };
 use protocol_types::{silence::Silence, verdict::Verdict};
-use std::{collections::BTreeMap, ops::Deref, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 const VERDICTS: [(&str, Verdict); 2] = [("warn", Verdict::Warn), ("fail", Verdict::Fail)];
 
@@ -107,11 +108,11 @@ table! {
     within: DURATION_OR_ZERO, default = "10m";
 }
 
-impl Deref for RunbookSpec {
-    type Target = Runbook;
+extends!(RunbookSpec.plan: Runbook);
 
-    fn deref(&self) -> &Runbook {
-        &self.plan
+impl RunbookSpec {
+    pub fn step_spec(&self, name: &str) -> Option<&StepSpec> {
+        self.step_specs.get(self.steps.iter().position(|step| step.name == name)?)
     }
 }
 

@@ -8,6 +8,7 @@ use super::{
 use crate::{
     Begin, Case, Mapping, Mechanism, Stream, Tls,
     schema::{Form, Value, table, words},
+    table_macro::extends,
 };
 use protocol_types::alert::LABELS_MAX;
 
@@ -26,7 +27,9 @@ const LABEL: Value =
 
 table! {
     /// A Kafka topic. Its messages raise and clear alerts. The leader reads it.
-    STREAM = "[[stream]]";
+    STREAM = "[[stream]]" => StreamSpec {
+        stream: Stream = stream,
+    };
     /// The name of the stream.
     name: NAME, required = true, example = "events";
     /// The kind of stream.
@@ -72,7 +75,9 @@ table! {
     is: Value::List(&SHORT_TEXT, 100), required = true, example = "[\"PROBLEM\"]";
 }
 
-pub(super) fn stream(reader: &mut Reader<'_, '_>) -> Option<Stream> {
+extends!(StreamSpec.stream: Stream);
+
+fn stream(reader: &mut Reader<'_, '_>) -> Option<Stream> {
     let tls = reader.boolean("tls");
     if reader.has("password") && !tls {
         let message = "a password cannot be sent unencrypted";

@@ -87,9 +87,9 @@ table! {
     /// The hosts and their labels. Default: the hosts that the test names, without labels.
     hosts: Value::Map(&Value::Map(&TEXT)), example = "{ web-1 = { role = \"web\" } }";
     /// The hosts that vote. The first one leads. Default: the mesh chooses among all hosts.
-    voters: Value::OneOrMore(&NAME), example = "[\"web-1\"]";
+    voters: Value::OneOrMore(&NAME), example = "web-1";
     /// Other hosts that may vote if a voter is lost.
-    spares: Value::OneOrMore(&NAME), needs = "voters", example = "[\"web-1\"]";
+    spares: Value::OneOrMore(&NAME), needs = "voters", example = "web-1";
     /// With `false`, only `[[host]]` documents sign labels, as in a real mesh.
     sign_labels: Value::Boolean, default = "true";
     /// The date and time at which the test begins. Default: the first minute of 2026, in UTC.

@@ -27,14 +27,14 @@ pub(crate) fn written_document(spec: &Spec, table: &Reader<'_, '_>) -> Document 
             Document::MeshWith(it.settings, later)
         }
         Spec::Mesh(it) => Document::Mesh(it.settings),
-        Spec::Limits(it) => Document::Limits(it),
+        Spec::Limits(it) => Document::Limits(it.limits),
         Spec::Remove(it) => Document::Remove(it),
-        Spec::Ladder(it) => Document::Ladder(it),
-        Spec::Maintenance(it) => Document::Maintenance(it),
-        Spec::Stream(it) => Document::Stream(it),
-        Spec::AgentlessHost(it) => Document::AgentlessHost(it),
-        Spec::Host(it) => Document::Host(it),
-        Spec::Secret(it) => Document::Secret(it),
+        Spec::Ladder(it) => Document::Ladder(it.ladder),
+        Spec::Maintenance(it) => Document::Maintenance(it.maintenance),
+        Spec::Stream(it) => Document::Stream(it.stream),
+        Spec::AgentlessHost(it) => Document::AgentlessHost(it.agentless_host),
+        Spec::Host(it) => Document::Host(it.host),
+        Spec::Secret(it) => Document::Secret(it.secret),
     }
 }
 

@@ -2,13 +2,20 @@
 #![allow(clippy::needless_update, reason = "a new key must need no change here")]
 
 use crate::{
-    Check, Document, MeshSettings, On, Runbook, Step,
+    Check, Document, MeshSettings, Notifier, On, Runbook, Step,
     parse::{
+        agentless_host::AGENTLESS,
+        host::HOST,
+        ladder::{LADDER, LEVEL},
+        limits::LIMITS,
+        maintenance::MAINTENANCE,
         mesh_settings::MESH,
         notifier::NOTIFIER,
         reader::{Reader, TomlTable},
         runbook::{ON, RUNBOOK},
+        secret::SECRET,
         step::STEP,
+        stream::STREAM,
     },
     problem::Report,
     released::{
@@ -20,11 +27,12 @@ use crate::{
     },
     schema::Table,
     spec::{
-        AggregateSpec, AlertSpec, CheckSpec, CommandSpec, ConnectionSpec, ContainerSpec, CpuSpec,
-        DiskSpec, DnsSpec, FileSpec, FromSpec, HttpSpec, IcmpSpec, JobSpec, LinkSpec, LoadSpec,
-        LogSpec, MemorySpec, MeshSpec, NotifierSpec, OverrideSpec, PluginSpec, ProbeSpec,
-        ProcessSpec, RunbookSpec, SettingsSpec, SmartSpec, Spec, Specs, StepSpec, SwapSpec,
-        TcpSpec, TriggerSpec, UnitSpec,
+        AgentlessHostSpec, AggregateSpec, AlertSpec, CheckSpec, CommandSpec, ConnectionSpec,
+        ContainerSpec, CpuSpec, DiskSpec, DnsSpec, FileSpec, FromSpec, HostSpec, HttpSpec,
+        IcmpSpec, JobSpec, LadderSpec, LimitsSpec, LinkSpec, LoadSpec, LogSpec, MaintenanceSpec,
+        MemorySpec, MeshSpec, NotifierSpec, OverrideSpec, PluginSpec, ProbeSpec, ProcessSpec,
+        RunbookSpec, SecretSpec, SettingsSpec, SmartSpec, Spec, Specs, StepSpec, StreamSpec,
+        SwapSpec, TcpSpec, TriggerSpec, UnitSpec,
         check::{CHECK, FROM},
         field::{FromTable, Octal, Size},
         kind::Kind,
@@ -64,10 +72,6 @@ impl Document {
 
     #[doc(hidden)]
     pub fn to_spec(&self) -> Spec {
-        let notifier = |notifier| NotifierSpec {
-            notifier,
-            ..defaults(&NOTIFIER, "name = 'a'\nkind = 'command'\nrun = 'true'")
-        };
         let mesh = |settings: MeshSettings| SettingsSpec {
             web_urls: settings.web_url.iter().cloned().collect(),
             settings,
@@ -76,9 +80,9 @@ impl Document {
         match self.clone() {
             Self::Check(it) => Spec::Check(it.to_spec()),
             Self::Runbook(it) => Spec::Runbook(runbook(it)),
-            Self::Notifier(it) => Spec::Notifier(notifier(it)),
+            Self::Notifier(it) => Spec::Notifier(it.to_spec()),
             Self::NotifierWith(it, options) => {
-                Spec::Notifier(NotifierSpec { quotes: options.quotes, ..notifier(it) })
+                Spec::Notifier(NotifierSpec { quotes: options.quotes, ..it.to_spec() })
             }
             Self::Mesh(it) => Spec::Mesh(mesh(it)),
             Self::MeshWith(it, later) => {
@@ -88,14 +92,31 @@ impl Document {
                     later.alerts_expire_after.unwrap_or(spec.alerts_expire_after);
                 Spec::Mesh(spec)
             }
-            Self::Limits(it) => Spec::Limits(it),
+            Self::Limits(limits) => Spec::Limits(LimitsSpec { limits, ..defaults(&LIMITS, "") }),
             Self::Remove(it) => Spec::Remove(it),
-            Self::Ladder(it) => Spec::Ladder(it),
-            Self::Maintenance(it) => Spec::Maintenance(it),
-            Self::Stream(it) => Spec::Stream(it),
-            Self::AgentlessHost(it) => Spec::AgentlessHost(it),
-            Self::Host(it) => Spec::Host(it),
-            Self::Secret(it) => Spec::Secret(it),
+            Self::Ladder(ladder) => Spec::Ladder(LadderSpec {
+                level_specs: ladder.levels.iter().map(|_| defaults(&LEVEL, "")).collect(),
+                ladder,
+                ..defaults(&LADDER, "name = 'a'")
+            }),
+            Self::Maintenance(maintenance) => Spec::Maintenance(MaintenanceSpec {
+                maintenance,
+                ..defaults(&MAINTENANCE, "name = 'a'\ncron = '0 0 * * *'\nlasts = '1h'")
+            }),
+            Self::Stream(stream) => {
+                Spec::Stream(StreamSpec { stream, ..defaults(&STREAM, "name = 'a'\ntopic = 'a'") })
+            }
+            Self::AgentlessHost(agentless_host) => Spec::AgentlessHost(AgentlessHostSpec {
+                agentless_host,
+                ..defaults(
+                    &AGENTLESS,
+                    &format!("name = 'a'\nsurgeon_sha256 = '{}'", "0".repeat(64)),
+                )
+            }),
+            Self::Host(host) => Spec::Host(HostSpec { host, ..defaults(&HOST, "name = 'a'") }),
+            Self::Secret(secret) => {
+                Spec::Secret(SecretSpec { secret, ..defaults(&SECRET, "name = 'a'") })
+            }
         }
     }
 }
@@ -108,6 +129,16 @@ fn runbook(plan: Runbook) -> RunbookSpec {
         step_specs: plan.steps.iter().map(Step::to_spec).collect(),
         plan,
         ..defaults(&RUNBOOK, "name = 'a'\non.operator = true")
+    }
+}
+
+impl Notifier {
+    #[doc(hidden)]
+    pub fn to_spec(&self) -> NotifierSpec {
+        NotifierSpec {
+            notifier: self.clone(),
+            ..defaults(&NOTIFIER, "name = 'a'\nkind = 'command'\nrun = 'true'")
+        }
     }
 }
 

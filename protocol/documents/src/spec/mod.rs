@@ -5,7 +5,9 @@
 //!
 //! - `check` has the keys of all checks, and `kinds` has a file for each kind.
 //! - `field` lists the types that a row can have.
-//! - A table without a spec of its own is read into its released type. It gets one when it grows.
+//! - The specs of the other documents are next to their readers in `parse`. Each contains its
+//!   released part, and a field for each later key.
+//! - A table within a document, such as `breaker`, gets a spec of its own with its first new key.
 
 pub(crate) mod check;
 mod connection;
@@ -19,10 +21,17 @@ mod thresholds;
 
 pub use crate::{
     parse::{
+        agentless_host::AgentlessHostSpec,
+        host::HostSpec,
+        ladder::{LadderSpec, LevelSpec},
+        limits::LimitsSpec,
+        maintenance::MaintenanceSpec,
         mesh_settings::SettingsSpec,
         notifier::NotifierSpec,
         runbook::{RunbookSpec, TriggerSpec},
+        secret::SecretSpec,
         step::StepSpec,
+        stream::StreamSpec,
     },
     released::{
         channel::ChannelSpec,

@@ -90,7 +90,7 @@ pub(crate) fn ladder_plan_for_silence(
 ) -> Option<Runbook> {
     let Trigger::Silent { kind, .. } = trigger else { return None };
     let labels = &ledger.roster.member(peer)?.labels;
-    let mut ladders = ledger.documents.ladders().filter(|ladder| ladder.selector.fits(labels));
+    let mut ladders = ledger.documents.ladder_specs().filter(|ladder| ladder.selector.fits(labels));
     let (ladder, level) =
         ladders.find_map(|ladder| Some((ladder, ladder.level_of_silence(*kind)?)))?;
     steps_from(ledger, ladder, level, &BTreeMap::from([(peer, level)]))

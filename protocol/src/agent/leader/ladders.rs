@@ -77,7 +77,7 @@ impl FailingLadders {
         let at = context.clock.now(now);
         let mut due: Vec<(Name, PeerId, Trigger)> = Vec::new();
         let mut failing_now = BTreeMap::new();
-        for ladder in context.ledger.documents().ladders() {
+        for ladder in context.ledger.documents().ladder_specs() {
             let failing = context.without_closed(failing_on(leader_checks, context, ladder));
             if failing.is_empty() {
                 continue;
@@ -118,7 +118,7 @@ impl FailingLadders {
     ) -> bool {
         let Trigger::Silent { since: silent, .. } = &incident.trigger else { return false };
         let ladder = incident.ladder().filter(|_| incident.attempts.is_empty());
-        let ladder = ladder.and_then(|(ladder, _)| context.ledger.documents().ladder(ladder));
+        let ladder = ladder.and_then(|(ladder, _)| context.ledger.documents().ladder_spec(ladder));
         ladder.is_some_and(|ladder| {
             let failing = self.ladders.get(&ladder.name);
             failing.is_some_and(|failing| at < failing.plus(ladder.quiesce))

@@ -81,7 +81,7 @@ impl NotificationQueue {
             return false;
         }
         let sending = self.on_their_way.entry(key).or_default();
-        let notifier = context.ledger.documents().notifier(&notice.notifier);
+        let notifier = context.ledger.documents().notifier_spec(&notice.notifier);
         let waits = sending.again_at > now.mono;
         if sending.result.is_none() {
             let is_over = incident.state.is_over() && notice.news.is_call();
@@ -136,7 +136,7 @@ impl NotificationQueue {
         let mut without_copies = BTreeSet::new();
         for (id, notice) in ready {
             let Some(incident) = context.ledger.incidents().get(id) else { continue };
-            let Some(notifier) = context.ledger.documents().notifier(&notice.notifier) else {
+            let Some(notifier) = context.ledger.documents().notifier_spec(&notice.notifier) else {
                 continue;
             };
             let mut group = group_of(incident, notice, notifier);
@@ -163,7 +163,7 @@ impl NotificationQueue {
             if let Some(group) = &group {
                 self.groups.send(group, &keys, now.mono);
             }
-            let Some(notifier) = context.ledger.documents().notifier(&first.1.notifier) else {
+            let Some(notifier) = context.ledger.documents().notifier_spec(&first.1.notifier) else {
                 continue;
             };
             if let Some(mut message) = context.message(*first, others, notifier, at) {
@@ -172,7 +172,7 @@ impl NotificationQueue {
                     message.text +=
                         " Too many jobs name their own recipients, so these got no copy.";
                 }
-                out.push(Output::Notify { notifier: Box::new(notifier.clone()), message });
+                out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
             }
         }
     }
@@ -259,7 +259,7 @@ impl AgentContext {
     /// Returns why this host must not use a notifier. A notifier that runs a program needs operator
     /// signatures that this host can verify. Another leader may be able to.
     pub(in crate::agent) fn objection_to(&self, name: &Name) -> Option<String> {
-        let notifier = self.ledger.documents().notifier(name)?;
+        let notifier = self.ledger.documents().notifier_spec(name)?;
         if !notifier.is_a_way() {
             // The document was changed after the notification was created.
             return Some(format!(

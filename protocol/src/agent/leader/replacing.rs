@@ -41,7 +41,7 @@ impl AgentContext {
 
     /// A replaced host loses its vote, and the mesh must go on without it.
     pub(super) fn may_replace(&self, incident: &Incident, step: &Step) -> Result<(), Refusal> {
-        if !step.options().replaces_host || incident.next_part != Part::Act {
+        if incident.next_part != Part::Act || !self.ledger.step_spec(incident, step).replaces_host {
             return Ok(());
         }
         let target = incident.target_of(step);

@@ -22,7 +22,7 @@ type Place<'a> = &'a dyn Fn(toml::Table) -> String;
 
 pub(super) fn all() -> Vec<Case> {
     let mut cases = Cases { context: CONTEXT.parse().unwrap(), all: Vec::new() };
-    for table in ALL_TABLES.iter().filter(|table| table.header != "[[test]]") {
+    for table in ALL_TABLES {
         let word = table.header.trim_matches(['[', ']']);
         cases.add(word, table, &|keys| {
             let keys = toml::Value::from(keys);
