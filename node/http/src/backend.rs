@@ -1,5 +1,6 @@
 //! What the HTTP server needs from the running agent.
 
+use crate::error::ApiError;
 use async_trait::async_trait;
 use node_api::{
     Failure,
@@ -10,7 +11,7 @@ use node_api::{
 use protocol::{
     agent::{Agent, RaftStatus},
     history::{Excerpt, Period},
-    ledger::outcome::Outcome,
+    ledger::{internal::WholeLedger, outcome::Outcome},
     record::{Position, Record, check_request::SignedCheckRequest, operator_command::SignedOrder},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -105,4 +106,9 @@ pub trait Backend: Send + Sync {
     async fn found_services(&self) -> Vec<FoundService>;
 
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure>;
+}
+
+/// For an answer that a slice would get wrong.
+pub(crate) fn whole(agent: &Agent) -> Result<WholeLedger<'_>, ApiError> {
+    agent.ledger().whole().ok_or_else(ApiError::only_a_slice)
 }

@@ -23,6 +23,11 @@ impl ApiError {
         Self { status, message: message.into() }
     }
 
+    pub(crate) fn only_a_slice() -> Self {
+        let why = "this host keeps only its own part of a large mesh's data: ask a voter";
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, why)
+    }
+
     pub(crate) fn too_large(bytes_max: usize) -> Self {
         let message = format!("the body has more than {bytes_max} bytes");
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, message)

@@ -24,7 +24,7 @@ use protocol_types::{
 };
 use std::time::Duration;
 
-pub use crate::released::{checks::check_of_others, maintenance};
+pub use crate::released::{checks::check_of_others, maintenance, permit};
 
 /// Checks whether the next step of an incident may be assigned at a given time.
 type Holds = fn(&Ledger, &Incident, Timestamp) -> Result<(), Refusal>;
@@ -93,7 +93,11 @@ pub const RULES: [Rule; 19] = [
 ];
 
 /// Checks whether all rules allow the next step of this incident at `at`.
-pub fn permit(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
+pub(crate) fn check_all(
+    ledger: &Ledger,
+    incident: &Incident,
+    at: Timestamp,
+) -> Result<(), Refusal> {
     if incident.plan.is_none() {
         return Err(Refusal::NoRunbook);
     }
@@ -203,15 +207,17 @@ pub(crate) fn active_maintenance(
         covers.then(|| (name.clone(), window.until, window.reason.clone()))
     });
     let (name, until, reason) = started.or_else(|| {
-        ledger.documents().maintenances().filter(|window| window.selector.fits(labels)).find_map(
-            |window| {
+        ledger
+            .documents()
+            .maintenance_specs()
+            .filter(|window| window.selector.fits(labels))
+            .find_map(|window| {
                 Some((
                     window.name.clone(),
                     window.schedule.covers_in(ledger.format(), at)?,
                     window.reason.clone(),
                 ))
-            },
-        )
+            })
     })?;
     Some(Refusal::Maintenance { name, until, reason })
 }
@@ -274,7 +280,7 @@ fn in_turn(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Re
         return Ok(());
     };
     if let (Trigger::Silent { since, .. }, Some(known)) =
-        (&incident.trigger, ledger.documents().ladder(ladder))
+        (&incident.trigger, ledger.documents().ladder_spec(ladder))
     {
         let until = since.plus(known.quiesce);
         if at < until {

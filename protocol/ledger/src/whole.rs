@@ -3,15 +3,23 @@
 //! - A slice has all of these: the format, the trust document, the current documents, the freeze,
 //!   the approved upgrade, the clock correction, and the remote operators.
 //! - It has some hosts, incidents, alerts, pauses, renames and revisions: those that its host needs.
-//! - It lacks the storm brake, ordered maintenance, silences, tokens, proposals and spent orders.
-//!   "None" would be a wrong answer, so ask a [`WholeLedger`].
-//! - It also lacks jobs, stream offsets, claims of surgeons, the audit chain, budgets, replacements,
-//!   past repairs, and the times of the last unfreeze and of the change to format 6. [`Ledger`] shows
-//!   them as empty. So rules, explanations and statistics hold only if [`Ledger::whole`] is `Some`.
+//! - It lacks the storm brake, ordered maintenance, silences, tokens, proposals, spent orders, jobs,
+//!   stream offsets and claims of surgeons. "None" would be a wrong answer, so ask a [`WholeLedger`].
+//!   Only that can permit a step.
+//! - It has no budgets. That is true for its own host, because a host with a budget gets the whole ledger.
+//! - It also lacks the audit chain, replacements, past repairs, and the times of the last unfreeze and
+//!   of the change to format 6. So explanations and statistics hold only if [`Ledger::whole`] is `Some`.
 
 use crate::{
-    Ledger, MaintenanceWindow, Token, alert_silences::StoredSilence, incident::Incident,
-    proposals::OpenProposal, repair_rules::active_maintenance, storm_brake::Brake,
+    Ledger, MaintenanceWindow, Token,
+    agentless_hosts::AgentlessHosts,
+    alert_silences::StoredSilence,
+    incident::Incident,
+    jobs::JobStore,
+    proposals::OpenProposal,
+    repair_rules::{self, active_maintenance},
+    storm_brake::Brake,
+    stream_offsets::Streams,
 };
 use protocol_records::token::TokenId;
 use protocol_types::{
@@ -70,6 +78,25 @@ impl<'a> WholeLedger<'a> {
 
     pub fn proposals(self) -> impl Iterator<Item = &'a OpenProposal> {
         self.0.proposals.values()
+    }
+
+    pub const fn job_store(self) -> &'a JobStore {
+        &self.0.job_store
+    }
+
+    /// How far each stream has been read.
+    pub const fn streams(self) -> &'a Streams {
+        &self.0.streams
+    }
+
+    /// The attempts that surgeons have claimed, or that wait for one.
+    pub const fn agentless_hosts(self) -> &'a AgentlessHosts {
+        &self.0.agentless_hosts
+    }
+
+    /// Checks whether all rules allow the next step of this incident at `at`.
+    pub fn permit(self, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
+        repair_rules::check_all(self.0, incident, at)
     }
 
     /// Whether the order with this nonce was carried out. Nonces are kept until the order has

@@ -51,7 +51,8 @@ impl Agent {
             else {
                 continue;
             };
-            if !self.context.ledger.agentless_hosts().waits(incident.id, attempt.number) {
+            let claims = self.context.ledger.whole().map(|whole| whole.agentless_hosts());
+            if !claims.is_some_and(|claims| claims.waits(incident.id, attempt.number)) {
                 continue;
             }
             let at = self.context.clock.now(now);

@@ -48,7 +48,7 @@ pub fn waiting(
     if let Some(attempt) = incident.in_flight() {
         let worker = ledger.roster().name(attempt.worker);
         let number = attempt.number;
-        if ledger.agentless_hosts().waits(incident.id, number) {
+        if ledger.whole().is_some_and(|whole| whole.agentless_hosts().waits(incident.id, number)) {
             let until = attempt.start_by;
             let text = format!(
                 "attempt {number} waits until {until} for {worker}'s surgeon to ask for it"

@@ -245,7 +245,10 @@ impl Agent {
     /// Explains a check on jobs that has no open incident.
     fn waits_for_jobs(&self, check: &CheckSpec) -> WhyNot {
         let name = &check.name;
-        let job_store = self.context.ledger.job_store();
+        let Some(job_store) = self.context.ledger.whole().map(|whole| whole.job_store()) else {
+            let text = format!("only a voter knows the jobs of check \"{name}\": ask one");
+            return WhyNot::trigger(Reason::NotHeard, text);
+        };
         let count = job_store.jobs().filter(|job| job.is_watched_by(check)).count();
         let mut troubled = job_store.troubled().filter(|job| job.is_watched_by(check));
         let (text, reason) = match (troubled.next(), count) {
@@ -332,7 +335,7 @@ impl Agent {
             summary: state.summary.clone(),
         };
         let labels = self.context.ledger.roster().member(peer).map(|member| &member.labels);
-        if let Some(ladder) = self.context.ledger.documents().ladders().find(|ladder| {
+        if let Some(ladder) = self.context.ledger.documents().ladder_specs().find(|ladder| {
             ladder.level_of(name).is_some() && labels.is_some_and(|of| ladder.selector.fits(of))
         }) {
             let (of, quiesce) = (&ladder.name, format_span(ladder.quiesce));

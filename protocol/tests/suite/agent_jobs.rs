@@ -83,7 +83,13 @@ fn ping(driver: &mut Driver, signal: Signal) {
 }
 
 fn trigger(driver: &Driver) -> Trigger {
-    let job = driver.ledger.job_store().named("orders").expect("it is known");
+    let job = driver
+        .ledger
+        .whole()
+        .expect("it is whole")
+        .job_store()
+        .named("orders")
+        .expect("it is known");
     let since = job.trouble.as_ref().expect("it is in trouble").since;
     let summary = "it fails".to_owned();
     Trigger::Job { check: name("jobs"), job: "orders".to_owned(), since, summary }
@@ -150,7 +156,15 @@ fn repeated_failures_count_from_the_first_and_a_missed_run_at_once() {
     assert!(driver.now - began < 121_000, "as long as since the first: {}", driver.now - began);
     ping(&mut driver, Signal::Success);
     driver.until("it is over", |driver| driver.incident().state == IncidentState::Resolved);
-    let missed = |driver: &Driver| driver.ledger.job_store().named("orders").map(|job| job.misses);
+    let missed = |driver: &Driver| {
+        driver
+            .ledger
+            .whole()
+            .expect("it is whole")
+            .job_store()
+            .named("orders")
+            .map(|job| job.misses)
+    };
     driver.until("it is missed", |driver| missed(driver) == Some(1));
     driver.pass(2_000);
     assert_eq!(open(&driver), 2, "{}", driver.history());
@@ -177,10 +191,14 @@ fn silent_job_is_forgotten_and_its_incident_is_resolved() {
     beat(&mut driver, Health::Ok);
     driver.until("it is missed", |driver| open(driver) == 1);
     pass_quickly(&mut driver, 112);
-    assert!(driver.ledger.job_store().named("orders").is_some());
+    assert!(driver.ledger.whole().expect("it is whole").job_store().named("orders").is_some());
     assert!(!driver.incident().state.is_over());
     pass_quickly(&mut driver, 3);
-    assert!(driver.ledger.job_store().named("orders").is_none(), "{}", driver.history());
+    assert!(
+        driver.ledger.whole().expect("it is whole").job_store().named("orders").is_none(),
+        "{}",
+        driver.history()
+    );
     driver.until("it is over", |driver| driver.incident().state == IncidentState::Resolved);
     let message = "did not check in for 2h";
     assert!(driver.history().contains(message), "{}", driver.history());
@@ -189,7 +207,7 @@ fn silent_job_is_forgotten_and_its_incident_is_resolved() {
     let mut again = JobRegistration::new("orders", JobSchedule::USUAL);
     again.labels = BTreeMap::from([("app".to_owned(), "shop".to_owned())]);
     tell(&mut driver, JobEvent::Reserve(again));
-    assert!(driver.ledger.job_store().forgotten("orders").is_none());
+    assert!(driver.ledger.whole().expect("it is whole").job_store().forgotten("orders").is_none());
 }
 
 const RUN_AGAIN: &str = r#"

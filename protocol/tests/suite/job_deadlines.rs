@@ -35,7 +35,14 @@ fn job_that_dies_before_its_pace_is_learned_is_missed() {
     let mut driver = Driver::newest(1, &(check.to_owned() + &notifier("ops", "")));
     ping(&mut driver, "work", Signal::Success);
     let last = Timestamp::from_millis(driver.now);
-    let deadline = driver.ledger.job_store().deadline(job(&driver)).expect("a deadline").at;
+    let deadline = driver
+        .ledger
+        .whole()
+        .expect("it is whole")
+        .job_store()
+        .deadline(job(&driver))
+        .expect("a deadline")
+        .at;
     assert_eq!(deadline, last.plus(8 * DAY));
     wait(&mut driver, 8 * DAY.as_secs() + 60);
     assert!(
@@ -49,5 +56,8 @@ fn job_that_dies_before_its_pace_is_learned_is_missed() {
 fn older_format_waits_for_a_learning_job_as_its_release_does() {
     let mut driver = declared("learned = 'arrivals'");
     ping(&mut driver, "work", Signal::Success);
-    assert_eq!(driver.ledger.job_store().deadline(job(&driver)), None);
+    assert_eq!(
+        driver.ledger.whole().expect("it is whole").job_store().deadline(job(&driver)),
+        None
+    );
 }

@@ -63,7 +63,7 @@ fn reserve(mesh: &mut Mesh, name: &str, app: &str) -> JobId {
     let mut reservation = JobRegistration::new(name, pace);
     reservation.labels.insert("app".to_owned(), app.to_owned());
     tell(mesh, JobEvent::Reserve(reservation));
-    mesh.ledger.job_store().named(name).expect("it is reserved").id
+    mesh.ledger.whole().expect("it is whole").job_store().named(name).expect("it is reserved").id
 }
 
 fn ping(mesh: &mut Mesh, job: JobId, signal: Signal) {
@@ -78,7 +78,7 @@ fn forget_since(mesh: &mut Mesh, job: JobId, since: Timestamp) -> Outcome {
 
 /// Writes the record with which a leader forgets the job now.
 fn forget(mesh: &mut Mesh, job: JobId) -> Outcome {
-    let known = mesh.ledger.job_store().job(job);
+    let known = mesh.ledger.whole().expect("it is whole").job_store().job(job);
     let since = known.and_then(|job| job.silent_since()).unwrap_or_default();
     forget_since(mesh, job, since)
 }
@@ -91,7 +91,7 @@ fn why_not(outcome: Outcome) -> String {
 }
 
 fn is_known(mesh: &Mesh, job: JobId) -> bool {
-    mesh.ledger.job_store().job(job).is_some()
+    mesh.ledger.whole().expect("it is whole").job_store().job(job).is_some()
 }
 
 #[test]
@@ -107,7 +107,13 @@ fn silent_job_is_forgotten_after_the_configured_time() {
     ping(&mut mesh, job, Signal::Log);
     pass(&mut mesh, 119);
     assert!(is_known(&mesh, job) && forget(&mut mesh, job).is_err());
-    let since = mesh.ledger.job_store().job(job).and_then(|job| job.silent_since());
+    let since = mesh
+        .ledger
+        .whole()
+        .expect("it is whole")
+        .job_store()
+        .job(job)
+        .and_then(|job| job.silent_since());
     pass(&mut mesh, 1);
     ping(&mut mesh, job, Signal::Log);
     let late = forget_since(&mut mesh, job, since.expect("it is silent"));
@@ -125,7 +131,14 @@ fn infrequent_job_is_not_forgotten_before_it_is_late() {
     let mut reservation = JobRegistration::new("shop/seldom", pace);
     reservation.labels.insert("app".to_owned(), "shop".to_owned());
     tell(&mut mesh, JobEvent::Reserve(reservation));
-    let job = mesh.ledger.job_store().named("shop/seldom").expect("it is reserved").id;
+    let job = mesh
+        .ledger
+        .whole()
+        .expect("it is whole")
+        .job_store()
+        .named("shop/seldom")
+        .expect("it is reserved")
+        .id;
     for signal in [Signal::Success, Signal::Fail(Some(1))] {
         ping(&mut mesh, job, signal);
         pass(&mut mesh, 6 * 60 - 1);
@@ -146,9 +159,16 @@ fn jobs_are_kept_while_paused_or_snoozed_or_without_forget_after() {
         reservation.labels.insert("app".to_owned(), "shop".to_owned());
         reservation.bakes_for = Duration::from_secs(86_400);
         tell(&mut mesh, JobEvent::Reserve(reservation));
-        mesh.ledger.job_store().named("baking").expect("reserved").id
+        mesh.ledger.whole().expect("it is whole").job_store().named("baking").expect("reserved").id
     };
-    let declared = mesh.ledger.job_store().named("declared").expect("declared").id;
+    let declared = mesh
+        .ledger
+        .whole()
+        .expect("it is whole")
+        .job_store()
+        .named("declared")
+        .expect("declared")
+        .id;
     tell(&mut mesh, JobEvent::Pause { job: JobRef::Id(paused), pauses: true });
     let lasts = Duration::from_millis(3 * HOUR);
     tell(&mut mesh, JobEvent::Snooze { job: JobRef::Id(snoozed), lasts });
@@ -208,9 +228,16 @@ fn log_keepalive_continues_while_jobs_can_be_forgotten() {
         mesh.documents("[[remove]]\nkind = \"check\"\nname = \"declared\"").expect("removed");
     };
     alone(&mut mesh);
-    assert_eq!(mesh.ledger.job_store().listens_every(), Some(Duration::from_secs(60)));
+    assert_eq!(
+        mesh.ledger.whole().expect("it is whole").job_store().listens_every(),
+        Some(Duration::from_secs(60))
+    );
     mesh.documents("[[remove]]\nkind = \"check\"\nname = \"shop\"").expect("it is removed");
-    assert_eq!(mesh.ledger.job_store().listens_every(), None, "a quiet mesh is quiet");
+    assert_eq!(
+        mesh.ledger.whole().expect("it is whole").job_store().listens_every(),
+        None,
+        "a quiet mesh is quiet"
+    );
 }
 
 /// An event in the life of a job, or a time that passes.
@@ -329,7 +356,16 @@ fn job_events_in_a_batch_are_accepted_or_refused_individually() {
         output(vec![unknown(), unknown()]),
         Ok(Effect::PassedOver(vec![(0, refused.clone()), (1, refused)]))
     );
-    assert_eq!(mesh.ledger.job_store().job(job).expect("it is there").checkins, 2);
+    assert_eq!(
+        mesh.ledger
+            .whole()
+            .expect("it is whole")
+            .job_store()
+            .job(job)
+            .expect("it is there")
+            .checkins,
+        2
+    );
 }
 
 #[test]
@@ -351,7 +387,8 @@ fn resent_job_events_count_only_once() {
     let mut output = |by: u64, words: &[JobEvent], nonce: Option<u64>| {
         mesh.now += 1_000;
         let outcome = mesh.apply(by, Record::JobEventsReceived { words: words.to_vec(), nonce });
-        let job = mesh.ledger.job_store().job(job).expect("it is there");
+        let job =
+            mesh.ledger.whole().expect("it is whole").job_store().job(job).expect("it is there");
         let version = job.version;
         (outcome, (job.checkins, job.failures, job.recent.len()), version)
     };
@@ -404,7 +441,8 @@ fn pings_after_a_refused_job_registration_are_refused() {
     let refused = Refusal::JobOfAnother { job: "a/x".to_owned(), namespace };
     let places = [0, 1, 4, 5, 6].map(|place| (place, refused.clone()));
     assert_eq!(outcome, Ok(Effect::PassedOver(places.to_vec())));
-    let job = mesh.ledger.job_store().named("a/x").expect("it is there");
+    let job =
+        mesh.ledger.whole().expect("it is whole").job_store().named("a/x").expect("it is there");
     assert_eq!((job.checkins, job.failures), (1, 0));
 }
 
@@ -416,7 +454,7 @@ fn declared_job_is_found_by_its_hashed_uuid() {
     let mut mesh = Mesh::of(1);
     let mut known_after = |documents: &str| {
         mesh.documents(documents).expect("valid documents");
-        let job_store = mesh.ledger.job_store();
+        let job_store = mesh.ledger.whole().expect("it is whole").job_store();
         assert_eq!(job_store.with_uuid(UUID + 1), None);
         job_store.with_uuid(UUID).map(|job| job.name.clone())
     };

@@ -61,7 +61,12 @@ fn firing(ledger: &Ledger) -> Vec<String> {
 }
 
 fn next(ledger: &Ledger, partition: u32) -> Option<u64> {
-    ledger.streams().place(&name("events"), "alerts", partition).map(|place| place.next)
+    ledger
+        .whole()
+        .expect("it is whole")
+        .streams()
+        .place(&name("events"), "alerts", partition)
+        .map(|place| place.next)
 }
 
 #[test]
@@ -91,7 +96,7 @@ fn stream_events_are_recorded_exactly_once() {
     mesh.done(2, read(9, 10, vec![fires("c", 1)]));
     let numbers = (firing(&mesh.ledger).len(), next(&mesh.ledger, 0), next(&mesh.ledger, 1));
     assert_eq!(numbers, (3, Some(10), Some(0)));
-    let streams = mesh.ledger.streams();
+    let streams = mesh.ledger.whole().expect("it is whole").streams();
     let place = streams.place(&name("events"), "alerts", 0).expect("it was read");
     assert_eq!((place.taken, place.skipped, place.lost), (3, 0, 0));
 }
@@ -164,7 +169,7 @@ fn lost_and_skipped_stream_messages_are_counted() {
     // The topic was created again, so its offsets start at 0.
     mesh.done(1, gone(12, 0));
     mesh.done(1, read(0, 1, Vec::new()));
-    let streams = mesh.ledger.streams();
+    let streams = mesh.ledger.whole().expect("it is whole").streams();
     let place = streams.place(&name("events"), "alerts", 0).expect("it was read");
     assert_eq!((place.next, place.lost, place.skipped, place.taken), (1, 4, 2, 1));
     assert!(place.reason.as_ref().is_some_and(|why| why.starts_with('ä') && why.len() == 300));

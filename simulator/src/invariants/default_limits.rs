@@ -2,9 +2,10 @@
 
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
+use crate::invariants::observation::whole;
 use protocol::{
     document::Bounds,
-    ledger::{incident::Incident, repair_rules::permit},
+    ledger::incident::Incident,
     record::Trigger,
     types::{refusal::Refusal, verdict::Verdict},
 };
@@ -37,7 +38,7 @@ impl Invariant for DefaultLimits {
                 world.broken().get(&(incident.peer, check.clone())) == Some(&Verdict::Fail);
             let has_own =
                 incident.plan.as_ref().is_none_or(|plan| plan.bounds != Bounds::default());
-            let held = permit(ledger, incident, world.now().max(ledger.last_at()));
+            let held = whole(ledger).permit(incident, world.now().max(ledger.last_at()));
             if let Err(
                 refusal @ (Refusal::MinHealthy { .. }
                 | Refusal::OneAtATime { .. }

@@ -4,6 +4,7 @@
 
 use super::{CallingJob, Observed};
 use crate::invariants::invariant::{AgentStep, Invariant};
+use crate::invariants::observation::whole;
 use protocol::{
     ledger::jobs::{Job, RETRIES_WITHIN},
     types::job::{DeadlineModel, Schedule},
@@ -37,7 +38,7 @@ impl Invariant for JobStore {
         if !agent_step.applied {
             return Ok(());
         }
-        for job in world.truth().job_store().jobs() {
+        for job in whole(world.truth()).job_store().jobs() {
             let before = self.misses.insert(job.name.clone(), job.misses).unwrap_or(0);
             if job.misses <= before {
                 continue;
@@ -64,7 +65,7 @@ impl Invariant for JobStore {
 
     fn at_end(&mut self, world: &dyn Observed) -> Result<(), String> {
         for (name, model) in world.jobs() {
-            let Some(job) = world.truth().job_store().named(&name) else { continue };
+            let Some(job) = whole(world.truth()).job_store().named(&name) else { continue };
             let Some(waits) = most(job, &model) else { continue };
             if let Schedule::Learned { by } = &job.pace.schedule
                 && let Some(learned) = job.waits_for(by).filter(|learned| *learned > waits)

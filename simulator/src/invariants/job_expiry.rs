@@ -3,6 +3,7 @@
 
 use super::{CallingJob, Observed};
 use crate::invariants::invariant::{AgentStep, Invariant};
+use crate::invariants::observation::whole;
 use protocol::ledger::jobs::RETRIES_WITHIN;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -26,7 +27,7 @@ impl Invariant for Forgotten {
         }
         let truth = world.truth();
         let known: BTreeSet<String> =
-            truth.job_store().jobs().map(|job| job.name.clone()).collect();
+            whole(truth).job_store().jobs().map(|job| job.name.clone()).collect();
         let before = std::mem::replace(&mut self.known, known);
         for name in before.difference(&self.known) {
             let Some(model) = world.job(name) else { continue };
@@ -44,7 +45,8 @@ impl Invariant for Forgotten {
     fn at_end(&mut self, world: &dyn Observed) -> Result<(), String> {
         let truth = world.truth();
         for (name, model) in world.jobs() {
-            let Some(job) = truth.job_store().named(&name).filter(|job| !job.declared) else {
+            let Some(job) = whole(truth).job_store().named(&name).filter(|job| !job.declared)
+            else {
                 continue;
             };
             let Some(after) = truth.documents().forgets_after(job) else { continue };

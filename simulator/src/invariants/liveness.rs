@@ -7,6 +7,7 @@ use super::{
     problem::{Problem, incidents, is_quiet, is_under_maintenance, problems, shown},
 };
 use crate::invariants::invariant::{AgentStep, Invariant, is_there};
+use crate::invariants::observation::whole;
 use protocol::{
     agent::leader::notification_groups::LONGEST_PAUSE,
     document::spec::ProbeSpec,
@@ -139,7 +140,7 @@ fn well_held(
         // notifier works again is known only when there is something to send.
         Subject::Operator(_) | Subject::Notifier(_) | Subject::Vote | Subject::Unhandled(_) => true,
         Subject::Job(_, job) => {
-            let known = world.truth().job_store().named(&job);
+            let known = whole(world.truth()).job_store().named(&job);
             known.is_some_and(|job| job.trouble.is_some())
         }
     };

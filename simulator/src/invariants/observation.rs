@@ -173,3 +173,8 @@ pub trait Observed: Debug {
 pub fn fingerprint(ledger: &Ledger) -> [u8; 32] {
     Sha256::digest(codec::encode(ledger)).into()
 }
+
+/// The simulator's own ledger has applied the whole log.
+pub(crate) fn whole(truth: &Ledger) -> protocol::ledger::internal::WholeLedger<'_> {
+    truth.whole().unwrap_or_else(|| unreachable!("the true ledger is not a slice"))
+}

@@ -2,6 +2,7 @@
 
 use super::Observed;
 use crate::invariants::invariant::is_there;
+use crate::invariants::observation::whole;
 use protocol::{
     document::{Quiet, spec::CheckSpec},
     ledger::incident::{Fact, Incident},
@@ -42,9 +43,10 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
     let is_silent =
         |peer: &&PeerId| !world.runs(**peer) && ledger.roster().member(**peer).is_some();
     let silent = world.peers().iter().filter(is_silent).map(|peer| Problem::Silence(*peer));
-    let missed = ledger.job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
-        !documents.check_specs().any(|check| job.is_watched_by(check) && is_closed(check))
-    });
+    let missed =
+        whole(ledger).job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
+            !documents.check_specs().any(|check| job.is_watched_by(check) && is_closed(check))
+        });
     checks.chain(silent).chain(missed.map(|job| Problem::Job(job.name.clone()))).collect()
 }
 

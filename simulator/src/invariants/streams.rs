@@ -3,6 +3,7 @@
 
 use super::{Flow, MESSAGE, Observed};
 use crate::invariants::invariant::{AgentStep, Invariant};
+use crate::invariants::observation::whole;
 use std::collections::BTreeMap;
 
 /// The number of messages of each partition that were checked.
@@ -50,7 +51,7 @@ impl Invariant for Streams {
             }
             let known = ledger.documents().stream(&flow.stream);
             let held = known.and_then(|known| {
-                ledger.streams().place(&flow.stream, &known.topic, flow.partition)
+                whole(ledger).streams().place(&flow.stream, &known.topic, flow.partition)
             });
             let held = held.map(|held| held.next);
             if held != read {

@@ -6,6 +6,7 @@ use super::{
     event_queue::{Event, JobPing},
     state::World,
 };
+use crate::invariants::observation::whole;
 use crate::{invariants::CallingJob, scenario};
 use protocol::{
     document::test::JobCall,
@@ -65,7 +66,8 @@ impl World<'_> {
     /// Sends a check-in, or repeats it.
     pub(super) fn job_pings(&mut self, mut turn: JobPing) {
         let Some(job) = self.jobs.get(&turn.job).copied() else { return };
-        let heard = self.raft.truth.job_store().named(&turn.job).map_or(0, |job| job.checkins);
+        let heard =
+            whole(&self.raft.truth).job_store().named(&turn.job).map_or(0, |job| job.checkins);
         if turn.tries == 0 {
             if job.ended.is_some() || job.began != turn.of {
                 return;

@@ -11,6 +11,7 @@ use super::{
     raft::Client,
     state::World,
 };
+use crate::invariants::observation::whole;
 use crate::invariants::{Flow, MESSAGE};
 use protocol::{
     document::Begin,
@@ -97,7 +98,7 @@ impl World<'_> {
         let Some(document) = ledger.documents().stream(stream) else { return };
         let topic = document.topic.clone();
         let place = |next| Batch::place(stream.clone(), topic.clone(), partition, next);
-        let held = ledger.streams().place(stream, &topic, partition).map(|place| place.next);
+        let held = whole(ledger).streams().place(stream, &topic, partition).map(|place| place.next);
         let batches = match held {
             None => vec![place(match document.begin {
                 Begin::Earliest => 0,

@@ -60,7 +60,13 @@ pub(super) fn requests(bytes: &[u8]) -> bool {
             Err(why) => says_why(&why),
         }
     }
-    fixture.ledger.job_store().jobs().for_each(|job| can_be_described(job, fixture.now));
+    fixture
+        .ledger
+        .whole()
+        .expect("it is not a slice")
+        .job_store()
+        .jobs()
+        .for_each(|job| can_be_described(job, fixture.now));
     fixture.reads_back();
     taken
 }
@@ -68,7 +74,7 @@ pub(super) fn requests(bytes: &[u8]) -> bool {
 /// Writes events to the log. Asserts that each is within its size limit, because a larger one would
 /// block the events of other jobs in the same record.
 fn take(fixture: &mut Fixture, words: Vec<JobEvent>) -> bool {
-    let before = fixture.ledger.job_store().len();
+    let before = fixture.ledger.whole().expect("it is not a slice").job_store().len();
     for word in &words {
         assert_eq!(word.check(), Ok(()), "what an intake has read can be kept: {word:?}");
     }
@@ -84,7 +90,7 @@ fn take(fixture: &mut Fixture, words: Vec<JobEvent>) -> bool {
         let known = matches!(refusal, Refusal::NoSuchJob { .. } | Refusal::JobDeclared { .. });
         assert!(known, "what an intake has read is taken: {refusal}");
     }
-    assert!(fixture.ledger.job_store().len() <= before + count);
+    assert!(fixture.ledger.whole().expect("it is not a slice").job_store().len() <= before + count);
     count > refused.len()
 }
 
@@ -118,20 +124,26 @@ fn ping(request: &[u8], at: Timestamp) -> Result<Vec<JobEvent>, ParseError> {
 
 fn beat(fixture: &Fixture, body: &[u8], kind: Option<&str>) -> Result<Vec<JobEvent>, ParseError> {
     let answer = pacehb::format::heartbeat(body, kind)?;
-    let known = fixture.ledger.job_store().named(&answer.name);
+    let known = fixture.ledger.whole().expect("it is not a slice").job_store().named(&answer.name);
     Ok(answer.words(known, fixture.now, UUID))
 }
 
 fn vote(fixture: &Fixture, body: &[u8]) -> Result<Vec<JobEvent>, ParseError> {
     let (check, up) = pacehb::format::vote(body)?;
-    let job = fixture.ledger.job_store().named(&check);
+    let job = fixture.ledger.whole().expect("it is not a slice").job_store().named(&check);
     Ok(job.map(|job| JobEvent::Vote { job: JobRef::Id(job.id), up }).into_iter().collect())
 }
 
 /// Returns events that remove the requested jobs from the mesh.
 fn asked(fixture: &Fixture, body: &[u8]) -> Result<Vec<JobEvent>, ParseError> {
     let asked = pacehb::format::asked(text(body))?;
-    let jobs = fixture.ledger.job_store().jobs().filter(|job| asked.is_for(job));
+    let jobs = fixture
+        .ledger
+        .whole()
+        .expect("it is not a slice")
+        .job_store()
+        .jobs()
+        .filter(|job| asked.is_for(job));
     Ok(jobs.map(|job| JobEvent::Checkout { job: JobRef::Id(job.id) }).collect())
 }
 
@@ -149,9 +161,17 @@ fn look_for_late_ones(fixture: &mut Fixture) {
             of_run: deadline.of_run,
         })
     };
-    let jobs: Vec<Missing> = fixture.ledger.job_store().jobs().filter_map(late).collect();
+    let jobs: Vec<Missing> = fixture
+        .ledger
+        .whole()
+        .expect("it is not a slice")
+        .job_store()
+        .jobs()
+        .filter_map(late)
+        .collect();
     let missed = fixture.tell(Record::Missed { jobs });
-    let waits = fixture.now < fixture.ledger.job_store().not_before();
+    let waits =
+        fixture.now < fixture.ledger.whole().expect("it is not a slice").job_store().not_before();
     assert!(missed.is_ok() || waits, "a job that is late is missed: {missed:?}");
     let in_trouble = |job: &Job| {
         let trouble = job.trouble.as_ref()?;
@@ -162,8 +182,14 @@ fn look_for_late_ones(fixture: &mut Fixture) {
             summary: job.notification_text(fixture.now, "http://127.0.0.1:4328"),
         })
     };
-    let signals: Vec<Trigger> =
-        fixture.ledger.job_store().troubled().filter_map(in_trouble).collect();
+    let signals: Vec<Trigger> = fixture
+        .ledger
+        .whole()
+        .expect("it is not a slice")
+        .job_store()
+        .troubled()
+        .filter_map(in_trouble)
+        .collect();
     for trigger in signals {
         // This may be refused, for example because an incident is already open.
         drop(fixture.tell(Record::Opened { peer: super::fixture::id(1), trigger }));

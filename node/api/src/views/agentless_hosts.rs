@@ -61,7 +61,7 @@ fn attempts(agent: &Agent, host: PeerId, waits: bool) -> Vec<String> {
     let ledger = agent.ledger();
     let attempts = ledger.open_incidents().filter_map(|incident| {
         let attempt = incident.in_flight().filter(|attempt| attempt.worker == host)?.number;
-        let is_waiting = ledger.agentless_hosts().waits(incident.id, attempt);
+        let is_waiting = ledger.whole()?.agentless_hosts().waits(incident.id, attempt);
         (is_waiting == waits).then(|| format!("{}, attempt {attempt}", incident.id))
     });
     attempts.collect()

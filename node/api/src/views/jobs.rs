@@ -97,7 +97,8 @@ pub struct SignalRow {
 
 /// Sorted by name.
 pub fn jobs(agent: &Agent, at: Timestamp) -> Value {
-    let mut jobs: Vec<&Job> = agent.ledger().job_store().jobs().collect();
+    let whole = agent.ledger().whole();
+    let mut jobs: Vec<&Job> = whole.into_iter().flat_map(|it| it.job_store().jobs()).collect();
     jobs.sort_by(|one, other| one.name.cmp(&other.name));
     list(jobs.into_iter().map(|job| row(agent, job, at)))
 }
@@ -153,7 +154,11 @@ pub fn row(agent: &Agent, job: &Job, at: Timestamp) -> JobRow {
         learned_pace: learned.and_then(Learned::pace).map(format_span),
         learned_wait: waits_for.map(format_span),
         learned_from: learned.and_then(Learned::arrivals),
-        deadline: agent.ledger().job_store().deadline(job).map(|deadline| deadline.at),
+        deadline: agent
+            .ledger()
+            .whole()
+            .and_then(|it| it.job_store().deadline(job))
+            .map(|deadline| deadline.at),
         metric_values: job.metric_values(),
         last: job.last,
         ran_for: job.ran_for.map(format_span),
@@ -194,5 +199,5 @@ pub fn pause(agent: &Agent, name: &str, pauses: bool) -> Result<Record, Refusal>
 
 fn named<'a>(agent: &'a Agent, name: &str) -> Result<&'a Job, Refusal> {
     let unknown = || Refusal::NoSuchJob { job: name.chars().take(80).collect() };
-    agent.ledger().job_store().named(name).ok_or_else(unknown)
+    agent.ledger().whole().and_then(|it| it.job_store().named(name)).ok_or_else(unknown)
 }

@@ -64,19 +64,22 @@ pub fn streams(agent: &Agent, reader: Option<String>, problems: Option<&[StreamP
         let problems: BTreeMap<_, _> = problems
             .map(|one| (one.partition, StreamErrorView { since: one.since, why: one.why.clone() }))
             .collect();
-        let places = ledger.streams().of(&stream.name, &stream.topic).map(|(partition, place)| {
-            let row = PartitionRow {
-                partition,
-                offset: Some(place.next),
-                taken: place.taken,
-                skipped: place.skipped,
-                lost: place.lost,
-                last_skipped: place.reason.clone(),
-                read_at: Some(place.read_at),
-                error: None,
-            };
-            (partition, row)
-        });
+        let offsets = ledger.whole().into_iter().map(|whole| whole.streams());
+        let places = offsets.flat_map(|all| all.of(&stream.name, &stream.topic)).map(
+            |(partition, place)| {
+                let row = PartitionRow {
+                    partition,
+                    offset: Some(place.next),
+                    taken: place.taken,
+                    skipped: place.skipped,
+                    lost: place.lost,
+                    last_skipped: place.reason.clone(),
+                    read_at: Some(place.read_at),
+                    error: None,
+                };
+                (partition, row)
+            },
+        );
         let mut partitions: BTreeMap<_, _> = places.collect();
         for partition in problems.keys().copied().flatten() {
             // A partition that could never be read has a problem, but no offset in the ledger.

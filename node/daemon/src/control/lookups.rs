@@ -57,7 +57,11 @@ fn answer(daemon: &Daemon, lookup: Lookup) -> Result<Value, Failure> {
             &serde_json::from_str(&text).map_err(other_version)?,
         ),
         Lookup::Contact(peer) => queries::json(&daemon.cluster.book.contact(peer)),
-        Lookup::Job(name) => queries::json(&ledger.job_store().named(&name).map(|job| job.id)),
+        Lookup::Job(name) => {
+            let id = ledger.whole().map(|whole| whole.job_store().named(&name).map(|job| job.id));
+            drop(agent);
+            queries::json(&id.ok_or_else(|| only_a_slice(&daemon.agent))?)
+        }
         Lookup::Order(nonce) => {
             let is_done = ledger.whole().map(|whole| whole.has_carried_out(nonce));
             // `only_a_slice` takes the lock itself.

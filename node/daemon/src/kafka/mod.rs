@@ -106,8 +106,8 @@ pub(crate) async fn run(task: Arc<StreamReader>) {
 
 fn streams(task: &StreamReader) -> BTreeMap<Name, Stream> {
     let agent = task.agent.lock();
-    let streams = agent.ledger().documents().streams();
-    streams.map(|stream| (stream.name.clone(), stream.clone())).collect()
+    let streams = agent.ledger().documents().stream_specs();
+    streams.map(|stream| (stream.name.clone(), stream.stream.clone())).collect()
 }
 
 struct Reading {
@@ -186,8 +186,8 @@ async fn look_again(reading: &Reading, why: String) {
 /// Whether the ledger has an offset in this topic.
 fn begun(reading: &Reading) -> bool {
     let agent = reading.task.agent.lock();
-    let mut places = agent.ledger().streams().of(&reading.stream.name, &reading.stream.topic);
-    places.next().is_some()
+    let (stream, whole) = (&reading.stream, agent.ledger().whole());
+    whole.is_some_and(|whole| whole.streams().of(&stream.name, &stream.topic).next().is_some())
 }
 
 /// Exponential backoff. The wait is short again after an attempt that worked for long enough.

@@ -102,7 +102,12 @@ async fn follow(
 
 fn place(reading: &Reading, number: u32) -> Option<Place> {
     let agent = reading.task.agent.lock();
-    agent.ledger().streams().place(&reading.stream.name, &reading.stream.topic, number).cloned()
+    agent
+        .ledger()
+        .whole()?
+        .streams()
+        .place(&reading.stream.name, &reading.stream.topic, number)
+        .cloned()
 }
 
 /// Finds where to continue if the broker doesn't have the offset.

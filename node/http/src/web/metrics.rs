@@ -235,7 +235,8 @@ fn count_mesh(registry: &mut Registry, agent: &Agent, status: &StatusView, at: T
         "Repairs that a rule holds back",
         counted(held.map(|it| labels!(reason = it.code))),
     );
-    let jobs = ledger.job_store().jobs().map(|job| labels!(state = views::state_of_job(job, at)));
+    let jobs = ledger.whole().into_iter().flat_map(|whole| whole.job_store().jobs());
+    let jobs = jobs.map(|job| labels!(state = views::state_of_job(job, at)));
     registry.register("jobs", "Jobs by state", counted(jobs));
 }
 

@@ -2,7 +2,7 @@
 
 use crate::{
     Ledger,
-    agentless_hosts::{AgentlessHosts, HANDING_OVER, hash_of},
+    agentless_hosts::{HANDING_OVER, hash_of},
     apply::after_attempt::{after_attempt, skip_to_next_step},
     incident::{ATTEMPT_MARGIN, Attempt, Fact},
     outcome::{Context, Effect, Outcome},
@@ -12,10 +12,6 @@ use protocol_types::{id::IncidentId, refusal::Refusal, time::Timestamp};
 use std::time::Duration;
 
 impl Ledger {
-    pub const fn agentless_hosts(&self) -> &AgentlessHosts {
-        &self.agentless_hosts
-    }
-
     /// Checks whether a surgeon may receive this attempt now.
     pub fn claimable(
         &self,

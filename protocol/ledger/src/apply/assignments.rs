@@ -84,7 +84,7 @@ fn may_assign(
         (Part::Act, By::Leader) => worker == leader,
     };
     let member = ledger.roster.member(worker);
-    let replaces_itself = step.options().replaces_host && worker == target;
+    let replaces_itself = worker == target && ledger.step_spec(incident, step).replaces_host;
     if !fits || replaces_itself || member.is_none() {
         let why = format!("{worker} is not the {} host of {id}", step.by.as_str());
         return Err(Refusal::Misassigned { why });
@@ -101,7 +101,7 @@ fn may_assign(
         }
     }
     if with_limits {
-        repair_rules::permit(ledger, incident, at)?;
+        repair_rules::check_all(ledger, incident, at)?;
     }
     if incident.needs_approval().is_some() {
         let step = incident.next_step_index;

@@ -106,7 +106,7 @@ impl Ledger {
         if old.is_none() && self.reserved().count() >= BUDGETS_MAX {
             return Err(Refusal::no_budget("the mesh has the maximum number of budgets"));
         }
-        repair_rules::permit(self, &incident, at)?;
+        repair_rules::check_all(self, &incident, at)?;
         let lifetime = self.settings().budget_lifetime;
         Ok(Budget { incident, request: request.clone(), lifetime, expired_at: None })
     }

@@ -4,12 +4,16 @@
 //! loaded from a snapshot has the same specs as one that has applied each record.
 
 use super::DocumentStore;
+use crate::{Ledger, incident::Incident};
 use protocol_documents::{
-    Document, MeshSettings,
+    Document, MeshSettings, Step,
     diff::{self, Change},
     parse::{parse, part::Parsed},
     problem::Problems,
-    spec::{CheckSpec, NotifierSpec, RunbookSpec, SettingsSpec, Spec, Specs},
+    spec::{
+        AgentlessHostSpec, CheckSpec, HostSpec, LadderSpec, LimitsSpec, MaintenanceSpec,
+        NotifierSpec, RunbookSpec, SecretSpec, SettingsSpec, Spec, Specs, StepSpec, StreamSpec,
+    },
     validate::{stored_after, validate_specs},
 };
 use protocol_types::{
@@ -17,6 +21,7 @@ use protocol_types::{
     id::Name,
 };
 use std::{
+    borrow::Cow,
     collections::BTreeMap,
     sync::{Arc, LazyLock},
 };
@@ -31,14 +36,59 @@ pub struct Draft {
     pub changes: Vec<Change>,
 }
 
+/// Defines how to get the specs of a kind: all of them, and one by its name.
+macro_rules! accessors {
+    ($($kind:ident, $as_kind:ident -> $spec:ty: $all:ident $($one:ident)?;)+) => {
+        #[doc(hidden)]
+        impl DocumentStore {$(
+            pub fn $all(&self) -> impl Iterator<Item = &$spec> {
+                self.specs_from(DocumentKind::$kind).map_while(Spec::$as_kind)
+            }
+
+            $(pub fn $one(&self, name: &Name) -> Option<&$spec> {
+                self.spec(DocumentKind::$kind, name.clone())?.$as_kind()
+            })?
+        )+}
+    };
+}
+
+accessors! {
+    Check, as_check -> CheckSpec: check_specs;
+    Runbook, as_runbook -> RunbookSpec: runbook_specs runbook_spec;
+    Notifier, as_notifier -> NotifierSpec: notifier_specs notifier_spec;
+    Ladder, as_ladder -> LadderSpec: ladder_specs ladder_spec;
+    Stream, as_stream -> StreamSpec: stream_specs stream_spec;
+    Maintenance, as_maintenance -> MaintenanceSpec: maintenance_specs;
+    AgentlessHost, as_agentless_host -> AgentlessHostSpec: agentless_host_specs;
+    Host, as_host -> HostSpec: host_specs host_spec;
+    Secret, as_secret -> SecretSpec: secret_specs;
+}
+
+impl Ledger {
+    /// The keys of a step as they were when its incident was opened. The plan of the incident has only
+    /// those of format 6.
+    #[doc(hidden)]
+    pub fn step_spec(&self, incident: &Incident, step: &Step) -> StepSpec {
+        let written = || {
+            let name = incident.runbook_of(step)?;
+            self.documents.runbook_spec_at(incident.revision, name)?.step_spec(&step.name).cloned()
+        };
+        written().unwrap_or_else(|| step.to_spec())
+    }
+}
+
+impl Incident {
+    /// The plan of a ladder has the steps of several runbooks.
+    #[doc(hidden)]
+    pub fn runbook_of<'a>(&'a self, step: &'a Step) -> Option<&'a Name> {
+        Some(step.level.as_ref().map_or(&self.plan.as_ref()?.name, |level| &level.runbook))
+    }
+}
+
 #[doc(hidden)]
 impl DocumentStore {
     pub fn specs(&self) -> &Specs {
         &self.specs
-    }
-
-    pub fn check_specs(&self) -> impl Iterator<Item = &CheckSpec> {
-        self.specs_from(DocumentKind::Check).map_while(Spec::as_check)
     }
 
     /// For the name of an item, this is the check that covers it.
@@ -53,12 +103,27 @@ impl DocumentStore {
         is_known.then_some(check)
     }
 
-    pub fn runbook_spec(&self, name: &Name) -> Option<&RunbookSpec> {
-        self.spec(DocumentKind::Runbook, name.clone())?.as_runbook()
+    /// The runbook as it was at an earlier revision, which an open incident can still use.
+    fn runbook_spec_at(&self, revision: u64, name: &Name) -> Option<Cow<'_, RunbookSpec>> {
+        let key = DocumentKey { kind: DocumentKind::Runbook, name: name.clone() };
+        if self.origin(&key).is_some_and(|changed| changed <= revision) {
+            return self.runbook_spec(name).map(Cow::Borrowed);
+        }
+        let valid = self.valid_at(revision);
+        let (origin, _) = valid.by_revision().into_iter().find(|(_, keys)| keys.contains(&key))?;
+        let sources = &self.revision_numbered(origin)?.bundle.bundle.sources;
+        let found = sources.iter().flat_map(parse).flatten().find(|one| one.document.key() == key);
+        found?.spec().as_runbook().cloned().map(Cow::Owned)
     }
 
-    pub fn notifier_spec(&self, name: &Name) -> Option<&NotifierSpec> {
-        self.spec(DocumentKind::Notifier, name.clone())?.as_notifier()
+    /// Without a `[limits]` document, it has the defaults.
+    pub fn limits_spec(&self) -> &LimitsSpec {
+        static DEFAULTS: LazyLock<Spec> =
+            LazyLock::new(|| Document::Limits(DocumentStore::default().limits().clone()).to_spec());
+        let written = self.specs_from(DocumentKind::Limits).next().and_then(Spec::as_limits);
+        written
+            .or_else(|| DEFAULTS.as_limits())
+            .unwrap_or_else(|| unreachable!("it is of this kind"))
     }
 
     /// Without a `[mesh]` document, it has the defaults.

@@ -9,7 +9,7 @@ use crate::{
     incident::Incident,
     incident_store::IncidentStore,
     jobs::{
-        JobStore, Quiet, Telling, WORDS_MAX,
+        Quiet, Telling, WORDS_MAX,
         ping_dedup::{REFUSED_MAX, told},
     },
     outcome::{Context, Effect, Outcome},
@@ -21,12 +21,6 @@ use protocol_types::{
     refusal::Refusal,
     time::format_span,
 };
-
-impl Ledger {
-    pub const fn job_store(&self) -> &JobStore {
-        &self.job_store
-    }
-}
 
 /// Applies job events that a peer forwards. Unusable events are refused one by one, and the
 /// rest is applied: one log entry holds events from many independent callers. Each caller gets

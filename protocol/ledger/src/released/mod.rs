@@ -4,7 +4,7 @@ pub(crate) mod checks;
 pub(crate) mod older_documents;
 mod unchecked;
 
-pub use unchecked::maintenance;
+pub use unchecked::{maintenance, permit};
 
 /// The hosts of a large mesh that gossip. They are called the gossip core.
 pub mod gossip_cell {

@@ -1,8 +1,9 @@
 //! The questions of [`WholeLedger`], without the check for a slice.
 
 use crate::{
-    Ledger, MaintenanceWindow, Token, alert_silences::StoredSilence, incident::Incident,
-    proposals::OpenProposal, storm_brake::Brake, whole::WholeLedger,
+    Ledger, MaintenanceWindow, Token, agentless_hosts::AgentlessHosts,
+    alert_silences::StoredSilence, incident::Incident, jobs::JobStore, proposals::OpenProposal,
+    storm_brake::Brake, stream_offsets::Streams, whole::WholeLedger,
 };
 use protocol_records::token::TokenId;
 use protocol_types::{
@@ -47,6 +48,19 @@ impl Ledger {
         WholeLedger(self).proposals()
     }
 
+    pub const fn job_store(&self) -> &JobStore {
+        WholeLedger(self).job_store()
+    }
+
+    /// How far each stream has been read.
+    pub const fn streams(&self) -> &Streams {
+        WholeLedger(self).streams()
+    }
+
+    pub const fn agentless_hosts(&self) -> &AgentlessHosts {
+        WholeLedger(self).agentless_hosts()
+    }
+
     /// Whether the order with this nonce was carried out. Nonces are kept until the order has
     /// expired.
     pub fn has_carried_out(&self, nonce: u64) -> bool {
@@ -58,4 +72,10 @@ impl Ledger {
 /// windows in documents.
 pub fn maintenance(ledger: &Ledger, host: (PeerId, &Labels), at: Timestamp) -> Option<Refusal> {
     WholeLedger(ledger).maintenance(host, at)
+}
+
+/// Checks whether all rules allow the next step of this incident at `at`. A slice lacks the state of
+/// most rules.
+pub fn permit(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<(), Refusal> {
+    WholeLedger(ledger).permit(incident, at)
 }

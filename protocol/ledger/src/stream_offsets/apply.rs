@@ -4,19 +4,13 @@ use crate::{
     Ledger,
     apply::severity,
     outcome::{Context, Effect, Outcome},
-    stream_offsets::{PARTITIONS_MAX, Streams, is_read},
+    stream_offsets::{PARTITIONS_MAX, is_read},
 };
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     refusal::Refusal,
     stream_batch::Batch,
 };
-
-impl Ledger {
-    pub const fn streams(&self) -> &Streams {
-        &self.streams
-    }
-}
 
 /// Applies the events of a batch together with its new offset, or neither.
 pub(crate) fn take_batch(ledger: &mut Ledger, context: &Context, batch: &Batch) -> Outcome {
@@ -25,7 +19,7 @@ pub(crate) fn take_batch(ledger: &mut Ledger, context: &Context, batch: &Batch) 
         let why = why.to_owned();
         Refusal::BadBatch { stream: batch.stream.clone(), partition: batch.partition, why }
     };
-    let document = ledger.documents.stream(&batch.stream);
+    let document = ledger.documents.stream_spec(&batch.stream);
     let document = document.ok_or_else(|| refused("there is no such stream any more"))?;
     if document.topic != batch.topic {
         return Err(refused("the stream has another topic now"));

@@ -68,7 +68,7 @@ impl LeaderChecks {
         at: Timestamp,
     ) -> Option<Record> {
         let attempt = incident.in_flight()?;
-        if !context.ledger.agentless_hosts().waits(incident.id, attempt.number) {
+        if !context.ledger.whole()?.agentless_hosts().waits(incident.id, attempt.number) {
             return None;
         }
         let name = context.ledger.roster().name(attempt.worker);
@@ -121,7 +121,7 @@ impl AgentContext {
     pub(super) fn claim_within(&self, worker: PeerId) -> Option<Duration> {
         let roster = self.ledger.roster();
         let member = roster.member(worker).filter(|_| roster.is_agentless(worker))?;
-        let mut agentless_hosts = self.ledger.documents().agentless_hosts();
+        let mut agentless_hosts = self.ledger.documents().agentless_host_specs();
         let agentless_host =
             agentless_hosts.find(|agentless_host| agentless_host.name == member.info().name);
         agentless_host.map(|agentless_host| agentless_host.claim_within)

@@ -8,6 +8,7 @@
 use crate::{
     agent::{Output, Proposal, context::AgentContext, leader::proposals::PendingProposals},
     document::spec::{CheckSpec, ProbeSpec},
+    ledger::internal::WholeLedger,
     ledger::jobs::{Deadline, Job, RETRIES_WITHIN, WORDS_MAX},
     record::{Missing, Record, Silence, Trigger},
     types::{
@@ -64,7 +65,7 @@ impl Deadlines {
         now: Now,
         out: &mut Vec<Output>,
     ) {
-        if context.ledger.job_store().is_empty() {
+        if context.ledger.whole().is_none_or(|whole| whole.job_store().is_empty()) {
             return;
         }
         if self.due <= now.mono {
@@ -85,7 +86,7 @@ impl Deadlines {
         out: &mut Vec<Output>,
     ) {
         let at = context.clock.now(now);
-        let job_store = context.ledger.job_store();
+        let Some(job_store) = context.ledger.whole().map(WholeLedger::job_store) else { return };
         let known = &mut self.known;
         // A newer format can give a deadline to a job that had none.
         let is_learning = |job: &Job| job.learned.is_some() && job.is_waited_for();
@@ -125,7 +126,7 @@ impl Deadlines {
         let documents = context.ledger.documents();
         let Some(soonest) = documents.forgets_soonest() else { return };
         let at = context.clock.now(now);
-        let job_store = context.ledger.job_store();
+        let Some(job_store) = context.ledger.whole().map(WholeLedger::job_store) else { return };
         let leads_for = now.mono.saturating_sub(leader_since.unwrap_or(now.mono));
         if leads_for < RETRIES_WITHIN || at < job_store.not_before() {
             return;
@@ -156,7 +157,8 @@ fn say_that_it_listens(
     if silent < Duration::from_secs(5) {
         return;
     }
-    if context.ledger.job_store().listens_every().is_some_and(|every| silent >= every) {
+    let every = context.ledger.whole().and_then(|whole| whole.job_store().listens_every());
+    if every.is_some_and(|every| silent >= every) {
         proposals.propose(context, now, Proposal::Listening, Record::LogKeepalive, out);
     }
 }
@@ -167,7 +169,8 @@ fn open_jobs(
     now: Now,
     out: &mut Vec<Output>,
 ) {
-    let mut troubled = context.ledger.job_store().troubled().peekable();
+    let Some(job_store) = context.ledger.whole().map(WholeLedger::job_store) else { return };
+    let mut troubled = job_store.troubled().peekable();
     if troubled.peek().is_none() {
         return;
     }
@@ -195,7 +198,7 @@ fn open_jobs(
             if trouble.told.contains(&check.name) || !job.is_watched_by(check) {
                 continue;
             }
-            if context.ledger.job_store().lacks_in(job, check, at).is_some() {
+            if job_store.lacks_in(job, check, at).is_some() {
                 continue;
             }
             // The problem is reported when the service hours begin, if it still exists.
@@ -264,8 +267,9 @@ impl AgentContext {
         if !known.is_some_and(|check| matches!(check.probe, ProbeSpec::Job(_))) {
             return Some(format!("check \"{check}\" no longer monitors jobs"));
         }
-        let Some(job) = self.ledger.job_store().named(name) else {
-            return Some(match self.ledger.job_store().forgotten(name) {
+        let job_store = self.ledger.whole()?.job_store();
+        let Some(job) = job_store.named(name) else {
+            return Some(match job_store.forgotten(name) {
                 Some(gone) => format!(
                     "job \"{name}\" did not check in for {} and was forgotten, as set by forget_after",
                     format_span(Duration::from_secs(gone.silent.as_secs()))

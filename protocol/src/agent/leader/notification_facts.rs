@@ -200,7 +200,7 @@ impl AgentContext {
             set(&format!("{kind}{label}"), value.clone());
         }
         if let Some(job) = incident.trigger.job()
-            && let Some(job) = self.ledger.job_store().named(job)
+            && let Some(job) = self.ledger.whole().and_then(|whole| whole.job_store().named(job))
         {
             for (name, value) in job.facts(at) {
                 set(name, value);

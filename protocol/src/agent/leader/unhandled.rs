@@ -117,7 +117,7 @@ pub(super) fn is_handled(
         Unhandled::Silence => {
             suspicions.is_heard(context, peer).then(|| "the host answers again".to_owned())
         }
-        Unhandled::Job(name) => match ledger.job_store().named(name) {
+        Unhandled::Job(name) => match ledger.whole()?.job_store().named(name) {
             Some(job) if context.is_watched(job) => {
                 Some(format!("a check selects job \"{name}\" now"))
             }
@@ -167,11 +167,13 @@ impl AgentContext {
 
     /// The jobs that were missed or have failed, and that no check selects or can repair.
     pub fn unwatched_jobs(&self) -> impl Iterator<Item = &Job> {
-        self.ledger.job_store().troubled().filter(|job| {
-            let is_serious =
-                job.trouble.as_ref().is_some_and(|it| it.kind != TroubleKind::Irregular);
-            is_serious && !self.is_watched(job)
-        })
+        self.ledger.whole().into_iter().flat_map(|whole| whole.job_store().troubled()).filter(
+            |job| {
+                let is_serious =
+                    job.trouble.as_ref().is_some_and(|it| it.kind != TroubleKind::Irregular);
+                is_serious && !self.is_watched(job)
+            },
+        )
     }
 
     fn unwatched(&self, at: Timestamp) -> impl Iterator<Item = Found> {

@@ -5,7 +5,7 @@
 
 use crate::{
     agent::{Agent, context::AgentContext, start_rules::as_signed},
-    ledger::{budgets::Budget, incident::Incident, repair_rules},
+    ledger::{budgets::Budget, incident::Incident},
     record::Trigger,
     types::{id::PeerId, refusal::Refusal, time::Now, verdict::Verdict},
 };
@@ -93,7 +93,9 @@ impl Agent {
         self.context.check_runbook(incident)?;
         self.context.check_not_paused(incident, now)?;
         self.context.check_time_after_pause(incident, self.context.clock.now(now))?;
-        repair_rules::permit(&self.context.ledger, incident, self.context.clock.now(now))
+        let only_a_slice = || Refusal::no_budget("this host lacks the data to apply the limits");
+        let whole = self.context.ledger.whole().ok_or_else(only_a_slice)?;
+        whole.permit(incident, self.context.clock.now(now))
     }
 
     /// Explains whether a host repairs this problem by itself. `None` if no step allows that.

@@ -17,7 +17,7 @@ pub(crate) fn declared(keys: &str) -> Driver {
 }
 
 pub(crate) fn job(driver: &Driver) -> &Job {
-    driver.ledger.job_store().named("work").expect("the job exists")
+    driver.ledger.whole().expect("it is whole").job_store().named("work").expect("the job exists")
 }
 
 pub(crate) fn send(driver: &mut Driver, event: JobEvent) {

@@ -21,8 +21,7 @@ impl AlertmanagerError {
     }
 
     pub(super) fn only_a_slice() -> Self {
-        let why = "this host keeps only its own part of a large mesh's data: ask a voter";
-        Self(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why))
+        Self(ApiError::only_a_slice())
     }
 
     pub(super) fn unknown_silence() -> Self {

@@ -6,6 +6,7 @@
 
 use crate::{
     auth::AuthenticatedClient,
+    backend::whole,
     client::Caller,
     error::ApiError,
     integrations::{
@@ -71,7 +72,7 @@ pub(crate) async fn make(
     let name = jobs.job(&format::name(&reported.app, &reported.component));
     {
         let agent = shared.backend.agent();
-        let job_store = agent.ledger().job_store();
+        let job_store = whole(&agent)?.job_store();
         match job_store.named(&name) {
             Some(job) if job.declared && jobs.covers(job) => {
                 return Err(ApiError::declared_job(&name));
@@ -117,7 +118,7 @@ pub(crate) async fn check_out(
     let name = format::name(&reported.app, &reported.component);
     let declared = {
         let agent = shared.backend.agent();
-        who.jobs.find(agent.ledger().job_store(), &name).is_some_and(|job| job.declared)
+        who.jobs.find(whole(&agent)?.job_store(), &name).is_some_and(|job| job.declared)
     };
     if declared {
         return Err(ApiError::declared_job(&name));
@@ -160,7 +161,7 @@ async fn known(
 /// request of the same client has just created the job, it stays as it is and can be pinged.
 pub(crate) fn may_make(shared: &Shared, jobs: &Namespace, name: &str) -> Result<(), ApiError> {
     let agent = shared.backend.agent();
-    let job_store = agent.ledger().job_store();
+    let job_store = whole(&agent)?.job_store();
     match job_store.named(name) {
         Some(job) if jobs.is_of(job) => Ok(()),
         Some(_) => Err(ApiError::job_of_another(name)),
@@ -174,12 +175,12 @@ pub(crate) async fn find<T>(
     shared: &Shared,
     look: impl Fn(&JobStore) -> Option<T>,
 ) -> Result<Option<T>, ApiError> {
-    let found = look(shared.backend.agent().ledger().job_store());
+    let found = look(whole(&shared.backend.agent())?.job_store());
     if found.is_some() {
         return Ok(found);
     }
     catch_up_with_leader(shared).await?;
-    Ok(look(shared.backend.agent().ledger().job_store()))
+    Ok(look(whole(&shared.backend.agent())?.job_store()))
 }
 
 /// Catches up with the leader, unless that happened a moment ago.
@@ -202,7 +203,7 @@ pub(crate) async fn reservations(
     let seen = shared.authenticator.open(&caller)?.jobs;
     let at = shared.backend.log_now();
     let agent = shared.backend.agent();
-    let jobs = agent.ledger().job_store().jobs();
+    let jobs = whole(&agent)?.job_store().jobs();
     let mut jobs: Vec<&Job> = jobs.filter(|job| seen.covers(job)).collect();
     jobs.sort_by_key(|job| std::cmp::Reverse(last_check_in(job)));
     let result: Vec<Value> = jobs.into_iter().map(|job| as_gotel(job, at)).collect();

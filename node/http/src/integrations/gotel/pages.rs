@@ -8,6 +8,7 @@
 
 use super::api::{as_gotel, last_check_in, make, relative};
 use crate::{
+    backend::whole,
     client::Caller,
     error::ApiError,
     integrations::{gotel::format, healthchecks::format::new_uuid},
@@ -49,7 +50,7 @@ pub(crate) async fn status(State(shared): State<Arc<Shared>>, caller: Caller) ->
     let seen = shared.authenticator.open_to_browser(&caller)?.jobs;
     let at = shared.backend.log_now();
     let agent = shared.backend.agent();
-    let jobs = agent.ledger().job_store().jobs();
+    let jobs = whole(&agent)?.job_store().jobs();
     let mut jobs: Vec<&Job> = jobs.filter(|job| seen.covers(job)).collect();
     jobs.sort_by_key(|job| (job.trouble.is_none(), Reverse(last_check_in(job))));
     if wants_json(&caller.headers) {
@@ -100,7 +101,7 @@ pub(crate) async fn bad_guests(State(shared): State<Arc<Shared>>, caller: Caller
     let agent = shared.backend.agent();
     let recent_failures = |job: &Job| job.recent_failures().recent(at);
     let ever = |job: &Job| u64::from(job.misses) + u64::from(job.failures);
-    let guests = agent.ledger().job_store().jobs().filter(|job| seen.covers(job));
+    let guests = whole(&agent)?.job_store().jobs().filter(|job| seen.covers(job));
     let mut guests: Vec<&Job> = guests.filter(|job| recent_failures(job) > 0).collect();
     guests.sort_by_key(|job| (Reverse(recent_failures(job)), Reverse(ever(job)), job.name.clone()));
     let label = |job: &Job, key: &str| job.labels.get(key).cloned();

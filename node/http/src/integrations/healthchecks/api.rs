@@ -2,6 +2,7 @@
 //! secret.
 
 use crate::{
+    backend::whole,
     body_limit::receive_shortened,
     client::{Caller, Sender},
     error::ApiError,
@@ -64,7 +65,7 @@ pub(crate) async fn ping(
     let Call { whose, signal, run, create } = read?;
     // Each known job has its own rate limit. Requests for unknown jobs count for the client's
     // address.
-    if let Some(job) = by(shared.backend.agent().ledger().job_store(), &who.jobs, &whose) {
+    if let Some(job) = by(whole(&shared.backend.agent())?.job_store(), &who.jobs, &whose) {
         who.sender = Sender::Job(job.name.clone());
     }
     let who = shared.authenticator.check_rate_limit(who)?;

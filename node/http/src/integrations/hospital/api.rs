@@ -7,6 +7,7 @@
 
 use crate::{
     backend::Backend,
+    backend::whole,
     body_limit::receive_ends,
     client::Caller,
     error::ApiError,
@@ -155,10 +156,10 @@ pub(crate) async fn report(
 
 /// Whether a surgeon received this operation. Catches up with the leader before it returns `false`.
 async fn is_known(shared: &Shared, operation: u64) -> Result<bool, ApiError> {
-    let is_known = || shared.backend.agent().ledger().agentless_hosts().knows(operation);
-    if is_known() {
+    let is_known = || Ok(whole(&shared.backend.agent())?.agentless_hosts().knows(operation));
+    if is_known()? {
         return Ok(true);
     }
     catch_up_with_leader(shared).await?;
-    Ok(is_known())
+    is_known()
 }

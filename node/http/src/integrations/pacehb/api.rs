@@ -6,6 +6,7 @@
 
 use crate::{
     auth::AuthenticatedClient,
+    backend::whole,
     body_limit::receive_small,
     client::{Caller, Sender},
     error::ApiError,
@@ -75,8 +76,9 @@ pub(crate) async fn heartbeats(
     let (_, asked) = let_ask(&shared, &caller, query.as_deref())?;
     let at = shared.backend.log_now();
     let agent = shared.backend.agent();
-    let listed = those(agent.ledger().job_store(), &asked).filter_map(|job| {
-        let deadline = agent.ledger().job_store().deadline(job).map(|deadline| deadline.at);
+    let job_store = whole(&agent)?.job_store();
+    let listed = those(job_store, &asked).filter_map(|job| {
+        let deadline = job_store.deadline(job).map(|deadline| deadline.at);
         format::listed(job, &asked, deadline, at)
     });
     Ok(Json(listed.collect()))
@@ -150,14 +152,14 @@ async fn take(
     let uuid = crate::integrations::healthchecks::format::new_uuid(rand::random());
     let words = {
         let agent = shared.backend.agent();
-        reported.words(his(agent.ledger().job_store(), jobs, &reported), at, uuid)
+        reported.words(his(whole(&agent)?.job_store(), jobs, &reported), at, uuid)
     };
     shared.jobs.commit(&who.sender, words).await?;
     // The commit waits until this host has applied the entry. If the host lags too far behind, the
     // answer is unknown or about an earlier heartbeat with this value. Incidents are not affected.
     let health = reported.state.or_else(|| {
         let agent = shared.backend.agent();
-        his(agent.ledger().job_store(), jobs, &reported)?
+        his(agent.ledger().whole()?.job_store(), jobs, &reported)?
             .feed
             .as_ref()?
             .verdict_on(reported.metric?)

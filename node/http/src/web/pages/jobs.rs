@@ -13,7 +13,8 @@ use protocol::{
 };
 
 pub(super) fn page(view: &View<'_>) -> Markup {
-    let mut all: Vec<&Job> = view.ledger.job_store().jobs().collect();
+    let whole = view.ledger.whole();
+    let mut all: Vec<&Job> = whole.into_iter().flat_map(|it| it.job_store().jobs()).collect();
     all.sort_by_key(|job| (job.trouble.is_none(), &job.name));
     let head = view.live(html! {
         h1 id="head" {
