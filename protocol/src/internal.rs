@@ -2,7 +2,7 @@
 
 pub use crate::{
     record::internal::{AnyEntry, AnyRecord},
-    types::internal::{envelope::Envelope, report::CheckDetails},
+    types::internal::{envelope::Envelope, report::CheckDetails, service_status::ServiceStatus},
 };
 
 use crate::{

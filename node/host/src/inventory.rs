@@ -3,6 +3,7 @@
 use crate::{
     containers,
     fence::FOLDERS,
+    sites,
     system::{Facts, processes, sockets},
 };
 use node_disk::blocking::run_blocking;
@@ -66,14 +67,7 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
                 let services = names.clone().filter(|name| name.ends_with(".service"));
                 inventory.services =
                     Some(services.map(|name| (name, Listeners::default())).collect());
-                let is_own = |name: &String| {
-                    Path::new("/etc/systemd/system")
-                        .join(name)
-                        .symlink_metadata()
-                        .is_ok_and(|file| file.is_file())
-                };
-                inventory.timers =
-                    names.filter(|name| name.ends_with(".timer") && is_own(name)).collect();
+                inventory.timers = names.filter(|name| is_own_timer(name)).collect();
             }
             Err(why) => inventory.problems.push(format!("units: {why}")),
         }
@@ -86,6 +80,10 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
             inventory.problems.push("containers: the engine does not answer".to_owned())
         }
     }
+    match sites::all(facts).await.as_ref() {
+        Ok(found) => inventory.problems.extend(found.problems.iter().cloned()),
+        Err(why) => inventory.problems.push(format!("sites: {why}")),
+    }
     let proc = facts.places().proc.clone();
     let completed = run_blocking(move || {
         if let Some(Err(why)) =
@@ -93,17 +91,33 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
         {
             inventory.problems.push(format!("sockets: {why}"));
         }
-        let is_installed = |name: &String| {
-            !name.contains('/')
-                && FOLDERS.iter().any(|folder| Path::new(folder).join(name).is_file())
-        };
-        let programs = programs.into_iter().filter(is_installed).collect();
+        let programs = programs.into_iter().filter(|name| is_installed(name)).collect();
         Inventory { certificates: certificates(), drives: drives(), programs, ..inventory }
     });
     completed.await.unwrap_or_else(|error| Inventory {
         problems: vec![error.to_string()],
         ..Inventory::default()
     })
+}
+
+/// Whether an admin has written this timer.
+pub(crate) fn is_own_timer(name: &str) -> bool {
+    let file = Path::new("/etc/systemd/system").join(name);
+    name.ends_with(".timer") && file.symlink_metadata().is_ok_and(|file| file.is_file())
+}
+
+pub(crate) fn is_installed(program: &str) -> bool {
+    !program.contains('/') && FOLDERS.iter().any(|folder| Path::new(folder).join(program).is_file())
+}
+
+/// Whether a value is one word for TOML and for a shell, and neither an option nor a way out of a folder.
+/// `signs` are allowed besides letters and digits.
+#[doc(hidden)]
+pub fn is_plain(value: &str, signs: &str) -> bool {
+    value.len() <= 200
+        && !value.starts_with('-')
+        && !value.contains("..")
+        && value.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
 }
 
 fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> Result<(), String> {
@@ -122,11 +136,11 @@ fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> Res
     Ok(())
 }
 
-fn paths(pattern: &str) -> impl Iterator<Item = PathBuf> {
+pub(crate) fn paths(pattern: &str) -> impl Iterator<Item = PathBuf> {
     glob::glob(pattern).into_iter().flatten().flatten()
 }
 
-fn certificates() -> BTreeSet<String> {
+pub(crate) fn certificates() -> BTreeSet<String> {
     let files = CONFIGURATIONS.into_iter().flat_map(paths).filter(|path| path.is_file());
     let texts = files.filter_map(|path| fs::read(path).ok());
     let named = texts.flat_map(|bytes| certificates_in(&String::from_utf8_lossy(&bytes)));
@@ -147,7 +161,7 @@ fn certificates_in(configuration: &str) -> Vec<String> {
     named.map(|pair| pair[1].to_owned()).filter(|path| !path.contains("snakeoil")).collect()
 }
 
-fn drives() -> BTreeSet<String> {
+pub(crate) fn drives() -> BTreeSet<String> {
     let drives = ["/sys/block/sd*", "/sys/block/nvme*n1"].into_iter().flat_map(paths);
     let fixed = drives
         .filter(|drive| fs::read(drive.join("removable")).is_ok_and(|flag| flag.starts_with(b"0")));

@@ -9,6 +9,8 @@
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
 //! - `services`: who has ended a unit or a container, and what its processes do.
+//! - `sites`: the sites in the configuration of web servers.
+//! - `survey`: how busy the host is, and what no check sees.
 //! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
@@ -32,7 +34,10 @@ pub mod secrets;
 pub mod service_watch;
 #[doc(hidden)]
 pub mod services;
+mod sites;
 pub mod ssh;
 pub mod steps;
+#[doc(hidden)]
+pub mod survey;
 pub mod system;
 pub mod wake_on_lan;

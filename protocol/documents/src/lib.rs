@@ -12,6 +12,8 @@
 pub mod agentless_host;
 pub mod anomaly;
 pub mod bundle;
+#[doc(hidden)]
+pub mod careful_steps;
 pub mod command;
 mod criteria;
 pub mod diff;

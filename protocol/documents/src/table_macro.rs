@@ -24,6 +24,7 @@ macro_rules! table {
             $({ $key [$($doc)*] $value, |key| { $($crate::schema::table!(@set key $option $content);)* } })*);
 
         #[derive(Debug, Clone, PartialEq, Eq)]
+        #[allow(unreachable_pub, reason = "the spec of a test stays in this crate")]
         pub struct $spec {
             $($(pub $key: $type,)?)*
             $($(#[doc = $meaning])* pub $field: $field_type,)*

@@ -7,9 +7,9 @@ use crate::{
         Scope,
         spec::{CheckSpec, ProbeSpec},
     },
-    ledger::incident::{Attempt, Incident},
+    ledger::incident::{Attempt, Incident, Subject},
     record::Trigger,
-    types::{id::PeerId, outcome::Part},
+    types::{id::PeerId, incident_state::IncidentState, outcome::Part},
 };
 
 /// The umask of a step, in octal digits.
@@ -25,9 +25,24 @@ pub const CONTAINER_SOCKET: &str = "HEARTEN_CONTAINER_SOCKET";
 /// Only for `log` checks: the latest repair. When it changes, earlier lines no longer count.
 pub const LAST_REPAIR: &str = "HEARTEN_LAST_REPAIR";
 
+/// Only for checks that learn what is normal: their latest incident, if an operator has closed it. That
+/// accepts what it was about.
+#[doc(hidden)]
+pub const LAST_CLOSED: &str = "HEARTEN_LAST_CLOSED";
+
 pub(super) fn for_check(context: &AgentContext, check: &CheckSpec) -> Variables {
     let mut variables = about_peer(context, context.info.id, context.info.id);
     set(&mut variables, "CHECK", check.name.base().to_string());
+    if let Some(item) = check.name.item().filter(|_| check.each.is_some()) {
+        set(&mut variables, "ITEM", item.to_owned());
+    }
+    if check.service.is_some() || matches!(check.probe, ProbeSpec::Site(_) | ProbeSpec::Listener(_))
+    {
+        let subject = Subject::Check(check.name.clone());
+        let latest = context.ledger.incidents.latest_about(context.info.id, subject);
+        let closed = latest.filter(|incident| incident.state == IncidentState::Closed);
+        variables.extend(closed.map(|incident| (LAST_CLOSED.to_owned(), incident.id.to_string())));
+    }
     variables
 }
 

@@ -30,6 +30,7 @@ pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
 mod repair_notes;
+mod service_rules;
 mod service_steps;
 
 mod input;

@@ -36,6 +36,8 @@ fn rules(
     context.check_own_labels(incident)?;
     if attempt.part == Part::Act {
         context.check_not_paused(incident, now)?;
+        let step = incident.step(attempt.step).ok_or(Refusal::NoRunbook)?;
+        context.check_not_left_to_others(incident, step)?;
     }
     context.check_approval(incident, attempt)?;
     // Without a work order, the voters are not asked. The report must name the real reason.

@@ -140,6 +140,7 @@ Fact::Merged if incident.state == IncidentState::Closed => {
             "closed: the check did not pass after the repair without a quorum; a new incident follows if it still fails".to_owned()
         }
         Fact::Merged => "the quorum is back, and the host has reported this repair".to_owned(),
+        Fact::Restarted if incident.ladder().is_none() => "the start is tried again".to_owned(),
         Fact::Restarted => "the ladder is started again from its first step".to_owned(),
         Fact::Rebooted(number) | Fact::NotRebooted(number) => reboot(ledger, incident, *number),
         Fact::Claimed(number) => {

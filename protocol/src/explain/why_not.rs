@@ -147,6 +147,17 @@ impl Agent {
             let text = Refusal::ServiceHours { check: name.clone(), until }.to_string();
             return WhyNot { until: Some(until), ..WhyNot::trigger(Reason::ServiceHours, text) };
         }
+        if name.item().is_none()
+            && check.is_unbound()
+            && self.context.view.check(peer, name).is_none()
+        {
+            let text = format!("check \"{name}\" passes for all that {called} has of its kind");
+            return WhyNot::trigger(Reason::Passing, text);
+        }
+        if self.context.view.details(peer, name).is_stopped() {
+            let text = "someone has stopped it, so it is left alone; you are notified once if that lasts ten minutes";
+            return WhyNot::trigger(Reason::NotOftenEnough, text.to_owned());
+        }
         if let Some(opinion) = self.context.opinion(check) {
             let reason = match opinion.verdict {
                 Verdict::Pass => Reason::Passing,

@@ -1,5 +1,6 @@
 //! The history of one service on its host. All times are measured from the boot.
 
+use super::expectations::Expectations;
 use serde::{Deserialize, Serialize};
 use std::{fmt, time::Duration};
 
@@ -18,6 +19,9 @@ const TRIAL_MAX: Duration = Duration::from_secs(120);
 
 /// Some workers exit with 0 after each batch. A shorter run can't have done any work.
 const USEFUL_RUN: Duration = Duration::from_secs(5);
+
+/// A start that follows later is not that of the step, or one of the manager after it.
+const STEP_STARTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// A replica that is only disconnected can still be promoted.
 const REPLICAS_KEPT: Duration = Duration::from_secs(7 * 86_400);
@@ -48,6 +52,7 @@ pub struct ServiceHistory {
     /// When the latest run has crashed, if the engine has then removed the container.
     pub vanished: Option<Duration>,
     pub started_by_step: Option<Duration>,
+    pub expected: Expectations,
     pub(super) is_database: bool,
     /// When it last had replicas.
     pub(super) replicas: Option<Duration>,
@@ -85,6 +90,15 @@ impl fmt::Display for CrashLoop {
 impl ServiceHistory {
     pub const fn run(&self) -> Option<&ServiceRun> {
         self.run.as_ref()
+    }
+
+    /// Whether a step has begun the latest run, and another try can do no harm. Someone may be restoring
+    /// a database that doesn't start.
+    pub fn may_retry_start(&self) -> bool {
+        let begun = self.run.as_ref().zip(self.started_by_step);
+        !self.is_database
+            && begun
+                .is_some_and(|(run, step)| (step..step + STEP_STARTS_WITHIN).contains(&run.started))
     }
 
     fn is_new(&self, run: &ServiceRun) -> bool {
@@ -164,6 +178,7 @@ impl ServiceHistory {
     pub fn after_reboot(&self) -> Self {
         Self {
             was_enabled: self.was_enabled,
+            expected: self.expected.clone(),
             is_database: self.is_database,
             replicas: self.replicas.map(|_| Duration::ZERO),
             ..Self::default()

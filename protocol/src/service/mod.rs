@@ -6,19 +6,28 @@
 //! - `history` remembers the runs of a service, and finds crash loops.
 //! - `activity` tells a frozen server from a busy one.
 //! - `state` turns the facts into a state.
+//! - `status` combines that state with the result of a probe.
+//! - `expectations` has what is normal for a service: its `ports`, and the answers of a `site`.
 //! - `repair` decides whether a recipe may start or restart a service in that state.
 //! - `step` is the command with which a recipe asks for that.
 
 mod activity;
+mod expectations;
 mod history;
+mod ports;
 mod repair;
+mod site;
 mod state;
+mod status;
 mod step;
 #[cfg(test)]
 mod tests;
 
 pub use activity::{Activity, Listener};
+pub use expectations::Expectations;
 pub use history::{CrashLoop, ServiceHistory, ServiceRun};
 pub use repair::{CRASH_IS_NEW_FOR, Circumstances, Objection, may_restart, may_start};
+pub use site::{PageErrors, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
+pub use status::{ANSWERS_WITHIN, Sample};
 pub use step::{ServiceAction, ServiceStep, StepTarget};

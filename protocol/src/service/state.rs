@@ -132,13 +132,16 @@ impl ServiceFacts {
             {
                 ServiceState::Stopped
             }
-            _ if !has_started && !end.was_retried => ServiceState::CannotStart,
+            _ if !has_started && !end.was_retried && !history.may_retry_start() => {
+                ServiceState::CannotStart
+            }
             _ if !history.was_seen_running => ServiceState::OldFailure,
             _ if end.was_requested.is_none() || end.exit == Exit::Unknown => {
                 ServiceState::UnknownEnd
             }
             Purpose::Unclear
-                if end.exit == Exit::Error
+                if has_started
+                    && end.exit == Exit::Error
                     && history.started_by_step.is_some_and(|at| now < at + SECOND_ERROR_WITHIN) =>
             {
                 ServiceState::FailedJob

@@ -3,9 +3,7 @@
 //! The agent carries it out itself. It has the history of the service, and the installed program may be
 //! older than the agent. An agent that doesn't know the command fails the step, which does no harm.
 
-use crate::document::command::Command;
-
-const PREFIX: [&str; 2] = ["hearten", "repair"];
+use crate::document::{careful_steps::REPAIR, command::Command};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceStep {
@@ -29,12 +27,12 @@ pub enum StepTarget {
 
 impl ServiceStep {
     pub fn is_meant_by(command: &Command) -> bool {
-        matches!(command, Command::Argv(words) if words.iter().take(PREFIX.len()).eq(PREFIX))
+        matches!(command, Command::Argv(words) if words.iter().take(REPAIR.len()).eq(REPAIR))
     }
 
     /// Reads the words of such a command, after its variables are replaced.
     pub fn parse(words: &[String]) -> Result<Self, String> {
-        let words: Vec<&str> = words.iter().skip(PREFIX.len()).map(String::as_str).collect();
+        let words: Vec<&str> = words.iter().skip(REPAIR.len()).map(String::as_str).collect();
         let (action, target) = match words[..] {
             ["start-container"] => (ServiceAction::Start, StepTarget::Container),
             [verb @ ("start" | "restart"), name, ref paths @ ..]

@@ -234,3 +234,16 @@ fn possible_job_is_started_only_once_after_an_error() {
     history.started_by_step = Some(s(100));
     assert_eq!([200, 90_000].map(|now| facts.state(&history, s(now))), [FailedJob, Crashed]);
 }
+
+#[test]
+fn failed_start_by_a_step_is_tried_again_unless_it_is_a_database() {
+    let end = End { exit: Exit::Error, ran_for: s(0), ..CRASH };
+    let facts = ServiceFacts { purpose: Purpose::Unclear, ..daemon(Phase::Ended(end)) };
+    let mut history = seen();
+    history.record(ServiceRun { id: "next".to_owned(), started: s(101), restarts: 0 }, 0, s(102));
+    assert_eq!(facts.state(&history, s(102)), CannotStart);
+    history.started_by_step = Some(s(100));
+    assert_eq!(facts.state(&history, s(102)), Crashed);
+    history.record_replicas(Some(false), s(102));
+    assert_eq!(facts.state(&history, s(102)), CannotStart);
+}

@@ -25,6 +25,7 @@ mod agent_reboot;
 mod agent_repair;
 mod agent_scale;
 mod agent_service_events;
+mod agent_service_states;
 mod agent_severity;
 mod agent_shared;
 mod agent_silence;

@@ -114,7 +114,7 @@ pub(crate) fn scenario(test: &Test, suite: &Suite, lasts: Duration) -> Scenario 
     let events = test.given.iter().flat_map(|given| {
         let apart =
             if let Happens::Job { every, .. } = given.what { every } else { Duration::ZERO };
-        actions(given, place).into_iter().zip(0_u32..).map(move |(action, number)| Event {
+        actions(test, given, place).into_iter().zip(0_u32..).map(move |(action, number)| Event {
             at: given.at + WARM_UP + apart * number,
             when: None,
             after: Duration::ZERO,
@@ -198,7 +198,11 @@ fn order(test: &Test) -> Vec<&Name> {
     order
 }
 
-fn actions(given: &Given, place: impl Fn(&Name) -> Option<usize>) -> Vec<ScenarioAction> {
+fn actions(
+    test: &Test,
+    given: &Given,
+    place: impl Fn(&Name) -> Option<usize>,
+) -> Vec<ScenarioAction> {
     let places = given.peers.iter().filter_map(place);
     let action = match &given.what {
         Happens::Deed(OperatorAction::Freeze) => return vec![ScenarioAction::Freeze],
@@ -214,7 +218,10 @@ fn actions(given: &Given, place: impl Fn(&Name) -> Option<usize>) -> Vec<Scenari
             return (0..*times).map(|_| ScenarioAction::JobCall(job.clone(), *call)).collect();
         }
         Happens::Check { check, says: Verdict::Pass } => HostAction::Mend(check.clone()),
-        Happens::Check { check, says } => HostAction::Break(check.clone(), *says),
+        Happens::Check { check, says } => match test.status_of(given) {
+            Some(status) => HostAction::SetStatus(check.clone(), status),
+            None => HostAction::Break(check.clone(), *says),
+        },
         Happens::Fate(HostEvent::AgentDown) => HostAction::Kill,
         Happens::Fate(HostEvent::Unreachable) => HostAction::PowerOff,
         Happens::Fate(HostEvent::Stopped) => HostAction::Stop,

@@ -31,6 +31,7 @@ pub mod observation;
 mod problem;
 mod quorum;
 mod stale_terms;
+mod stop_not_undone;
 mod storm_brake;
 mod streams;
 mod verified_resolution;
@@ -81,6 +82,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(helpful_step_is_last::HelpfulStepIsLast::default()),
         Box::new(default_limits::DefaultLimits),
         Box::new(equal_slices::EqualSlices),
+        Box::new(stop_not_undone::StopNotUndone),
     ]
 }
 

@@ -130,6 +130,11 @@ pub trait Observed: Debug {
     fn received(&self) -> &BTreeMap<AttemptKey, u32>;
     /// Returns the broken services, with the verdicts of their checks.
     fn broken(&self) -> &BTreeMap<(PeerId, Name), Verdict>;
+    /// Since when an admin has kept the service of a check stopped.
+    #[doc(hidden)]
+    fn stopped_since(&self, _service: &(PeerId, Name)) -> Option<Duration> {
+        None
+    }
     /// Whether the kernel of this host certainly answers all other hosts.
     fn kernel_answers(&self, _peer: PeerId) -> bool {
         false

@@ -132,6 +132,7 @@ pub(crate) struct Event {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum EventAction {
     Break,
+    StopService,
     Mend,
     Flap,
     Kill,

@@ -174,6 +174,8 @@ pub(crate) enum ScenarioAction {
 pub(crate) enum HostAction {
     /// Breaks the service of a check. From now on, the check returns this verdict.
     Break(Name, Verdict),
+    /// The service of a check gets this state, for example because an admin stops it.
+    SetStatus(Name, protocol::internal::ServiceStatus),
     Mend(Name),
     /// Breaks and mends the service of a check in turn, at this interval.
     Flap(Name, Duration),

@@ -21,6 +21,7 @@ use protocol::{
         AlertProbe, Check, EvidenceItem, Power,
         spec::{CheckSpec, ProbeSpec},
     },
+    internal::{Envelope, NewInput},
     record::attempt_report::{AttemptReport, EvidenceSummary},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -57,17 +58,23 @@ impl World<'_> {
             self.after(Duration::from_millis(1), Event::Give(daemon, Box::new(input.into())));
         }
         let service = if check.name.is_remote() { check.name.base() } else { check.name.clone() };
-        let verdict = self.verdict_of(&(daemon.peer, service));
+        let service = (daemon.peer, service);
+        let verdict = self.verdict_of(&service);
+        let details = check.watched_service().map(|name| self.details_of(&service, name.as_str()));
         let summary = match verdict {
+            _ if details.as_ref().is_some_and(|details| details.is_stopped()) => "it was stopped",
             Verdict::Pass => "it answers",
             Verdict::Warn => "it answers slowly",
             Verdict::Fail => "it does not answer",
             Verdict::Unknown => "the probe does not work",
         };
         let (check, summary) = (check.name.clone(), summary.to_owned());
-        let input = Input::CheckRan { check, verdict, summary };
+        let input = match details {
+            Some(details) => Envelope::New(NewInput::CheckRan { check, verdict, summary, details }),
+            None => Input::CheckRan { check, verdict, summary }.into(),
+        };
         let takes = self.random.millis(2, 30);
-        self.after(takes, Event::Give(daemon, Box::new(input.into())));
+        self.after(takes, Event::Give(daemon, Box::new(input)));
     }
 
     /// Evaluates alerts of external systems, as they are in the agent's own ledger.

@@ -118,6 +118,10 @@ impl World<'_> {
                 self.break_service((peer, check.clone()), *says);
                 self.note(peer, &format!("{check} breaks"));
             }
+            HostAction::SetStatus(check, status) => {
+                self.set_status((peer, check.clone()), *status);
+                self.note(peer, &format!("the service of {check} is {}", status.as_str()));
+            }
             HostAction::Mend(check) => {
                 self.broken.remove(&(peer, check.clone()));
                 self.note(peer, &format!("{check} works again by itself"));

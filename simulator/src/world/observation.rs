@@ -103,6 +103,11 @@ impl Observed for World<'_> {
         &self.raft.log
     }
 
+    fn stopped_since(&self, service: &(PeerId, Name)) -> Option<Duration> {
+        let (status, since) = self.given_status(service)?;
+        (status == protocol::internal::ServiceStatus::Stopped).then_some(since)
+    }
+
     fn truth(&self) -> &Ledger {
         &self.raft.truth
     }

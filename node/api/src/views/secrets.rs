@@ -208,8 +208,8 @@ pub fn of_notifier(notifier: &Notifier) -> BTreeSet<String> {
     let channel = notifier.channel.spec();
     let names = match &channel {
         ChannelSpec::Slack { url } => vec![named(url)],
-        ChannelSpec::PagerDuty { routing_key, .. } => vec![Some(*routing_key)],
-        ChannelSpec::Ntfy { token, .. } => vec![token.as_ref()],
+        ChannelSpec::PagerDuty { url, routing_key, .. } => vec![named(url), Some(*routing_key)],
+        ChannelSpec::Ntfy { url, token, .. } => vec![named(url), token.as_ref()],
         ChannelSpec::Mail(mail) => vec![mail.login.as_ref().map(|login| &login.password)],
         ChannelSpec::Webhook(request) => {
             texts.extend(request.headers.values().cloned());

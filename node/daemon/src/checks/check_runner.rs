@@ -3,7 +3,7 @@
 use crate::context::Daemon;
 use node_agent::shared_agent::SharedAgent;
 use node_host::{
-    checks::{self, CheckRun, runs_program},
+    checks::{self, CheckRun, Judged, runs_program},
     environment::Environment,
     secrets::Secrets,
     service_watch::{Ended, ServiceWatch},
@@ -35,11 +35,14 @@ pub(crate) async fn run_scheduled(
         tokio::time::sleep(BETWEEN_STARTS).await;
     }
     let observed = async {
-        let (mut run, observation) = run(daemon, &check, variables).await;
-        let explained = daemon.checks.service_watch.explain_run(&check, &mut run).await;
-        (run, explained.or(observation))
+        let mut judged = judge(daemon, &check, variables).await;
+        if check.watched_service().is_none() {
+            let explained = daemon.checks.service_watch.explain_run(&check, &mut judged.run).await;
+            judged.observation = explained.or(judged.observation);
+        }
+        judged
     };
-    let (mut run, observation) =
+    let Judged { mut run, observation, details } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     daemon.checks.service_watch.follow(&check, run.verdict);
     let usual = daemon.checks.models.usual(&check, daemon.now().wall);
@@ -49,7 +52,7 @@ pub(crate) async fn run_scheduled(
         daemon.history.recorder.record(&check, &run, &usual, daemon.log_now());
     }
     let is_starting = observation == Some(Observation::Starting);
-    let details = CheckDetails { is_starting, ..CheckDetails::default() };
+    let details = CheckDetails { is_starting, ..details };
     if let Some(observation) = observation {
         daemon.tell(Input::CheckObserved { check: check.name.clone(), observation }).await;
     }
@@ -65,12 +68,17 @@ pub(crate) async fn run_scheduled(
 pub(crate) async fn run(
     daemon: &Daemon,
     check: &CheckSpec,
-    mut variables: Variables,
+    variables: Variables,
 ) -> (CheckRun, Option<Observation>) {
+    let judged = judge(daemon, check, variables).await;
+    (judged.run, judged.observation)
+}
+
+async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
-        return (CheckRun::new(Verdict::Unknown, why), None);
+        return (CheckRun::new(Verdict::Unknown, why), None).into();
     }
-    checks::run_spec(
+    checks::run_with_details(
         check,
         &Environment::from(variables),
         &daemon.tools(),

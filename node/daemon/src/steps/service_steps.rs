@@ -3,13 +3,15 @@
 
 use crate::{checks::check_runner, context::Daemon, steps::supervised_steps};
 use node_host::{
+    checks::address_of,
     environment::Environment,
     process::bounded_output::beginning,
     services::{ContainerService, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
 use protocol::{
-    agent::WorkOrder,
+    agent::{WorkOrder, output::Variables},
+    document::spec::CheckSpec,
     explain::cause,
     ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
@@ -116,27 +118,32 @@ impl Repair<'_> {
         self.daemon.agent().circumstances(now, self.order, down_for)
     }
 
+    /// The check whose incident the step belongs to.
+    fn check(&self) -> Result<(CheckSpec, Variables), String> {
+        let agent = self.daemon.agent();
+        let incident = agent.ledger().incidents().get(&self.order.incident);
+        let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
+        let (_, check) = check.ok_or("`hearten repair restart` needs a runbook for a check")?;
+        agent.signed_check(check).map_err(|error| error.to_string())
+    }
+
     async fn judge_unit(
         &self,
         action: ServiceAction,
         name: &str,
         configuration: &[String],
     ) -> Result<(UnitService, Circumstances), String> {
-        let is_named = self.environment.get("HEARTEN_ITEM") != Some(name);
+        let check = self.check();
+        let is_named = self.environment.get("HEARTEN_ITEM") != Some(name)
+            || check.as_ref().is_ok_and(|(check, _)| check.is_for_known_services());
         let mut unit = UnitService::read(&self.daemon.host.facts, name, is_named).await?;
         if action == ServiceAction::Restart {
-            let (check, variables) = {
-                let agent = self.daemon.agent();
-                let incident = agent.ledger().incidents().get(&self.order.incident);
-                let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
-                let (_, check) =
-                    check.ok_or("`hearten repair restart` needs a runbook for a check")?;
-                agent.signed_check(check).map_err(|error| error.to_string())?
-            };
+            let (check, variables) = check?;
+            let address = address_of(&self.daemon.host.facts, &check).await?;
             let passes = async {
                 check_runner::run(self.daemon, &check, variables).await.0.verdict == Verdict::Pass
             };
-            unit = unit.observe(&check.probe, passes).await?;
+            unit = unit.observe(address, passes).await?;
         }
         let (state, mut around) =
             (unit.facts.state(&unit.history, uptime()), self.circumstances(&unit.facts));

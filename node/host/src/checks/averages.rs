@@ -71,7 +71,7 @@ pub(super) async fn cpu(
     ))
 }
 
-fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String> {
+pub(crate) fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String> {
     let path = facts.places().proc.join("stat");
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let ticks: Vec<u64> =

@@ -38,7 +38,12 @@ pub(super) async fn probe(
                 let summary = format!("{} was killed, and its engine has removed it", probe.name);
                 return (CheckRun::new(Verdict::Fail, summary), None);
             }
-            keys.iter().for_each(|key| facts.services().record_absence(key));
+            for key in &keys {
+                facts.services().record_absence(key);
+                if facts.services().get(key).expected.should_run {
+                    facts.services().expect(key, |expected| expected.forget());
+                }
+            }
             CheckRun::new(if is_item { Verdict::Pass } else { Verdict::Fail }, error.to_string())
         }
         Err(error) => CheckRun::new(Verdict::Unknown, error.to_string()),

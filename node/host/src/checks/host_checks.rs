@@ -20,18 +20,13 @@ pub(super) fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
     line?.split_ascii_whitespace().next()?.parse().ok()
 }
 
-pub(super) fn memory(facts: &Facts, limits: &Thresholds) -> CheckRun {
+/// The used memory in percent, and all memory in kilobytes.
+pub(crate) fn memory_use(facts: &Facts) -> Result<(u32, u64), String> {
     let path = facts.places().proc.join("meminfo");
-    let text = match fs::read_to_string(&path) {
-        Ok(text) => text,
-        Err(error) => {
-            return CheckRun::new(Verdict::Unknown, format!("{}: {error}", path.display()));
-        }
-    };
+    let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
     let kilobytes = |key: &str| kilobytes(&text, key);
-    let Some(total) = kilobytes("MemTotal").filter(|total| *total > 0) else {
-        return CheckRun::new(Verdict::Unknown, format!("{} cannot be read", path.display()));
-    };
+    let total = kilobytes("MemTotal").filter(|total| *total > 0);
+    let total = total.ok_or_else(|| format!("{} cannot be read", path.display()))?;
     let amount = |key| kilobytes(key).unwrap_or(0);
     let available = match kilobytes("MemAvailable") {
         Some(available) if (1..=total).contains(&available) => available,
@@ -43,7 +38,14 @@ pub(super) fn memory(facts: &Facts, limits: &Thresholds) -> CheckRun {
         }
     };
     let available = available.saturating_add(zfs_cache_kilobytes(facts, total).unwrap_or(0));
-    let used = percent(total.saturating_sub(available), total);
+    Ok((percent(total.saturating_sub(available), total), total))
+}
+
+pub(super) fn memory(facts: &Facts, limits: &Thresholds) -> CheckRun {
+    let (used, total) = match memory_use(facts) {
+        Ok(found) => found,
+        Err(why) => return CheckRun::new(Verdict::Unknown, why),
+    };
     let summary = format!("{used} % of {} MiB are used", total / 1_024);
     CheckRun::new(limits.judge(used), summary).with(
         "memory",

@@ -1,9 +1,13 @@
 //! Lists the units, containers or file systems that the pattern of a check covers.
 
 use crate::{
-    checks::result::CheckRun,
-    containers,
-    system::{Facts, mounts, systemd_units::Unit},
+    checks::{
+        bindings::{self, units},
+        listener,
+        result::CheckRun,
+    },
+    containers, sites,
+    system::{Facts, mounts},
 };
 use protocol::{
     document::spec::{ItemsSpec, ProbeSpec},
@@ -15,19 +19,20 @@ pub(super) async fn list(
     facts: &Facts,
     items: ItemsSpec<'_>,
 ) -> Result<(CheckRun, Vec<String>), String> {
-    let (noun, mut names) = if let ProbeSpec::Container(probe) = items.probe {
-        let mut names = containers::running(probe.socket.as_deref())
-            .await
-            .map_err(|error| error.to_string())?;
-        // One may be between two runs, or have ended while the agent was down.
-        for engine in containers::keys("", probe.socket.as_deref()) {
-            names.extend(facts.services().expected(&engine));
-        }
-        names.sort();
-        names.dedup();
-        ("containers", names)
-    } else if let ProbeSpec::Unit(_) = items.probe {
-        ("units", units(facts.units().await.as_ref().as_ref()?))
+    let mut problems = String::new();
+    let (noun, mut names) = if let Some(each) = items.each {
+        ("items", bindings::candidates(facts, each).await?)
+    } else if let ProbeSpec::Container(probe) = items.probe {
+        let socket = probe.socket.as_deref();
+        let names = containers::running(socket).await.map_err(|error| error.to_string())?;
+        ("containers", bindings::with_known_containers(facts, socket, names))
+    } else if let ProbeSpec::Unit(_) | ProbeSpec::Listener(_) = items.probe {
+        ("units", units(facts.units().await.as_ref().as_ref()?.iter()))
+    } else if let ProbeSpec::Site(_) = items.probe {
+        let found = sites::all(facts).await;
+        let found = found.as_ref().as_ref()?;
+        problems = found.problems.iter().map(|problem| format!("; {problem}")).collect();
+        ("sites", found.sites.iter().map(|site| site.url.clone()).collect())
     } else {
         let points = mounts::mount_points(&facts.places().proc, |point| items.covers(point));
         (
@@ -36,6 +41,9 @@ pub(super) async fn list(
         )
     };
     names.retain(|name| items.covers(name));
+    if let ProbeSpec::Listener(_) = items.probe {
+        names = listener::with_ports(facts, names).await?;
+    }
     let (count, max) = (names.len(), items.max);
     let run = if count > usize::try_from(max).unwrap_or(usize::MAX) {
         CheckRun::new(
@@ -45,20 +53,7 @@ pub(super) async fn list(
             ),
         )
     } else {
-        CheckRun::new(Verdict::Pass, format!("{noun} that it covers: {count}"))
+        CheckRun::new(Verdict::Pass, format!("{noun} that it covers: {count}{problems}"))
     };
     Ok((CheckRun { output: names.iter().map(|name| format!("{name}\n")).collect(), ..run }, names))
-}
-
-/// The units that have failed, and then the services that run. All others would pass anyway.
-fn units(all: &[Unit]) -> Vec<String> {
-    let runs = |unit: &Unit| {
-        unit.name.ends_with(".service") && unit.active != "inactive" && unit.sub != "exited"
-    };
-    let mut units: Vec<&Unit> = all
-        .iter()
-        .filter(|unit| runs(unit) || (unit.active == "failed" && !unit.name.ends_with(".scope")))
-        .collect();
-    units.sort_by_key(|unit| (unit.active != "failed", &unit.name));
-    units.into_iter().map(|unit| unit.name.clone()).collect()
 }

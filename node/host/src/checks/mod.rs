@@ -5,29 +5,37 @@
 //!
 //! - `command`, `http`, `tcp`, `dns`, `icmp` and `container` test a service.
 //! - `host_checks`, `averages`, `processes`, `disk`, `file`, `log`, `smart` and `systemd_unit` test the host.
-//! - `items` lists what a pattern covers.
+//! - `site` asks the sites of a web server, and `listener` watches ports without a connection.
+//! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
+//! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
 //! - `masking` removes secrets from the results.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
 
-mod averages;
+pub(crate) mod averages;
+mod bindings;
+mod bound_probe;
 pub(super) mod certificates;
 mod command;
 mod container;
 mod disk;
 mod dns;
 mod file;
-mod host_checks;
+pub(crate) mod host_checks;
 pub(crate) mod http;
 mod http_body;
 mod http_redirects;
 pub(crate) mod icmp;
 mod items;
+mod listener;
 mod log;
 mod log_file;
 mod masking;
 pub(crate) mod processes;
 pub(crate) mod result;
+mod service;
+mod site;
+mod site_log;
 mod smart;
 mod systemd_unit;
 mod tcp;
@@ -35,19 +43,23 @@ mod tls;
 pub mod tools;
 
 pub use result::CheckRun;
+#[doc(hidden)]
+pub use {bound_probe::address_of, service::Judged};
 
 use crate::{
     environment::Environment,
     plugins as plugin,
     process::bounded_output::beginning,
     secrets::{Mask, Secrets},
+    service_watch::targets,
     system::shortage::{self, Shortage},
 };
+use bound_probe::BoundRun;
 use protocol::{
     agent::Observation,
     document::{
         host_probes::ExitCodes,
-        spec::{CheckSpec, ProbeSpec},
+        spec::{CheckSpec, ProbeSpec, ServiceName},
     },
     types::{health_report::STARTING, verdict::Verdict},
 };
@@ -66,6 +78,9 @@ pub use crate::released::stored_checks::observe;
 /// Limit for the summary. It is short, because gossip repeats it often.
 const SUMMARY_MAX_BYTES: usize = 200;
 
+/// How long it may take to find the state of a service after the time limit of a check.
+const STATE_WITHIN: Duration = Duration::from_secs(30);
+
 /// Runs a check once, within its timeout, and returns what else the run has found. It masks the `secrets` of the host.
 #[doc(hidden)]
 pub async fn run_spec(
@@ -74,18 +89,32 @@ pub async fn run_spec(
     tools: &Tools,
     secrets: Option<&Secrets>,
 ) -> (CheckRun, Option<Observation>) {
+    let judged = run_with_details(check, environment, tools, secrets).await;
+    (judged.run, judged.observation)
+}
+
+/// Like [`run_spec`], with the state of the service.
+#[doc(hidden)]
+pub async fn run_with_details(
+    check: &CheckSpec,
+    environment: &Environment,
+    tools: &Tools,
+    secrets: Option<&Secrets>,
+) -> Judged {
     let (started, facts) = (Instant::now(), &tools.facts);
     let was_short = shortage::of_descriptors();
     facts.run_memory().expire();
     let may_quote = check.items().is_none() && check.probe.secrets().may_be_quoted;
     let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();
-    let (mut run, mut observation) = match check.items() {
-        Some(items) => match time::timeout(check.timeout, items::list(facts, items)).await {
-            Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
-            Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
-            Err(_elapsed) => (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None),
-        },
-        None => Box::pin(probe(check, environment, tools, &mask)).await,
+    let Judged { mut run, mut observation, mut details } = match check.items() {
+        Some(items) => {
+            Judged::from(match time::timeout(check.timeout, items::list(facts, items)).await {
+                Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
+                Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
+                Err(_elapsed) => (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None),
+            })
+        }
+        None => Box::pin(judge(check, environment, tools, &mask)).await,
     };
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
@@ -105,7 +134,56 @@ pub async fn run_spec(
     }
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
-    (run, observation)
+    details.is_starting = observation == Some(Observation::Starting);
+    Judged { run, observation, details }
+}
+
+/// Runs the probe, and considers the state of its service.
+async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
+    let (facts, watched) = (&tools.facts, check.watched_service());
+    if watched.is_none()
+        && !bound_probe::is_bound(check)
+        && !matches!(check.probe, ProbeSpec::Site(_))
+    {
+        return Box::pin(probe(check, environment, tools, mask)).await.into();
+    }
+    let ask = |check: CheckSpec, environment: Environment| async move {
+        Box::pin(probe(&check, &environment, tools, mask)).await
+    };
+    let judged = async {
+        if let ProbeSpec::Site(spec) = &check.probe {
+            return site::probe(tools, check, &spec.name, environment).await;
+        }
+        let Some(name) = bound_probe::unit_of(check) else {
+            let probed = Box::pin(probe(check, environment, tools, mask)).await;
+            let name = watched.as_ref().map_or("", ServiceName::as_str);
+            let judged = service::of_container(facts, (check, name), environment, probed);
+            return judged.await.map_err(|error| error.to_string());
+        };
+        service::accept(facts, &name, environment);
+        let bound = if bound_probe::is_bound(check) {
+            bound_probe::run(facts, (check, &name), environment, ask).await?
+        } else {
+            let probed = ask(check.clone(), environment.clone()).await;
+            BoundRun::new(probed, targets::address(&check.probe))
+        };
+        match &watched {
+            Some(_) => service::of_unit(facts, check, &name, bound).await,
+            None => Ok(bound.probed.into()),
+        }
+    };
+    let limit = check.timeout + STATE_WITHIN;
+    let judged =
+        time::timeout(limit, judged).await.unwrap_or_else(|_elapsed| Err(timed_out(limit)));
+    judged.unwrap_or_else(|why| {
+        let run =
+            CheckRun::new(Verdict::Unknown, format!("the state of the service is unknown: {why}"));
+        Judged::new(
+            (run, None),
+            check.watched_service().as_ref().map_or("", ServiceName::as_str),
+            None,
+        )
+    })
 }
 
 /// The secrets that a check needs, as variables with the names `secret:NAME`.
@@ -182,6 +260,7 @@ async fn probe(
         }
 
         ProbeSpec::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
+        ProbeSpec::Listener(_) | ProbeSpec::Site(_) => unreachable!("`judge` runs these kinds"),
         ProbeSpec::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }

@@ -101,3 +101,9 @@ pub(super) fn lifetime(certificate: Option<&[u8]>, expiry: Expiry) -> (Verdict, 
     let shown = Duration::from_secs(left.as_secs() / unit * unit);
     (expiry.judge(left), format!("certificate expires in {}", format_span(shown)))
 }
+
+pub(super) fn has_expired(certificate: &[u8]) -> bool {
+    let ends =
+        X509Certificate::from_der(certificate).map(|(_, one)| one.validity().not_after.timestamp());
+    ends.is_ok_and(|ends| ends < jiff::Timestamp::now().as_second())
+}

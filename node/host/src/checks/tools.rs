@@ -25,6 +25,17 @@ pub trait Own: std::fmt::Debug + Send + Sync {
 
     /// Judges the alerts about this host.
     fn alerts(&self, probe: &AlertProbe) -> (Verdict, String);
+
+    /// Lets another host connect to a port of this one, `preferred` if that is up. Returns its name and
+    /// whether it could, or `None` if no host has answered.
+    #[doc(hidden)]
+    async fn reach_from_neighbor(
+        &self,
+        _port: u16,
+        _preferred: Option<&str>,
+    ) -> Option<(String, bool)> {
+        None
+    }
 }
 
 /// Describes the host to a plugin.

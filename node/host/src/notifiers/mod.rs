@@ -91,6 +91,8 @@ fn mask_for(channel: &Channel, url: &str) -> Mask {
     let is_secret = matches!(
         channel.spec(),
         ChannelSpec::Slack { url: Where::Secret(_) }
+            | ChannelSpec::Ntfy { url: Where::Secret(_), .. }
+            | ChannelSpec::PagerDuty { url: Where::Secret(_), .. }
             | ChannelSpec::Webhook(WebhookRequest { url: Where::Secret(_), .. })
             | ChannelSpec::Service(ServiceChannel { url: Where::Secret(_), .. })
     );
@@ -301,13 +303,14 @@ fn way<'a>(
             // https://developer.pagerduty.com/docs/events-api-v2-overview#response-codes--retry-logic
             Post {
                 permanent_errors: &[400, 413],
-                ..Post::json(url, event.to_string().into_bytes())
+                ..Post::json(&filled(&url)?, event.to_string().into_bytes())
             }
         }
         ChannelSpec::Ntfy { url, token, priority } => {
             let link = message.facts.get("link").map_or("", String::as_str);
             let text = services::keeping_link(&message.text, link, NTFY_TEXT_BYTES_MAX, shortened);
-            let mut post = Post::new(url, "text/plain; charset=utf-8", text.into_bytes());
+            let mut post =
+                Post::new(&filled(&url)?, "text/plain; charset=utf-8", text.into_bytes());
             let over = !message.news.is_call();
             let tag = match (over, message.news.is_bad_news()) {
                 (false, _) => "rotating_light",

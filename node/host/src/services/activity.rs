@@ -6,10 +6,7 @@ use crate::{
     system::{processes, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::{
-    document::spec::ProbeSpec,
-    service::{Activity, Listener},
-};
+use protocol::service::{Activity, Listener};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -32,11 +29,11 @@ struct Sample {
 pub(super) async fn observe(
     proc: &Path,
     members: impl Fn() -> Vec<i32> + Clone + Send + 'static,
-    probe: &ProbeSpec,
+    address: Option<String>,
     passes: impl Future<Output = bool>,
 ) -> Result<Activity, String> {
     let take = || {
-        let (proc, members, address) = (proc.to_owned(), members.clone(), targets::address(probe));
+        let (proc, members, address) = (proc.to_owned(), members.clone(), address.clone());
         async move {
             run_blocking(move || sample(&proc, &members(), address.as_deref()))
                 .await

@@ -28,7 +28,7 @@ const MANAGERS: [(&str, &str); 5] = [
     ("PODMAN_SYSTEMD_UNIT", "systemd"),
 ];
 
-fn age(at: Timestamp) -> Duration {
+pub(crate) fn age(at: Timestamp) -> Duration {
     Timestamp::now().duration_since(at).try_into().unwrap_or_default()
 }
 
@@ -63,6 +63,9 @@ pub(crate) async fn record(
     let history = memory.update(&key, |history| {
         history.record(run, clean_exits.try_into().unwrap_or(0), uptime());
         history.was_seen_running |= runs;
+        if runs {
+            history.expected.should_run = purpose_of(details, Exit::Error) == Purpose::Permanent;
+        }
         if details.state.status == "stopping" {
             history.was_stopped = Some(true);
         }
@@ -160,7 +163,7 @@ fn purpose_of(details: &Details, exit: Exit) -> Purpose {
 pub struct ContainerService {
     pub facts: ServiceFacts,
     pub history: ServiceHistory,
-    container: Container,
+    pub(crate) container: Container,
 }
 
 impl ContainerService {
@@ -168,9 +171,16 @@ impl ContainerService {
         host: &Facts,
         environment: &Environment,
     ) -> Result<Self, ContainerError> {
-        let [_, finished] = Container::of_incident(None, environment).await?.details.state.times();
+        Self::read(host, || Container::of_incident(None, environment)).await
+    }
+
+    pub(crate) async fn read<F: Future<Output = Result<Container, ContainerError>>>(
+        host: &Facts,
+        find: impl Fn() -> F,
+    ) -> Result<Self, ContainerError> {
+        let [_, finished] = find().await?.details.state.times();
         tokio::time::sleep(LOGGED_WITHIN.saturating_sub(age(finished))).await;
-        let container = Container::of_incident(None, environment).await?;
+        let container = find().await?;
         let (history, details) = (record(host, &container).await?, &container.details);
         let ([started, finished], exit) =
             (details.state.times(), Exit::of_code(details.state.exit_code));

@@ -39,7 +39,7 @@ fn below(folder: &Path) -> Vec<i32> {
 }
 
 /// A file in the folder of a process. It is empty if the process has ended.
-pub(super) fn text(proc: &Path, pid: i32, file: &str) -> String {
+pub(crate) fn text(proc: &Path, pid: i32, file: &str) -> String {
     String::from_utf8_lossy(&fs::read(proc.join(format!("{pid}/{file}"))).unwrap_or_default())
         .into_owned()
 }

@@ -1,7 +1,7 @@
 //! Collects the facts about units and containers that `protocol::service` judges.
 //!
 //! - `unit` and `container` translate the reports of systemd and of the engines.
-//! - `members` finds the processes of a service. `activity` and `databases` examine them.
+//! - `members` finds the processes of a service. `activity`, `databases` and `listeners` examine them.
 //! - `configuration` finds edits that a service has not loaded yet.
 //! - `journal` reads what a unit has logged. `late_stops` hears a stop that follows a crash.
 
@@ -11,9 +11,11 @@ pub(crate) mod container;
 mod databases;
 mod journal;
 mod late_stops;
-mod members;
+pub(crate) mod listeners;
+pub(crate) mod members;
 pub(crate) mod unit;
 
 pub use crate::system::service_memory::uptime;
 pub use container::ContainerService;
+pub use listeners::BoundAddress;
 pub use unit::UnitService;

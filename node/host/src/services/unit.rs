@@ -8,7 +8,7 @@ use crate::system::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{command::Command, spec::ProbeSpec},
+    document::command::Command,
     service::{
         Activity, Circumstances, End, Exit, Phase, Purpose, ServiceAction, ServiceFacts,
         ServiceHistory, ServiceRun,
@@ -81,7 +81,7 @@ pub struct UnitService {
     pub facts: ServiceFacts,
     pub history: ServiceHistory,
     host: Facts,
-    state: UnitState,
+    pub(crate) state: UnitState,
     /// The units that it wants, and that systemd has stopped because of its crash.
     companions: Vec<String>,
 }
@@ -111,10 +111,10 @@ impl UnitService {
         })
     }
 
-    /// Watches a running unit while its check runs, and reads it again afterward.
+    /// Watches a running unit while its check connects to `address`, and reads it again afterward.
     pub async fn observe(
         self,
-        probe: &ProbeSpec,
+        address: Option<String>,
         passes: impl Future<Output = bool>,
     ) -> Result<Self, String> {
         let Phase::Running(_) = self.facts.phase else { return Ok(self) };
@@ -122,7 +122,8 @@ impl UnitService {
         let main = (self.state.text("KillMode") == "process").then(|| self.state.main_pid());
         let group = self.state.text("ControlGroup").to_owned();
         let members = move || main.map_or_else(|| members::in_cgroup(&group), |pid| vec![pid]);
-        let activity = activity::observe(&self.host.places().proc, members, probe, passes).await?;
+        let activity =
+            activity::observe(&self.host.places().proc, members, address, passes).await?;
         let mut later = Self::read(&self.host, &self.state.unit.name, self.facts.is_named).await?;
         if let Phase::Running(found) = &mut later.facts.phase {
             *found = Some(Activity {
@@ -224,6 +225,22 @@ impl UnitService {
         };
         let words = ["/bin/sh", "-c", &script, &self.state.unit.name].map(str::to_owned);
         Command::Argv([&words[..], &self.companions].concat())
+    }
+
+    /// Whether people would miss it, although no document names it. Many units of the system come and go.
+    pub(crate) fn is_application(&self, has_port: bool) -> bool {
+        let state = &self.state;
+        let is_own = state.text("FragmentPath").starts_with("/etc/")
+            && self.facts.purpose == Purpose::Permanent;
+        self.facts.purpose != Purpose::Job
+            && state.text("UnitFileState") == "enabled"
+            && (has_port || is_own)
+    }
+
+    /// The file that it starts.
+    pub(crate) fn program(&self) -> Option<String> {
+        let (_, rest) = self.state.text("ExecStart").split_once("path=")?;
+        Some(rest.split_once(" ; ")?.0.to_owned()).filter(|path| path.starts_with('/'))
     }
 
     /// Remembers that a step has started it.

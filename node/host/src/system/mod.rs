@@ -29,6 +29,7 @@ use protocol::document::FactKind;
 use serde_json::Value;
 use sockets::Socket;
 use std::{
+    any::{Any, TypeId},
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
@@ -46,6 +47,9 @@ pub use places::Places;
 /// How long collected facts stay valid.
 pub const FRESH: Duration = Duration::from_secs(1);
 
+/// With the usual interval of a check, a new service is then found within a minute.
+const RECENT: Duration = Duration::from_secs(25);
+
 /// The facts, or the reason why there are none.
 pub type Found<T> = Arc<Result<T, String>>;
 
@@ -60,6 +64,7 @@ struct Inner {
     units: Shared<Result<Vec<UnitState>, String>>,
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
+    recent: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
     spaces: Slots<Space>,
     usages: Slots<mounts::Usage>,
     files: Slots<FileFacts>,
@@ -135,13 +140,38 @@ impl Facts {
     }
 
     pub(crate) async fn unit_states(&self) -> Found<Vec<UnitState>> {
+        self.unit_states_within(FRESH).await
+    }
+
+    /// For the many checks that only need to know which units exist.
+    pub(crate) async fn recent_unit_states(&self) -> Found<Vec<UnitState>> {
+        self.unit_states_within(RECENT).await
+    }
+
+    /// Shares the result of a search that takes long.
+    pub(crate) async fn recent<T: Send + Sync + 'static>(
+        &self,
+        read: impl FnOnce() -> Result<T, String> + Send + 'static,
+    ) -> Found<T> {
+        let slot = {
+            let mut slots = self.0.recent.lock();
+            let new = || -> Arc<dyn Any + Send + Sync> {
+                Arc::new(Shared::<Result<T, String>>::default())
+            };
+            Arc::clone(slots.entry(TypeId::of::<T>()).or_insert_with(new))
+        };
+        let slot = slot.downcast().unwrap_or_else(|_other| unreachable!("the key is its type"));
+        self.collect(&slot, RECENT, read).await
+    }
+
+    async fn unit_states_within(&self, fresh: Duration) -> Found<Vec<UnitState>> {
         let places = self.0.places.clone();
         let count = Arc::clone(&self.0.collections);
         let collect = move || async move {
             count.fetch_add(1, Ordering::Relaxed);
             systemd_units::read(&places).await
         };
-        or_why(self.0.units.get(FRESH, self.changed(), collect).await)
+        or_why(self.0.units.get(fresh, self.changed(), collect).await)
     }
 
     /// Returns how full the file system is that contains this path. Not cached.

@@ -7,7 +7,7 @@ use node_disk::{
     durable_file::{PRIVATE, read_if_present, write_durably},
 };
 use parking_lot::Mutex;
-use protocol::service::ServiceHistory;
+use protocol::service::{Expectations, ServiceHistory, SiteHistory};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -99,6 +99,35 @@ impl ServiceMemory {
         let stored = self.stored.lock();
         let running = stored.services.iter().filter(|(_, history)| history.was_seen_running);
         running.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
+    }
+
+    /// The services whose stop is worth a warning, without this prefix.
+    pub(crate) fn that_should_run(&self, prefix: &str) -> Vec<String> {
+        let stored = self.stored.lock();
+        let wanted = stored.services.iter().filter(|(_, history)| history.expected.should_run);
+        wanted.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
+    }
+
+    /// Changes what is expected of a service.
+    pub(crate) fn expect<T: Default>(
+        &self,
+        service: &str,
+        change: impl FnOnce(&mut Expectations) -> T,
+    ) -> T {
+        let mut result = T::default();
+        self.update(service, |history| result = change(&mut history.expected));
+        result
+    }
+
+    /// Changes the history of a site, and returns it.
+    pub(crate) fn update_site<T>(
+        &self,
+        url: &str,
+        change: impl FnOnce(&mut SiteHistory) -> T,
+    ) -> (T, SiteHistory) {
+        let result =
+            self.expect(url, |expected| Some((change(&mut expected.site), expected.site.clone())));
+        result.unwrap_or_else(|| unreachable!("each update makes its change"))
     }
 
     /// Without a readable file, no service was seen running. So recipes ask before they start one.

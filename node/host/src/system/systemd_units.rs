@@ -39,8 +39,8 @@ pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
 }
 
 const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,UnitFileState,\
-    ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
-const DETAILS: &str = "Result,Restart,MainPID,TriggeredBy,Type,RemainAfterExit,KillMode,FreezerState,RuntimeMaxUSec,\
+    KillMode,Delegate,ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
+const DETAILS: &str = "Result,Restart,MainPID,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
     ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
     Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
     ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";

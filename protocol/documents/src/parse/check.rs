@@ -6,7 +6,7 @@ use crate::{
     parse::{overrides::overrides, part::Part, reader::Reader},
     released::stored_checks::written_check,
     spec::{
-        ProbeSpec,
+        ProbeSpec, ServiceSpec,
         check::{CheckSpec, OverrideSpec, every, stale_after},
         field::FromTable,
     },
@@ -31,6 +31,7 @@ pub(super) fn check(reader: &mut Reader<'_, '_>) -> Option<(CheckSpec, Check)> {
     let spec = CheckSpec::from_table(reader);
     if let Some(spec) = &spec {
         check_kind(reader, spec);
+        check_binding(reader, spec);
     }
     check_times(reader);
     check_dependencies(reader);
@@ -71,6 +72,53 @@ fn check_kind(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
     for key in reader.written(useless) {
         let message = format!("\"{key}\" has no effect, because no host runs this check");
         reader.complain(key, &message, Some("leave it out"));
+    }
+}
+
+/// Reports `each`, `service` and `*` where they could never work.
+fn check_binding(reader: &mut Reader<'_, '_>, spec: &CheckSpec) {
+    let kind = spec.probe.kind();
+    let target = if let ProbeSpec::Tcp(tcp) = &spec.probe {
+        Some(tcp.address.as_str())
+    } else if let ProbeSpec::Smart(smart) = &spec.probe {
+        Some(smart.device.as_str())
+    } else {
+        spec.probe.item()
+    };
+    let each = spec.each.as_ref();
+    let (is_bound, rule) = match kind {
+        "tcp" => (each.is_some_and(|it| it.has_address()), "{ unit = \"NAME\", ports = [80] }"),
+        "smart" => (each.is_some_and(|it| !it.drive.is_empty()), "{ drive = \"*\" }"),
+        "container" => (each.is_none_or(|it| !it.container.is_empty()), "{ container = \"*\" }"),
+        "unit" | "listener" => {
+            (each.is_none_or(|it| it.unit.len() + it.timer.len() > 0), "{ unit = \"NAME\" }")
+        }
+        _ => (true, ""),
+    };
+    if each.is_some() && target.is_some_and(|target| target != "*") {
+        let message = format!("with \"each\", \"{kind}\" must stand for the item");
+        reader.complain(kind, &message, Some(&format!("write {kind} = \"*\"")));
+    } else if target == Some("*") && !is_bound {
+        let message = format!("nothing says what {kind} = \"*\" stands for");
+        reader.complain(kind, &message, Some(&format!("write each = {rule}")));
+    }
+    let has_own =
+        each.map_or(spec.probe.item().is_some(), |it| it.certificate.len() + it.drive.len() == 0);
+    match &spec.service {
+        Some(ServiceSpec::Own) if !has_own => {
+            let message = "\"service\" is true, but the check names no unit and no container";
+            reader.complain("service", message, Some("write service = \"NAME.service\""));
+        }
+        Some(ServiceSpec::Named(_)) if spec.items().is_some() => {
+            let message = "\"service\" names one service, but the check covers many";
+            reader.complain("service", message, Some("write service = true"));
+        }
+        Some(_) | None => {}
+    }
+    for key in reader.written(&["service", "each"]).into_iter().filter(|_| spec.from.is_some()) {
+        let message =
+            format!("\"{key}\" cannot be combined with \"from\", because it is about one host");
+        reader.complain(key, &message, Some("leave one of them out"));
     }
 }
 

@@ -56,7 +56,9 @@ pub(crate) const HOST_AND_PORT: Value =
 
 /// A link-local address can name its interface: `[fe80::1%eth0]:22`.
 pub(crate) const SOCKET: Value = Value::Text(&Form::new("an address, HOST:PORT", |text| {
-    if let Some(path) = text.strip_prefix(UNIX) {
+    if text == "*" {
+        return Ok(());
+    } else if let Some(path) = text.strip_prefix(UNIX) {
         return unix_socket(path);
     }
     let zone =
@@ -119,6 +121,13 @@ pub(crate) const CONTAINERS: Value = Value::Text(&Form::new("the name of a conta
     no_reason(is_container(&text.replace('*', "x")))
 }));
 
+pub(crate) const SITES: Value =
+    Value::Text(&Form::new("a pattern for addresses, with `*`", |text| {
+        let reason = "for one address, write http = \"…\"";
+        let fits = text.contains('*') && text.len() <= SHORT_TEXT_BYTES_MAX && is_printable(text);
+        if fits { Ok(()) } else { Err(reason.to_owned()) }
+    }));
+
 pub(crate) const CONTAINER_OR_OWN: Value = Value::Either(
     &Value::Text(&Form::new("the name of a container", |text| no_reason(is_container(text)))),
     &Value::True,
@@ -140,7 +149,7 @@ pub(crate) fn is_path(text: &str) -> bool {
 }
 
 /// The rule of Docker and Podman.
-fn is_container(text: &str) -> bool {
+pub(crate) fn is_container(text: &str) -> bool {
     text.len() <= UNIT_BYTES_MAX
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c))
@@ -205,7 +214,7 @@ pub(crate) fn is_printable(text: &str) -> bool {
     !text.chars().any(char::is_control)
 }
 
-fn is_unit(text: &str) -> bool {
+pub(crate) fn is_unit(text: &str) -> bool {
     (1..=UNIT_BYTES_MAX).contains(&text.len())
         && !text.starts_with('-')
         && text.chars().all(|c| c.is_ascii_alphanumeric() || ":-_.\\@".contains(c))

@@ -61,7 +61,7 @@ table! {
     name: NAME, required = true, example = "ops";
     /// The channel.
     kind: Value::Choice(&words(&KINDS)), required = true, example = "ntfy";
-    /// The address of the channel, or the server of Matrix or Gotify. It can be the name of a secret, except for ntfy and PagerDuty.
+    /// The address of the channel, or the server of Matrix or Gotify. It can be the name of a secret.
     url: URL_OR_SECRET, needs = "kind=webhook|slack|ntfy|pagerduty|telegram|discord|teams|matrix|pushover|gotify",
         example = "https://ntfy.sh/my-team";
     /// The method of a webhook.
@@ -188,8 +188,7 @@ fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
 fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {
     let secret_url = reader.secret("url").map(Where::Secret);
     if secret_url.is_some() && matches!(kind, Kind::Ntfy | Kind::PagerDuty) {
-        let message = "\"url\" cannot be a secret with this kind";
-        reader.complain("url", message, Some("write the address, and keep the token secret"));
+        reader.needs_format(7, "url");
     }
     let (url, is_secret) = (reader.string("url"), secret_url.is_some());
     let address = secret_url.or_else(|| url.clone().map(Where::At));

@@ -5,7 +5,6 @@ use super::{
     reader::Reader,
     test_job::{SIGNALS, calls},
 };
-use crate::test::Setup;
 use crate::{
     By,
     problem::{Lines, did_you_mean},
@@ -15,10 +14,15 @@ use crate::{
         Test, Turn, What, Worker,
     },
 };
+use crate::{
+    spec::field::FromTable,
+    test::{GivenStatus, Setup},
+};
 use protocol_types::time::Timestamp;
 use protocol_types::{
     id::{Labels, Name, parse_label},
     incident_state::IncidentState,
+    internal::service_status::ServiceStatus,
     outcome::Outcome,
     refusal::Refusal,
     verdict::Verdict,
@@ -110,17 +114,19 @@ table! {
 
 table! {
     /// Something that happens to hosts or jobs.
-    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator", "run", "job"];
+    GIVEN = "[[test.given]]", one_of = &["check", "is", "operator", "run", "job"] => GivenSpec {};
     /// The time since the beginning of the test.
     at: Value::Duration { min: Duration::ZERO, max: LASTS_MAX }, required = true, example = "5s";
     /// The host, or a list of hosts.
     host: Value::OneOrMore(&NAME), example = "web-1";
-    /// From now on, this check has the verdict `says`.
-    check: NAME, needs = "says", example = "web-alive";
+    /// From now on, this check has the verdict `says`, or finds its service in this `state`.
+    check: NAME, needs = "says|state", example = "web-alive";
     /// The unit, container or mount point, if the check covers many.
     item: super::forms::SHORT_TEXT, needs = "check", example = "nginx.service";
     /// The verdict of the check.
     says: Value::Choice(&words(&Verdict::WORDS)), needs = "check", example = "fail";
+    /// The state of the service. A check without `service` fails in every state but `serving`.
+    state -> Option<ServiceStatus>: Value::Choice(&words(&ServiceStatus::WORDS)), since = 7, needs = "check", example = "stopped";
     /// The new state of the host.
     is: Value::Choice(&words(&HostEvent::WORDS)), example = "unreachable";
     /// Instead of a host, this notifier is `unreachable` or `back`.
@@ -218,12 +224,18 @@ pub(super) fn test(reader: &mut Reader<'_, '_>, file: &Arc<str>, lines: &Lines) 
         let hint = "write expect = [{ step = \"NAME\" }], expect_no or finally";
         reader.complain("expect", "the test expects nothing, so it cannot fail", Some(hint));
     }
-    let mut given: Vec<Given> = reader
-        .each("given", |_, table| given(table, &mut hosts, place(table)))
-        .into_iter()
-        .flatten()
-        .collect();
-    if !reader.written(&["voters", "sign_labels", "starts"]).is_empty() {
+    let mut statuses = Vec::new();
+    let given = reader.each("given", |_, table| {
+        let status = GivenSpec::from_table(table)?.state;
+        let given = given(table, status, &mut hosts, place(table))?;
+        if let (Some(status), Happens::Check { check, .. }) = (status, &given.what) {
+            let (at, check, peers) = (given.at, check.clone(), given.peers.clone());
+            statuses.push(GivenStatus { at, check, peers, status });
+        }
+        Some(given)
+    });
+    let mut given: Vec<Given> = given.into_iter().flatten().collect();
+    if !statuses.is_empty() || !reader.written(&["voters", "sign_labels", "starts"]).is_empty() {
         let (voters, spares): (Vec<Name>, Vec<Name>) =
             (reader.names("voters"), reader.names("spares"));
         voters.iter().for_each(|name| hosts.check(reader, "voters", name));
@@ -233,6 +245,7 @@ pub(super) fn test(reader: &mut Reader<'_, '_>, file: &Arc<str>, lines: &Lines) 
             voters,
             spares,
             starts,
+            statuses,
             signs_labels: reader.boolean("sign_labels"),
         });
         given
@@ -322,7 +335,12 @@ impl Hosts {
     }
 }
 
-fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option<Given> {
+fn given(
+    reader: &mut Reader<'_, '_>,
+    status: Option<ServiceStatus>,
+    hosts: &mut Hosts,
+    place: Place,
+) -> Option<Given> {
     if reader.has("job") {
         let what = calls(reader, LASTS_MAX)?;
         return Some(Given { place, at: reader.duration("at")?, peers: Vec::new(), what });
@@ -357,7 +375,12 @@ fn given(reader: &mut Reader<'_, '_>, hosts: &mut Hosts, place: Place) -> Option
     }
     let what = if let Some(check) = reader.name("check") {
         let check = reader.text("item").and_then(|item| check.with_item(item)).unwrap_or(check);
-        Happens::Check { check, says: reader.choice("says", &Verdict::WORDS)? }
+        if status.is_some() && reader.has("says") {
+            let hint = "leave \"says\" out: the verdict follows from the state";
+            reader.complain("says", "\"says\" and \"state\" cannot be combined", Some(hint));
+        }
+        let says = reader.choice("says", &Verdict::WORDS).or(status.map(ServiceStatus::verdict));
+        Happens::Check { check, says: says? }
     } else if let Some(event) = reader.choice("is", &HostEvent::WORDS) {
         Happens::Fate(event)
     } else if let Some(runbook) = reader.name("run") {

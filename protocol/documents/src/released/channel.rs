@@ -61,8 +61,8 @@ pub enum Channel {
 pub enum ChannelSpec<'a> {
     Webhook(WebhookRequest),
     Slack { url: &'a Where },
-    PagerDuty { url: &'a String, routing_key: &'a Name, severity: &'a Option<String> },
-    Ntfy { url: &'a String, token: &'a Option<Name>, priority: &'a u32 },
+    PagerDuty { url: Where, routing_key: &'a Name, severity: &'a Option<String> },
+    Ntfy { url: Where, token: &'a Option<Name>, priority: &'a u32 },
     Mail(&'a Mail),
     Command { command: &'a Command, timeout: &'a Duration },
     Route(&'a [Route]),
@@ -91,15 +91,22 @@ impl Channel {
                 secret,
             })
         };
+        // These two channels can only store a text.
+        let address = |url: &String| {
+            let secret = url.strip_prefix("secret:").and_then(|name| Name::parse(name).ok());
+            secret.map_or_else(|| Where::At(url.clone()), Where::Secret)
+        };
         match self {
             Self::Webhook { url } => post(url, None),
             Self::SignedWebhook { url, secret } => post(url, Some(secret.clone())),
             Self::Request(request) => ChannelSpec::Webhook(request.clone()),
             Self::Slack { url } => ChannelSpec::Slack { url },
             Self::PagerDuty { url, routing_key, severity } => {
-                ChannelSpec::PagerDuty { url, routing_key, severity }
+                ChannelSpec::PagerDuty { url: address(url), routing_key, severity }
             }
-            Self::Ntfy { url, token, priority } => ChannelSpec::Ntfy { url, token, priority },
+            Self::Ntfy { url, token, priority } => {
+                ChannelSpec::Ntfy { url: address(url), token, priority }
+            }
             Self::Mail(mail) => ChannelSpec::Mail(mail),
             Self::Command { command, timeout } => ChannelSpec::Command { command, timeout },
             Self::Route(routes) => ChannelSpec::Route(routes),

@@ -48,7 +48,7 @@ impl Items<'_> {
     /// As for `systemctl`, the name of a service may lack its type.
     pub fn covers(&self, item: &str) -> bool {
         let Self { probe, pattern, except, max } = *self;
-        ItemsSpec { probe: &probe.to_spec(), pattern, except, max }.covers(item)
+        ItemsSpec { probe: &probe.to_spec(), pattern, each: None, except, max }.covers(item)
     }
 }
 

@@ -11,7 +11,9 @@ use crate::{
     schema::{DURATION, DURATION_OR_ZERO, Key, Table, Value, joined, table, words},
     spec::{
         connection,
+        each::{EACH, EachSpec},
         kinds::{self, ProbeSpec},
+        service::{SERVICE, ServiceName, ServiceSpec},
     },
 };
 use protocol_types::id::{Labels, Name};
@@ -33,10 +35,15 @@ table! {
     name -> Name: NAME, required = true, example = "web-alive";
     /// The hosts on which the check runs. Default: all hosts.
     where: Value::Selector, example = "{ role = \"web\" }";
+    /// The unit that the check is about, `container:NAME`, or `true` for the one that the check names. The check then
+    /// waits while the service starts, only warns while it is stopped, and no step undoes a stop without an approval.
+    service -> Option<ServiceSpec>: SERVICE, since = 7, needs = "http|tcp|dns|command|process|plugin|unit|container|listener", example = "shop.service";
+    /// Runs the check for each such thing that a host has. `*` in the check and `$HEARTEN_ITEM` stand for it.
+    each -> Option<EachSpec>: Value::Table(&EACH), since = 7, needs = "command|http|tcp|unit|container|listener|smart", example = "{ unit = \"nginx.service\" }";
     /// The items that a pattern leaves out. `*` stands for any text.
-    except -> Vec<String>: Value::OneOrMore(&SHORT_TEXT), since = 6, needs = "unit|container|disk", example = "test-*";
+    except -> Vec<String>: Value::OneOrMore(&SHORT_TEXT), since = 6, needs = "unit|container|disk|listener|site|each", example = "test-*";
     /// The most items that a pattern covers on a host. Default: 100.
-    max_items -> Option<u32>: Value::Number { min: 1, max: 300 }, since = 6, needs = "unit|container|disk", example = "200";
+    max_items -> Option<u32>: Value::Number { min: 1, max: 300 }, since = 6, needs = "unit|container|disk|listener|site|each", example = "200";
     /// Runs the check on a few of these hosts, and compares their results.
     from -> Option<FromSpec>: Value::Table(&FROM), since = 6, needs = "http|tcp|dns|icmp|command", example = "{ hosts = 3, agree = 2 }";
     /// The times at which the check applies. Default: always.
@@ -120,6 +127,35 @@ impl CheckSpec {
     pub fn runs_to_fail(&self) -> u32 {
         let is_event = matches!(self.probe, ProbeSpec::Alert(_) | ProbeSpec::Log(_));
         self.fail_after.unwrap_or(if is_event { 1 } else { 2 })
+    }
+
+    /// The service whose state the check follows. `None` for a check that only lists its items.
+    pub fn watched_service(&self) -> Option<ServiceName> {
+        let own = self.name.item().or(self.probe.item()).filter(|name| !name.contains('*'));
+        let implied = matches!(self.probe, ProbeSpec::Listener(_)).then_some(&ServiceSpec::Own);
+        match self.service.as_ref().or(implied)? {
+            ServiceSpec::Named(name) => Some(name.clone()),
+            ServiceSpec::Own if self.has_containers() => {
+                Some(ServiceName::Container(own?.to_owned()))
+            }
+            ServiceSpec::Own => Some(ServiceName::unit(own?)),
+        }
+    }
+
+    fn has_containers(&self) -> bool {
+        matches!(self.probe, ProbeSpec::Container(_))
+            || self.each.as_ref().is_some_and(|each| !each.container.is_empty())
+    }
+
+    /// Whether `each` says which services are meant, unlike a rule for all that run.
+    pub fn is_for_known_services(&self) -> bool {
+        self.each.as_ref().is_some_and(|each| each.patterns().all(|pattern| pattern != "*"))
+    }
+
+    /// Whether it is a check with `each` that only lists its items. Reports leave it out while it passes,
+    /// because most hosts lack most of the things that recipes are for.
+    pub fn is_unbound(&self) -> bool {
+        self.each.is_some() && self.name.item().is_none()
     }
 
     /// Whether the leader makes the verdict, and not the affected host.

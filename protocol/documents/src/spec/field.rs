@@ -6,7 +6,7 @@ use crate::{
     host_probes::{CpuTime, ExitCodes},
     parse::{forms::parse_size, reader::Reader},
 };
-use protocol_types::id::Name;
+use protocol_types::{id::Name, internal::service_status::ServiceStatus};
 use std::{collections::BTreeSet, time::Duration};
 
 /// A struct that `table!` has declared.
@@ -75,5 +75,6 @@ fields! { |table, key|
     Octal = Self::parse(table.text(key)?);
     CpuTime = table.choice(key, &Self::WORDS);
     ExitCodes = table.choice(key, &Self::WORDS);
+    ServiceStatus = table.choice(key, &Self::WORDS);
     Severity = table.choice(key, &Self::WORDS);
 }

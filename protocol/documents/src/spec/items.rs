@@ -1,6 +1,6 @@
 //! Checks that cover many items: all units, containers or file systems that match a pattern.
 
-use crate::spec::{CheckSpec, ProbeSpec};
+use crate::spec::{CheckSpec, EachSpec, ProbeSpec};
 
 /// The default of `max_items`. The verdicts of so many items take a third of a health report.
 pub const ITEMS_USUAL: u32 = 100;
@@ -11,6 +11,8 @@ pub struct ItemsSpec<'a> {
     /// The probe with the pattern in the place of a name.
     pub probe: &'a ProbeSpec,
     pub pattern: &'a str,
+    /// Its patterns replace `pattern`, which then is the first of them.
+    pub each: Option<&'a EachSpec>,
     pub except: &'a [String],
     pub max: u32,
 }
@@ -18,9 +20,13 @@ pub struct ItemsSpec<'a> {
 impl CheckSpec {
     /// `None` if the check is about one thing.
     pub fn items(&self) -> Option<ItemsSpec<'_>> {
-        let pattern = self.probe.item().filter(|name| name.contains('*'))?;
+        let each = self.each.as_ref().filter(|_| self.is_unbound());
+        let pattern = match each {
+            Some(each) => each.patterns().next()?.as_str(),
+            None => self.probe.item().filter(|name| name.contains('*'))?,
+        };
         let max = self.max_items.unwrap_or(ITEMS_USUAL);
-        Some(ItemsSpec { probe: &self.probe, pattern, except: &self.except, max })
+        Some(ItemsSpec { probe: &self.probe, pattern, each, except: &self.except, max })
     }
 
     /// The check of one item. `None` if this check doesn't cover it.
@@ -42,13 +48,17 @@ impl CheckSpec {
 impl ItemsSpec<'_> {
     /// As for `systemctl`, the name of a service may lack its type.
     pub fn covers(&self, item: &str) -> bool {
-        let short =
-            item.strip_suffix(".service").filter(|_| matches!(self.probe, ProbeSpec::Unit(_)));
+        let is_unit = matches!(self.probe, ProbeSpec::Unit(_) | ProbeSpec::Listener(_))
+            || self.each.is_some_and(|each| !each.unit.is_empty());
+        let short = item.strip_suffix(".service").filter(|_| is_unit);
         let fits = |pattern: &str| {
             [item].into_iter().chain(short).any(|name| wildcard_fits(pattern, name))
         };
+        let is_meant = self
+            .each
+            .map_or_else(|| fits(self.pattern), |each| each.patterns().any(|one| fits(one)));
         // An item must not be a pattern itself.
-        fits(self.pattern) && !self.except.iter().any(|one| fits(one)) && !item.contains('*')
+        is_meant && !self.except.iter().any(|one| fits(one)) && !item.contains('*')
     }
 }
 

@@ -4,6 +4,7 @@
 //! is one row in a `table!`, and changes no stored byte and no released type.
 //!
 //! - `check` has the keys of all checks, and `kinds` has a file for each kind.
+//! - `service` and `each` tie a check to what a host runs.
 //! - `field` lists the types that a row can have.
 //! - The specs of the other documents are next to their readers in `parse`. Each contains its
 //!   released part, and a field for each later key.
@@ -12,10 +13,12 @@
 pub(crate) mod check;
 mod connection;
 mod document;
+mod each;
 pub(crate) mod field;
 pub(crate) mod items;
 pub(crate) mod kind;
 pub(crate) mod kinds;
+mod service;
 mod text_match;
 mod thresholds;
 
@@ -41,10 +44,12 @@ pub use crate::{
 pub use check::{CheckSpec, FromSpec, OverrideSpec};
 pub use connection::ConnectionSpec;
 pub use document::{Spec, Specs};
+pub use each::EachSpec;
 pub use field::{Octal, Size};
 pub use items::ItemsSpec;
 pub use kind::Secrets;
 pub use kinds::*;
+pub use service::{ServiceName, ServiceSpec};
 
 #[cfg(test)]
 mod tests;

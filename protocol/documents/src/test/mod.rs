@@ -11,6 +11,7 @@ use crate::By;
 use protocol_types::{
     id::{Labels, Name},
     incident_state::IncidentState,
+    internal::service_status::ServiceStatus,
     job::Signal,
     outcome::Outcome,
     verdict::Verdict,
@@ -93,9 +94,28 @@ pub struct Setup {
     pub starts: Option<protocol_types::time::Timestamp>,
     /// Whether each host without a `[[host]]` document gets one.
     pub signs_labels: bool,
+    pub(crate) statuses: Vec<GivenStatus>,
+}
+
+/// The state that an event gives to a service. [`Happens::Check`] has only its verdict.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct GivenStatus {
+    pub(crate) at: Duration,
+    pub(crate) check: Name,
+    pub(crate) peers: Vec<Name>,
+    pub(crate) status: ServiceStatus,
 }
 
 impl Test {
+    #[doc(hidden)]
+    pub fn status_of(&self, given: &Given) -> Option<ServiceStatus> {
+        let Happens::Check { check, .. } = &given.what else { return None };
+        let mut all = self.setup()?.statuses.iter();
+        let own =
+            all.find(|one| (one.at, &one.check, &one.peers) == (given.at, check, &given.peers));
+        Some(own?.status)
+    }
+
     pub fn setup(&self) -> Option<&Setup> {
         self.given.iter().find_map(|given| {
             if let Happens::Setup(setup) = &given.what { Some(setup) } else { None }

@@ -287,7 +287,7 @@ pub(crate) fn hold(
         let why = "it is held back by this rule already".to_owned();
         return Err(Refusal::WrongState { incident: id, why });
     }
-    if matches!(refusal, Refusal::AwaitingApproval { .. }) {
+    if matches!(refusal, Refusal::AwaitingApproval { .. }) && !incident.has_earlier_question() {
         approvals::ask(ledger, context, id)?;
     }
     let incident = ledger.incidents.still_open(id)?;
@@ -389,11 +389,12 @@ pub(crate) fn skip_step(
     Ok(Effect::Done)
 }
 
-/// Starts a ladder again from its first step, as often as the ladder allows.
+/// Goes back to the first step: as often as a ladder allows, or to try a failed start again.
 pub(crate) fn restart(ledger: &mut Ledger, context: &Context, id: IncidentId) -> Outcome {
     let wrong = |why: &str| Refusal::WrongState { incident: id, why: why.to_owned() };
     let incident = ledger.incidents.known(id)?;
-    if !ledger.documents.may_restart(incident) {
+    let is_due = ledger.next_start_at(incident).is_some_and(|due| due <= context.at);
+    if !is_due && !ledger.documents.may_restart(incident) {
         return Err(wrong("the ladder may not be started again now"));
     }
     let incident = ledger.incidents.still_open(id)?;

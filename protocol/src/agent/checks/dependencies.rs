@@ -1,5 +1,5 @@
 //! Check dependencies: a failing parent check mutes its children, so that one cause opens one
-//! incident.
+//! incident. The checks of one service depend on each other without `depends_on`.
 //!
 //! Each host evaluates this itself, because only it knows when each of its checks ran. When a child
 //! turns bad, its parents run immediately, and the child stays muted until all of them have a
@@ -7,7 +7,10 @@
 //! recovers, its children run immediately, and their old results stay muted until then.
 
 use super::{CheckScheduler, ScheduledCheck};
-use crate::types::{id::Name, verdict::Verdict};
+use crate::{
+    document::spec::ProbeSpec,
+    types::{id::Name, verdict::Verdict},
+};
 use std::{collections::BTreeMap, time::Duration};
 
 /// How soon a parent runs again if it has begun to fail, has no new verdict yet, and a child waits
@@ -63,14 +66,33 @@ impl CheckScheduler {
 
 impl ScheduledCheck {
     fn parents<'a>(&self, all: &'a BTreeMap<Name, Self>) -> impl Iterator<Item = &'a Self> {
-        self.check.depends_on.iter().filter_map(|name| all.get(name))
+        let (service, layer) = (self.details.service.clone(), self.layer());
+        let others = (self.bad_from.is_some() && !service.is_empty()).then(|| all.values());
+        let below = others
+            .into_iter()
+            .flatten()
+            .filter(move |other| other.details.service == service && other.layer() < layer);
+        self.check.depends_on.iter().filter_map(|name| all.get(name)).chain(below)
+    }
+
+    /// Among the checks of one service, a lower layer explains a higher one: the unit or container, its
+    /// ports, its answers, and its sites.
+    fn layer(&self) -> u8 {
+        let probe = &self.check.probe;
+        if matches!(probe, ProbeSpec::Unit(_) | ProbeSpec::Container(_)) {
+            0
+        } else if matches!(probe, ProbeSpec::Listener(_)) {
+            1
+        } else {
+            2 + u8::from(matches!(probe, ProbeSpec::Site(_)))
+        }
     }
 
     fn muted_by(&self, all: &BTreeMap<Name, Self>) -> Option<Name> {
         self.bad_from?;
         let explains = |parent: &&Self| {
-            let starts = parent.details.is_starting;
-            starts || parent.fails() || self.waits_for(parent) || self.is_outdated_by(parent)
+            let is_down = parent.details.is_starting || parent.details.is_stopped();
+            is_down || parent.fails() || self.waits_for(parent) || self.is_outdated_by(parent)
         };
         self.parents(all).find(explains).map(|parent| parent.check.name.clone())
     }

@@ -70,6 +70,8 @@ struct ScheduledCheck {
     bad_in_row: u32,
     good_in_row: u32,
     has_passed: bool,
+    /// Whether it has had another verdict than `pass`. The leader then needs to see it pass.
+    was_bad: bool,
     state: Option<CheckState>,
     details: CheckDetails,
     verifying: Option<Verifying>,
@@ -135,6 +137,7 @@ impl CheckScheduler {
                 bad_in_row: 0,
                 good_in_row: 0,
                 has_passed: false,
+                was_bad: false,
                 state: None,
                 details: CheckDetails::default(),
                 verifying: None,
@@ -299,6 +302,10 @@ impl CheckScheduler {
         }
         let flapping = tracked.history.flaps() && tracked.check.flapping;
         tracked.hasten(result, began, mono);
+        if details.is_stopped() {
+            // The manager of the service knows it, so no second run is needed.
+            tracked.bad_in_row = tracked.bad_in_row.max(tracked.check.runs_to_fail());
+        }
         let verdict = tracked.count(result);
         let verified = tracked.verified(self.format, result, began, mono);
         if let Some(verdict) = verdict {
@@ -306,7 +313,10 @@ impl CheckScheduler {
             // The service is starting until enough runs agree on something else.
             let starts =
                 tracked.state.as_ref().filter(|_| tracked.details.is_starting && verdict != result);
-            let details = if starts.is_some() { tracked.details.clone() } else { details };
+            let mut details = if starts.is_some() { tracked.details.clone() } else { details };
+            if verdict != result {
+                details.status = tracked.details.status;
+            }
             let summary = &starts.map_or(summary, |state| &state.summary).to_owned();
             tracked.say(
                 verdict,
@@ -337,9 +347,15 @@ impl CheckScheduler {
         opened_by: Verdict,
         opened_with: Timestamp,
     ) -> bool {
-        let Some(state) = self.tracked.get_mut(name).and_then(|t| t.state.as_mut()) else {
+        let Some(ScheduledCheck { state: Some(state), was_bad, check, .. }) =
+            self.tracked.get_mut(name)
+        else {
             return false;
         };
+        // After a restart of the agent, only the incident shows that the check was bad.
+        if check.is_unbound() && !std::mem::replace(was_bad, true) {
+            return true;
+        }
         // `warn` is better than `fail`, but not an improvement if a warning opened the incident.
         // Any verdict ends an incident about a check that could not run.
         let better = match state.verdict {
@@ -382,10 +398,12 @@ impl CheckScheduler {
 
     /// The state of each check, for the health report.
     pub fn states(&self) -> BTreeMap<Name, CheckState> {
-        self.tracked
-            .iter()
-            .filter_map(|(name, tracked)| Some((name.clone(), tracked.state.clone()?)))
-            .collect()
+        let states = self.tracked.iter().filter_map(|(name, tracked)| {
+            let state = tracked.state.as_ref()?;
+            let is_silent = tracked.check.is_unbound() && state.verdict == Verdict::Pass;
+            (!is_silent || tracked.was_bad).then(|| (name.clone(), state.clone()))
+        });
+        states.collect()
     }
 }
 
@@ -410,7 +428,9 @@ impl ScheduledCheck {
     fn essence(&self) -> Option<impl PartialEq + use<>> {
         let state = self.state.as_ref()?;
         let CheckState { verdict, since, verified, flapping, unstable_since, .. } = *state;
-        Some((verdict, since, verified, flapping, unstable_since, self.details.is_starting))
+        let CheckDetails { is_starting, status, has_failed_start, .. } = self.details;
+        let service = (is_starting, status, has_failed_start);
+        Some((verdict, since, verified, flapping, unstable_since, service))
     }
 
     fn stale_at(&self) -> Duration {
@@ -435,16 +455,21 @@ impl ScheduledCheck {
             Some(state) => at.max(just_after(state.since)),
             None => at,
         };
-        let was_down = before
-            .as_ref()
-            .is_some_and(|state| state.verdict == Verdict::Fail || self.details.is_starting);
+        let was_down = before.as_ref().is_some_and(|state| {
+            state.verdict == Verdict::Fail || self.details.is_starting || self.details.is_stopped()
+        });
         // The verdict can differ from the result of the run.
         details.is_starting &= verdict == Verdict::Unknown;
         details.has_expired_alert &= verdict == Verdict::Pass;
         self.details = details;
-        if was_down && verdict != Verdict::Fail && !self.details.is_starting {
+        if was_down
+            && verdict != Verdict::Fail
+            && !self.details.is_starting
+            && !self.details.is_stopped()
+        {
             self.recovered = Some(moment.ended);
         }
+        self.was_bad |= verdict != Verdict::Pass;
         let bad = matches!(verdict, Verdict::Warn | Verdict::Fail);
         self.bad_from = if bad { self.bad_from.or(Some(moment.began)) } else { None };
         let (flapping, muted_by, unstable_since) = before.map_or((false, None, None), |state| {

@@ -82,7 +82,7 @@ impl Agent {
             return details.is_starting.then(|| summary.to_owned());
         }
         // A unit only warns while systemd starts, reloads or stops it.
-        if result == Verdict::Warn && kind == "unit" {
+        if result == Verdict::Warn && kind == "unit" && !details.is_stopped() {
             return Some(format!("{STARTING}{summary}"));
         }
         let usual = self.has_booted.then_some(START_DELAY);

@@ -118,8 +118,18 @@ impl AgentContext {
         at: Timestamp,
     ) -> Option<Trigger> {
         let lasts = at >= state.since.plus(NOTICED_AFTER);
+        let details = self.view.details(member.info().id, name);
         match state.verdict {
             Verdict::Pass => None,
+            Verdict::Warn | Verdict::Fail if details.is_left_to_others() => {
+                let documents = self.ledger.documents_for(member.info().id);
+                let runbook = documents.runbook_for(&failure(name, state), &member.labels);
+                let is_careless = runbook.is_some_and(|runbook| !runbook.respects_stops());
+                // No runbook handles `unknown`.
+                let verdict = if is_careless { Verdict::Unknown } else { state.verdict };
+                let trigger = failure(name, &CheckState { verdict, ..state.clone() });
+                (lasts || !details.is_stopped()).then_some(trigger)
+            }
             Verdict::Fail if self.is_left_to_ladder(member.info().id, name, state.since, at) => {
                 None
             }
@@ -134,8 +144,7 @@ impl AgentContext {
                 (is_repaired || lasts).then_some(trigger)
             }
             Verdict::Unknown => {
-                let is_starting = self.view.details(member.info().id, name).is_starting;
-                let why = if is_starting { "it is still " } else { "it cannot run: " };
+                let why = if details.is_starting { "it is still " } else { "it cannot run: " };
                 let summary = format!("{why}{}", state.summary);
                 lasts.then(|| Trigger::Check {
                     check: name.clone(),

@@ -174,7 +174,7 @@ impl Leader {
         if let Err(refusal) = context.has_started(incident, at) {
             return held(refusal);
         }
-        if context.ledger.documents().may_restart(incident) {
+        if context.ledger.documents().may_restart(incident) || context.is_start_due(incident, at) {
             return Some(Record::Restarted { incident: id });
         }
         let Some(step) = incident.next_step() else {
@@ -275,6 +275,9 @@ fn ask(incident: &Incident, at: Timestamp) -> Option<Record> {
         Some(asked) if at > asked.until => {
             let reason = format!("step {} was not approved before {}", step + 1, asked.until);
             Some(Record::HandedOver { incident: id, reason })
+        }
+        Some(asked) if incident.has_earlier_question() => {
+            hold(incident, Refusal::AwaitingApproval { incident: id, step, until: asked.until })
         }
         Some(_) => None,
         None => {

@@ -6,7 +6,7 @@ use crate::{
     agent::{Agent, Notification},
     document::{
         Collect, Notifier,
-        spec::ProbeSpec,
+        spec::{ProbeSpec, ServiceName},
         template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::Incident,
@@ -68,6 +68,9 @@ impl Agent {
         }
         let of_check = || {
             let (check, _) = self.signed_check(name).ok()?;
+            if let Some(ServiceName::Unit(unit)) = check.watched_service() {
+                return Some(unit);
+            }
             if let ProbeSpec::Unit(unit) = check.probe { Some(unit.name) } else { None }
         };
         Some((incident, of_check().or_else(|| unit_in_evidence(incident).cloned())?))

@@ -66,6 +66,7 @@ pub(super) fn await_other_checks(
         .filter(|check| check.selector.fits(&host.labels));
     let mut unreported = own.filter(|check| {
         !check.is_judged_by_leader()
+            && !check.is_unbound()
             && report.is_none_or(|report| !report.checks.contains_key(&check.name))
     });
     waits |= host.since > first.assigned_at

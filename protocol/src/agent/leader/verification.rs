@@ -66,6 +66,17 @@ impl LeaderChecks {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }
                 let state = self.state_of(context, incident.peer, check)?;
+                if let Some(reason) = context.yields_to_others(incident) {
+                    return Some(reason);
+                }
+                // The incident only notifies people, and lasts as long as this state.
+                let details = context.view.details(incident.peer, check);
+                if *verdict == Verdict::Unknown
+                    && details.is_left_to_others()
+                    && state.verdict != Verdict::Pass
+                {
+                    return None;
+                }
                 let opened = (*verdict, *since);
                 let changed = context.ledger.has_default_limits().then(|| {
                     crate::agent::leader::check_recovery::changed(check, state, opened, incident)
@@ -76,7 +87,7 @@ impl LeaderChecks {
                 {
                     known.is_some_and(|check| context.has_expired_alert(incident.peer, check, at))
                 } else {
-                    context.view.details(incident.peer, check).has_expired_alert
+                    details.has_expired_alert
                 };
                 crate::agent::leader::check_recovery::solved(
                     check,

@@ -92,6 +92,9 @@ impl Agent {
         }
         self.context.check_runbook(incident)?;
         self.context.check_not_paused(incident, now)?;
+        if let Some(step) = incident.next_step() {
+            self.context.check_not_left_to_others(incident, step)?;
+        }
         self.context.check_time_after_pause(incident, self.context.clock.now(now))?;
         let only_a_slice = || Refusal::no_budget("this host lacks the data to apply the limits");
         let whole = self.context.ledger.whole().ok_or_else(only_a_slice)?;

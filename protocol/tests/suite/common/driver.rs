@@ -9,7 +9,7 @@ use protocol::{
     agent::{
         Agent, AgentConfig, Assignment, DeliveryError, Input, LocalPolicy, Output, RaftStatus,
     },
-    internal::{self, AnyEntry, AnyInput},
+    internal::{self, AnyEntry, AnyInput, CheckDetails},
     ledger,
     record::{Entry, Position, ProbeResult, Record},
     types::{
@@ -49,6 +49,7 @@ pub(crate) struct Host {
     pub(crate) findings: BTreeMap<String, Verdict>,
     /// The summaries of single checks.
     pub(crate) summaries: BTreeMap<String, String>,
+    pub(crate) details: BTreeMap<String, CheckDetails>,
     /// The observation that each run of a check reports.
     pub(crate) observations: BTreeMap<String, protocol::agent::Observation>,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
@@ -184,6 +185,7 @@ impl Driver {
             verdict,
             findings,
             summaries: BTreeMap::new(),
+            details: BTreeMap::new(),
             observations: self
                 .hosts
                 .get(&n)

@@ -3,4 +3,5 @@
 pub mod envelope;
 pub mod numbered;
 pub mod report;
+pub mod service_status;
 pub mod since;

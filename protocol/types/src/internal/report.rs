@@ -4,7 +4,7 @@
 //! uplinks and relays pass them on unchanged. The receiver takes the entry out before anything
 //! reads the facts.
 
-use super::since;
+use super::{service_status::ServiceStatus, since};
 use crate::{
     codec::{self, CodecError},
     health_report::Report,
@@ -23,6 +23,11 @@ numbered! {
         1 => is_starting: bool, since since::CHECK_DETAILS;
         /// The verdict is `pass` only because an alert was neither repeated nor ended.
         2 => has_expired_alert: bool, since since::CHECK_DETAILS;
+        3 => status: Option<ServiceStatus>, since since::SERVICES;
+        /// The unit or container that the check is about. For a site, it is its web server.
+        4 => service: String, since since::SERVICES;
+        /// The start by a step has failed, and no one else has touched the service since.
+        5 => has_failed_start: bool, since since::SERVICES;
     }
 }
 
@@ -31,6 +36,16 @@ numbered! {
     pub struct ReportDetails {
         /// Checks with default details are left out.
         1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
+    }
+}
+
+impl CheckDetails {
+    pub fn is_stopped(&self) -> bool {
+        self.status == Some(ServiceStatus::Stopped)
+    }
+
+    pub fn is_left_to_others(&self) -> bool {
+        self.status.is_some_and(ServiceStatus::is_left_to_others)
     }
 }
 

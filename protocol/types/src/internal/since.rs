@@ -11,3 +11,6 @@ pub const ENVELOPES: Format = Format(7);
 
 /// A health report has fields for the states that older ones only put into words.
 pub const CHECK_DETAILS: Format = Format(7);
+
+/// Checks can follow the states of services, and a failed start of a recipe is tried again.
+pub const SERVICES: Format = Format(7);

@@ -223,6 +223,9 @@ impl Names<'_> {
             EventAction::Break => {
                 peer(HostAction::Break(check()?, given.says.unwrap_or(Verdict::Fail)))
             }
+            EventAction::StopService => {
+                peer(HostAction::SetStatus(check()?, protocol::internal::ServiceStatus::Stopped))
+            }
             EventAction::Mend => peer(HostAction::Mend(check()?)),
             EventAction::Flap => {
                 let every = given.every.ok_or_else(|| missing("every"))?;

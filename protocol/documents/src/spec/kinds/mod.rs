@@ -12,12 +12,14 @@ pub mod http;
 pub mod icmp;
 pub mod job;
 pub mod link;
+pub mod listener;
 pub mod load;
 pub mod log;
 pub mod memory;
 pub mod mesh;
 pub mod plugin;
 pub mod process;
+pub mod site;
 pub mod smart;
 pub mod swap;
 pub mod tcp;
@@ -73,7 +75,7 @@ macro_rules! kinds {
                 match self { $(Self::$variant(spec) => spec.threshold_count(),)+ }
             }
 
-            pub(crate) fn item(&self) -> Option<&str> {
+            pub fn item(&self) -> Option<&str> {
                 match self { $(Self::$variant(spec) => spec.item(),)+ }
             }
 
@@ -93,6 +95,8 @@ kinds! {
     Process(process::ProcessSpec),
     Unit(unit::UnitSpec),
     Container(container::ContainerSpec),
+    Listener(listener::ListenerSpec),
+    Site(site::SiteSpec),
     Disk(disk::DiskSpec),
     Smart(smart::SmartSpec),
     Memory(memory::MemorySpec),

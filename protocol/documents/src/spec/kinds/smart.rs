@@ -3,7 +3,7 @@
 use crate::{
     Thresholds,
     parse::{
-        forms::{PATH, SHORT_TEXT},
+        forms::{PATH_OR_ALL, SHORT_TEXT},
         reader::Reader,
     },
     schema::{Table, Value, table},
@@ -18,7 +18,7 @@ const CELSIUS: Value = Value::Number { min: 1, max: 150 };
 table! {
     KEYS = "[[check]]";
     /// A drive that must be healthy. The host needs `smartctl` 7.0 or newer.
-    smart: Value::Either(&PATH, &Value::Table(&SMART)), example = "/dev/sda";
+    smart: Value::Either(&PATH_OR_ALL, &Value::Table(&SMART)), example = "/dev/sda";
 }
 
 table! {
@@ -30,7 +30,7 @@ table! {
         temperature_celsius: Thresholds = |table| Some(limits(table, "temperature", None)),
     };
     /// The drive.
-    device -> String: PATH, required = true, example = "/dev/sda";
+    device -> String: PATH_OR_ALL, required = true, example = "/dev/sda";
     /// How to reach the drive, as in `smartctl --device`.
     type: SHORT_TEXT, default = "auto", example = "megaraid,0";
     /// The number of bad sectors or media errors that leads to a warning. Default: 1.
@@ -55,6 +55,10 @@ impl Kind for SmartSpec {
 
     fn secrets(&self) -> Secrets<'_> {
         Secrets::QUOTED
+    }
+
+    fn set_item(&mut self, item: &str) {
+        item.clone_into(&mut self.device);
     }
 }
 

@@ -54,6 +54,10 @@ impl Driver {
                         summary.map_or("as it is", |it| it).to_owned(),
                     )
                 };
+                if let Some(details) = host.details.get(check.name.as_str()).cloned() {
+                    let ran = NewInput::CheckRan { check: check.name, verdict, summary, details };
+                    return self.post(n, Envelope::New(ran));
+                }
                 Input::CheckRan { verdict, check: check.name, summary }
             }
             Output::Publish(report) => {

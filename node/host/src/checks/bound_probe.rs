@@ -1,0 +1,155 @@
+//! Asks a unit on the address that it has now.
+//!
+//! No one has written that address, so the probe may not fit the service. It counts only after it has
+//! passed there. Until then, the ports of the unit are watched as those of any other.
+
+use super::{
+    listener::{self, PortFinding},
+    result::CheckRun,
+};
+use crate::{
+    environment::Environment,
+    service_watch::targets,
+    services::{
+        listeners::UnitSockets,
+        unit::{record, state_of},
+    },
+    system::{Facts, systemd_units::UnitState},
+};
+use protocol::{
+    agent::Observation,
+    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    types::verdict::Verdict,
+};
+use std::collections::BTreeMap;
+
+pub(super) type Probed = (CheckRun, Option<Observation>);
+
+/// A run, before the state of the service is considered.
+pub(super) struct BoundRun {
+    pub(super) probed: Probed,
+    /// Where the check has connected, or where connections wait.
+    pub(super) address: Option<String>,
+    /// The run only fails if the processes turn out to be frozen.
+    pub(super) is_suspicion: bool,
+    /// A port is gone, so it doesn't matter whether the processes work.
+    pub(super) lacks_port: bool,
+}
+
+impl BoundRun {
+    pub(super) const fn new(probed: Probed, address: Option<String>) -> Self {
+        Self { probed, address, is_suspicion: false, lacks_port: false }
+    }
+}
+
+/// Whether the check gets its target from the sockets of its unit.
+pub(super) fn is_bound(check: &CheckSpec) -> bool {
+    matches!(check.probe, ProbeSpec::Listener(_))
+        || (check.each.as_ref().is_some_and(|each| !each.unit.is_empty())
+            && matches!(check.probe, ProbeSpec::Tcp(_) | ProbeSpec::Command(_)))
+}
+
+/// The unit of a check that runs for one.
+pub(super) fn unit_of(check: &CheckSpec) -> Option<String> {
+    let item = check.name.item().filter(|_| is_bound(check)).map(ServiceName::unit);
+    if let ServiceName::Unit(name) = check.watched_service().or(item)? { Some(name) } else { None }
+}
+
+/// `None` unless it is active. A recent list is enough to say that it is.
+pub(super) async fn active(facts: &Facts, name: &str) -> Result<Option<UnitState>, String> {
+    let all = facts.recent_unit_states().await;
+    let listed = all.as_ref().as_ref()?.iter().find(|state| state.unit.name == name);
+    let state = match listed.filter(|state| state.unit.active == "active") {
+        Some(state) => state.clone(),
+        None => state_of(facts, name).await?,
+    };
+    Ok(Some(state).filter(|state| state.unit.active == "active"))
+}
+
+pub(super) async fn run<F: Future<Output = Probed>>(
+    facts: &Facts,
+    (check, name): (&CheckSpec, &str),
+    environment: &Environment,
+    probe: impl FnOnce(CheckSpec, Environment) -> F,
+) -> Result<BoundRun, String> {
+    let plain = |verdict, summary, address, is_suspicion| BoundRun {
+        is_suspicion,
+        ..BoundRun::new((CheckRun::new(verdict, summary), None), address)
+    };
+    let Some(unit) = active(facts, name).await? else {
+        return Ok(plain(Verdict::Fail, format!("{name} doesn't run"), None, false));
+    };
+    // Its `unit` check may run less often, and only a service that was seen to run is started.
+    record(facts, &unit).await?;
+    let (sockets, values) = bind(facts, check, &unit).await?;
+    let mut passive = match listener::examine(facts, &unit, &sockets) {
+        PortFinding::Open(summary) => plain(Verdict::Pass, summary, None, false),
+        PortFinding::Missing(summary) => {
+            return Ok(BoundRun { lacks_port: true, ..plain(Verdict::Fail, summary, None, false) });
+        }
+        PortFinding::Stuck(address) => {
+            let summary = "it accepts no connection".to_owned();
+            plain(Verdict::Fail, summary, address.map(|address| address.to_string()), true)
+        }
+    };
+    let Some(values) = values else { return Ok(passive) };
+    let (mut bound, address) = (check.clone(), values.get("address").cloned());
+    if let (ProbeSpec::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
+        tcp.address.clone_from(address);
+    }
+    let own =
+        values.into_iter().map(|(key, value)| (format!("HEARTEN_{}", key.to_uppercase()), value));
+    let given = environment.variables().map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let item = [("HEARTEN_ITEM".to_owned(), name.to_owned())];
+    let probed =
+        probe(bound, given.chain(own).chain(item).collect::<BTreeMap<_, _>>().into()).await;
+    let key = format!("{} {}", check.name.base(), address.as_deref().unwrap_or_default());
+    let fits = facts.services().expect(name, |expected| {
+        if probed.0.verdict == Verdict::Pass {
+            expected.record_pass(&key);
+        }
+        expected.has_passed(&key)
+    });
+    if fits {
+        return Ok(BoundRun::new(probed, address));
+    }
+    passive.probed.0.summary +=
+        &format!("; its probe has never passed, and doesn't count: {}", probed.0.summary);
+    Ok(passive)
+}
+
+/// The sockets of a unit, and the values for its probe. Without values, there is nothing to ask.
+async fn bind(
+    facts: &Facts,
+    check: &CheckSpec,
+    unit: &UnitState,
+) -> Result<(UnitSockets, Option<BTreeMap<&'static str, String>>), String> {
+    let each = check.each.as_ref().filter(|_| !matches!(check.probe, ProbeSpec::Listener(_)));
+    let sockets =
+        UnitSockets::read(facts, unit, each.is_some_and(|it| !it.sockets.is_empty())).await?;
+    let values = each.and_then(|each| {
+        if each.has_address() {
+            Some(sockets.address_for(each)?.values())
+        } else {
+            Some(BTreeMap::new())
+        }
+    });
+    Ok((sockets, values))
+}
+
+/// The socket whose queue shows whether the service of a check accepts connections.
+#[doc(hidden)]
+pub async fn address_of(facts: &Facts, check: &CheckSpec) -> Result<Option<String>, String> {
+    let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
+        return Ok(targets::address(&check.probe));
+    };
+    let Some(unit) = active(facts, &name).await? else { return Ok(None) };
+    let (sockets, values) = bind(facts, check, &unit).await?;
+    let fullest = sockets
+        .tcp
+        .iter()
+        .filter(|(_, waiting)| **waiting > 0)
+        .max_by_key(|(_, waiting)| **waiting);
+    let own = values.and_then(|mut values| values.remove("address"));
+    Ok(own.or(fullest.map(|(address, _)| address.to_string())))
+}

@@ -1,0 +1,225 @@
+//! Adds the state of a service to the result of its check. `protocol::service` has the rules.
+
+use super::{
+    bound_probe::{BoundRun, Probed},
+    result::CheckRun,
+};
+use crate::{
+    containers::{Container, ContainerError},
+    environment::Environment,
+    services::{ContainerService, UnitService, container::age, listeners::UnitSockets, uptime},
+    system::Facts,
+};
+use protocol::{
+    agent::{Observation, environment::LAST_CLOSED},
+    document::spec::{CheckSpec, ProbeSpec},
+    internal::{CheckDetails, ServiceStatus},
+    service::{Phase, Purpose, Sample, ServiceState},
+    types::{id::IncidentId, verdict::Verdict},
+};
+use std::path::Path;
+
+/// The result of a check, with all that it has found.
+#[derive(Debug)]
+pub struct Judged {
+    pub run: CheckRun,
+    pub observation: Option<Observation>,
+    pub details: CheckDetails,
+}
+
+impl From<Probed> for Judged {
+    fn from((run, observation): Probed) -> Self {
+        Self { run, observation, details: CheckDetails::default() }
+    }
+}
+
+impl Judged {
+    pub(super) fn new(probed: Probed, service: &str, status: Option<ServiceStatus>) -> Self {
+        let details =
+            CheckDetails { status, service: service.to_owned(), ..CheckDetails::default() };
+        Self { details, ..probed.into() }
+    }
+
+    /// `sample` decides the verdict, and its state replaces or explains the summary.
+    fn of((mut run, observation): Probed, name: &str, sample: Sample) -> Self {
+        let (verdict, status) = sample.judge();
+        match status {
+            None | Some(ServiceStatus::Stopped)
+                if verdict != Verdict::Fail && sample.uptime.is_none() =>
+            {
+                run.summary = format!("{name} {}", sample.state);
+            }
+            Some(ServiceStatus::Stopped | ServiceStatus::Frozen | ServiceStatus::Busy) => {
+                run.summary = format!("{name} {}: {}", sample.state, run.summary);
+            }
+            Some(_) | None => {}
+        }
+        let observation = match status {
+            Some(ServiceStatus::Starting) => Some(Observation::Starting),
+            Some(ServiceStatus::Crashed) => Some(Observation::Crash),
+            Some(_) | None => observation.filter(|_| verdict == run.verdict),
+        };
+        Self::new((CheckRun { verdict, ..run }, observation), name, status)
+    }
+}
+
+/// Returns whether an operator has closed a further incident about this check.
+pub(super) fn accept(facts: &Facts, key: &str, environment: &Environment) -> bool {
+    let closed = environment.get(LAST_CLOSED).and_then(|id| IncidentId::parse(id).ok());
+    closed.is_some_and(|id| facts.services().expect(key, |expected| expected.accept(id.0)))
+}
+
+pub(super) async fn of_unit(
+    facts: &Facts,
+    check: &CheckSpec,
+    name: &str,
+    bound: BoundRun,
+) -> Result<Judged, String> {
+    let BoundRun { mut probed, address, is_suspicion, lacks_port } = bound;
+    let (is_written, is_unit) =
+        (check.name.item().is_none(), matches!(check.probe, ProbeSpec::Unit(_)));
+    let is_named = is_written || check.is_for_known_services();
+    // A pattern lets a stopped unit pass.
+    let may_hide_stop = is_unit && !is_active(facts, check, name, probed.0.verdict).await?;
+    if probed.0.verdict == Verdict::Pass && !may_hide_stop {
+        let matters = !is_unit || is_written || facts.services().get(name).expected.should_run;
+        return Ok(Judged::new(probed, name, matters.then_some(ServiceStatus::Serving)));
+    }
+    let mut unit = UnitService::read(facts, name, is_named).await?;
+    if probed.0.verdict == Verdict::Fail && !is_unit && !lacks_port {
+        unit = unit.observe(address, async { false }).await?;
+    }
+    let (expected, has_ended) =
+        (&unit.history.expected, matches!(unit.facts.phase, Phase::Ended(_)));
+    let is_gone = unit.state.unit.load == "not-found"
+        || expected.program.as_ref().is_some_and(|program| !Path::new(program).exists());
+    let mut state = unit.facts.state(&unit.history, uptime());
+    // systemd ends a job at its time limit with the signal of a stop.
+    if unit.facts.purpose == Purpose::Job && has_ended && unit.state.text("Result") == "timeout" {
+        state = ServiceState::FailedJob;
+    }
+    let is_stopped =
+        matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::Masked);
+    if has_ended && is_stopped && is_gone && !is_written {
+        if facts
+            .services()
+            .expect(name, |expected| std::mem::replace(&mut expected.should_run, false))
+        {
+            tracing::info!(service = name, "a service was uninstalled, and is no longer watched");
+            facts.services().expect(name, |expected| expected.forget());
+        }
+        return Ok(Judged::new(
+            (CheckRun::new(Verdict::Pass, format!("{name} was uninstalled")), None),
+            name,
+            None,
+        ));
+    }
+    let runs = matches!(unit.facts.phase, Phase::Running(_));
+    if is_suspicion && runs && state != ServiceState::Frozen {
+        probed.0 = CheckRun::new(
+            Verdict::Pass,
+            format!("connections wait for {name}, but it is not frozen"),
+        );
+    }
+    if is_unit
+        && probed.0.verdict == Verdict::Fail
+        && state == ServiceState::Starting
+        && unit.state.is_crash_loop()
+    {
+        state = ServiceState::Looping;
+    }
+    // Another check reports the end of a service that nobody misses.
+    if !is_unit && !is_written && has_ended && is_stopped && !expected.should_run {
+        probed.0.verdict = Verdict::Pass;
+    }
+    let sample = Sample {
+        result: probed.0.verdict,
+        state,
+        should_run: is_written || expected.should_run,
+        uptime: runs.then(|| uptime().saturating_sub(unit.state.started())),
+    };
+    let mut judged = Judged::of(probed, name, sample);
+    judged.details.has_failed_start =
+        state == ServiceState::Crashed && unit.history.may_retry_start();
+    Ok(judged)
+}
+
+/// Whether a unit whose check has passed is active. It then learns whether its stop would matter.
+async fn is_active(
+    facts: &Facts,
+    check: &CheckSpec,
+    name: &str,
+    verdict: Verdict,
+) -> Result<bool, String> {
+    if verdict != Verdict::Pass {
+        return Ok(false);
+    }
+    let all = facts.unit_states().await;
+    let Some(state) = all
+        .as_ref()
+        .as_ref()?
+        .iter()
+        .find(|one| one.unit.name == name && one.unit.active == "active")
+    else {
+        return Ok(false);
+    };
+    // The details of a unit take another process, so they are read once for each run.
+    let expected = facts.services().get(name).expected;
+    let now =
+        (state.text("InvocationID").to_owned(), expected.ports.is_empty(), expected.should_run);
+    let mut examined = facts.run_memory().lock::<(String, bool, bool)>(check).await;
+    if *examined != now {
+        let unit = UnitService::read(facts, name, check.is_for_known_services()).await?;
+        let has_port = !UnitSockets::read(facts, state, false).await?.tcp.is_empty();
+        // systemd starts it again when it is needed.
+        let is_on_demand = !unit.state.text("TriggeredBy").is_empty();
+        let should_run =
+            !is_on_demand && (check.is_for_known_services() || unit.is_application(has_port));
+        facts.services().expect(name, |expected| {
+            expected.should_run |= should_run;
+            expected.program = unit.program();
+        });
+        *examined = (now.0, now.1, now.2 || should_run);
+    }
+    Ok(true)
+}
+
+pub(super) async fn of_container(
+    facts: &Facts,
+    (check, name): (&CheckSpec, &str),
+    environment: &Environment,
+    probed: Probed,
+) -> Result<Judged, ContainerError> {
+    let socket =
+        if let ProbeSpec::Container(probe) = &check.probe { probe.socket.as_deref() } else { None };
+    let container = match Container::find(name, socket).await {
+        Err(ContainerError::Missing(_)) => return Ok(Judged::new(probed, name, None)),
+        found => found?,
+    };
+    accept(facts, &container.key(), environment);
+    let state = &container.details.state;
+    if probed.1 == Some(Observation::Starting) {
+        return Ok(Judged::new(probed, name, Some(ServiceStatus::Starting)));
+    } else if probed.0.verdict == Verdict::Pass && state.status == "running" {
+        return Ok(Judged::new(probed, name, Some(ServiceStatus::Serving)));
+    }
+    let ContainerService { facts: found, history, container } =
+        ContainerService::read(facts, || Container::find(name, socket)).await?;
+    // The engine has its own time for the start of a container with a health check.
+    let runs =
+        matches!(found.phase, Phase::Running(_)) && !matches!(check.probe, ProbeSpec::Container(_));
+    let sample = Sample {
+        result: probed.0.verdict,
+        state: found.state(&history, uptime()),
+        should_run: check.name.item().is_none() || history.expected.should_run,
+        uptime: runs.then(|| age(container.details.state.times()[0])),
+    };
+    // Between two runs of a loop, an engine can show any state.
+    if sample.result == Verdict::Fail
+        && history.crash_loop(uptime()).is_some()
+        && sample.state != ServiceState::Stopped
+    {
+        return Ok(Judged::new(probed, name, Some(ServiceStatus::Looping)));
+    }
+    Ok(Judged::of(probed, name, sample))
+}

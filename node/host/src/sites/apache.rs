@@ -1,0 +1,68 @@
+//! The virtual hosts of Apache, and its main server on the ports that have none.
+
+use super::files::{Files, Port, WrittenSite, host_name, words};
+use std::path::{Path, PathBuf};
+
+pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
+    let mut root = main.parent().unwrap_or(main).to_owned();
+    let lines = files.lines(main, 0, &mut |_, words| {
+        let [key, path] = words else { return None };
+        match key.to_ascii_lowercase().as_str() {
+            "serverroot" => root = path.into(),
+            "include" => return Some(root.join(path)),
+            // Only a pattern may match nothing.
+            "includeoptional" if path.contains('*') || root.join(path).exists() => {
+                return Some(root.join(path));
+            }
+            _ => {}
+        }
+        None
+    });
+    let (mut server, mut hosts, mut is_inside) =
+        (WrittenSite::default(), Vec::<WrittenSite>::new(), false);
+    for line in &lines {
+        let words = words(line.trim_end().trim_end_matches('>'));
+        let Some((key, values)) = words.split_first() else { continue };
+        let site = hosts.last_mut().filter(|_| is_inside).unwrap_or(&mut server);
+        match (key.to_ascii_lowercase().as_str(), values) {
+            ("<virtualhost", addresses) => {
+                let port = |address: &&str| {
+                    Port::parse(address, address.ends_with(":443")).unwrap_or(Port::HTTP)
+                };
+                hosts.push(WrittenSite {
+                    ports: addresses.iter().map(port).collect(),
+                    ..WrittenSite::default()
+                });
+                is_inside = true;
+            }
+            ("</virtualhost", _) => is_inside = false,
+            ("listen", [address, protocol @ ..]) => {
+                let has_tls = protocol == ["https"] || address.rsplit(':').next() == Some("443");
+                site.ports.extend(Port::parse(address, has_tls));
+            }
+            ("servername", [name]) => {
+                site.name =
+                    name.rsplit("://").next().and_then(|name| host_name(name.split(':').next()?))
+            }
+            ("sslengine", [on]) => {
+                site.ports.iter_mut().for_each(|port| port.has_tls = on.eq_ignore_ascii_case("on"))
+            }
+            ("errorlog", [path]) => site.error_log = log_file(&root, path),
+            _ => {}
+        }
+    }
+    for host in &mut hosts {
+        host.error_log = host.error_log.take().or_else(|| server.error_log.clone());
+        server.ports.retain(|port| host.ports.iter().all(|own| own.number != port.number));
+    }
+    hosts.push(server);
+    hosts
+}
+
+/// Debian sets this variable outside of the configuration.
+fn log_file(root: &Path, written: &str) -> Option<PathBuf> {
+    let path = written.replace("${APACHE_LOG_DIR}", "/var/log/apache2");
+    let is_file =
+        !path.contains(['$', '|']) && !path.starts_with("syslog") && !path.starts_with("/dev");
+    is_file.then(|| root.join(path))
+}

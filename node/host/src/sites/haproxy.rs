@@ -1,0 +1,72 @@
+//! The frontends of HAProxy in the mode `http`. Any other port may not speak HTTP.
+
+use super::files::{Files, Port, WrittenSite, host_name, words};
+use std::path::Path;
+
+const SECTIONS: [&str; 14] = [
+    "global",
+    "defaults",
+    "frontend",
+    "backend",
+    "listen",
+    "resolvers",
+    "peers",
+    "userlist",
+    "mailers",
+    "program",
+    "cache",
+    "ring",
+    "http-errors",
+    "log-forward",
+];
+
+const HOST_HEADERS: [&str; 4] = ["hdr(host)", "req.hdr(host)", "hdr_dom(host)", "hdr_end(host)"];
+
+pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
+    let pattern = if main.is_dir() { main.join("*.cfg") } else { main.to_owned() };
+    let lines = files.lines(&pattern, 0, &mut |_, _| None);
+    let lines: Vec<Vec<&str>> =
+        lines.iter().map(|line| words(line)).filter(|words| !words.is_empty()).collect();
+    let (mut sites, mut usual_mode) = (Vec::new(), None);
+    for section in lines.chunk_by(|_, next| !SECTIONS.contains(&next[0])) {
+        let with = |key: &'static str| section.iter().filter(move |words| words[0] == key);
+        let mode = with("mode").find_map(|words| words.get(1));
+        if section[0][0] == "defaults" {
+            usual_mode = mode;
+        }
+        if !["frontend", "listen"].contains(&section[0][0]) || mode.or(usual_mode) != Some(&"http")
+        {
+            continue;
+        }
+        let mut ports = Vec::new();
+        for words in with("bind").filter(|words| words.len() > 1) {
+            if words.contains(&"accept-proxy") {
+                files.complain(format!(
+                    "{} is not asked, because it expects the PROXY protocol",
+                    words[1]
+                ));
+                continue;
+            }
+            let addresses = words[1].split(',').filter(|address| !address.starts_with("quic"));
+            let addresses = addresses.filter_map(|address| address.rsplit('@').next());
+            ports.extend(
+                addresses.filter_map(|address| Port::parse(address, words.contains(&"ssl"))),
+            );
+        }
+        let named = section.iter().filter_map(|words| {
+            let at = words
+                .iter()
+                .position(|word| HOST_HEADERS.contains(&word.to_ascii_lowercase().as_str()))?;
+            host_name(
+                words[at + 1..]
+                    .iter()
+                    .find(|word| word.contains('.') && !word.starts_with(['-', '.']))?,
+            )
+        });
+        // Without a backend for other names, it answers them with 503.
+        let takes_all = with("default_backend").chain(with("server")).next().is_some();
+        let names = named.map(Some).chain(takes_all.then_some(None));
+        sites.extend(names.map(|name| WrittenSite { name, ports: ports.clone(), error_log: None }));
+    }
+    sites
+}

@@ -1,0 +1,167 @@
+//! Finds the sites of the local web servers in their configuration.
+//!
+//! The configuration only gives names and ports. A site is asked only on a socket that its server
+//! has open on this host, so no line in a file can direct a request elsewhere.
+//!
+//! - `files` reads a configuration with its includes.
+//! - `nginx`, `apache`, `caddy` and `haproxy` each read one syntax.
+
+mod apache;
+mod caddy;
+mod files;
+mod haproxy;
+mod nginx;
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    services::{
+        listeners::{UnitSockets, oldest_members},
+        members,
+    },
+    system::{Facts, Found},
+};
+use files::{Files, WrittenSite};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+struct Server {
+    /// The names of its unit, without an instance and the type.
+    units: &'static [&'static str],
+    /// The options that name its configuration.
+    options: &'static [&'static str],
+    usual_files: &'static [&'static str],
+    read: fn(&mut Files, &Path) -> Vec<WrittenSite>,
+}
+
+const SERVERS: [Server; 4] = [
+    Server {
+        units: &["nginx", "openresty"],
+        options: &["-c"],
+        usual_files: &["/etc/nginx/nginx.conf", "/usr/local/openresty/nginx/conf/nginx.conf"],
+        read: nginx::read,
+    },
+    Server {
+        units: &["apache2", "httpd"],
+        options: &["-f"],
+        usual_files: &["/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf"],
+        read: apache::read,
+    },
+    Server {
+        units: &["caddy"],
+        options: &["--config"],
+        usual_files: &["/etc/caddy/Caddyfile"],
+        read: caddy::read,
+    },
+    Server {
+        units: &["haproxy"],
+        options: &["-f"],
+        usual_files: &["/etc/haproxy/haproxy.cfg"],
+        read: haproxy::read,
+    },
+];
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Site {
+    /// Such as `https://shop.example`. A site without a name is `localhost`.
+    pub(crate) url: String,
+    pub(crate) name: Option<String>,
+    pub(crate) address: SocketAddr,
+    pub(crate) unit: String,
+    /// Only the first site of a block has it, so that one error is reported once.
+    pub(crate) error_log: Option<PathBuf>,
+    /// Whether a neighbor connects to its port. That is true for one site of each port that is open to all.
+    pub(crate) stands_for_port: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Sites {
+    pub(crate) sites: Vec<Site>,
+    /// The files and sites that are left out, each with its reason.
+    pub(crate) problems: Vec<String>,
+}
+
+pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
+    if !facts.places().systemd.exists() {
+        return Arc::new(Ok(Sites::default()));
+    }
+    let (units, proc) = (facts.recent_unit_states().await, facts.places().proc.clone());
+    facts
+        .recent(move || {
+            let mut found = Sites::default();
+            for state in
+                units.as_ref().as_ref()?.iter().filter(|state| state.unit.active != "inactive")
+            {
+                let name = state
+                    .unit
+                    .name
+                    .strip_suffix(".service")
+                    .and_then(|name| name.split('@').next());
+                let Some(server) =
+                    SERVERS.iter().find(|server| name.is_some_and(|it| server.units.contains(&it)))
+                else {
+                    continue;
+                };
+                let pids = oldest_members(&proc, state.text("ControlGroup"));
+                let Some(first) = pids.first() else { continue };
+                let mut files = Files::default();
+                let paths = server.files(&members::text(&proc, *first, "cmdline"));
+                let written =
+                    paths.iter().flat_map(|path| (server.read)(&mut files, path)).collect();
+                found.add(&state.unit.name, written, &UnitSockets::of(&proc, &pids, false));
+                found.problems.extend(
+                    files.problems.iter().map(|why| format!("sites of {}: {why}", state.unit.name)),
+                );
+            }
+            Ok(found)
+        })
+        .await
+}
+
+impl Server {
+    /// nginx keeps its arguments in its title.
+    fn files(&self, command_line: &str) -> Vec<PathBuf> {
+        let words: Vec<&str> = command_line.split(['\0', ' ', '=']).collect();
+        let named = words
+            .windows(2)
+            .filter(|pair| self.options.contains(&pair[0]) && pair[1].starts_with('/'));
+        let named: Vec<PathBuf> = named.map(|pair| pair[1].into()).collect();
+        let usual = self.usual_files.iter().map(PathBuf::from).find(|path| path.exists());
+        if named.is_empty() {
+            usual.or(self.usual_files.first().map(PathBuf::from)).into_iter().collect()
+        } else {
+            named
+        }
+    }
+}
+
+impl Sites {
+    /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
+    fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
+        for WrittenSite { name, ports, mut error_log } in written {
+            for port in ports {
+                let Some(address) = sockets.local_address(port.ip, port.number) else { continue };
+                let url = port.url(name.as_deref().unwrap_or("localhost"));
+                if self.sites.iter().any(|other| other.url == url) {
+                    continue;
+                }
+                let is_public = sockets
+                    .tcp
+                    .keys()
+                    .any(|one| one.port() == port.number && !one.ip().is_loopback());
+                let is_first = self.sites.iter().all(|other| other.address.port() != port.number);
+                self.sites.push(Site {
+                    url,
+                    name: name.clone(),
+                    address,
+                    unit: unit.to_owned(),
+                    error_log: error_log.take(),
+                    stands_for_port: is_public && is_first,
+                });
+            }
+        }
+    }
+}

@@ -1,0 +1,163 @@
+use super::*;
+use std::fs;
+
+/// The addresses in a configuration whose first file is the main one, and its problems.
+fn read(server: &str, files: &[(&str, &str)]) -> (Vec<String>, Vec<String>) {
+    let folder = tempfile::tempdir().unwrap();
+    for (name, text) in files {
+        let path = folder.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+    let (server, mut all) =
+        (SERVERS.iter().find(|one| one.units[0] == server).unwrap(), Files::default());
+    let sites = (server.read)(&mut all, &folder.path().join(files[0].0));
+    let urls = |site: &WrittenSite| {
+        Vec::from_iter(
+            site.ports.iter().map(|port| port.url(site.name.as_deref().unwrap_or("localhost"))),
+        )
+    };
+    let mut urls: Vec<String> = sites.iter().flat_map(urls).collect();
+    urls.dedup();
+    let prefix = format!("{}/", folder.path().display());
+    (urls, all.problems.iter().map(|problem| problem.replace(&prefix, "")).collect())
+}
+
+#[test]
+fn nginx_has_a_site_for_each_server_that_serves_http() {
+    let main = r#"
+        events {}
+        http {
+            log_format json '{"a": "$b;"}'; # server { listen 1; }
+            init_by_lua_block { x = "}" -- it's }
+            }
+            include sites/*;
+            server { listen 80 default_server; return 444; }
+            server { listen 8080 proxy_protocol; }
+            server { listen unix:/run/a.sock; }
+        }
+        stream { server { listen 5432; } }"#;
+    let shop = r#"
+        server {
+            listen 80; listen [::]:80; listen 443 ssl; listen 443 quic;
+            server_name *.shop.example ~^x Shop.example www.shop.example;
+            location ~ "^/a{2}$" { set $b ${c}d; }
+        }
+        server { listen 127.0.0.1:443; server_name admin.example; }
+        server { server_name _; }"#;
+    let (urls, problems) =
+        read("nginx", &[("nginx.conf", main), ("sites/shop", shop), ("sites/.old", "{")]);
+    assert_eq!(
+        urls,
+        [
+            "http://shop.example",
+            "https://shop.example",
+            "https://admin.example",
+            "http://localhost"
+        ]
+    );
+    assert_eq!(problems, ["port 8080 is not asked, because it expects the PROXY protocol"]);
+}
+
+#[test]
+fn file_that_cannot_be_read_costs_only_its_own_sites_and_is_named() {
+    let files = [
+        ("nginx.conf", "http { include sites/*; include gone.conf; }"),
+        ("sites/a", "server { server_name a.example;"),
+        ("sites/b", "server { server_name b.example; }"),
+        ("sites/c", "include sites/c;"),
+    ];
+    let (urls, problems) = read("nginx", &files);
+    assert_eq!(urls, ["http://b.example"]);
+    let starts = ["sites/a is left out", "sites/c is left out", "gone.conf does not exist"];
+    assert!(
+        problems.len() == 3
+            && problems.iter().zip(starts).all(|(one, start)| one.starts_with(start)),
+        "{problems:?}"
+    );
+}
+
+#[test]
+fn apache_has_its_virtual_hosts_and_the_main_server() {
+    let main = "Listen 80\nListen 8081\n<IfModule ssl_module>\n Listen 8443\n</IfModule>\n\
+                IncludeOptional sites/*.conf\nIncludeOptional none.conf";
+    let sites = "<VirtualHost *:80>\n #ServerName no.example\n</VirtualHost>\n\
+                 <virtualhost _default_:8443 \\\n [::]:8443>\n SSLEngine On\n ServerName \"https://shop.example:8443\"\n</virtualhost>";
+    let (urls, problems) = read("apache2", &[("apache2.conf", main), ("sites/a.conf", sites)]);
+    assert_eq!(urls, ["http://localhost", "https://shop.example:8443", "http://localhost:8081"]);
+    assert!(problems.is_empty(), "{problems:?}");
+}
+
+#[test]
+fn caddy_has_the_addresses_of_its_site_blocks() {
+    let main = "{\n email a@b.example\n}\n(common) {\n encode gzip\n}\nshop.example,\nhttp://old.example {\n\
+                import common\n handle /api/* {\n reverse_proxy a.example:80\n }\n}\n*.example {\n}\nimport more/*";
+    let (urls, problems) =
+        read("caddy", &[("Caddyfile", main), ("more/a", ":8080 {\n respond ok\n}")]);
+    assert_eq!(urls, ["https://shop.example", "http://old.example", "http://localhost:8080"]);
+    assert_eq!(problems, ["*.example is not asked, because it is no single address"]);
+    assert_eq!(
+        read("caddy", &[("Caddyfile", "# one\nlocalhost:8443\nfile_server browse")]).0,
+        ["https://localhost:8443"]
+    );
+}
+
+#[test]
+fn haproxy_has_only_frontends_that_speak_http() {
+    let text = "defaults\n mode http\nfrontend web\n bind *:80\n bind :::443 v4v6 ssl crt /a.pem\n\
+                acl shop hdr(host) -i shop.example\n use_backend shop if shop\n\
+                listen db\n mode tcp\n bind :5432\n server a 10.0.0.1:5432\n\
+                listen api\n bind 127.0.0.1:81\n server a 10.0.0.1:80";
+    let urls = read("haproxy", &[("haproxy.cfg", text)]).0;
+    assert_eq!(urls, ["http://shop.example", "https://shop.example", "http://localhost:81"]);
+}
+
+#[test]
+fn only_ports_that_the_server_has_open_are_asked() {
+    let mut sockets = UnitSockets::default();
+    sockets.tcp.insert("0.0.0.0:80".parse().unwrap(), 0);
+    let site = |name: &str, address| WrittenSite {
+        name: Some(name.to_owned()),
+        ports: Vec::from_iter(files::Port::parse(address, false)),
+        error_log: None,
+    };
+    let mut found = Sites::default();
+    let written =
+        vec![site("a", "80"), site("b", "*:80"), site("c", "81"), site("d", "192.0.2.1:80")];
+    found.add("nginx.service", written, &sockets);
+    let found = found
+        .sites
+        .iter()
+        .map(|site| (site.url.as_str(), site.address.to_string(), site.stands_for_port));
+    let local = || "127.0.0.1:80".to_owned();
+    assert_eq!(Vec::from_iter(found), [("http://a", local(), true), ("http://b", local(), false)]);
+}
+
+#[test]
+fn configuration_is_the_one_in_the_command_line() {
+    let title = "nginx: master process /usr/sbin/nginx -c /etc/edge.conf";
+    assert_eq!(SERVERS[0].files(title), [PathBuf::from("/etc/edge.conf")]);
+    assert_eq!(
+        SERVERS[2].files("caddy\0run\0--config=/srv/Caddyfile\0"),
+        [PathBuf::from("/srv/Caddyfile")]
+    );
+}
+
+#[test]
+fn links_are_followed_unless_another_user_has_made_them() {
+    use std::os::unix::fs::{lchown, symlink};
+    let folder = tempfile::tempdir().unwrap();
+    let at = |name: &str| folder.path().join(name);
+    fs::create_dir(at("enabled")).unwrap();
+    fs::write(at("shop"), "text").unwrap();
+    for (target, link) in [(at("shop"), "a"), ("../shop".into(), "b"), ("circle".into(), "circle")]
+    {
+        symlink(target, at("enabled").join(link)).unwrap();
+    }
+    let read = || Files::default().read(&at("enabled"), 0).len();
+    assert_eq!(read(), 2);
+    if rustix::process::geteuid().is_root() {
+        lchown(at("enabled/a"), Some(65_534), None).unwrap();
+        assert_eq!(read(), 1);
+    }
+}

@@ -1,0 +1,158 @@
+//! How busy this host is, and what it runs that no check sees.
+
+use crate::{
+    checks::{averages::cpu_ticks, host_checks},
+    service_watch::targets,
+    system::{Facts, filesystems::percent, processes, sockets},
+};
+use node_disk::blocking::run_blocking;
+use protocol::{
+    document::{host_probes::CpuTime, spec::CheckSpec},
+    text::counted,
+    types::{internal::since, numbered},
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+    time::Duration,
+};
+
+const CRONTABS: [&str; 4] =
+    ["/etc/crontab", "/etc/cron.d/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*"];
+
+/// Lines with one of these report already, or belong to the system and leave their work to others.
+const NO_OWN_JOB: [&str; 4] = ["hearten job run", "run-parts", "/run/systemd/system", "debian-sa1"];
+
+const CPU_SAMPLE: Duration = Duration::from_millis(250);
+pub const UNWATCHED_MAX: usize = 20;
+
+numbered! {
+    /// The shares are percentages.
+    pub struct Survey {
+        1 => unwatched: Vec<Unwatched>, since since::SERVICES;
+        2 => processor: Option<u32>, since since::SERVICES;
+        3 => memory: Option<u32>, since since::SERVICES;
+        /// Of the root file system.
+        4 => disk: Option<u32>, since since::SERVICES;
+    }
+}
+
+/// Sent over the network: add variants only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Unwatched {
+    NoSystemd,
+    CronJobs {
+        file: String,
+        count: usize,
+    },
+    /// No service and no container has this port.
+    Port {
+        port: u16,
+        program: String,
+    },
+}
+
+impl Unwatched {
+    /// What is not watched, and the command that helps.
+    pub fn describe(&self) -> (String, String) {
+        match self {
+            Self::NoSystemd => (
+                "its services, because it has no systemd".to_owned(),
+                "hearten watch URL".to_owned(),
+            ),
+            Self::CronJobs { file, count } => {
+                // Another host has chosen this text, and people paste the command.
+                let plain = Some(file.as_str()).filter(|it| crate::inventory::is_plain(it, "/._-"));
+                let file = plain.unwrap_or("FILE");
+                (
+                    format!("{} in {file}", counted(*count, "job")),
+                    format!("hearten import cron {file}"),
+                )
+            }
+            Self::Port { port, program } => (
+                format!("port {port} of {program}, which is no service"),
+                format!("hearten watch http://ADDRESS:{port}/"),
+            ),
+        }
+    }
+}
+
+/// `checks` are those of this host.
+pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String> {
+    let before = cpu_ticks(facts, CpuTime::Busy);
+    tokio::time::sleep(CPU_SAMPLE).await;
+    let ticks = before.ok().zip(cpu_ticks(facts, CpuTime::Busy).ok());
+    let addresses = checks.iter().filter_map(|check| targets::address(&check.probe));
+    let asked: BTreeSet<u16> =
+        addresses.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
+    let (proc, has_systemd) = (facts.places().proc.clone(), facts.places().systemd.exists());
+    let search = run_blocking(move || {
+        let general = (!has_systemd).then_some(Unwatched::NoSystemd);
+        let ports = loose_ports(&proc)?.into_iter().filter(|(port, _)| !asked.contains(port));
+        let ports = ports.map(|(port, program)| Unwatched::Port { port, program });
+        Ok::<_, String>(
+            general.into_iter().chain(cron_jobs()).chain(ports).take(UNWATCHED_MAX).collect(),
+        )
+    });
+    Ok(Survey {
+        unwatched: search.await.map_err(|error| error.to_string())??,
+        processor: ticks.map(|(a, b)| percent(b.0.saturating_sub(a.0), b.1.saturating_sub(a.1))),
+        memory: host_checks::memory_use(facts).ok().map(|(used, _)| used),
+        disk: facts.space(Path::new("/")).await.as_ref().as_ref().ok().map(|it| it.used_percent),
+    })
+}
+
+fn cron_jobs() -> impl Iterator<Item = Unwatched> {
+    let files = CRONTABS.into_iter().flat_map(crate::inventory::paths).filter(|it| it.is_file());
+    files.filter_map(|file| {
+        let count = own_jobs(&String::from_utf8_lossy(&fs::read(&file).ok()?));
+        (count > 0).then(|| Unwatched::CronJobs { file: file.display().to_string(), count })
+    })
+}
+
+fn own_jobs(crontab: &str) -> usize {
+    let is_job = |line: &&str| line.starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c));
+    let jobs = crontab.lines().map(str::trim_start).filter(is_job);
+    jobs.filter(|line| !NO_OWN_JOB.iter().any(|sign| line.contains(sign))).count()
+}
+
+/// The ports that other hosts can reach, and that belong to no service.
+fn loose_ports(proc: &Path) -> Result<BTreeMap<u16, String>, String> {
+    let open =
+        sockets::listeners(proc).into_iter().filter(|(one, _)| !one.local.ip().is_loopback());
+    let open: BTreeMap<u64, u16> = open.map(|(one, _)| (one.inode, one.local.port())).collect();
+    let mut ports = BTreeMap::new();
+    for one in processes::list(proc).map_err(|error| error.to_string())? {
+        let is_known = one.pid == 1
+            || u32::try_from(one.pid) == Ok(std::process::id())
+            || processes::unit_of(proc, one.pid).is_some()
+            || processes::is_in_container(proc, one.pid);
+        if !is_known {
+            let held = sockets::held_by(proc, one.pid).filter_map(|inode| open.get(&inode));
+            ports.extend(held.map(|port| (*port, one.name.clone())));
+        }
+    }
+    Ok(ports)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_jobs_that_do_not_report_are_counted() {
+        let crontab = "MAILTO=a\n# 1 * * * * old\n17 * * * * root run-parts /etc/cron.hourly\n\
+            @daily /srv/backup\n  */5 * * * * /srv/sync\n0 1 * * * hearten job run dump -- /srv/dump\n";
+        assert_eq!(own_jobs(crontab), 2);
+    }
+
+    #[test]
+    fn odd_name_of_a_file_never_reaches_the_command() {
+        let command =
+            |file: &str| Unwatched::CronJobs { file: file.to_owned(), count: 1 }.describe().1;
+        assert_eq!(command("/etc/cron.d/shop"), "hearten import cron /etc/cron.d/shop");
+        assert_eq!(command("/etc/cron.d/a;reboot"), "hearten import cron FILE");
+    }
+}

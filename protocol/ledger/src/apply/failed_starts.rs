@@ -1,0 +1,47 @@
+//! Tries the start of a crashed service again, while a person is asked about the next step.
+//!
+//! Most starts fail because something else is down, such as a database. The question stays open
+//! meanwhile, and is not sent again.
+
+use crate::{Ledger, incident::Incident};
+use protocol_types::{
+    incident_state::IncidentState, internal::since, outcome::Outcome, time::Timestamp,
+};
+use std::time::Duration;
+
+const FIRST_WAIT: Duration = Duration::from_secs(15);
+const WAIT_MAX: Duration = Duration::from_secs(900);
+
+/// They cover about six hours. Each one stays in the incident, with its output.
+const TRIES_MAX: u32 = 30;
+
+impl Ledger {
+    /// When the first step may run again, if that is `hearten repair` and has failed. The wait doubles each time.
+    #[doc(hidden)]
+    pub fn next_start_at(&self, incident: &Incident) -> Option<Timestamp> {
+        let last = incident.last_attempt()?;
+        let has_failed = last.step == 0
+            && last.outcome() == Some(Outcome::Failed)
+            && incident.step(0)?.is_built_in_repair();
+        // A limit can hold the incident too, and then takes the place of the question in `held`.
+        let waits = incident.state == IncidentState::Waiting
+            && incident.next_step_index == 1
+            && incident.asked.is_some_and(|asked| asked.step == 1)
+            && incident.approved.is_empty();
+        let is_possible = self.format >= since::SERVICES
+            && incident.ladder().is_none()
+            && incident.restarts < TRIES_MAX;
+        let wait = FIRST_WAIT.saturating_mul(1 << incident.restarts.min(16)).min(WAIT_MAX);
+        Some(last.ended_at?.plus(wait)).filter(|_| has_failed && waits && is_possible)
+    }
+}
+
+impl Incident {
+    /// Whether the question about the next step is from before the latest try of the start.
+    #[doc(hidden)]
+    pub fn has_earlier_question(&self) -> bool {
+        self.restarts > 0
+            && self.ladder().is_none()
+            && self.asked.is_some_and(|asked| asked.step == self.next_step_index)
+    }
+}

@@ -1,0 +1,55 @@
+//! What the state of a service means for incidents and steps.
+//!
+//! A stopped service only warns, and people hear of it if that lasts. A runbook that could start it
+//! without an approval doesn't run at all. The same goes for a service of another manager.
+
+use super::context::AgentContext;
+use crate::{
+    document::Step,
+    ledger::incident::Incident,
+    types::{internal::report::CheckDetails, refusal::Refusal, time::Timestamp},
+};
+
+impl AgentContext {
+    /// What the affected host has reported about the check of an incident.
+    fn details_of(&self, incident: &Incident) -> CheckDetails {
+        let check = incident.trigger.check();
+        check.map(|check| self.view.details(incident.peer, check)).unwrap_or_default()
+    }
+
+    /// The worker asks this right before a step, because the stop may be newer than the assignment.
+    pub(super) fn check_not_left_to_others(
+        &self,
+        incident: &Incident,
+        step: &Step,
+    ) -> Result<(), Refusal> {
+        let details = self.details_of(incident);
+        let is_careful = incident.plan.as_ref().is_some_and(|plan| plan.is_careful(step));
+        // A sequence may stop the service itself.
+        if is_careful || !incident.may_clear() || !details.is_left_to_others() {
+            return Ok(());
+        }
+        Err(Refusal::LocalPolicy { why: left_to_others(&details) })
+    }
+
+    /// Why the repair ends, if its next steps could undo the work of others.
+    pub(super) fn yields_to_others(&self, incident: &Incident) -> Option<String> {
+        let details = self.details_of(incident);
+        let is_careless = incident.plan.as_ref().is_some_and(|plan| !plan.respects_stops());
+        (is_careless && details.is_left_to_others())
+            .then(|| format!("the repair ends, because {}", left_to_others(&details)))
+    }
+
+    pub(super) fn is_start_due(&self, incident: &Incident, at: Timestamp) -> bool {
+        self.ledger.next_start_at(incident).is_some_and(|due| due <= at)
+            && self.details_of(incident).has_failed_start
+    }
+}
+
+fn left_to_others(details: &CheckDetails) -> String {
+    if details.is_stopped() {
+        format!("someone has stopped {}", details.service)
+    } else {
+        format!("{} is a job, or has another manager", details.service)
+    }
+}

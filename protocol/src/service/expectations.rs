@@ -1,0 +1,53 @@
+//! What a host has learned to expect of a service or a site. It lasts across reboots.
+
+use super::{ports::KnownPorts, site::SiteHistory};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The address of a service can change many times.
+const PROBES_MAX: usize = 16;
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Expectations {
+    /// Whether its stop is worth a warning.
+    pub should_run: bool,
+    /// The file that its unit starts. If that is gone, the service was uninstalled.
+    pub program: Option<String>,
+    pub ports: KnownPorts,
+    pub site: SiteHistory,
+    /// The probes that have passed, each with its address.
+    probes: BTreeSet<String>,
+    /// The latest incident about it that an operator has closed.
+    accepted: u64,
+}
+
+impl Expectations {
+    /// A probe that has never passed here may not fit this service.
+    pub fn has_passed(&self, probe: &str) -> bool {
+        self.probes.contains(probe)
+    }
+
+    pub fn record_pass(&mut self, probe: &str) {
+        if !self.has_passed(probe) && self.probes.len() >= PROBES_MAX {
+            self.probes.clear();
+        }
+        self.probes.insert(probe.to_owned());
+    }
+
+    /// Closing an incident says that its cause is intended, so all is learned anew. Returns whether
+    /// this is news.
+    pub fn accept(&mut self, closed: u64) -> bool {
+        let is_new = closed > self.accepted;
+        if is_new {
+            *self = Self { accepted: closed, ..Self::default() };
+        }
+        is_new
+    }
+
+    /// After the service was uninstalled.
+    pub fn forget(&mut self) {
+        *self = Self { accepted: self.accepted, ..Self::default() };
+    }
+}

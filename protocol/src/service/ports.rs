@@ -1,0 +1,109 @@
+//! Learns the ports of a service, and notices when one is gone or no longer served.
+
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A port counts after it was open for this long.
+const LASTING: Duration = Duration::from_secs(25);
+
+/// Linux chooses random ports from here on.
+const EPHEMERAL: u16 = 32_768;
+
+/// Below this, a port is a standard one, and clients can't know of another.
+const UNPRIVILEGED: u16 = 1_024;
+
+/// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
+const STUCK_MIN: u32 = 3;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct KnownPorts {
+    lasting: BTreeSet<u16>,
+    /// When the service had loaded the configuration with which it had all of them.
+    loaded: Option<Duration>,
+    #[serde(skip)]
+    new: BTreeMap<u16, Duration>,
+    #[serde(skip)]
+    waiting: u32,
+}
+
+impl KnownPorts {
+    pub fn is_empty(&self) -> bool {
+        self.lasting.is_empty()
+    }
+
+    /// Returns the ports that are missing. A new configuration may move or drop an unusual port, as long
+    /// as one is left.
+    pub fn record(
+        &mut self,
+        open: &BTreeSet<u16>,
+        loaded: Option<Duration>,
+        now: Duration,
+    ) -> Vec<u16> {
+        if loaded != self.loaded && open.iter().any(|port| *port < EPHEMERAL) {
+            self.lasting.retain(|port| *port < UNPRIVILEGED || open.contains(port));
+        }
+        self.new.retain(|port, _| open.contains(port));
+        for port in open.iter().filter(|port| **port < EPHEMERAL) {
+            if now >= *self.new.entry(*port).or_insert(now) + LASTING {
+                self.lasting.insert(*port);
+            }
+        }
+        let missing: Vec<u16> = self.lasting.difference(open).copied().collect();
+        if missing.is_empty() {
+            self.loaded = loaded;
+        }
+        missing
+    }
+
+    /// Returns whether connections have piled up since the last look.
+    pub fn record_queue(&mut self, waiting: u32) -> bool {
+        let before = std::mem::replace(&mut self.waiting, waiting);
+        before > 0 && waiting >= before.max(STUCK_MIN)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(ports: &mut KnownPorts, open: &[u16], loaded: u64, now: u64) -> Vec<u16> {
+        let [loaded, now] = [loaded, now].map(Duration::from_secs);
+        ports.record(&open.iter().copied().collect(), Some(loaded), now)
+    }
+
+    fn known(open: &[u16]) -> KnownPorts {
+        let mut ports = KnownPorts::default();
+        record(&mut ports, open, 0, 0);
+        record(&mut ports, open, 0, 30);
+        ports
+    }
+
+    #[test]
+    fn port_is_missed_unless_a_new_configuration_has_moved_an_unusual_one() {
+        assert_eq!(record(&mut known(&[9000, 9001]), &[9001], 0, 60), [9000]);
+        assert_eq!(record(&mut known(&[9000]), &[], 50, 60), [9000]);
+        assert_eq!(record(&mut known(&[80, 443]), &[81, 443], 50, 60), [80]);
+        assert!(record(&mut known(&[9000]), &[9001], 50, 60).is_empty());
+    }
+
+    #[test]
+    fn short_lived_and_random_ports_are_not_missed() {
+        let mut ports = known(&[40_000]);
+        record(&mut ports, &[5005], 0, 40);
+        assert!(record(&mut ports, &[], 0, 70).is_empty());
+    }
+
+    #[test]
+    fn only_a_queue_that_piles_up_is_stuck() {
+        let is_stuck = |queues: [u32; 2]| {
+            let mut ports = KnownPorts::default();
+            queues.map(|waiting| ports.record_queue(waiting))[1]
+        };
+        assert!(is_stuck([2, 6]) && is_stuck([6, 6]));
+        assert!(!is_stuck([0, 50]) && !is_stuck([50, 20]) && !is_stuck([2, 2]));
+    }
+}

@@ -1,0 +1,140 @@
+//! Judges the answers of a site by how it has answered before.
+
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// A restart of the application behind a site causes errors for so long.
+const RESTART_TAKES: Duration = Duration::from_secs(30);
+
+/// The same while a service of the host is known to start.
+const START_TAKES: Duration = Duration::from_secs(120);
+
+/// A page counts as broken after so many errors in the log, if they go on for [`ERRORS_LAST`].
+const ERRORS_MIN: u32 = 3;
+const ERRORS_LAST: Duration = Duration::from_secs(45);
+const ERRORS_OVER_AFTER: Duration = Duration::from_secs(300);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SiteAnswer {
+    Status(u16),
+    Timeout,
+    /// The connection was refused or closed, or the handshake has failed.
+    None,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SiteFinding {
+    Serves,
+    /// It has never answered this way of asking. For example, it needs a client certificate.
+    CannotBeAsked,
+    /// It has never answered in time, so it may only be slow.
+    Unclear,
+    Frozen,
+    Wrong,
+}
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SiteHistory {
+    /// The status with which it usually answers.
+    pub normal: Option<u16>,
+    /// The neighbor that could connect to it.
+    pub reached_by: Option<String>,
+}
+
+impl SiteHistory {
+    pub fn judge(&mut self, answer: SiteAnswer) -> SiteFinding {
+        let had_page = self.normal.is_some_and(|normal| normal < 400);
+        match (answer, self.normal) {
+            (SiteAnswer::Timeout, Some(_)) => SiteFinding::Frozen,
+            (SiteAnswer::Timeout, None) => SiteFinding::Unclear,
+            (SiteAnswer::None, Some(_)) => SiteFinding::Wrong,
+            (SiteAnswer::None, None) => SiteFinding::CannotBeAsked,
+            (SiteAnswer::Status(status), Some(normal)) if status == normal => SiteFinding::Serves,
+            (SiteAnswer::Status(500..), _) => SiteFinding::Wrong,
+            // A new login or a rate limit is no outage.
+            (SiteAnswer::Status(401 | 429), _) if had_page => SiteFinding::Serves,
+            (SiteAnswer::Status(400..), _) if had_page => SiteFinding::Wrong,
+            (SiteAnswer::Status(status), _) => {
+                self.normal = Some(status);
+                SiteFinding::Serves
+            }
+        }
+    }
+
+    /// Whether wrong answers since this time may still be part of a deploy.
+    pub fn may_be_restarting(&self, wrong_for: Duration, is_starting: bool) -> bool {
+        self.normal.is_some() && wrong_for < if is_starting { START_TAKES } else { RESTART_TAKES }
+    }
+}
+
+/// The errors that a site logs for pages that the check doesn't ask for.
+#[derive(Debug, Clone, Default)]
+pub struct PageErrors {
+    first: Duration,
+    last: Duration,
+    count: u32,
+}
+
+impl PageErrors {
+    /// Returns whether pages are broken now.
+    pub fn record(&mut self, new: u32, now: Duration) -> bool {
+        if self.count == 0 || now > self.last + ERRORS_OVER_AFTER {
+            *self = Self { first: now, last: now, count: 0 };
+        }
+        if new > 0 {
+            (self.last, self.count) = (now, self.count.saturating_add(new));
+        }
+        self.count >= ERRORS_MIN && self.last >= self.first + ERRORS_LAST
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SiteAnswer::Status, SiteFinding::*, *};
+
+    fn last_of(answers: &[SiteAnswer]) -> SiteFinding {
+        let mut history = SiteHistory::default();
+        answers.iter().map(|answer| history.judge(*answer)).fold(Serves, |_, last| last)
+    }
+
+    #[test]
+    fn server_error_is_never_learned_and_a_refusal_only_from_the_start() {
+        assert_eq!(last_of(&[Status(502), Status(502)]), Wrong);
+        assert_eq!(last_of(&[Status(403), Status(403)]), Serves);
+        assert_eq!(last_of(&[Status(403), Status(200), Status(403), Status(403)]), Wrong);
+        assert_eq!(last_of(&[Status(200), Status(301)]), Serves);
+        assert_eq!(last_of(&[Status(200), Status(429)]), Serves);
+        assert_eq!(last_of(&[Status(200), Status(429), Status(404)]), Wrong);
+    }
+
+    #[test]
+    fn silence_counts_only_after_an_answer() {
+        assert_eq!(last_of(&[SiteAnswer::None]), CannotBeAsked);
+        assert_eq!(last_of(&[SiteAnswer::Timeout]), Unclear);
+        assert_eq!(last_of(&[Status(200), SiteAnswer::None]), Wrong);
+        assert_eq!(last_of(&[Status(200), SiteAnswer::Timeout]), Frozen);
+    }
+
+    #[test]
+    fn deploy_gets_more_time_while_a_service_starts_but_not_forever() {
+        let history = SiteHistory { normal: Some(200), reached_by: None };
+        let waits =
+            |seconds, starts| history.may_be_restarting(Duration::from_secs(seconds), starts);
+        assert!(waits(20, false) && waits(100, true));
+        assert!(!waits(40, false) && !waits(130, true));
+    }
+
+    #[test]
+    fn burst_of_errors_is_no_broken_page_but_a_steady_stream_is() {
+        let is_broken = |runs: &[(u32, u64)]| {
+            let mut errors = PageErrors::default();
+            runs.iter().fold(false, |_, (new, at)| errors.record(*new, Duration::from_secs(*at)))
+        };
+        assert!(!is_broken(&[(0, 0), (500, 100), (9, 105), (0, 200)]));
+        assert!(!is_broken(&[(2, 0), (2, 400)]));
+        assert!(is_broken(&[(1, 0), (1, 25), (1, 50), (0, 300)]));
+        assert!(!is_broken(&[(1, 0), (1, 25), (1, 50), (0, 400)]));
+    }
+}
