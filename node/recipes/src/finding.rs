@@ -1,15 +1,17 @@
 //! Recognizes the services of one host.
 
-use crate::recipe::{Recipe, Rule, Values};
+use crate::recipe::{Recipe, Values};
 use data_encoding::HEXLOWER;
-use node_host::inventory::{Inventory, Listeners};
+use node_host::{
+    inventory::{self, Inventory},
+    services::BoundAddress,
+};
 use protocol::{
     document::{Check, bundle::Source, items::wildcard_fits, parse::parse, spec::CheckSpec},
     types::{id::LABEL_BYTES_MAX, verdict::Verdict},
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use std::net::SocketAddr;
 
 /// Leaves room for the prefix of a label, and for the endings of names in a recipe.
 const NAME_BYTES_MAX: usize = 44;
@@ -51,7 +53,7 @@ pub fn findings<'a>(
 ) -> (Vec<Finding<'a>>, Vec<String>) {
     let (mut all, mut skipped) = (Vec::<Finding<'a>>::new(), Vec::new());
     for recipe in recipes {
-        for (number, found) in recognize(&recipe.rule, inventory).into_iter().enumerate() {
+        for (number, found) in recognize(recipe, inventory).into_iter().enumerate() {
             if number == FINDINGS_MAX {
                 skipped.push(format!("{}: only the first {FINDINGS_MAX} are used", recipe.name));
                 break;
@@ -71,12 +73,13 @@ pub fn findings<'a>(
     (all, skipped)
 }
 
-fn recognize(rule: &Rule, inventory: &Inventory) -> Vec<Result<Values, String>> {
+fn recognize(recipe: &Recipe, inventory: &Inventory) -> Vec<Result<Values, String>> {
+    let rule = &recipe.rule;
     let is_missing =
         rule.program.as_ref().is_some_and(|program| !inventory.programs.contains(program))
             || (rule.containers && inventory.containers.is_empty())
             || (rule.systemd && inventory.services.is_none());
-    if is_missing || rule.on_request {
+    if is_missing || !recipe.is_used() {
         return Vec::new();
     }
     let mut found = Vec::new();
@@ -84,7 +87,11 @@ fn recognize(rule: &Rule, inventory: &Inventory) -> Vec<Result<Values, String>> 
         found.extend(of_unit(&rule.unit, unit).map(|mut values| {
             if rule.needs_address() {
                 let why = || format!("{unit} doesn't run, or has no socket that the check can use");
-                values.extend(address(rule, listeners).ok_or_else(why)?);
+                let address = BoundAddress::choose(&rule.sockets, &rule.ports, listeners);
+                // A standing recipe finds the address when it needs it.
+                let values_of =
+                    address.map(|it| it.values()).or(recipe.is_mesh_wide.then(Values::new));
+                values.extend(values_of.ok_or_else(why)?);
             }
             Ok(values)
         }));
@@ -116,26 +123,8 @@ pub(crate) fn of_unit(patterns: &[String], unit: &str) -> Option<Values> {
     ]))
 }
 
-fn address(rule: &Rule, listeners: &Listeners) -> Option<Values> {
-    let fits = |path: &&String| rule.sockets.iter().any(|pattern| wildcard_fits(pattern, path));
-    if let Some(path) = listeners.unix.iter().find(fits) {
-        return Some(Values::from([("address", format!("unix://{path}"))]));
-    }
-    let rank = |address: &&SocketAddr| {
-        let usual = rule.ports.iter().position(|port| *port == address.port());
-        let is_local = address.ip().is_unspecified() || address.ip().is_loopback();
-        (usual.unwrap_or(usize::MAX), address.port(), !is_local, address.is_ipv6())
-    };
-    let best = listeners.tcp.iter().min_by_key(rank).filter(|_| !rule.ports.is_empty())?;
-    let ip = match best.ip() {
-        ip if ip.is_unspecified() && ip.is_ipv4() => "127.0.0.1".to_owned(),
-        // It may accept IPv4 too, and the host may have no IPv6.
-        ip if ip.is_unspecified() => "localhost".to_owned(),
-        ip => ip.to_canonical().to_string(),
-    };
-    let host = if ip.contains(':') { format!("[{ip}]") } else { ip.clone() };
-    let port = best.port().to_string();
-    Some(Values::from([("address", format!("{host}:{port}")), ("ip", ip), ("port", port)]))
+pub(crate) fn label_key(name: &str) -> String {
+    format!("runs_{}", name.replace(['-', '.'], "_"))
 }
 
 fn hash(text: &str) -> String {
@@ -151,11 +140,7 @@ pub(crate) fn is_plain(name: &str, value: &str) -> bool {
         "address" | "ip" | "port" => return true,
         _ => "._@:-",
     };
-    let is_option = value.starts_with('-') && (name, value) != ("instance", "-");
-    value.len() <= 200
-        && !is_option
-        && !value.contains("..")
-        && value.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+    (name, value) == ("instance", "-") || inventory::is_plain(value, signs)
 }
 
 impl<'a> Finding<'a> {
@@ -192,7 +177,7 @@ impl<'a> Finding<'a> {
     }
 
     pub(crate) fn label_key(&self) -> String {
-        format!("runs_{}", self.name.replace(['-', '.'], "_"))
+        label_key(&self.name)
     }
 
     /// The label of the hosts that have exactly this service.
@@ -216,10 +201,32 @@ impl<'a> Finding<'a> {
         self.check_specs().iter().map(CheckSpec::to_released).collect()
     }
 
+    /// Its checks, without the units that others of these recipes are for.
+    #[doc(hidden)]
+    pub fn checks_beside(&self, recipes: &[Recipe]) -> Vec<CheckSpec> {
+        let mut checks = self.check_specs();
+        for check in
+            checks.iter_mut().filter(|check| check.is_unbound() && self.recipe.rule.systemd)
+        {
+            check.except.extend(recipes.iter().flat_map(|recipe| recipe.rule.unit.clone()));
+        }
+        checks
+    }
+
     #[doc(hidden)]
     pub fn check_specs(&self) -> Vec<CheckSpec> {
         // `plan` reports a recipe that these values break.
-        let documents = parse(&self.source(&self.name)).unwrap_or_default().into_iter();
-        documents.filter_map(|one| one.spec().as_check().cloned()).collect()
+        let mut source = self.source(&self.name);
+        if self.recipe.is_bound() {
+            let tables = crate::mesh_wide::documents(self.recipe, &self.recipe.name);
+            source.text = tables.map(|tables| tables.to_string()).unwrap_or_default();
+        }
+        let documents = parse(&source).unwrap_or_default().into_iter();
+        let checks = documents.filter_map(|one| one.spec().as_check().cloned());
+        match self.values.get("unit").or(self.values.get("path")).filter(|_| self.recipe.is_bound())
+        {
+            Some(item) => checks.filter_map(|check| check.for_item(item)).collect(),
+            None => checks.collect(),
+        }
     }
 }

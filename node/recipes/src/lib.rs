@@ -2,19 +2,29 @@
 //!
 //! - `recipe` reads them, and fills in their placeholders. Ours are the files in `shipped`.
 //! - `finding` applies their rules to the inventory of a host.
-//! - `plan` turns the findings of all hosts into the documents that the mesh still lacks.
+//! - `mesh_wide` writes them as rules that each host binds, and `mesh_wide_plan` decides which the mesh lacks.
+//! - `plan` writes documents for single hosts instead, and `conversion` decides whether those can be replaced.
+//! - `watch` writes the documents for one service or site.
 //! - `replacement` renews the documents of earlier recipes, which are in `released`.
 //!
 //! **What a host reports is data.** It can only fill placeholders, and only with characters that mean
 //! nothing to TOML or to a shell. Such a document then applies only to hosts that reported the same.
 
+mod conversion;
 mod finding;
+mod mesh_wide;
+#[doc(hidden)]
+pub mod mesh_wide_plan;
+#[cfg(test)]
+mod mesh_wide_tests;
 mod plan;
 mod recipe;
 #[doc(hidden)]
 pub mod replacement;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod watch;
 
 pub use finding::{Finding, HostReport, Trial, findings};
 pub use plan::{Existing, Host, Plan, Proposal, plan};

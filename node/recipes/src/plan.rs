@@ -8,7 +8,11 @@ use crate::{
     recipe::Recipe,
 };
 use protocol::{
-    document::{Document, Mode, Runbook, bundle::Source, parse::parse, source_text::Written},
+    document::{
+        Document, Mode, Runbook, bundle::Source, parse::parse, source_text::Written,
+        spec::CheckSpec,
+    },
+    trigger::description::shortened,
     types::{
         document_key::{DocumentKey, DocumentKind},
         id::{LABELS_MAX, Labels, Name},
@@ -44,6 +48,9 @@ pub struct Plan {
     /// Edits that an operator should make.
     pub advice: Vec<String>,
     pub sources: Vec<Source>,
+    /// The recipes among them that also cover later hosts and services.
+    #[doc(hidden)]
+    pub mesh_wide: Vec<String>,
 }
 
 /// A service that is new on some hosts.
@@ -63,12 +70,23 @@ pub struct Proposal {
     pub asks_first: bool,
 }
 
-type Group<'a> = (Finding<'a>, Vec<&'a Host>);
+pub(crate) type Group<'a> = (Finding<'a>, Vec<&'a Host>);
 
 pub fn plan(recipes: &[Recipe], hosts: &[Host], existing: &Existing, is_shadow: bool) -> Plan {
+    per_host(recipes, hosts, existing, is_shadow, &mut BTreeSet::new())
+}
+
+/// Adds the units that have their own runbook to `own_units`.
+pub(crate) fn per_host(
+    recipes: &[Recipe],
+    hosts: &[Host],
+    existing: &Existing,
+    is_shadow: bool,
+    own_units: &mut BTreeSet<String>,
+) -> Plan {
     let mut plan = Plan::default();
     let mut groups: BTreeMap<(String, String), Group<'_>> = BTreeMap::new();
-    let (mut own_units, mut labels) = (BTreeSet::new(), BTreeMap::<&Name, Labels>::new());
+    let mut labels = BTreeMap::<&Name, Labels>::new();
     for host in hosts {
         let (found, mut skipped) = findings(recipes, &host.report.inventory);
         let units = host
@@ -79,7 +97,9 @@ pub fn plan(recipes: &[Recipe], hosts: &[Host], existing: &Existing, is_shadow: 
             .flat_map(BTreeMap::keys)
             .filter(|unit| is_plain("unit", unit));
         own_units.extend(
-            units.filter(|unit| existing.runbook_for(unit, &host.labels).is_some()).cloned(),
+            units
+                .filter(|unit| existing.runbooks_for(unit, &host.labels).next().is_some())
+                .cloned(),
         );
         let mut room = LABELS_MAX.saturating_sub(host.labels.len());
         for finding in found {
@@ -123,7 +143,7 @@ pub fn plan(recipes: &[Recipe], hosts: &[Host], existing: &Existing, is_shadow: 
         } else {
             let mode =
                 if is_shadow { Some("shadow") } else { proposal.asks_first.then_some("ask") };
-            match documents(finding, mode, &own_units, &mut taken) {
+            match documents(finding, mode, own_units, &mut taken) {
                 Ok((name, source)) => {
                     proposal.name = name;
                     plan.sources.push(source);
@@ -160,7 +180,7 @@ fn trials<'a>(finding: &Finding<'_>, host: &'a Host) -> impl Iterator<Item = &'a
 fn objection(finding: &Finding<'_>, host: &Host, existing: &Existing) -> Option<String> {
     finding.label()?;
     if let Some(runbook) =
-        finding.values.get("unit").and_then(|unit| existing.runbook_for(unit, &host.labels))
+        finding.values.get("unit").and_then(|unit| existing.runbooks_for(unit, &host.labels).next())
     {
         return Some(format!("runbook/{} repairs it already", runbook.name));
     }
@@ -169,7 +189,7 @@ fn objection(finding: &Finding<'_>, host: &Host, existing: &Existing) -> Option<
     unclear.map(|trial| format!("its check has no clear result: {}", trial.summary))
 }
 
-fn proposal(finding: &Finding<'_>, hosts: &[&Host]) -> Proposal {
+pub(crate) fn proposal(finding: &Finding<'_>, hosts: &[&Host]) -> Proposal {
     let problems = hosts.iter().flat_map(|host| {
         trials(finding, host).filter(|trial| trial.verdict != Verdict::Pass).map(|trial| {
             let item = trial.item.as_ref().map_or_else(String::new, |item| format!(" {item}"));
@@ -180,10 +200,14 @@ fn proposal(finding: &Finding<'_>, hosts: &[&Host]) -> Proposal {
         trials(finding, host).any(|trial| trial.verdict != Verdict::Pass && trial.item.is_none())
     };
     let untried = hosts.iter().filter(|host| trials(finding, host).next().is_none());
+    let items =
+        hosts.iter().flat_map(|host| trials(finding, host)).filter_map(|trial| trial.item.clone());
+    let subject =
+        Some(finding.subject()).filter(|it| !it.is_empty() || !finding.recipe.is_mesh_wide);
     Proposal {
         name: finding.name.clone(),
         recipe: finding.recipe.name.clone(),
-        subject: finding.subject(),
+        subject: subject.unwrap_or_else(|| shortened(items)),
         hosts: hosts.iter().map(|host| host.name.clone()).collect(),
         untried: untried.map(|host| host.name.clone()).collect(),
         problems: problems.collect(),
@@ -209,18 +233,29 @@ fn documents(
         taken.extend(parsed.iter().map(|one| one.document.key()));
         let mut tables: DocumentMut = source.text.parse().map_err(|error| format!("{error}"))?;
         adapt(&mut tables, finding.label(), mode, own_units);
-        let heading = format!(
-            "# {name}, from the recipe {}: {}",
-            finding.recipe.name,
-            finding.recipe.summary()
-        );
-        let text = format!("{}\n\n{}\n", heading.replace('\n', " "), tables.to_string().trim());
-        return Ok((name, Source { text, ..source }));
+        let source = headed(finding.recipe, &name, &tables);
+        return Ok((name, source));
     }
     Err("the names of its documents are taken".to_owned())
 }
 
-fn adapt(
+pub(crate) fn headed(recipe: &Recipe, name: &str, tables: &DocumentMut) -> Source {
+    let heading = format!("# {name}, from the recipe {}: {}", recipe.name, recipe.summary());
+    let text = format!("{}\n\n{}\n", heading.replace('\n', " "), tables.to_string().trim());
+    Source { file: format!("discovered/{name}.toml"), text }
+}
+
+pub(crate) fn tables_of<'a>(
+    file: &'a mut DocumentMut,
+    kind: &str,
+) -> impl Iterator<Item = &'a mut Table> + use<'a> {
+    file.get_mut(kind)
+        .and_then(Item::as_array_of_tables_mut)
+        .into_iter()
+        .flat_map(|all| all.iter_mut())
+}
+
+pub(crate) fn adapt(
     tables: &mut DocumentMut,
     label: Option<(String, String)>,
     mode: Option<&str>,
@@ -242,10 +277,17 @@ fn adapt(
                 _ => {}
             }
             // Otherwise, two runbooks would repair the same unit.
-            if table.get("unit").and_then(Item::as_str) == Some("*") {
+            let is_all = |item: Option<&Item>| item.and_then(Item::as_str) == Some("*");
+            let covers_all = table.get("each").map_or_else(
+                || is_all(table.get("unit")),
+                |each| is_all(each.get("unit")) || is_all(each.get("container")),
+            );
+            if covers_all && !own_units.is_empty() {
                 let mut except =
                     table.get("except").and_then(Item::as_array).cloned().unwrap_or_default();
-                except.extend(own_units);
+                let is_new = |unit: &&String| !except.iter().any(|one| one.as_str() == Some(unit));
+                let new: Vec<&String> = own_units.iter().filter(is_new).collect();
+                except.extend(new);
                 set(table, "except", except.into());
             }
         }
@@ -272,11 +314,17 @@ impl Existing {
         self.documents.values().map(|written| &written.document)
     }
 
+    pub(crate) fn checks(&self) -> impl Iterator<Item = CheckSpec> {
+        let checks = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Check);
+        checks.filter_map(|(_, one)| one.spec().as_check().cloned())
+    }
+
     fn has_for_all_hosts(&self, finding: &Finding<'_>) -> bool {
         finding.label().is_none()
-            && finding.checks().into_iter().any(|check| {
+            && finding.check_specs().into_iter().any(|check| {
                 let key = DocumentKey { kind: DocumentKind::Check, name: check.name };
-                self.documents.contains_key(&key) || self.removed.contains(&key)
+                self.documents.contains_key(&key)
+                    || (self.removed.contains(&key) && !finding.recipe.is_requested)
             })
     }
 
@@ -319,9 +367,8 @@ impl Existing {
 
     fn overlap(&self, finding: &Finding<'_>) -> Option<String> {
         let unit = finding.values.get("unit").filter(|_| !finding.recipe.rule.unit.is_empty())?;
-        self.all().find_map(|document| {
-            let Document::Check(check) = document else { return None };
-            let covers = check.probe.kind() == "unit" && check.probe.items()?.covers(unit);
+        self.checks().find_map(|check| {
+            let covers = check.probe.kind() == "unit" && check.items()?.covers(unit);
             covers.then(|| {
                 format!(
                     "check/{} covers {unit} too: add it to `except`, so that only one runbook acts",
@@ -331,11 +378,15 @@ impl Existing {
         })
     }
 
-    /// A runbook for this host with a step that names the unit.
-    fn runbook_for(&self, unit: &str, labels: &Labels) -> Option<&Runbook> {
+    /// The runbooks for this host with a step that names the unit.
+    pub(crate) fn runbooks_for<'a>(
+        &'a self,
+        unit: &'a str,
+        labels: &'a Labels,
+    ) -> impl Iterator<Item = &'a Runbook> {
         let short = unit.trim_end_matches(".service");
         let names = [unit, short, short.split('@').next().unwrap_or(short)];
-        let is_triggered = |runbook: &Runbook| {
+        let is_triggered = move |runbook: &Runbook| {
             let key = runbook
                 .on
                 .check()
@@ -344,11 +395,11 @@ impl Existing {
             runbook.selector.fits(labels)
                 && matches!(check, Some(Written { document: Document::Check(check), .. }) if check.selector.fits(labels))
         };
-        let names_unit = |text: &String| {
+        let names_unit = move |text: &String| {
             text.split(|c: char| c.is_whitespace() || ";&|'\"".contains(c))
                 .any(|word| names.contains(&word.trim_start_matches("/etc/init.d/")))
         };
-        self.all().find_map(|document| {
+        self.all().filter_map(move |document| {
             let Document::Runbook(runbook) = document else { return None };
             let mut texts = runbook
                 .steps

@@ -26,9 +26,9 @@ macro_rules! shipped {
 }
 
 pub(crate) const SHIPPED: &[(&str, &str)] = shipped![
-    "agent" "apache" "caddy" "certificate" "chrony" "containers" "cron" "disks" "drive" "failed-units"
+    "agent" "apache" "applications" "caddy" "certificate" "chrony" "containers" "cron" "disks" "drive" "failed-units"
     "haproxy" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "rabbitmq" "redis"
-    "rolling" "sshd" "timer" "timesyncd"
+    "rolling" "sites" "sshd" "timer" "timesyncd"
 ];
 
 /// Leaves room for an instance within the names of documents and labels.
@@ -55,6 +55,9 @@ pub struct Recipe {
     pub(crate) rule: Rule,
     /// Where the documents begin in `text`.
     body_at: usize,
+    /// Whether each host binds it to what it runs.
+    pub(crate) is_mesh_wide: bool,
+    pub(crate) is_requested: bool,
 }
 
 /// The table `[recipe]`. A rule without any condition fits every host.
@@ -84,6 +87,12 @@ pub(crate) struct Rule {
     /// Only `hearten discover --with` uses it.
     #[serde(default)]
     pub(crate) on_request: bool,
+    /// Its documents need format 7.
+    #[serde(default)]
+    pub(crate) only_mesh_wide: bool,
+    /// As a standing recipe, it watches the ports without a connection.
+    #[serde(default)]
+    pub(crate) logs_connections: bool,
 }
 
 fn one_or_more<'de, D: Deserializer<'de>>(value: D) -> Result<Vec<String>, D::Error> {
@@ -125,7 +134,7 @@ pub fn load(folder: Option<&Path>) -> Result<Vec<Recipe>, RecipeError> {
 }
 
 impl Rule {
-    fn subjects(&self) -> usize {
+    pub(crate) fn subjects(&self) -> usize {
         let lists = [&self.unit, &self.timer, &self.certificate, &self.drive];
         lists.into_iter().filter(|list| !list.is_empty()).count()
     }
@@ -150,8 +159,15 @@ impl Recipe {
         struct Header {
             recipe: Rule,
         }
-        let mut recipe =
-            Self { name: name.to_owned(), file, text, rule: Rule::default(), body_at: 0 };
+        let mut recipe = Self {
+            name: name.to_owned(),
+            file,
+            text,
+            rule: Rule::default(),
+            body_at: 0,
+            is_mesh_wide: false,
+            is_requested: false,
+        };
         // The comments above the first document belong to it.
         let mut length = 0;
         for line in recipe
@@ -187,7 +203,27 @@ impl Recipe {
 
     /// Makes a recipe usable that is only used on request.
     pub const fn request(&mut self) {
-        self.rule.on_request = false;
+        self.is_requested = true;
+    }
+
+    /// Makes one of our recipes a standing one. That needs a mesh with format 7.
+    #[doc(hidden)]
+    pub const fn make_mesh_wide(&mut self) {
+        self.is_mesh_wide = self.file.is_none() && !self.rule.on_request;
+    }
+
+    pub(crate) fn per_host(&self) -> Self {
+        Self { is_mesh_wide: false, ..self.clone() }
+    }
+
+    /// Whether its documents get `each`. Those for all hosts need no binding.
+    pub(crate) fn is_bound(&self) -> bool {
+        self.is_mesh_wide && !self.rule.fits_all_hosts()
+    }
+
+    pub(crate) const fn is_used(&self) -> bool {
+        (self.is_requested || !self.rule.on_request)
+            && (self.is_mesh_wide || self.file.is_some() || !self.rule.only_mesh_wide)
     }
 
     /// Identifies its text.

@@ -16,11 +16,11 @@ use protocol::{
 };
 use std::{fs, path::Path};
 
-fn ours() -> Vec<Recipe> {
+pub(crate) fn ours() -> Vec<Recipe> {
     load(Some(tempfile::tempdir().unwrap().path())).unwrap()
 }
 
-fn host(name: &str, services: &[(&str, &str)]) -> Host {
+pub(crate) fn host(name: &str, services: &[(&str, &str)]) -> Host {
     let listeners = |addresses: &str| {
         let (unix, tcp): (Vec<&str>, Vec<&str>) =
             addresses.split_whitespace().partition(|one| one.starts_with('/'));
@@ -39,7 +39,7 @@ fn host(name: &str, services: &[(&str, &str)]) -> Host {
     }
 }
 
-const NGINX: (&str, &str) = ("nginx.service", "0.0.0.0:443 [::]:80 0.0.0.0:80");
+pub(crate) const NGINX: (&str, &str) = ("nginx.service", "0.0.0.0:443 [::]:80 0.0.0.0:80");
 
 /// Also checks that the mesh would accept the documents and their tests.
 fn planned(hosts: &[Host], existing: &Existing, is_shadow: bool) -> Plan {
@@ -54,18 +54,18 @@ fn planned(hosts: &[Host], existing: &Existing, is_shadow: bool) -> Plan {
     plan
 }
 
-fn text(plan: &Plan) -> String {
+pub(crate) fn text(plan: &Plan) -> String {
     plan.sources.iter().map(|source| source.text.as_str()).collect()
 }
 
-fn existing(text: &str) -> Existing {
+pub(crate) fn existing(text: &str) -> Existing {
     let documents = written(&Source { file: "own".to_owned(), text: text.to_owned() });
     assert!(!documents.is_empty(), "{text}");
     Existing { documents, ..Existing::default() }
 }
 
 /// Gives a host the labels that its document has.
-fn labeled(mut host: Host, existing: &Existing) -> Host {
+pub(crate) fn labeled(mut host: Host, existing: &Existing) -> Host {
     for one in existing.documents.values() {
         if let Document::Host(own) = &one.document
             && own.name == host.name
@@ -76,7 +76,7 @@ fn labeled(mut host: Host, existing: &Existing) -> Host {
     host
 }
 
-fn services(plan: &Plan) -> Vec<String> {
+pub(crate) fn services(plan: &Plan) -> Vec<String> {
     let of_services = plan.services.iter().filter(|one| !one.subject.is_empty());
     of_services.map(|one| format!("{} {} on {}", one.name, one.subject, one.hosts.len())).collect()
 }
@@ -271,7 +271,7 @@ fn own_recipe_is_loaded_and_its_mistakes_name_the_line() {
 }
 
 /// The documents for a host with every service whose recipe has changed.
-fn discovered(recipes: &[Recipe], is_shadow: bool) -> String {
+pub(crate) fn discovered(recipes: &[Recipe], is_shadow: bool) -> String {
     let units = replacement::RELEASED
         .iter()
         .filter_map(|one| Some(one.rule.unit.first()?.replace('*', "15-a")));
@@ -299,6 +299,10 @@ fn renewed(mesh: &mut Existing) -> Renewal {
 fn unedited_old_recipes_become_what_a_new_mesh_gets() {
     let mut current = ours();
     current.retain(|one| replacement::RELEASED.iter().any(|old| old.name == one.name));
+    // A check keeps its `except`, which lacks the later names of units.
+    for (new, old) in current.iter_mut().zip(replacement::RELEASED.iter()) {
+        new.rule.unit.clone_from(&old.rule.unit);
+    }
     for is_shadow in [false, true] {
         let mut mesh = existing(&discovered(&replacement::RELEASED, is_shadow));
         let renewal = renewed(&mut mesh);
