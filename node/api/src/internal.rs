@@ -3,9 +3,10 @@
 //! Add variants only at the end, each with one struct of numbered fields.
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
+use node_host::survey::Survey;
 use protocol::{
     internal::{AnyEntry, Envelope},
-    types::{format::Format, id::PeerId, refusal::Refusal},
+    types::{format::Format, id::PeerId, internal::since, numbered, refusal::Refusal},
 };
 use serde::{Deserialize, Serialize};
 
@@ -17,11 +18,33 @@ pub type AnyResponse = Envelope<PeerResponse, NewResponse>;
 pub enum NewRequest {
     Propose(AnyEntry),
     ProposeFor(PeerId, AnyEntry),
+    /// Asks for a TCP connection to a port of the caller.
+    Connect(ConnectRequest),
+    Survey(SurveyRequest),
+}
+
+numbered! {
+    pub struct ConnectRequest {
+        1 => port: u16, since since::SERVICES;
+    }
+}
+
+numbered! {
+    pub struct SurveyRequest {}
+}
+
+numbered! {
+    pub struct ConnectResponse {
+        1 => has_connected: bool, since since::SERVICES;
+    }
 }
 
 /// Further variants of [`PeerResponse`]. They only answer a [`NewRequest`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub enum NewResponse {}
+pub enum NewResponse {
+    Connect(ConnectResponse),
+    Survey(Survey),
+}
 
 /// Refuses a new request that some host of a mesh with this format could not read.
 pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal> {
@@ -30,6 +53,8 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
         Envelope::New(NewRequest::Propose(entry) | NewRequest::ProposeFor(_, entry)) => {
             entry.check_format(format)
         }
+        // These change nothing, so an older host can simply refuse them.
+        Envelope::New(NewRequest::Connect(_) | NewRequest::Survey(_)) => Ok(()),
     }
 }
 

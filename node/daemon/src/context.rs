@@ -12,9 +12,7 @@ use crate::{
     history::PageCache,
     kafka::problem::Troubles,
     lifecycle::start_counter::Starts,
-    monitoring::{
-        problem_board::Problems, recent_elections::RecentElections, self_checks::SelfChecks,
-    },
+    monitoring::{problem_board::Problems, recent_elections::RecentElections},
     recovery::{old_copy::Outdated, other_epochs::OtherEpochs},
     storage::unsaved_entries::Unsaved,
     test_hooks::TestHooks,
@@ -146,7 +144,7 @@ pub(crate) struct EvidenceParts {
 /// What the agent knows about its own health.
 pub(crate) struct MonitoringParts {
     /// Measures the agent for its self-checks.
-    pub(crate) self_checks: Arc<SelfChecks>,
+    pub(crate) self_checks: Arc<dyn node_host::checks::tools::Own>,
     pub(crate) problems: Problems,
     /// Recent elections and replication lag, for the self-checks.
     pub(crate) recent_elections: Arc<Mutex<RecentElections>>,

@@ -105,6 +105,12 @@ pub trait Backend: Send + Sync {
     /// The services that `hearten discover` would find.
     async fn found_services(&self) -> Vec<FoundService>;
 
+    /// How busy a host is, and what no check sees there. `None` without an answer in this time.
+    #[doc(hidden)]
+    async fn survey(&self, _host: PeerId, _within: Duration) -> Option<node_host::survey::Survey> {
+        None
+    }
+
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure>;
 }
 

@@ -8,7 +8,10 @@ use node::{
     control::{self, Exit, Query, Request, views::MeshView},
     net::StreamKind,
 };
-use node_api::remote::RemoteClient;
+use node_api::{
+    internal::{AnyRequest, NewRequest},
+    remote::RemoteClient,
+};
 use node_setup::{connection::Connection, operator_key::OperatorKey};
 use protocol::record::check_request::{CheckRequest, SignedCheckRequest};
 use protocol::{
@@ -295,7 +298,13 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
         let (kind, message) = match StreamKind::ALL.into_iter().find(|kind| kind.call() == *call) {
             Some(kind) => (kind, vec![1; 8]),
             None => {
-                (StreamKind::Forward, codec::encode(&variant::<Ask>(call.name).context(call.name)?))
+                let new = [
+                    NewRequest::Connect(Default::default()),
+                    NewRequest::Survey(Default::default()),
+                ];
+                let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
+                let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));
+                (StreamKind::Forward, codec::encode(&request.context(call.name)?))
             }
         };
         for (caller, protocol, papers, rights) in &callers {

@@ -25,11 +25,13 @@ use protocol::{
 macro_rules! calls {
     (
         [$($interface:ident: $request:ident $(or $inner:ident)? { $($who:expr => $($variant:ident)+,)+ })+]
+        NewPeer { $($caller:expr => $($new:ident)+,)+ }
         Remote { $($role:expr => $($remote:ident)+,)+ }
         Http { $($client:expr => $($route:literal)+,)+ }
     ) => {
         pub static CALLS: &[Call] = &[
             $($($(Call { interface: Interface::$interface, name: stringify!($variant), who: $who },)+)+)+
+            $($(Call { interface: Interface::Peer, name: stringify!($new), who: $caller },)+)+
             $($(Call { interface: Interface::Remote, name: stringify!($remote), who: $role },)+)+
             $($(Call { interface: Interface::Http, name: $route, who: $client },)+)+
         ];
@@ -53,6 +55,8 @@ impl Listed for AnyRequest {
             Self::Released(request) => return request.call(),
             Self::New(NewRequest::Propose(_)) => ("Propose", Member),
             Self::New(NewRequest::ProposeFor(..)) => ("ProposeFor", Voter),
+            Self::New(NewRequest::Connect(_)) => ("Connect", Member),
+            Self::New(NewRequest::Survey(_)) => ("Survey", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -93,6 +97,9 @@ calls! {
             Voter => Cause KeepDrill OwnUplinks ProposeFor ExpectEntry,
         }
     ]
+    NewPeer {
+        Member => Connect Survey,
+    }
     Remote {
         Operator(Viewer) => Status Peers Peer Incidents Incident Explain WhyNot Documents Document
             History Mesh RevisionsInUse Proposals Preview Difference Rollback Checks Runbooks Plan

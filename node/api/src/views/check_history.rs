@@ -98,7 +98,7 @@ pub fn verdict_of(agent: &Agent, peer: PeerId, check: &Name) -> Option<Verdict> 
 /// The hosts that run a check, by name. Those on which it doesn't pass come first.
 #[doc(hidden)]
 pub fn hosts_running<'a>(agent: &'a Agent, check: &'a CheckSpec) -> Vec<(PeerId, &'a Member)> {
-    let is_shared = check.from.is_some();
+    let is_shared = check.from.is_some() || check.is_unbound();
     let hosts = agent.ledger().roster().selected(&check.selector).filter(|_| is_recorded(check));
     let mut hosts: Vec<_> = hosts
         .filter(|(peer, _)| !is_shared || verdict_of(agent, *peer, &check.name).is_some())

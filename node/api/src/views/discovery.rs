@@ -1,6 +1,7 @@
 //! What the hosts answer to `hearten discover`.
 
 use super::envelope::Row;
+use node_host::survey::{Survey, UNWATCHED_MAX, Unwatched};
 use node_recipes::HostReport;
 use protocol::types::id::{Labels, Name};
 use serde::{Deserialize, Serialize};
@@ -23,4 +24,21 @@ pub struct FoundService {
     pub name: String,
     pub summary: String,
     pub hosts: Vec<Name>,
+}
+
+/// Something on a host that no check sees.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct UnwatchedRow {
+    pub host: String,
+    pub what: String,
+    /// The command that would cover it.
+    pub command: String,
+}
+
+impl UnwatchedRow {
+    pub fn all(host: &str, survey: &Survey) -> Vec<Self> {
+        let all = survey.unwatched.iter().take(UNWATCHED_MAX).map(Unwatched::describe);
+        all.map(|(what, command)| Self { host: host.to_owned(), what, command }).collect()
+    }
 }

@@ -72,7 +72,7 @@ pub(super) fn warnings(
 }
 
 /// Programs that are often used as checks, but don't end with 2 when their service is down.
-const PLAIN_PROGRAMS: [&str; 24] = [
+const PLAIN_PROGRAMS: [&str; 23] = [
     "curl",
     "wget",
     "redis-cli",
@@ -82,7 +82,6 @@ const PLAIN_PROGRAMS: [&str; 24] = [
     "mariadb",
     "mariadb-admin",
     "psql",
-    "pg_isready",
     "mongosh",
     "systemctl",
     "service",

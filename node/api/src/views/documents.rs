@@ -1,6 +1,6 @@
 //! Documents and revisions as JSON.
 
-use super::{document_warnings::warnings, time_zones::TimeZones};
+use super::{document_warnings::warnings, service_warnings, time_zones::TimeZones};
 use crate::views::envelope::{Row, SCHEMA, list};
 use protocol::{
     agent::Agent,
@@ -193,10 +193,12 @@ impl PreviewView {
         let signed_list = data_encoding::HEXLOWER.encode(&codec::encode(&documents.signed_list()));
         let view = Self { schema: SCHEMA, revision, signed_list, ..Self::default() };
         match ledger.draft(&bundle) {
-            Ok(Draft { documents: after, changes, .. }) => {
-                let changes = changes.iter().map(|change| TouchView::of(ledger, change, &after));
-                let changes = changes.collect();
-                Self { changes, warnings: warnings(ledger, zones, sources, &after), ..view }
+            Ok(draft) => {
+                let Draft { documents: after, changes, .. } = &draft;
+                let changes = changes.iter().map(|change| TouchView::of(ledger, change, after));
+                let mut warnings = warnings(ledger, zones, sources, after);
+                warnings.extend(service_warnings::warnings(ledger, sources, &draft));
+                Self { changes: changes.collect(), warnings, ..view }
             }
             Err(found) => {
                 Self { problems: found.list().to_vec(), more_problems: found.more(), ..view }

@@ -1,12 +1,14 @@
 //! The answer to `hearten status`: the state of the mesh, and what Hearten leaves alone.
 
-use super::{StatusView, old_recipes, secrets::MissingSecret};
+use super::{StatusView, old_recipes, secrets::MissingSecret, services::ServiceRow};
 use protocol::{
     agent::Agent,
     types::time::{Now, Timestamp},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+const SERVICES_NAMED_MAX: usize = 10;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PauseRow {
@@ -46,6 +48,9 @@ pub struct FullStatus {
     /// The open incidents that may still run a step of such a runbook.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     outdated_incidents: Vec<String>,
+    /// The services and sites, those with problems first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    services: Vec<ServiceRow>,
 }
 
 impl PauseRow {
@@ -84,7 +89,13 @@ impl FullStatus {
             partial: agent.ledger().is_slice(),
             outdated_runbooks: old_recipes::runbooks(agent),
             outdated_incidents: old_recipes::incidents(agent),
+            services: ServiceRow::all(agent),
         }
+    }
+
+    #[doc(hidden)]
+    pub fn services(&self) -> &[ServiceRow] {
+        &self.services
     }
 
     #[doc(hidden)]
@@ -113,8 +124,10 @@ impl FullStatus {
                     format!("upgrade all hosts, and run `{}`", old_recipes::REMEDY),
                 ]
             });
+        let down = self.services.iter().filter(|one| one.is_down()).take(SERVICES_NAMED_MAX);
         partial
             .into_iter()
+            .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))
             .chain(outdated)
             .chain(self.outdated_incidents_note())
             .chain(paused)

@@ -51,13 +51,24 @@ pub struct FullMeshView {
     pub remote_operators: BTreeSet<Name>,
     #[serde(default)]
     pub web_urls: Vec<String>,
+    /// Whether all hosts can bind recipes to what they run.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub has_mesh_wide_recipes: bool,
 }
 
 impl FullMeshView {
     pub fn of(agent: &Agent, now: Now) -> Option<Self> {
         let (remote_operators, web_urls) =
             (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
-        Some(Self { mesh: MeshView::of(agent, now)?, remote_operators, web_urls })
+        let has_mesh_wide_recipes =
+            agent.ledger().format() >= protocol::types::internal::since::SERVICES;
+        Some(Self {
+            mesh: MeshView::of(agent, now)?,
+            remote_operators,
+            web_urls,
+            has_mesh_wide_recipes,
+        })
     }
 }
 

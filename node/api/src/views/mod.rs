@@ -26,6 +26,9 @@ pub mod past;
 mod peer;
 pub mod runbooks;
 pub mod secrets;
+mod service_warnings;
+#[doc(hidden)]
+pub mod services;
 mod statistics;
 mod status;
 pub mod streams;

@@ -1,11 +1,16 @@
 //! The documents and incidents that drills and rehearsals read.
 
+use protocol::document::{
+    Document,
+    parse::{parse, parse_tests},
+};
 use protocol::{
     document::bundle::Source,
     ledger::{Ledger, past::PastIncident},
     types::{id::IncidentId, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// The answer has to fit into one message.
 const INCIDENTS_MAX: usize = 5_000;
@@ -19,6 +24,30 @@ pub struct SourcesView {
     /// Whether an operator has frozen all repairs.
     pub is_frozen: bool,
     pub now: Timestamp,
+    /// The whole files that have tests, if all their documents are still in effect.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
+    pub tested: Vec<Source>,
+}
+
+fn tested_files(ledger: &Ledger) -> Vec<Source> {
+    let store = ledger.documents();
+    let origins: BTreeSet<u64> =
+        store.documents().keys().filter_map(|key| store.origin(key)).collect();
+    let revisions = origins.into_iter().filter_map(|number| store.revision_numbered(number));
+    let files = revisions.flat_map(|revision| {
+        revision.bundle.bundle.sources.iter().filter(|source| {
+            let is_current = |document: &Document| {
+                let key = document.key();
+                store.origin(&key) == Some(revision.number)
+                    && store.documents().get(&key) == Some(document)
+            };
+            source.text.contains("test]]")
+                && parse_tests(source).is_ok_and(|tests| !tests.is_empty())
+                && parse(source).is_ok_and(|all| all.iter().all(|one| is_current(&one.document)))
+        })
+    });
+    files.cloned().collect()
 }
 
 impl SourcesView {
@@ -26,7 +55,13 @@ impl SourcesView {
         let revision = ledger.documents().revision();
         let all = ledger.documents().written_at(revision).unwrap_or_default().into_iter();
         let sources = all.map(|(key, one)| Source { file: key.to_string(), text: one.text });
-        Self { revision, sources: sources.collect(), is_frozen: ledger.frozen().is_some(), now }
+        Self {
+            revision,
+            sources: sources.collect(),
+            is_frozen: ledger.frozen().is_some(),
+            now,
+            tested: tested_files(ledger),
+        }
     }
 }
 

@@ -117,6 +117,10 @@ pub struct ResultRow {
     pub flapping: bool,
     /// Another failing check that explains this failure, so it doesn't open an incident.
     pub muted_by: Option<Name>,
+    /// The state of its service or site, such as `serving` or `stopped`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub state: Option<String>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -242,6 +246,7 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Va
         summary: state.summary.clone(),
         flapping: state.flapping,
         muted_by: state.muted_by.clone(),
+        state: agent.view().details(peer, name).status.map(|status| status.as_str().to_owned()),
     });
     let silence = ledger.incident_store().silence_of(peer).and_then(|incident| {
         let Trigger::Silent { kind, since, witnesses: reports } = &incident.trigger else {
@@ -261,10 +266,18 @@ pub(crate) fn peer(agent: &Agent, peer: PeerId, member: &Member, now: Now) -> Va
         let state = current.and_then(|report| report.checks.get(&check.name));
         check.selector.fits(&member.labels)
             && !check.is_judged_by_leader()
+            && (state.is_some() || !check.is_unbound())
             && state.is_none_or(|state| state.verdict == Verdict::Unknown)
     });
+    let items = current.into_iter().flat_map(|report| &report.checks);
+    let items = items.filter(|(name, state)| {
+        state.verdict == Verdict::Unknown
+            && name.item().is_some()
+            && ledger.documents().check_spec(&name.base()).is_some_and(|it| it.is_unbound())
+    });
+    let pending = pending.map(|check| &check.name).chain(items.map(|(name, _)| name));
     json!(PeerView {
-        pending_checks: pending.map(|check| check.name.clone()).collect(),
+        pending_checks: pending.cloned().collect(),
         paused_for: agent
             .pauses_of(peer, now)
             .iter()

@@ -186,6 +186,20 @@ impl Sample {
     }
 
     /// The latest incident.
+    /// Starts all hosts with this release.
+    #[cfg(test)]
+    pub(crate) fn upgraded(mut self) -> Self {
+        let members = self.agent.ledger().roster().members();
+        for (place, mut peer) in
+            (1..).zip(Vec::from_iter(members.map(|(_, one)| one.info().clone())))
+        {
+            (peer.generation, peer.run.format) = (2, protocol::types::format::Format::NEWEST);
+            peer.run.signature = key(place).sign(&peer.signed_start()).to_vec();
+            self.commit(place, Record::PeerStarted { peer });
+        }
+        self
+    }
+
     pub fn incident(&self) -> IncidentId {
         *self.agent.ledger().incidents().keys().next_back().unwrap()
     }

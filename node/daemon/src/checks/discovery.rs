@@ -3,6 +3,7 @@
 //! A request can't introduce a check. A host only tries the recipes in its binary and in its own
 //! folder, and from that folder no check that starts a program: those need a signature.
 
+use crate::history::PageCache;
 use futures::{StreamExt, stream};
 use node_agent::shared_agent::SharedAgent;
 use node_api::{
@@ -11,10 +12,11 @@ use node_api::{
 };
 use node_disk::blocking::run_blocking;
 use node_host::{
-    checks::{self, tools::Tools},
+    checks::{self, Judged, tools::Tools},
     environment::Environment,
     inventory,
     secrets::Secrets,
+    survey::Survey,
 };
 use node_net::{Net, StreamKind};
 use node_recipes::{HostReport, Recipe, Trial, findings};
@@ -22,7 +24,7 @@ use protocol::{
     agent::Observation,
     codec,
     document::spec::CheckSpec,
-    types::{id::PeerId, verdict::Verdict},
+    types::{id::PeerId, internal::since, verdict::Verdict},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,6 +50,8 @@ pub(crate) struct State {
     /// One report at a time, so that requests can't overload the host.
     turn: Mutex<()>,
     for_page: Mutex<Option<(Instant, Vec<FoundService>)>>,
+    pub(crate) survey_turn: Mutex<()>,
+    pub(crate) surveys: PageCache<PeerId, Survey>,
 }
 
 pub(crate) struct Discovery {
@@ -59,12 +63,17 @@ pub(crate) struct Discovery {
     pub(crate) state: Arc<State>,
 }
 
-async fn recipes() -> Result<Vec<Recipe>, String> {
-    let loaded = run_blocking(|| node_recipes::load(None)).await;
-    loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
-}
-
 impl Discovery {
+    async fn recipes(&self) -> Result<Vec<Recipe>, String> {
+        let loaded = run_blocking(|| node_recipes::load(None)).await;
+        let mut recipes =
+            loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        if self.agent.lock().ledger().format() >= since::SERVICES {
+            recipes.iter_mut().for_each(Recipe::make_mesh_wide);
+        }
+        Ok(recipes)
+    }
+
     pub(crate) async fn report(
         &self,
         programs: BTreeSet<String>,
@@ -75,14 +84,14 @@ impl Discovery {
         let mut inventory =
             inventory::take(&self.tools.facts, programs.into_iter().take(PROGRAMS_MAX).collect())
                 .await;
-        let recipes = if tries { recipes().await } else { Ok(Vec::new()) };
+        let recipes = if tries { self.recipes().await } else { Ok(Vec::new()) };
         let recipes = recipes.unwrap_or_else(|why| {
             inventory.problems.push(format!("no check was tried: {why}"));
             Vec::new()
         });
         let mut all = Vec::new();
         for finding in findings(&recipes, &inventory).0 {
-            let checks = finding.check_specs();
+            let checks = finding.checks_beside(&recipes);
             if finding.recipe.file.is_none()
                 || !checks.iter().any(|check| checks::runs_program(&check.probe))
             {
@@ -112,10 +121,14 @@ impl Discovery {
             };
             for item in items {
                 let Some(of_item) = check.for_item(&item) else { continue };
-                let (run, _) =
-                    checks::run_spec(&of_item, &environment, &self.tools, Some(&self.secrets))
-                        .await;
-                if run.verdict != Verdict::Pass {
+                let Judged { run, details, .. } = checks::run_with_details(
+                    &of_item,
+                    &environment,
+                    &self.tools,
+                    Some(&self.secrets),
+                )
+                .await;
+                if run.verdict != Verdict::Pass || details.status.is_some() {
                     trials.push(Trial {
                         finding: finding.clone(),
                         item: Some(item),
@@ -178,7 +191,8 @@ impl Discovery {
         if let Some((_, services)) = kept.as_ref().filter(|(at, _)| at.elapsed() < PAGE_KEPT_FOR) {
             return services.clone();
         }
-        let recipes = recipes()
+        let recipes = self
+            .recipes()
             .await
             .inspect_err(|why| tracing::warn!(why, "a recipe is invalid"))
             .unwrap_or_default();

@@ -7,12 +7,13 @@ use super::{
 };
 use crate::{
     audit,
+    checks::{neighbors, surveys},
     context::Daemon,
     recovery::{epoch_watch, old_copy},
     upgrade,
 };
 use node_api::{
-    internal::{AnyRequest, AnyResponse, NewRequest},
+    internal::{AnyRequest, AnyResponse, NewRequest, NewResponse},
     peer_messages::{PeerRequest, PeerResponse},
 };
 use node_net::JoinBinding;
@@ -33,6 +34,12 @@ pub(crate) async fn answer_ask(
         Envelope::New(NewRequest::Propose(entry)) => propose(daemon, from, entry).await?.into(),
         Envelope::New(NewRequest::ProposeFor(member, entry)) => {
             propose_for(daemon, member, entry).await?.into()
+        }
+        Envelope::New(NewRequest::Connect(request)) => {
+            Envelope::New(NewResponse::Connect(neighbors::connect(daemon, from, &request).await?))
+        }
+        Envelope::New(NewRequest::Survey(_)) => {
+            Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
         }
     })
 }

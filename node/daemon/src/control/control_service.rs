@@ -138,7 +138,14 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
         Request::Streams => streams(daemon).await,
         Request::Discover { programs } => {
-            Ok(views::envelope::list(daemon.discovery().ask_all(programs, true).await))
+            let discovery = daemon.discovery();
+            let (hosts, unwatched) = tokio::join!(
+                discovery.ask_all(programs, true),
+                crate::checks::surveys::unwatched(daemon)
+            );
+            let mut answer = views::envelope::list(hosts);
+            answer["unwatched"] = serde_json::json!(unwatched);
+            Ok(answer)
         }
         Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,
         Request::RunCheckOn { request } => manual_checks::run_anywhere(daemon, request).await,

@@ -149,6 +149,13 @@ impl Backend for Daemon {
         commit::catch_up(self, within).await
     }
 
+    async fn survey(&self, host: PeerId, within: Duration) -> Option<node_host::survey::Survey> {
+        let daemon = self.this.upgrade()?;
+        let asking = async move { crate::checks::surveys::of_host(&daemon, host).await };
+        let answer = self.checks.discovery.surveys.answer(host, asking, within).await?;
+        answer.as_ref().as_ref().ok().cloned()
+    }
+
     async fn found_services(&self) -> Vec<FoundService> {
         self.discovery().services().await
     }

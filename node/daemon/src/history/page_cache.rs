@@ -5,7 +5,6 @@ use futures::{
     future::{BoxFuture, Shared},
 };
 use node_api::Failure;
-use node_http::backend::Fetched;
 use parking_lot::Mutex;
 use protocol::{
     history::{Excerpt, Period},
@@ -25,25 +24,32 @@ const KEPT_MAX: usize = 128;
 
 pub(crate) type Question = (PeerId, Option<Name>, Period);
 
-struct Kept {
+type Fetched<A> = Arc<Result<A, Failure>>;
+
+struct Kept<A> {
     asked: Instant,
-    answer: Shared<BoxFuture<'static, Fetched>>,
+    answer: Shared<BoxFuture<'static, Fetched<A>>>,
     /// It is shown until the new answer is there.
-    earlier: Option<Fetched>,
+    earlier: Option<Fetched<A>>,
 }
 
 /// The answers for pages, which are rendered every second while they are open.
-#[derive(Default)]
-pub(crate) struct PageCache(Mutex<BTreeMap<Question, Kept>>);
+pub(crate) struct PageCache<Q = Question, A = Vec<Excerpt>>(Mutex<BTreeMap<Q, Kept<A>>>);
 
-impl PageCache {
+impl<Q, A> Default for PageCache<Q, A> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<Q: Ord + Clone, A: Send + Sync + 'static> PageCache<Q, A> {
     /// `None` if the host takes longer than `within`. It is still asked, for the next update of the page.
     pub(crate) async fn answer(
         &self,
-        question: Question,
-        asking: impl Future<Output = Result<Vec<Excerpt>, Failure>> + Send + 'static,
+        question: Q,
+        asking: impl Future<Output = Result<A, Failure>> + Send + 'static,
         within: Duration,
-    ) -> Option<Fetched> {
+    ) -> Option<Fetched<A>> {
         let (answer, earlier) = {
             let mut all = self.0.lock();
             all.retain(|_, kept| kept.asked.elapsed() < PAGE_KEPT_FOR * 3);
@@ -51,7 +57,8 @@ impl PageCache {
                 all.pop_first();
             }
             if all.get(&question).is_none_or(|kept| kept.asked.elapsed() >= PAGE_KEPT_FOR) {
-                let earlier = all.get(&question).and_then(|kept| kept.answer.peek().cloned());
+                let earlier =
+                    all.get(&question).and_then(|kept| kept.answer.clone().now_or_never());
                 let answer = tokio::spawn(asking).map(|asked| {
                     Arc::new(
                         asked.unwrap_or_else(|error| Err(Failure::unavailable(error.to_string()))),

@@ -41,6 +41,14 @@ impl Own for SelfChecks {
         }
     }
 
+    async fn reach_from_neighbor(
+        &self,
+        port: u16,
+        preferred: Option<&str>,
+    ) -> Option<(String, bool)> {
+        crate::checks::neighbors::reach(&*self.0.upgrade()?, port, preferred).await
+    }
+
     async fn measure(&self, probe: MeshProbe) -> Measured {
         let Some(daemon) = self.0.upgrade() else {
             return Measured::Nothing("the agent is stopping".to_owned());

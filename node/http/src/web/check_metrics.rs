@@ -52,6 +52,15 @@ pub(super) fn register(
             values.get_or_create(&labels).set(latest.value);
         }
     }
+    let states = Values::default();
+    for (service, state) in node_api::views::services::states_on(agent, me) {
+        states.get_or_create(&vec![label("service", &service), label("state", state)]).set(1.0);
+    }
+    registry.register(
+        "service_state",
+        "1 for the current state of each service and site on this host",
+        states,
+    );
     registry.register(
         "check_value",
         "The latest value of a metric of a check on this host",

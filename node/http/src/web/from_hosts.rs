@@ -6,14 +6,22 @@ use axum::http::Uri;
 use futures::future::join_all;
 use node_api::views::{
     StepOutputView, check_history::hosts_running, discovery::FoundService, find_peer,
+    services::ServiceRow,
 };
+use node_host::survey::Survey;
 use protocol::{
     agent::Agent,
     document::spec::CheckSpec,
     history::Period,
-    types::id::{IncidentId, Name, PeerId},
+    types::{
+        id::{IncidentId, Name, PeerId},
+        time::Timestamp,
+    },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// A first view doesn't wait longer for a host. The next update has its answer.
 const HISTORY_WITHIN: Duration = Duration::from_millis(60);
@@ -31,6 +39,7 @@ pub struct FromHosts {
     pub(super) drill: Option<Result<protocol::drill_report::DrillReport, node_api::Failure>>,
     /// A host is missing while it is being asked.
     pub(super) histories: BTreeMap<PeerId, Fetched>,
+    pub(super) surveys: BTreeMap<PeerId, Survey>,
 }
 
 /// The hosts on the page of a check.
@@ -64,8 +73,30 @@ pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) 
     ShownHosts { charted: chosen.or(rows.first().copied()), rows, matching: all.len() }
 }
 
+/// A mesh that is younger than an hour has too little for the bars of a day.
+pub(super) fn period_of_board(agent: &Agent, now: Timestamp) -> Period {
+    let founded = agent.ledger().roster().members().map(|(_, member)| member.joined_at).min();
+    if founded.is_some_and(|at| at >= Period::Hour.start(now)) { Period::Hour } else { Period::Day }
+}
+
+/// The hosts whose load a page shows.
+fn surveyed(agent: &Agent, uri: &Uri) -> Vec<PeerId> {
+    let named = uri.path().strip_prefix("/hosts/");
+    let hosts = agent.ledger().roster().running().filter(|(_, member)| {
+        named.map_or(uri.path() == "/", |name| member.info().name.as_str() == name)
+    });
+    let hosts: Vec<PeerId> = hosts.map(|(peer, _)| peer).take(HOSTS_PER_PAGE + 1).collect();
+    if hosts.len() > HOSTS_PER_PAGE { Vec::new() } else { hosts }
+}
+
 /// The hosts whose history a page needs, and the check.
 fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId>, Option<Name>)> {
+    if uri.path() == "/" {
+        let services = ServiceRow::all(agent);
+        let worst = services.iter().filter_map(|one| find_peer(agent, &one.hosts.first()?.host));
+        let hosts: BTreeSet<PeerId> = worst.map(|(peer, _)| peer).collect();
+        return Some((hosts.into_iter().take(HOSTS_PER_PAGE).collect(), None));
+    }
     if let Some(name) = uri.path().strip_prefix("/hosts/") {
         let (peer, _) = find_peer(agent, name)
             .filter(|(peer, _)| !agent.ledger().roster().is_agentless(*peer))?;
@@ -98,14 +129,20 @@ impl FromHosts {
                 .and_then(Result::ok);
         }
         let (hosts, check) = questions(&backend.agent(), uri, &query).unwrap_or_default();
+        let now = backend.log_now();
+        let surveyed = surveyed(&backend.agent(), uri);
+        let period =
+            if uri.path() == "/" { period_of_board(&backend.agent(), now) } else { period(&query) };
         let ask = async |host| {
-            Some((
-                host,
-                backend.history(host, check.clone(), period(&query), HISTORY_WITHIN).await?,
-            ))
+            Some((host, backend.history(host, check.clone(), period, HISTORY_WITHIN).await?))
         };
-        found.histories =
-            join_all(hosts.into_iter().map(ask)).await.into_iter().flatten().collect();
+        let survey = async |host| Some((host, backend.survey(host, HISTORY_WITHIN).await?));
+        let (histories, surveys) = futures::join!(
+            join_all(hosts.into_iter().map(ask)),
+            join_all(surveyed.into_iter().map(survey))
+        );
+        found.histories = histories.into_iter().flatten().collect();
+        found.surveys = surveys.into_iter().flatten().collect();
         found
     }
 

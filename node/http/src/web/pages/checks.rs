@@ -73,7 +73,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
                         (if bad > 0 { Mark::Down } else { Mark::Healthy }) a href={ "/checks/" (check.name) } { (check.name) }
                         span.sum.plain { (check.probe.kind()) @if is_recorded(check) { ", every " (duration(check.every)) } }
                     }
-                    td.num { (view.ledger.roster().selected(&check.selector).count()) }
+                    td.num { (if check.is_unbound() { hosts_running(view.agent, check).len() } else { view.ledger.roster().selected(&check.selector).count() }) }
                     td.num { (bad) }
                 } } }
             }

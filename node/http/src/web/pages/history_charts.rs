@@ -9,6 +9,8 @@ use protocol::{
     types::{time::Timestamp, verdict::Verdict},
 };
 
+const SLOTS_MIN: u32 = 10;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Window {
     pub(super) period: Period,
@@ -22,9 +24,13 @@ impl Window {
             .filter_map(move |slot| Some((self.period.place(slot.at, self.now)?, slot.value)))
     }
 
-    fn plot(self, height: u32, label: &str, content: Markup) -> Markup {
+    pub(super) fn slots(self) -> u32 {
+        self.period.slots().try_into().unwrap_or(u32::MAX)
+    }
+
+    fn plot(self, first: u32, height: u32, label: &str, content: Markup) -> Markup {
         html! {
-            svg.plot viewBox={ "0 0 " (self.period.slots()) " 100" } preserveAspectRatio="none" height=(height)
+            svg.plot viewBox={ (first) " 0 " (self.slots() - first) " 100" } preserveAspectRatio="none" height=(height)
                 role="img" aria-label=(label) { (content) }
         }
     }
@@ -34,8 +40,18 @@ impl Window {
         html! { p.axis.soft { span { (start) " ago" } span { "now" } } }
     }
 
-    /// A short failure is a low bar, and a long one fills its slot.
+    /// The first slot with data in any of these, but early enough for a bar that can be read.
+    pub(super) fn first_slot<'a>(self, all: impl Iterator<Item = &'a [Slot<Times>]>) -> u32 {
+        let first = all.flat_map(|verdicts| self.placed(verdicts)).map(|(x, _)| x).min();
+        first.unwrap_or(0).min(self.slots().saturating_sub(SLOTS_MIN))
+    }
+
     pub(super) fn strip(self, verdicts: &[Slot<Times>]) -> Markup {
+        self.strip_from(0, verdicts)
+    }
+
+    /// A short failure is a low bar, and a long one fills its slot.
+    pub(super) fn strip_from(self, first: u32, verdicts: &[Slot<Times>]) -> Markup {
         let bars = |verdict: Verdict| {
             let heights = self.placed(verdicts).filter_map(|(x, times)| {
                 let worst = times.worst()?;
@@ -69,10 +85,11 @@ impl Window {
         let failures = verdicts.iter().filter(|slot| slot.value.fail_ms > 0).count();
         let label = format!("Failures in {} of {}", failures, counted(verdicts.len(), "time slot"));
         self.plot(
+            first,
             16,
             &label,
             html! {
-                path.grid d={ "M0 50H" (self.period.slots()) } {}
+                path.grid d={ "M" (first) " 50H" (self.period.slots()) } {}
                 @for verdict in [Verdict::Pass, Verdict::Unknown, Verdict::Warn, Verdict::Fail] {
                     @let bars = bars(verdict);
                     @if !bars.is_empty() { path.(verdict.as_str()) d=(bars) {} }
@@ -94,6 +111,7 @@ impl Window {
 
     pub(super) fn small_chart(self, metric: &MetricExcerpt) -> Markup {
         self.plot(
+            0,
             24,
             &format!("Chart of {}", metric.latest.label),
             self.line(metric, Scale::of(metric)),
@@ -130,7 +148,7 @@ impl Window {
                     span.soft { @for limit in Scale::limits_in_words(latest) { " · " (limit) } }
                 }
                 div.scale { span { (short(scale.high)) } span { (short(scale.low)) } }
-                (self.plot(120, &format!("Chart of {title}"), drawing))
+                (self.plot(0, 120, &format!("Chart of {title}"), drawing))
                 (self.axis())
             }
         }
@@ -181,6 +199,8 @@ mod tests {
         ] {
             assert!(chart.contains(part), "{part}: {chart}");
         }
+        let later = Window { now: minute(30), ..window };
+        assert_eq!(later.first_slot([&excerpt.verdicts[..]].into_iter()), 30);
         let strip = window.strip(&excerpt.verdicts).0;
         assert!(strip.contains("\"M0 100v-100h2V100zM5 100v-100h1V100z\""), "{strip}");
         assert!(strip.contains("class=\"fail\" d=\"M5 100v-100h1V100z\""), "{strip}");

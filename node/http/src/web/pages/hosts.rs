@@ -139,6 +139,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
             (head) (view.live(checks(view, peer)))
             div {
                 h2 { "Facts" } (facts)
+                (view.live(super::board::surveys(view)))
                 h2 { "Run a runbook" }
                 ul.plain { @for runbook in runbooks.take(ROWS_MAX) {
                     li { a href={ "/runbooks/" (runbook.name) "?host=" (name) "&run=now#run" } { (runbook.name) "…" } }
@@ -173,7 +174,7 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                     th scope="row" {
                         (checks::mark(Some(state.verdict)))
                         a href={ "/checks/" (name.base()) "?host=" (host) } { (name) }
-                        em { (state.verdict.as_str()) } span.sum { (state.summary) }
+                        em { (state.verdict.as_str()) @if let Some(status) = view.agent.view().details(peer, name).status { ", " (status.as_str()) } } span.sum { (state.summary) }
                     }
                     td.strip {
                         @if let Some(result) = history.iter().find(|result| result.name == *name) {

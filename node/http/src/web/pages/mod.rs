@@ -1,8 +1,9 @@
 //! The web pages, rendered on the server. `maud` escapes every value.
 //!
-//! `frame` surrounds each page. `widgets`, `forms`, `incident_lists`, `incident_chart` and
+//! `frame` surrounds each page. `widgets`, `forms`, `board`, `incident_lists`, `incident_chart` and
 //! `history_charts` are shared parts, and `breakdown` belongs to the history. All other files are pages.
 
+mod board;
 mod breakdown;
 mod checks;
 mod drill;

@@ -1,14 +1,14 @@
 //! The overview. Its heading says whether a person has to act.
 
 use super::{
-    forms,
+    board, forms,
     hosts::{MarkedHost, marked_hosts},
     incident_lists::{mark_of, open_list, past_list, row},
     view::{ROWS_MAX, View},
     widgets::{Mark, counted, day_strip, legend, sentence},
 };
 use maud::{Markup, html};
-use node_api::views::{Health, PeerRow, PeerState};
+use node_api::views::{Health, PeerRow, PeerState, services::ServiceRow};
 use protocol::ledger::incident::Incident;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,10 +22,14 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     let hosts = marked_hosts(view);
     html! {
         div.over.large[hosts.len() > SMALL_MESH] {
-            (view.live(problems(view, &hosts)))
+            div {
+                (view.live(problems(view, &hosts)))
+                (view.live(board::services(view, &ServiceRow::all(view.agent))))
+            }
             section.hosts {
                 h2 { a href="/hosts" { "Hosts" } }
                 (view.live(map(&hosts)))
+                (view.live(board::surveys(view)))
                 div.stop { (forms::freeze()) (forms::maintenance("")) }
             }
             (view.live(last_day(view)))
@@ -81,9 +85,18 @@ pub(super) fn calm_state(view: &View<'_>) -> (Mark, String) {
             || (host.state == PeerState::Up && host.health == Health::Failing)
     };
     match view.status.hosts.iter().filter(is_broken).count() {
+        0 if has_stopped_service(view) => (Mark::Unreported, "A service is stopped".to_owned()),
         0 => (Mark::Good, "No action needed".to_owned()),
         broken => (Mark::Unreported, format!("{} not healthy", counted(broken, "host"))),
     }
+}
+
+fn has_stopped_service(view: &View<'_>) -> bool {
+    let mut ailing = view.agent.view().failing_peers();
+    ailing.any(|(peer, _, checks)| {
+        view.ledger.roster().is_running(peer)
+            && checks.iter().any(|check| view.agent.view().details(peer, check).is_stopped())
+    })
 }
 
 /// The checks that do not pass and have no open incident, with the reason.
@@ -100,6 +113,9 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
     let rows = checks.filter(|one| !covered.contains(one)).filter_map(|(peer, check)| {
         let (state, host) =
             (view.agent.view().check(peer, check)?, view.ledger.roster().name(peer));
+        if state.muted_by.is_some() && view.agent.view().details(peer, check).is_stopped() {
+            return None;
+        }
         let why = sentence(&view.agent.why_not(view.now, check, peer).text);
         let texts = [html! { (check) ": " (state.verdict.as_str()) }, view.age(state.since), why];
         Some(row(Mark::Unreported, &format!("/hosts/{host}"), &host, texts))

@@ -1,0 +1,173 @@
+//! The services and sites of the mesh, from the health reports.
+
+use protocol::{
+    agent::Agent,
+    document::spec::ProbeSpec,
+    internal::ServiceStatus,
+    types::{
+        health_report::CheckState,
+        id::{Name, PeerId},
+        time::Timestamp,
+        verdict::Verdict,
+    },
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::{cmp::Reverse, collections::BTreeMap};
+
+const HOSTS_NAMED_MAX: usize = 3;
+
+/// The state of a service whose host is down, or whose check has no clear result.
+const UNKNOWN: &str = "unknown";
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ServiceRow {
+    /// A unit, a container, the address of a site, or the name of a check.
+    pub name: String,
+    pub is_site: bool,
+    /// The number of hosts in each state.
+    pub states: BTreeMap<String, usize>,
+    /// At most three hosts, the worst first.
+    pub hosts: Vec<ServiceOnHost>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ServiceOnHost {
+    pub host: String,
+    /// The check that says most about it.
+    #[schemars(with = "String")]
+    pub check: Name,
+    pub state: String,
+    /// The verdict that goes with the state.
+    pub verdict: String,
+    #[schemars(with = "super::envelope::Time")]
+    pub since: Timestamp,
+}
+
+/// What one check says about a service.
+#[derive(Clone, Copy)]
+struct Seen<'a> {
+    peer: PeerId,
+    check: &'a Name,
+    state: &'a CheckState,
+    status: Option<ServiceStatus>,
+    asks_server: bool,
+}
+
+impl Seen<'_> {
+    fn severity(&self) -> u8 {
+        match self.status.map(ServiceStatus::verdict) {
+            Some(Verdict::Pass) => 0,
+            Some(Verdict::Unknown) | None => 1,
+            Some(Verdict::Warn) => 2,
+            Some(Verdict::Fail) => 3,
+        }
+    }
+
+    /// A cause comes before its effects, and an answer of the server before the state of its unit.
+    fn weight(&self) -> impl Ord + use<> {
+        (self.state.muted_by.is_none(), self.severity(), self.asks_server)
+    }
+
+    fn word(&self) -> &'static str {
+        self.status.map_or(UNKNOWN, ServiceStatus::as_str)
+    }
+}
+
+/// The services of one host, each with whether it is a site.
+fn on_host(agent: &Agent, peer: PeerId) -> BTreeMap<(bool, String), Seen<'_>> {
+    let is_up =
+        agent.ledger().roster().is_running(peer) && agent.view().is_alive(peer) != Some(false);
+    let mut all = BTreeMap::<_, Seen<'_>>::new();
+    for (check, state) in agent.view().report(peer).into_iter().flat_map(|report| &report.checks) {
+        let Some(spec) = agent.ledger().documents().check_spec(&check.base()) else { continue };
+        let details = agent.view().details(peer, check);
+        let (key, status) = match (&spec.probe, details.status) {
+            (ProbeSpec::Site(_), Some(status)) => {
+                ((true, check.item().unwrap_or(check.as_str()).to_owned()), Some(status))
+            }
+            (_, Some(status)) => ((false, details.service), Some(status)),
+            (ProbeSpec::Http(_), None) if spec.service.is_none() && !spec.is_unbound() => {
+                let status = match state.verdict {
+                    Verdict::Pass | Verdict::Warn => Some(ServiceStatus::Serving),
+                    Verdict::Fail => Some(ServiceStatus::AnswersWrongly),
+                    Verdict::Unknown => None,
+                };
+                ((true, check.to_string()), status)
+            }
+            (_, None) => continue,
+        };
+        let asks_server = matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_));
+        let seen = Seen { peer, check, state, status: status.filter(|_| is_up), asks_server };
+        let best = all.entry(key).or_insert(seen);
+        if seen.weight() > best.weight() {
+            *best = seen;
+        }
+    }
+    all
+}
+
+/// The state of each service of a host.
+pub fn states_on(agent: &Agent, peer: PeerId) -> Vec<(String, &'static str)> {
+    on_host(agent, peer).into_iter().map(|((_, name), seen)| (name, seen.word())).collect()
+}
+
+impl ServiceRow {
+    /// Those with problems come first, and then the sites.
+    pub fn all(agent: &Agent) -> Vec<Self> {
+        let roster = agent.ledger().roster();
+        let mut all = BTreeMap::<_, Vec<Seen<'_>>>::new();
+        for (key, seen) in roster.members().flat_map(|(peer, _)| on_host(agent, peer)) {
+            all.entry(key).or_default().push(seen);
+        }
+        let rows = all.into_iter().map(|((is_site, name), mut hosts)| {
+            let name_of = |seen: &Seen<'_>| roster.member(seen.peer).map(|one| &one.info().name);
+            hosts.sort_by_cached_key(|seen| (Reverse(seen.severity()), name_of(seen)));
+            let mut states = BTreeMap::new();
+            hosts.iter().for_each(|seen| *states.entry(seen.word().to_owned()).or_default() += 1);
+            let named = hosts.iter().take(HOSTS_NAMED_MAX).map(|seen| ServiceOnHost {
+                host: roster.name(seen.peer),
+                check: seen.check.clone(),
+                state: seen.word().to_owned(),
+                verdict: seen
+                    .status
+                    .map_or(Verdict::Unknown, ServiceStatus::verdict)
+                    .as_str()
+                    .to_owned(),
+                since: seen.state.since,
+            });
+            let worst = hosts.first().map_or(0, Seen::severity);
+            ((Reverse(worst), !is_site), Self { name, is_site, states, hosts: named.collect() })
+        });
+        let mut rows: Vec<_> = rows.collect();
+        rows.sort_by_key(|(order, _)| *order);
+        rows.into_iter().map(|(_, row)| row).collect()
+    }
+
+    pub fn host_count(&self) -> usize {
+        self.states.values().sum()
+    }
+
+    /// The verdict that goes with its worst state.
+    pub fn verdict(&self) -> Option<Verdict> {
+        let worst = self.hosts.first().filter(|worst| worst.state != UNKNOWN)?;
+        let all = [Verdict::Pass, Verdict::Unknown, Verdict::Warn, Verdict::Fail];
+        all.into_iter().find(|verdict| verdict.as_str() == worst.verdict)
+    }
+
+    /// Its worst state and the hosts in it, such as `stopped on web-1, web-2`.
+    pub fn summary(&self) -> String {
+        let state = self.hosts.first().map_or(UNKNOWN, |worst| &worst.state);
+        let named = self.hosts.iter().filter(|one| one.state == state).map(|one| one.host.as_str());
+        let (named, count) = (Vec::from_iter(named), self.states.get(state).copied().unwrap_or(0));
+        let hosts = if count > named.len() { format!("{count} hosts") } else { named.join(", ") };
+        format!("{} on {hosts}", state.replace('-', " "))
+    }
+
+    /// Whether it is down on a host that is up.
+    pub fn is_down(&self) -> bool {
+        matches!(self.verdict(), Some(Verdict::Warn | Verdict::Fail))
+    }
+}

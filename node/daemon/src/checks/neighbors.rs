@@ -1,0 +1,57 @@
+//! Lets a neighbor connect to a port of this host, to see what a visitor sees.
+//!
+//! The neighbor only connects to the address that the log has for the caller, and sends nothing.
+
+use crate::{cluster::peer_client, context::Daemon};
+use node_api::internal::{ConnectRequest, ConnectResponse, NewRequest, NewResponse};
+use node_host::system::shortage;
+use protocol::{
+    internal::Envelope,
+    types::{id::PeerId, rendezvous_hash},
+};
+use std::time::Duration;
+use tokio::{net::TcpStream, time::timeout};
+
+/// It leaves time for a lost packet.
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// Returns the name of the neighbor, and whether it could connect. `None` if none has answered.
+pub(crate) async fn reach(
+    daemon: &Daemon,
+    port: u16,
+    preferred: Option<&str>,
+) -> Option<(String, bool)> {
+    let (peer, name) = {
+        let agent = daemon.agent();
+        let up =
+            agent.ledger().roster().running().filter(|(peer, _)| {
+                *peer != daemon.me && agent.view().is_alive(*peer) == Some(true)
+            });
+        let (peer, member) = up.max_by_key(|(peer, member)| {
+            let is_preferred = Some(member.info().name.as_str()) == preferred;
+            (is_preferred, rendezvous_hash::weight(daemon.me.bits(), *peer))
+        })?;
+        (peer, member.info().name.to_string())
+    };
+    let request = Envelope::New(NewRequest::Connect(ConnectRequest { port }));
+    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await;
+    let answer = answer.inspect_err(|why| tracing::debug!(%why, "a neighbor has not tried a port"));
+    let Envelope::New(NewResponse::Connect(response)) = answer.ok()? else { return None };
+    Some((name, response.has_connected))
+}
+
+pub(crate) async fn connect(
+    daemon: &Daemon,
+    caller: PeerId,
+    request: &ConnectRequest,
+) -> Result<ConnectResponse, String> {
+    let ip = daemon.agent().ledger().roster().member(caller).map(|one| one.info().address.ip());
+    let ip = ip.ok_or("this host doesn't know the address of the caller")?;
+    let connected = timeout(CONNECT_WITHIN, TcpStream::connect((ip, request.port))).await;
+    let has_connected = matches!(connected, Ok(Ok(_)));
+    match shortage::of_descriptors().filter(|_| !has_connected) {
+        Some(shortage) => Err(shortage.to_string()),
+        None => Ok(ConnectResponse { has_connected }),
+    }
+}

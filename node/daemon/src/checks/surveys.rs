@@ -1,0 +1,61 @@
+//! Asks hosts how busy they are, and what no check sees.
+
+use crate::{cluster::peer_client, context::Daemon};
+use futures::{StreamExt, stream};
+use node_api::{
+    Failure,
+    internal::{NewRequest, NewResponse, SurveyRequest},
+    views::discovery::UnwatchedRow,
+};
+use node_host::survey::{self, Survey};
+use protocol::{internal::Envelope, types::id::PeerId};
+use std::time::Duration;
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const HOSTS_AT_ONCE: usize = 64;
+
+pub(crate) async fn own(daemon: &Daemon) -> Result<Survey, String> {
+    // One at a time, so that requests can't overload the host.
+    let _turn = daemon.checks.discovery.survey_turn.lock().await;
+    let checks: Vec<_> = {
+        let agent = daemon.agent();
+        let (all, labels) = (agent.ledger().documents().check_specs(), agent.context().labels());
+        all.filter(|check| check.selector.fits(&labels)).cloned().collect()
+    };
+    survey::take(&daemon.host.facts, &checks).await
+}
+
+pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Failure> {
+    if peer == daemon.me {
+        return own(daemon).await.map_err(Failure::unavailable);
+    } else if daemon.agent().view().is_alive(peer) == Some(false) {
+        return Err(Failure::unavailable("it is not up"));
+    }
+    let request = Envelope::New(NewRequest::Survey(SurveyRequest::default()));
+    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await?;
+    let Envelope::New(NewResponse::Survey(survey)) = answer else {
+        return Err(peer_client::unexpected());
+    };
+    Ok(survey)
+}
+
+/// Of all hosts that answer. The inventory names the others.
+pub(crate) async fn unwatched(daemon: &Daemon) -> Vec<UnwatchedRow> {
+    let hosts: Vec<_> = {
+        let agent = daemon.agent();
+        agent
+            .ledger()
+            .roster()
+            .running()
+            .map(|(peer, one)| (peer, one.info().name.clone()))
+            .collect()
+    };
+    let rows = stream::iter(hosts).map(|(peer, name)| async move {
+        let survey = of_host(daemon, peer).await;
+        let survey = survey.inspect_err(|why| tracing::debug!(%name, %why, "no survey"));
+        survey.map(|survey| UnwatchedRow::all(name.as_str(), &survey)).unwrap_or_default()
+    });
+    let mut rows: Vec<UnwatchedRow> = rows.buffer_unordered(HOSTS_AT_ONCE).concat().await;
+    rows.sort_by(|one, other| one.host.cmp(&other.host));
+    rows
+}
