@@ -14,12 +14,16 @@ use super::{
 use node_api::{
     Failure, Query, Request,
     views::{
-        DocumentRow, MeshView, PeerRow, SCHEMA, discovery::DiscoveryRow, documents::RevisionRow,
-        envelope::rows, full_status::FullStatus, unified_diff,
+        DocumentRow, FullMeshView, MeshView, PeerRow, SCHEMA,
+        discovery::{DiscoveryRow, UnwatchedRow},
+        documents::RevisionRow,
+        envelope::{read, rows},
+        full_status::FullStatus,
+        unified_diff,
     },
 };
 use node_recipes::{
-    Existing, Host, Plan, Proposal, Recipe,
+    Existing, Host, Plan, Proposal, Recipe, mesh_wide_plan,
     replacement::{self, KeptRunbook, Renewal},
 };
 use protocol::{
@@ -30,7 +34,16 @@ use protocol::{
     },
 };
 
+use std::collections::BTreeMap;
+
 const HOSTS_NAMED_MAX: usize = 3;
+
+/// An older agent sends none.
+#[derive(serde::Deserialize)]
+struct Unwatched {
+    #[serde(default)]
+    unwatched: Vec<UnwatchedRow>,
+}
 
 pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Failure> {
     let DiscoverOptions { apply, shadow, with, folder, change } = options;
@@ -40,13 +53,17 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let applies = apply || change.propose || change.dry_run;
     // A missing key should not show only after the wait.
     let operator = if applies { documents::author(session, &change)? } else { None };
-    let revision = session.ask_for::<MeshView>(Query::Mesh)?.revision;
+    let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, .. } =
+        session.ask_for(Query::Mesh)?;
+    if has_mesh_wide_recipes {
+        recipes.iter_mut().for_each(Recipe::make_mesh_wide);
+    }
     format::message("asking all hosts what they run, and trying the checks …");
     let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
     let (mut hosts, mut silent) = (Vec::new(), Vec::new());
-    for DiscoveryRow { name, labels, report } in
-        rows(&session.ask(Request::Discover { programs })?)?
-    {
+    let found = session.ask(Request::Discover { programs })?;
+    let Unwatched { unwatched } = read(&found)?;
+    for DiscoveryRow { name, labels, report } in rows(&found)? {
         match report {
             Ok(report) => hosts.push(Host { name, labels, report }),
             Err(why) => silent.push(format!("{name} has not answered: {why}")),
@@ -69,17 +86,21 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     }));
     let existing = existing(session)?;
     let mut renewal = replacement::renew(&existing, &old_hosts);
-    let mut plan = node_recipes::plan(&recipes, &hosts, &existing, shadow);
-    plan.sources.append(&mut renewal.sources);
+    let mut plan = mesh_wide_plan::plan(&recipes, &hosts, &existing, &mut renewal, shadow);
     plan.skipped.extend(silent);
     if !applies || plan.sources.is_empty() {
         let mut answer = serde_json::json!(plan);
         answer["schema"] = SCHEMA.into();
         answer["outdated"] = serde_json::json!(renewal);
+        answer["unwatched"] = serde_json::json!(unwatched);
         let texts: Vec<&str> = plan.sources.iter().map(|source| source.text.as_str()).collect();
         format::show(change.shown, &answer, || texts.join("\n"))?;
     }
-    format::message(&(summary(&plan, hosts.len()) + &about_old_recipes(&renewal)));
+    format::message(
+        &(summary(&plan, hosts.len())
+            + &about_unwatched(&unwatched)
+            + &about_old_recipes(&renewal)),
+    );
     if plan.sources.is_empty() {
         return Ok(());
     }
@@ -101,7 +122,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     Ok(())
 }
 
-fn existing(session: &Session) -> Result<Existing, Failure> {
+pub(super) fn existing(session: &Session) -> Result<Existing, Failure> {
     let mut existing = Existing::default();
     let rows = session.rows::<DocumentRow>(Query::Documents)?.into_iter();
     let keys =
@@ -113,6 +134,8 @@ fn existing(session: &Session) -> Result<Existing, Failure> {
                 | DocumentKind::Runbook
                 | DocumentKind::Host
                 | DocumentKind::Notifier
+                | DocumentKind::Ladder
+                | DocumentKind::Maintenance
         )
     }) {
         existing.documents.insert(key.clone(), host_choice::document(session, key)?);
@@ -124,6 +147,16 @@ fn existing(session: &Session) -> Result<Existing, Failure> {
     let removed = changes.filter(|one| one.change == "removed");
     existing.removed.extend(removed.filter_map(|one| DocumentKey::from_text(&one.document).ok()));
     Ok(existing)
+}
+
+fn about_unwatched(all: &[UnwatchedRow]) -> String {
+    let mut hosts = BTreeMap::<_, Vec<&str>>::new();
+    all.iter().for_each(|one| hosts.entry((&one.what, &one.command)).or_default().push(&one.host));
+    let lines = hosts.into_iter().map(|((what, command), hosts)| {
+        let line = format!("not watched on {}: {what}; use `{command}`", named(&hosts));
+        table::wrapped(&table::one_line(&line), "", "  ")
+    });
+    lines.collect()
 }
 
 fn about_old_recipes(renewal: &Renewal) -> String {
@@ -150,8 +183,8 @@ fn about_old_recipes(renewal: &Renewal) -> String {
     text
 }
 
-fn named(hosts: &[Name]) -> String {
-    let names: Vec<&str> = hosts.iter().take(HOSTS_NAMED_MAX).map(Name::as_str).collect();
+fn named(hosts: &[impl ToString]) -> String {
+    let names: Vec<String> = hosts.iter().take(HOSTS_NAMED_MAX).map(ToString::to_string).collect();
     match hosts.len() - names.len() {
         0 => names.join(","),
         more => format!("{} +{more}", names.join(",")),
@@ -180,6 +213,9 @@ fn summary(plan: &Plan, hosts: usize) -> String {
         if !untried.is_empty() {
             add(format!("{name} was not tried on {}: see `hearten help recipes`", named(untried)));
         }
+    }
+    if !plan.mesh_wide.is_empty() {
+        add("These recipes also cover the hosts and services that come later.".to_owned());
     }
     plan.advice.iter().for_each(|advice| add(advice.clone()));
     plan.skipped.iter().for_each(|why| add(format!("left out: {why}")));

@@ -16,7 +16,7 @@ use crate::cli::arguments::common::Shown;
 use node_api::{
     Exit, Failure, Query,
     views::{
-        AppliedView, MeshView, PreviewView,
+        AppliedView, MeshView, PreviewView, TouchView,
         documents::{DocumentRow, DocumentView, RevisionRow},
         envelope::{self, SCHEMA},
     },
@@ -44,6 +44,8 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
 };
+
+const ADDED_NAMED_MAX: usize = 10;
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
@@ -130,7 +132,7 @@ pub(super) fn apply_sources(
     let Some(operator) = operator else {
         return dry_run::show(session, answer, &preview, &sources, shown);
     };
-    let changes: String = preview.changes.iter().map(touch).collect();
+    let changes = listed(&preview.changes, &sources);
     let base = preview.revision;
     let running = &operator.mesh.canary;
     let stable = running.as_ref().map_or(base, |canary| canary.stable);
@@ -143,6 +145,17 @@ pub(super) fn apply_sources(
     let bundle = Bundle { canary, ..Bundle::new(operator.mesh_id, base + 1, sources) };
     format::message((changes + &reach(&bundle, running.as_ref())).trim_end());
     sign_and_send(session, &operator, &preview, bundle, change)
+}
+
+/// One line for each change. The many new documents of recipes share one, because `discover` has shown a table.
+fn listed(changes: &[TouchView], sources: &[Source]) -> String {
+    let is_discovered = sources.iter().all(|source| source.file.starts_with("discovered/"));
+    let (added, others): (Vec<_>, Vec<_>) = changes.iter().partition(|one| one.change == "added");
+    if !is_discovered || added.len() <= ADDED_NAMED_MAX {
+        return changes.iter().map(touch).collect();
+    }
+    let others: String = others.into_iter().map(touch).collect();
+    format!("+ {} documents: see `hearten document list`\n{others}", added.len())
 }
 
 /// Says which hosts get a revision, if it starts or ends a canary.

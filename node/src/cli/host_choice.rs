@@ -17,8 +17,9 @@ use protocol::{
 /// A document of the mesh, with its text.
 pub(super) fn document(session: &Session, key: DocumentKey) -> Result<Written, Failure> {
     let view: DocumentView = session.ask_for(Query::Document { key: key.clone() })?;
-    let own =
-        view.text.and_then(|text| written(&Source { file: key.to_string(), text }).remove(&key));
+    let own = view.text.and_then(|text| {
+        written(&Source { file: view.file.unwrap_or_else(|| key.to_string()), text }).remove(&key)
+    });
     let unreadable =
         || Failure::new(Exit::Failed, format!("the text of {key} can't be read: apply it again"));
     own.ok_or_else(unreadable)

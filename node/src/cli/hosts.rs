@@ -36,7 +36,7 @@ pub(super) fn host(host: &PeerView) -> String {
     let checks = host
         .checks
         .iter()
-        .map(|check| cells!(check: name, verdict, since, flapping, muted_by, summary));
+        .map(|check| cells!(check: name, verdict, state, since, flapping, muted_by, summary));
     text + "\n" + &table::of(checks, "no checks")
 }
 

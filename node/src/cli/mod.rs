@@ -28,6 +28,7 @@ mod drill;
 mod dry_run;
 mod editor_schema;
 mod evidence;
+mod export;
 mod failures;
 mod follow;
 mod format;
@@ -75,6 +76,7 @@ mod track_record;
 mod upgrade;
 mod valid_documents;
 mod voters;
+mod watch;
 mod waves;
 
 pub(crate) use format::table::wrapped;
@@ -84,8 +86,9 @@ use arguments::{
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
     StreamCommand, TokenCommand,
     later::{Later, LaterUpOptions},
+    later_commands::{self, LaterCommand},
 };
-use clap::{CommandFactory, FromArgMatches};
+use clap::FromArgMatches;
 use failures::failure;
 use format::table::cells;
 use node_api::{
@@ -119,7 +122,11 @@ pub fn main() -> ExitCode {
         format::use_old_answers(line.command);
     }
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
-    let matches = overview::with_grouped_help(Cli::command()).get_matches_from(line.arguments);
+    let matches =
+        overview::with_grouped_help(later_commands::root()).get_matches_from(line.arguments);
+    if let Some(command) = LaterCommand::of(&matches) {
+        return exit_code(carry_out_later(&matches, command).map(|()| 0));
+    }
     let Cli { data_dir, log_format, command } =
         Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let later = Later::of(&matches);
@@ -142,6 +149,16 @@ pub fn main() -> ExitCode {
         remote.and_then(|remote| carry_out(&Session::new(data_dir).with(later, remote), command))
     };
     exit_code(result)
+}
+
+fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<(), Failure> {
+    let data_dir = matches.get_one::<std::path::PathBuf>("data_dir").cloned().unwrap_or_default();
+    let remote = connection::Remote::find(&data_dir)?;
+    let session = Session::new(data_dir).with(Later::of(matches), remote);
+    match command {
+        LaterCommand::Watch(options) => watch::run(&session, options),
+        LaterCommand::Export(options) => export::run(&session, &options.folder),
+    }
 }
 
 /// Such a command never goes to another host.

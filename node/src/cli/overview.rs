@@ -5,7 +5,7 @@ use clap::Command;
 const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
     ("Set up hosts", "up init token join run leave host agentless"),
-    ("Find services", "discover recipe import"),
+    ("Find services", "discover watch recipe import"),
     ("See the state", "status top doctor stats audit debug"),
     ("Write documents", "apply review document test drill simulate schema"),
     ("Watch services", "check job alert stream notifier"),
@@ -53,12 +53,11 @@ fn group(root: &Command, task: &str, names: &'static str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::Cli;
-    use clap::CommandFactory;
+    use crate::cli::arguments::later_commands;
 
     #[test]
     fn overview_names_each_command_once_and_fits_on_a_small_screen() {
-        let root = Cli::command();
+        let root = later_commands::root();
         let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
         let mut commands: Vec<&str> = visible.map(Command::get_name).collect();
         let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, names)| names.split(' ')).collect();
@@ -70,7 +69,7 @@ mod tests {
 
     #[test]
     fn help_describes_the_commands_under_their_tasks() {
-        let help = with_grouped_help(Cli::command()).render_long_help().to_string();
+        let help = with_grouped_help(later_commands::root()).render_long_help().to_string();
         let words = help.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [
             "Try it: demo Run a small mesh",

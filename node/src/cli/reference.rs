@@ -73,8 +73,8 @@ fn add(text: &mut String, line: std::fmt::Arguments<'_>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::arguments::Cli;
-    use clap::{Command, CommandFactory};
+    use crate::cli::arguments::later_commands;
+    use clap::Command;
     use protocol::document::parse::ALL_TABLES;
 
     const DOCUMENTS: &str = "# Documents\n\nEvery key of every kind of document. This page is generated.\n\
@@ -145,7 +145,7 @@ mod tests {
     }
 
     fn built() -> Command {
-        let mut command = Cli::command();
+        let mut command = later_commands::root();
         command.build();
         command
     }

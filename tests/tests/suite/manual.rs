@@ -14,11 +14,12 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 20] = [
+const ELSEWHERE: [&str; 21] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
     "discover",
+    "watch",
     "test services.toml",
     "import",
     "job run",

@@ -29,7 +29,7 @@ fn discovery_tries_its_checks_prints_valid_documents_and_finds_them_only_once() 
     );
     let file = mesh.folder().join("found.toml");
     fs::write(&file, mesh[0].ok(&["discover"])?)?;
-    mesh[0].ok(&["test", &file.to_string_lossy()])?;
+    mesh[0].ok(&["test", &file.to_string_lossy(), "--only", "it is started"])?;
     ensure!(mesh[0].revision()? == 0);
 
     // The hosts are this machine, so nothing may really run.
@@ -40,6 +40,51 @@ fn discovery_tries_its_checks_prints_valid_documents_and_finds_them_only_once() 
     let again = mesh[0].json(&["discover", "--apply", "--shadow", "--key", &mesh.key()])?;
     ensure!(again["sources"] == serde_json::json!([]) && mesh[0].revision()? == 2, "{again:#}");
     ensure!(again["skipped"].to_string().contains("h2 has not answered"), "{again:#}");
+    Ok(())
+}
+
+#[test]
+fn exported_documents_are_accepted_unchanged_and_never_overwrite_files() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    // The host is this machine, so nothing may really run.
+    mesh.apply("[[host]]\nname = 'h1'\nlabels = { runs_nginx = 'no' }\n")?;
+    let recipes = mesh[0].ok(&["discover"])?;
+    let nginx = recipes.split("\n# ").skip_while(|part| !part.starts_with("nginx, from"));
+    let nginx: Vec<&str> = nginx.take_while(|part| !part.starts_with("php-fpm, from")).collect();
+    mesh.apply(&format!("# {}", nginx.join("\n# ")))?;
+    mesh.apply("[limits]\nat_once = 2\n[[check]]\nname = 'one'\ntcp = '127.0.0.1:1'\nwhere = { a = 'b' }\n")?;
+    mesh.apply("[limits]\nat_once = 3\n")?;
+    let folder = mesh.folder().join("git").display().to_string();
+    mesh[0].ok(&["document", "export", &folder])?;
+    mesh[0].ok(&["apply", "--check", "--prune", &folder])?;
+    ensure!(mesh[0].ok(&["test", &folder])?.contains("nginx: it is started after a crash"));
+    mesh[0].refused(
+        &["document", "export", &folder],
+        Exit::Failed.code().into(),
+        &["another directory"],
+    )?;
+    Ok(())
+}
+
+#[test]
+fn watched_site_is_on_the_board_and_its_outage_too() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    let closed = test_support::ClosedPort::reserve()?;
+    let url = format!("http://{}/health", closed.address());
+    mesh[0].ok(&["watch", &url, "--key", &mesh.key()])?;
+    let name = format!("127.0.0.1-{}-health", closed.address().port());
+    let faster = mesh[0].json(&["document", "show", &format!("check/{name}")])?;
+    mesh.apply(&format!("{}every = '1s'\n", faster["text"].as_str().context("text")?))?;
+    let site = tests::until("the site is down", || {
+        let site = mesh[0].json(&["status"]).ok()?["services"][0].clone();
+        (site["states"]["answers-wrongly"] == 1).then_some(site)
+    })?;
+    ensure!(site["name"] == name && site["hosts"][0]["host"] == "h1", "{site:#}");
+    mesh[0].refused(
+        &["watch", "shop", "shop.example", "--key", &mesh.key()],
+        Exit::Usage.code().into(),
+        &["write it like"],
+    )?;
     Ok(())
 }
 

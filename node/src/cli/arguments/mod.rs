@@ -8,6 +8,7 @@ mod host;
 mod incidents;
 mod integrations;
 pub(crate) mod later;
+pub(crate) mod later_commands;
 mod onboarding;
 mod operators;
 mod recovery;
