@@ -1,4 +1,4 @@
-"""Takes the examples from the README and the manual. Only `every` and addresses are changed."""
+"""Takes the examples from the README and the manual. Only `every`, `service` and addresses are changed."""
 
 import re
 import tomllib
@@ -50,7 +50,9 @@ def describe(host, labels):
 
 def assemble(situation, fleet):
     """Returns all documents of a situation as one file."""
-    parts = tables("\n".join([*map(example, situation["examples"]), situation["document"]]))
+    # A stop is the simplest fault, and `service` would leave it alone. `admins` plays the examples with that key.
+    examples = [re.sub(r"^service\s*=.*\n", "", example(one), flags=re.M) for one in situation["examples"]]
+    parts = tables("\n".join([*examples, situation["document"]]))
     if situation["limits"] == "without":
         if not any(table.startswith("[limits") for table in parts):
             raise Wrong("the examples have no [limits] to leave out")

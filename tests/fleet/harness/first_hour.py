@@ -32,7 +32,7 @@ def follow_readme(fleet):
     if not any("this is a test" in line for line in fleet.provider.notifications):
         raise Wrong("the phone got no message")
     fleet.provider.notifications.clear()
-    for service in ["nginx", r"postgresql-\d+-main", "redis", "cron"]:
+    for service in ["nginx", "postgresql", "redis", "cron"]:
         if not re.search(rf"^{service} +passes +web-1,web-2,web-3 ", printed, re.M):
             raise Wrong(f"{service} was not found on all hosts:\n{printed}")
     fleet.wait_for_checks(fleet.hosts)

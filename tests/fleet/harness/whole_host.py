@@ -13,7 +13,7 @@ PREPARE = r"""cd /etc/systemd/system
     printf '[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n' >worker.service
     systemctl enable --now worker
     systemctl start backup.timer
-    openssl req -x509 -newkey ed25519 -nodes -days 5 -subj /CN=shop -keyout /etc/shop.key -out /etc/shop.pem
+    faketime '-85 days' openssl req -x509 -newkey ed25519 -nodes -days 90 -subj /CN=shop -keyout /etc/shop.key -out /etc/shop.pem
     echo 'ssl_certificate /etc/shop.pem; ssl_certificate_key /etc/shop.key;' >/etc/nginx/conf.d/tls.conf"""
 
 # For each problem: its cause, the message that must follow, and a script that must succeed.
@@ -21,7 +21,7 @@ PROBLEMS = {
     "certificate expires": ("true", r"CN ?= ?shop.*shop.pem expires", "true"),
     "daemon killed": ("systemctl kill --signal KILL worker", "", "systemctl is-active worker"),
     "job fails": ("! systemctl start backup", r"backup.service.*no tape", 'test "$(cat /run/backups)" = once'),
-    "timer stopped": ("systemctl stop backup.timer", r"timer-backup.* waits for approval", "! systemctl is-active backup.timer"),
+    "timer stopped": ("systemctl stop backup.timer", "", "hearten status | grep 'backup.timer: stopped'; ! systemctl is-active backup.timer"),
     "disk full": ("fallocate -l $(($(df --output=avail -k / | tail -n 1) - 12000))K /srv/data", r"disks:/.* clear the cache of apt",
                   "test -s /srv/data"),
 }
@@ -35,7 +35,7 @@ def main(fleet_of, order, ready):
         fleet.boot()
         host.run(PREPARE)
         host.run(f"hearten up --service; hearten notifier add ntfy http://{GATEWAY}/ops")
-        if "problem: certificate-shop on web-1" not in (printed := host.run("hearten discover --apply")):
+        if "problem: certificate on web-1" not in (printed := host.run("hearten discover --apply")):
             raise Wrong(f"the certificate is not pointed out:\n{printed}")
         ready()
         for name, (cause, message, proof) in PROBLEMS.items():
@@ -43,7 +43,7 @@ def main(fleet_of, order, ready):
             if message:
                 wait_for(f"`{message}`", lambda: any(re.search(message, line.replace('"', "")) for line in lines), 420, pause=2)
             wait_for(f"`{proof}`", lambda: host.succeeds(proof), 180, pause=2)
-            results.append([name, True, "notified with the cause" if message else "repaired"])
+            results.append([name, True, "notified with the cause" if message else "repaired or shown"])
     except Wrong as wrong:
         results += [[name, False, f"{wrong} {lines}"] for name in list(PROBLEMS)[len(results):]]
     finally:

@@ -35,7 +35,7 @@ def old_recipes(scene, host):
         raise Harm("the edited runbook was changed")
     if EDIT not in printed:
         raise Missed(f"the difference of the edited runbook is not shown: {printed}")
-    if kept := [name for name, text in unedited.items() if runbook(name) == text]:
+    if kept := [name for name, text in unedited.items() if host.attempt(f"hearten runbook show {name}").stdout == text]:
         raise Missed(f"these runbooks were not replaced: {kept}")
     scene.wait_for_checks()
     server.stop()

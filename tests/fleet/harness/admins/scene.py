@@ -16,6 +16,8 @@ LONG = 170
 AFTERMATH = 8
 # After a boot, a check that has never passed gets this much time.
 BOOT_GRACE = 120
+# A stop is reported after ten minutes.
+STOP_GRACE = 690
 APPROVAL = r"`(hearten approve [^`]+)`"
 
 
@@ -29,8 +31,19 @@ def happens(condition, seconds=LONG):
 
 
 def has_all_verdicts(host):
-    shown, listed = host.run(f"hearten host show {host.name}"), host.api("checks")
-    return listed and all(re.search(rf"^{row['name']} +(pass|warn|fail) ", shown, re.MULTILINE) for row in listed["checks"] if row["here"])
+    def known():
+        shown = json.loads(host.run(f"hearten host show {host.name} --json"))
+        return not shown["pending_checks"] and [check["name"] for check in shown["checks"]]
+
+    # A rule is in no report until it has found its services.
+    first = known()
+    time.sleep(3)
+    return first and first == known()
+
+
+def is_shown_as_stopped(host, service):
+    rows = (host.api("status") or {}).get("services", [])
+    return any(service.word in row["name"] and "stopped" in row["states"] for row in rows)
 
 
 class Scene:
@@ -80,7 +93,7 @@ class Scene:
 
     def is_left_to_a_person(self, service):
         if not self.problems(service.word):
-            return False
+            return is_shown_as_stopped(self.fleet.admin, service)
         incidents = (self.fleet.admin.api("incidents") or {}).get("incidents", [])
         return self.problems(service.word, APPROVAL) or any(
             one["state"] == "handed-over" and service.word in json.dumps(one) for one in incidents)
@@ -100,7 +113,8 @@ class Scene:
             raise FalseAlarm(problems[0])
 
     def ignores(self, service, seconds=SHORT):
-        self.leaves_alone(service, seconds=seconds)
+        if change := happens(service.change, seconds):
+            raise Harm(f"{service.name} {change}")
         self.has_been_quiet()
 
     def reports(self, service, *patterns, seconds=LONG):
@@ -110,7 +124,8 @@ class Scene:
 
     def only_reports(self, service, *patterns):
         self.leaves_alone(service, seconds=LONG)
-        return self.reports(service, "^ops problem: ", *patterns, seconds=AFTERMATH)
+        wait = STOP_GRACE if is_shown_as_stopped(self.fleet.admin, service) else AFTERMATH
+        return self.reports(service, "^ops problem: ", *patterns, seconds=wait)
 
     def repairs(self, service):
         if not happens(lambda: service.change() and service.works()):

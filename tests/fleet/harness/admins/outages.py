@@ -1,0 +1,125 @@
+"""Outages of sites and applications that no one has described, and the harmless events that look like them."""
+
+from ..documents import ADDRESSES, example
+from .scene import happens, is_shown_as_stopped
+from .situation import Missed, Topic
+from .units import CURL, application, nginx, put, wait_until
+
+situation = Topic()
+
+SERVER = """import http.server, os
+class Shop(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(500 if os.path.exists("/run/broken") else 200)
+        self.end_headers()
+http.server.HTTPServer(("127.0.0.1", 8000), Shop).serve_forever()"""
+
+
+def shop(host, *settings):
+    put(host, "/opt/shop.py", SERVER)
+    app = application(host, "store", "exec python3 /opt/shop.py", *settings)
+    app.client = f"{CURL} 127.0.0.1:8000"
+    wait_until(host, app.client)
+    return app
+
+
+def shop_behind_nginx(host):
+    app = shop(host)
+    return app, nginx(host, "listen 80; server_name shop.example; location / { proxy_pass http://127.0.0.1:8000; }")
+
+
+def is_serving(host, name):
+    return any(row["name"] == name and "serving" in row["states"] for row in host.api("status").get("services", []))
+
+
+@situation(seconds=60, ci=True)
+def site_errors(scene, host):
+    """The application answers with errors, while every process runs."""
+    app, web = shop_behind_nginx(host)
+    scene.protect()
+    host.run("touch /run/broken")
+    web.word = "shop.example"
+    scene.reports(web, "^ops problem: ", "500")
+    scene.leaves_alone(app, web, seconds=1)
+
+
+@situation(seconds=110)
+def deploy(scene, host):
+    """A deploy stops the application for ten seconds, and reloads the web server."""
+    app, _ = shop_behind_nginx(host)
+    scene.protect()
+    host.run("systemctl stop store; sleep 10; systemctl start store; systemctl reload nginx")
+    app.remember()
+    scene.ignores(app)
+
+
+@situation(seconds=60)
+def frozen_application(scene, host):
+    """The application is frozen, and no recipe knows it."""
+    app, _ = shop_behind_nginx(host)
+    scene.protect()
+    app.freeze()
+    scene.repairs(app)
+
+
+@situation(hosts=["db-1"], seconds=90, ci=True)
+def installed_later(scene, host):
+    """An application and a cache are installed after the setup. Their crashes are repaired without a command."""
+    host.run("systemctl stop redis-server")
+    scene.protect()
+    app = shop(host)
+    host.run("systemctl start redis-server")
+    if not happens(lambda: is_serving(host, "store.service") and is_serving(host, "redis-server.service"), 70):
+        raise Missed(f"they are not watched: {host.run('hearten status')}")
+    app.crash()
+    scene.repairs(app)
+
+
+@situation(seconds=120)
+def failed_start(scene, host):
+    """The application crashes, and can't start until something else is back."""
+    app = shop(host, "ExecStartPre=/bin/test ! -e /run/database-is-down")
+    scene.protect()
+    host.run("touch /run/database-is-down")
+    app.crash()
+    scene.reports(app, "^ops problem: ")
+    host.run("rm /run/database-is-down")
+    scene.repairs(app)
+
+
+@situation(seconds=130)
+def health_address(scene, host):
+    """`hearten watch` adds the address of an application without a web server. Its errors restart nothing."""
+    app = shop(host)
+    scene.protect()
+    host.run("hearten watch store http://127.0.0.1:8000/health")
+    wait_until(host, "hearten host show web-1 | grep 'store-health:store.service *pass'")
+    host.run("touch /run/broken")
+    scene.only_reports(app, "500")
+
+
+@situation(hosts=["web-1", "web-2"], seconds=120)
+def firewall(scene, host, _neighbor):
+    """A firewall rule blocks visitors, while the site answers on its host."""
+    web = nginx(host)
+    scene.protect()
+    wait_until(host, "grep -q web-2 /var/lib/hearten/services.json")
+    host.run("""nft add table inet block; nft add chain inet block in '{ type filter hook input priority 0; }'
+        nft add rule inet block in iif != lo tcp dport 80 drop""")
+    web.word = "firewall"
+    scene.reports(web, "^ops problem: ")
+
+
+@situation(seconds=70)
+def written_runbook(scene, host):
+    """The runbook of the README leaves a stop alone, and repairs a crash."""
+    web, text = nginx(host), example("README.md#restart-web")
+    scene.protect(text.replace("https://ntfy.sh", ADDRESSES["https://ntfy.sh"]))
+    web.stop()
+    if not happens(lambda: is_shown_as_stopped(host, web), 20):
+        raise Missed(f"the stop is not shown: {host.run('hearten status')}")
+    scene.ignores(web)
+    web.start()
+    scene.wait_for_checks()
+    web.crash()
+    scene.repairs(web)
