@@ -95,7 +95,9 @@ def fault(fleet, host, service, what):
         return all(one["state"] == "resolved" for one in incidents()) and works()
 
     def problems():
-        return [line for line in fleet.provider.notifications if " problem: " in line and "again and again" not in line]
+        # A site in front of a frozen service fails first, and rightly so.
+        others = r'again and again|check "sites:' if what == "frozen" else "again and again"
+        return [line for line in fleet.provider.notifications if " problem: " in line and not re.search(others, line)]
 
     unit, earlier = unit_of(host, service), {one["id"] for one in host.api("incidents")["incidents"]}
     fleet.provider.notifications.clear()

@@ -17,7 +17,9 @@ use protocol::{
     service::{Phase, Purpose, Sample, ServiceState},
     types::{id::IncidentId, verdict::Verdict},
 };
-use std::path::Path;
+use std::{path::Path, time::Duration};
+
+const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The result of a check, with all that it has found.
 #[derive(Debug)]
@@ -127,6 +129,11 @@ pub(super) async fn of_unit(
         && unit.state.is_crash_loop()
     {
         state = ServiceState::Looping;
+    }
+    // The check of the unit repairs a crash, and a run that has begun before it must not report it too.
+    let is_new_crash = matches!(unit.facts.phase, Phase::Ended(end) if end.age < REPAIRED_WITHIN);
+    if !is_unit && !is_written && state == ServiceState::Crashed && is_new_crash {
+        state = ServiceState::Starting;
     }
     // Another check reports the end of a service that nobody misses.
     if !is_unit && !is_written && has_ended && is_stopped && !expected.should_run {
