@@ -7,7 +7,7 @@ use crate::{
 use protocol::{
     agent::Input,
     codec,
-    document::bundle::Canary,
+    document::{bundle::Canary, validate::read_bundle},
     ledger::{
         Ledger,
         documents::DocumentStore,
@@ -118,4 +118,16 @@ fn snapshot_and_slice_have_the_specs_of_a_canary_and_of_the_other_hosts() {
         assert_eq!(fail_after(ledger.documents()), None);
         assert_eq!(fail_after(ledger.documents_for(id(100))), Some(2));
     }
+}
+
+#[test]
+fn files_are_refused_without_a_mesh_for_what_the_mesh_refuses() {
+    let text = "[[check]]\nname = 'all'\ncommand = 'true'\neach = { unit = 'a*' }\n\
+        [[check]]\nname = 'web'\nprocess = 'nginx'\ndepends_on = ['all']\n";
+    let offline = |text: &str| read_bundle(&crate::common::bundle(1, text), &Default::default());
+    let mut mesh = Mesh::of(1);
+    mesh.done(1, started(1, Format(7)));
+    assert!(mesh.documents(text).is_err() && offline(text).is_err());
+    let plain = text.replace("depends_on = ['all']", "");
+    assert!(mesh.documents(&plain).is_ok() && offline(&plain).is_ok());
 }

@@ -305,3 +305,20 @@ fn history_has_times_relative_to_the_test_start() {
     assert_eq!(events::clock(Duration::from_millis(3_725_350)), "1:02:05.3");
     assert_eq!(events::clock(Duration::from_millis(65_350)), "1:05.3");
 }
+
+#[test]
+fn given_state_stops_a_repair_only_if_the_check_knows_its_service() {
+    let repairs = |service: &str, state: &str| {
+        let documents = DOCUMENTS.replace("every =", &format!("{service}\nevery ="));
+        let text = format!(
+            "{documents}given = [{{ at = '5s', host = 'a', check = 'web', state = '{state}' }}]\n\
+             expect = [{{ step = 'reload' }}]\n"
+        );
+        let suite = Suite::of(vec![Source { file: "f.toml".to_owned(), text }]).unwrap();
+        suite.play(&suite.tests[0], 1, |_, _| {}).holds()
+    };
+    assert!(repairs("service = 'nginx'", "crashed") && repairs("", "stopped"));
+    for state in ["stopped", "starting", "serving", "not-ours"] {
+        assert!(!repairs("service = 'nginx'", state), "{state}");
+    }
+}

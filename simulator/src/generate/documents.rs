@@ -10,7 +10,7 @@ use protocol::{
         bundle::{Bundle, Source},
         parse::ALL_TABLES,
         schema::{Key, Table, Value},
-        validate::{parse_bundle, read_bundle, validate_specs},
+        validate::read_bundle,
     },
     types::{document_key::DocumentKey, time::format_span},
 };
@@ -67,9 +67,7 @@ fn without_mistakes(mut lines: Vec<String>) -> Drawn {
         let text = lines.iter().map(|line| format!("{line}\n")).collect::<String>();
         let source = Source { file: String::new(), text: text.clone() };
         let bundle = Bundle::new([0; 32], 1, vec![source]);
-        // The stored documents lack the newer keys, so the mesh validates the specs.
-        let specs = parse_bundle(&bundle).and_then(|all| validate_specs(&BTreeMap::new(), &all));
-        let problems = match specs.and_then(|_| read_bundle(&bundle, &BTreeMap::new())) {
+        let problems = match read_bundle(&bundle, &BTreeMap::new()) {
             Ok(documents) => return Drawn { text, documents },
             Err(problems) => problems,
         };

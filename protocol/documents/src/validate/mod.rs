@@ -35,8 +35,12 @@ pub fn read_bundle(
     current: &BTreeMap<DocumentKey, Document>,
 ) -> Result<BTreeMap<DocumentKey, Document>, Problems> {
     let parsed = parse_bundle(bundle)?;
-    let misplaced = Problems::of(parsed.iter().filter_map(Parsed::secret_in_url).collect());
-    misplaced.map_or_else(|| validate(current, &parsed), Err)
+    if let Some(misplaced) = Problems::of(parsed.iter().filter_map(Parsed::secret_in_url).collect())
+    {
+        return Err(misplaced);
+    }
+    validate_specs(&Document::to_specs(current), &parsed)?;
+    Ok(stored_after(current, &parsed))
 }
 
 /// Parses all files of a bundle.
