@@ -11,13 +11,14 @@ use node_api::{Exit, Failure, Request, views::SCHEMA};
 use protocol::{
     drill_report::{DrillReport, Surprise},
     text::counted,
+    trigger::description::shortened,
     types::time::Timestamp,
 };
 use serde_json::json;
-use std::{io::Write, path::Path};
+use std::{collections::BTreeMap, io::Write, path::Path};
 use what_if::{
     catalog::Catalog,
-    drill::{Drill, Loss},
+    drill::{Drill, Loss, Stop},
     mesh::Mesh,
 };
 
@@ -69,7 +70,10 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
     } else {
         let mut report = drill.run(&live_mesh::progress("faults are tried")).map_err(failed)?;
         report.revision = live.map(|view| view.revision);
-        format::show(shown, &with_schema(&report), || text(&report))?;
+        let stops = drill.stops(&live_mesh::progress("stops are tried")).map_err(failed)?;
+        let mut answer = with_schema(&report);
+        answer["stops"] = json!(stops);
+        format::show(shown, &answer, || text(&report) + &about_stops(&stops))?;
         if report.revision.is_some()
             && let Err(failure) = session.ask(Request::KeepDrill { report: report.clone() })
         {
@@ -178,6 +182,23 @@ fn text(report: &DrillReport) -> String {
         report.summary(),
         report.surprises.iter().map(surprise).collect::<String>()
     )
+}
+
+fn about_stops(stops: &[Stop]) -> String {
+    let outcome = |stop: &Stop| match (&stop.undone_by, stop.is_reported) {
+        (Some(_), _) => "a runbook starts it again, unless you add `service` to the check",
+        (None, true) => "it stays stopped, and a person is notified",
+        (None, false) => "it stays stopped, and no one is notified",
+    };
+    let mut checks = BTreeMap::<_, Vec<String>>::new();
+    stops
+        .iter()
+        .for_each(|stop| checks.entry(outcome(stop)).or_default().push(stop.check.to_string()));
+    let lines = checks.into_iter().map(|(outcome, names)| {
+        table::wrapped(&format!("{outcome}: {}", shortened(names.into_iter())), "  ", "    ")
+    });
+    let title = if stops.is_empty() { "" } else { "\nif an admin stops a service:\n" };
+    title.to_owned() + &lines.collect::<String>()
 }
 
 fn timeline(loss: &Loss) -> String {

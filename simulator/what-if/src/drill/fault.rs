@@ -15,6 +15,9 @@ use protocol::{
 };
 use std::{fmt, time::Duration};
 
+/// The longest time that a `[[test]]` may last.
+pub(super) const LASTS_MAX: Duration = Duration::from_secs(8 * 86_400);
+
 /// What the steps of a runbook achieve.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Repair {
@@ -184,7 +187,7 @@ impl<'a> Stage<'a> {
                 }));
             }
         }
-        script.lasts = (at + noticed_within + self.within).min(Duration::from_secs(8 * 86_400));
+        script.lasts = (at + noticed_within + self.within).min(LASTS_MAX);
         script
     }
 }

@@ -17,7 +17,8 @@ use protocol::{
 use std::time::Duration;
 
 const STOPS: [&str; 4] = ["stop", "disable", "mask", "kill"];
-const STARTS: [&str; 5] = ["start", "restart", "reload-or-restart", "try-restart", "enable"];
+pub(super) const STARTS: [&str; 5] =
+    ["start", "restart", "reload-or-restart", "try-restart", "enable"];
 
 #[derive(Debug)]
 pub(super) struct Candidate<'a> {
@@ -29,7 +30,7 @@ pub(super) struct Candidate<'a> {
 }
 
 /// The units to which a step does one of these things.
-fn units(step: &Step, verbs: &[&str]) -> Vec<String> {
+pub(super) fn units(step: &Step, verbs: &[&str]) -> Vec<String> {
     let script = step
         .action
         .command()

@@ -1,7 +1,7 @@
 //! `hearten drill`: tries faults on a copy of the mesh, and reports those that end badly.
 //!
 //! `choice` and `pairs` list the faults, `judge` plays each, and `remedy` explains a surprise. `fights` finds runbooks
-//! that undo each other.
+//! that undo each other, and `stops` those that undo an admin's stop.
 
 mod choice;
 pub(crate) mod fault;
@@ -10,6 +10,7 @@ mod judge;
 mod pairs;
 mod remedy;
 mod start_time;
+mod stops;
 #[cfg(test)]
 mod tests;
 
@@ -39,6 +40,12 @@ use std::{
     time::Duration,
 };
 
+#[doc(hidden)]
+pub use stops::Stop;
+
+/// The stops of further checks are not played.
+const STOPS_MAX: usize = 100;
+
 /// The default time in which a problem has to reach a person.
 pub const WITHIN: Duration = Duration::from_secs(15 * 60);
 
@@ -65,13 +72,7 @@ impl Drill<'_> {
     /// If a fault can't be played.
     pub fn run(&self, progress: Progress<'_>) -> Result<DrillReport, String> {
         let mesh = self.mesh.around(&[], HOSTS_MAX);
-        let stage = Stage {
-            mesh: &mesh,
-            catalog: self.catalog,
-            starts: start_time::outside_maintenance(self.catalog, self.now),
-            within: self.within,
-            is_frozen: false,
-        };
+        let stage = self.stage(&mesh);
         let choice = Choice::of(&stage);
         let play = |faults: Vec<Fault>, before: usize| {
             let endings = parallel::map(
@@ -113,6 +114,36 @@ impl Drill<'_> {
             count(|ending| *ending == Ending::Postponed),
         );
         Ok(report)
+    }
+
+    fn stage<'a>(&'a self, mesh: &'a Mesh) -> Stage<'a> {
+        Stage {
+            mesh,
+            catalog: self.catalog,
+            starts: start_time::outside_maintenance(self.catalog, self.now),
+            within: self.within,
+            is_frozen: false,
+        }
+    }
+
+    /// What follows if an admin stops a service. A runbook may be meant to undo that, so it is no surprise.
+    ///
+    /// # Errors
+    /// If a stop can't be played.
+    #[doc(hidden)]
+    pub fn stops(&self, progress: Progress<'_>) -> Result<Vec<Stop>, String> {
+        let mesh = self.mesh.around(&[], HOSTS_MAX);
+        let stage = self.stage(&mesh);
+        let mut all = stops::candidates(&stage);
+        // Only a check without `service` is likely to have its stop undone.
+        all.sort_by_key(|(check, _)| check.service.is_some());
+        all.truncate(STOPS_MAX);
+        let played = parallel::map(
+            &all,
+            |done| progress(done, all.len()),
+            |(check, host)| stops::play(&stage, check, host),
+        );
+        played.into_iter().filter_map(Result::transpose).collect()
     }
 
     /// # Errors
@@ -190,6 +221,11 @@ impl Drill<'_> {
             ),
             (stage.starts != start_time::at_night(self.now))
                 .then(|| format!("times of maintenance: the faults happen at {}", stage.starts)),
+            number(
+                stops::candidates(stage).len().saturating_sub(STOPS_MAX),
+                "stop",
+                &format!("beyond a sample of {STOPS_MAX}"),
+            ),
             number(pairs, "pair", "of faults beyond the sample"),
             number(postponed, "fault", "outside the service hours"),
             number(

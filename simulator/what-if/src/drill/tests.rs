@@ -61,11 +61,15 @@ fn mesh() -> Mesh {
 }
 
 fn drill(mesh: &Mesh, text: &str) -> DrillReport {
+    with_drill(mesh, text, |drill| drill.run(&|_, _| {}).unwrap())
+}
+
+fn with_drill<T>(mesh: &Mesh, text: &str, play: impl FnOnce(Drill<'_>) -> T) -> T {
     let catalog = Catalog::default()
         .with(&[Source { file: "test.toml".to_owned(), text: text.to_owned() }])
         .unwrap();
     let now = Timestamp::from_rfc3339("2026-11-18T12:00:00Z").unwrap();
-    Drill { mesh, catalog: &catalog, now, within: WITHIN }.run(&|_, _| {}).unwrap()
+    play(Drill { mesh, catalog: &catalog, now, within: WITHIN })
 }
 
 /// The drill must name the remedy, and its test must fail with the real rules of `hearten test`.
@@ -219,4 +223,17 @@ fn maintenance_that_ends_in_the_morning_is_no_surprise() {
     let report = drill(&mesh(), &GOOD.replace("#end", night));
     assert_eq!(report.surprises, []);
     assert!(report.skipped.iter().any(|line| line.contains("2026-11-22T06:00")), "{report:?}");
+}
+
+#[test]
+fn stop_is_undone_unless_the_check_knows_its_service() {
+    let text = GOOD.replace("unit  = \"nginx\"", "unit = \"nginx\"\nservice = true");
+    let stops = with_drill(&mesh(), &text, |drill| drill.stops(&|_, _| {}).unwrap());
+    let [postgres, web] = &stops[..] else { panic!("{stops:?}") };
+    let undone_by = postgres.undone_by.as_ref().map(Name::as_str);
+    assert_eq!((postgres.verdict, postgres.state, undone_by), ("fail", None, Some("postgres")));
+    assert_eq!(
+        (web.verdict, web.state, &web.undone_by, web.is_reported),
+        ("warn", Some("stopped"), &None, true)
+    );
 }
