@@ -192,7 +192,7 @@ fn values_in_label(recipe: &Recipe, name: &str, label: &str) -> Option<Values> {
     Some(values)
 }
 
-fn keys_of(document: &Written) -> toml::Table {
+pub(crate) fn keys_of(document: &Written) -> toml::Table {
     let file = document.text.parse::<toml::Table>().unwrap_or_default();
     let table = file.into_iter().next().map(|(_, list)| list.get(0).cloned().unwrap_or(list));
     table.and_then(|table| table.as_table().cloned()).unwrap_or_default()

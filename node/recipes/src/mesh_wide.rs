@@ -42,6 +42,7 @@ pub(crate) fn documents(recipe: &Recipe, name: &str) -> Result<DocumentMut, Stri
             }
         }
     }
+    crate::versions::mark(recipe, &mut tables)?;
     Ok(tables)
 }
 

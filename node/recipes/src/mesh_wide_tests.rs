@@ -2,6 +2,7 @@ use crate::{
     Existing, Host, Plan, Recipe, findings, mesh_wide_plan, plan,
     replacement::{self, RELEASED},
     tests::{NGINX, discovered, existing, host, labeled, ours, services, text},
+    versions::new_versions,
     watch,
 };
 use protocol::{
@@ -190,4 +191,32 @@ fn watch_adds_only_what_is_missing_and_keeps_other_documents() {
     let site = watch::site("https://shop.example/cart?a=1", 2, &mesh).unwrap();
     apply(&mut mesh, &[site]);
     assert_eq!(check(&mesh, "shop.example-cart").from.unwrap().hosts, 2);
+}
+
+#[test]
+fn new_version_of_a_recipe_is_found_and_keeps_edits_and_exceptions() {
+    let mut mesh = Existing::default();
+    discover(&mut mesh, &[host("a", &[NGINX])]);
+    let edit = |mesh: &mut Existing, key: &str, old: &str, new: &str| {
+        let text = mesh.documents[&DocumentKey::from_text(key).unwrap()].text.replacen(old, new, 1);
+        apply(mesh, &[Source { file: "edit.toml".to_owned(), text }]);
+    };
+    edit(&mut mesh, "check/failed-units", "\"user@*\"", "\"user@*\", \"mine\"");
+    edit(&mut mesh, "check/timer", "\"1m\"", "\"5m\"");
+    assert!(new_versions(&mesh_wide(), &mesh.documents).is_empty(), "an edit is no new version");
+
+    let mut newer = mesh_wide();
+    for recipe in newer.iter_mut().filter(|one| ["timer", "failed-units"].contains(&&*one.name)) {
+        recipe.text = recipe.text.replace("\"1m\"", "\"2m\"");
+    }
+    let found = new_versions(&newer, &mesh.documents);
+    let names = Vec::from_iter(found.iter().map(|one| (&*one.name, one.is_edited)));
+    assert_eq!(names, [("failed-units", false), ("timer", true)]);
+    apply(&mut mesh, std::slice::from_ref(&found[0].proposed));
+    let renewed = check(&mesh, "failed-units");
+    assert_eq!(renewed.every.as_secs(), 120);
+    assert!(renewed.for_item("mine.service").is_none() && renewed.for_item(NGINX.0).is_none());
+    assert_eq!(new_versions(&newer, &mesh.documents).len(), 1);
+    newer.iter_mut().for_each(|recipe| recipe.text = recipe.text.replace("\"9s\"", "\"8s\""));
+    assert!(new_versions(&newer, &mesh.documents).iter().any(|one| one.name == "sites"));
 }

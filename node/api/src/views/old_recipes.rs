@@ -1,7 +1,13 @@
-//! The warning about runbooks from the recipes of 0.2.0, for `hearten status` and `hearten doctor`.
+//! The warnings about documents from earlier recipes, for `hearten status` and `hearten doctor`.
 
-use node_recipes::replacement::is_outdated;
-use protocol::{agent::Agent, document::Runbook, trigger::description::shortened};
+use node_recipes::{Recipe, replacement::is_outdated, versions::new_versions};
+use protocol::{
+    agent::Agent,
+    document::{Runbook, source_text::Written},
+    trigger::description::shortened,
+    types::document_key::DocumentKey,
+};
+use std::collections::BTreeMap;
 
 pub const REMEDY: &str = "hearten discover --apply";
 pub const INCIDENT_REMEDY: &str = "hearten incident close ID";
@@ -38,5 +44,19 @@ pub fn warning(runbooks: &[String]) -> Option<String> {
             "runbooks from old recipes start services that you have stopped, which can destroy data: {}",
             shortened(runbooks.iter().cloned())
         )
+    })
+}
+
+/// Says so if this binary has other versions of signed standing recipes.
+#[doc(hidden)]
+pub fn note_on_versions(
+    mut recipes: Vec<Recipe>,
+    signed: &BTreeMap<DocumentKey, Written>,
+) -> Option<String> {
+    recipes.iter_mut().for_each(Recipe::make_mesh_wide);
+    let versions = new_versions(&recipes, signed);
+    (!versions.is_empty()).then(|| {
+        let names = shortened(versions.into_iter().map(|one| one.name));
+        format!("this release has other versions of these signed recipes: {names}")
     })
 }

@@ -9,6 +9,7 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     views::{PeerRow, PeerState, old_recipes},
 };
+use node_disk::blocking::run_blocking;
 use node_net::StreamKind;
 use protocol::{agent::alarms::state::Alarm, codec, types::id::PeerId};
 use std::{
@@ -29,6 +30,24 @@ const CLOCK_WARNING_MILLIS: u64 = 1_000;
 /// From here on, a host should not lead.
 const CLOCK_PROBLEM_MILLIS: u64 = 10_000;
 
+async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
+    let signed = {
+        let agent = daemon.agent();
+        agent.ledger().documents().written_at(agent.ledger().documents().revision())?
+    };
+    let compare = move || {
+        node_recipes::load(None).map(|recipes| old_recipes::note_on_versions(recipes, &signed))
+    };
+    let failed = |why: String| {
+        Area::Versions.warning("the recipes can't be read", "hearten recipe list").because(why)
+    };
+    match run_blocking(compare).await {
+        Ok(Ok(note)) => note.map(|note| Area::Versions.warning(note, "hearten discover")),
+        Ok(Err(error)) => Some(failed(error.to_string())),
+        Err(error) => Some(failed(error.to_string())),
+    }
+}
+
 pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
@@ -46,6 +65,7 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     findings.extend(
         pending.map(|warning| Area::Versions.problem(warning, old_recipes::INCIDENT_REMEDY)),
     );
+    findings.extend(recipe_versions(daemon).await);
     let round_trip = daemon.net().longest_round_trip();
     if round_trip > LONG_ROUND_TRIP {
         let summary = format!(
