@@ -3,7 +3,7 @@
 use super::{format, session::Session};
 use node_api::{Exit, Failure, Query, views::past::SourcesView};
 use protocol::{
-    document::source_text::written,
+    document::{bundle::Source, parse::parse_tests, source_text::written},
     text::counted,
     types::document_key::{DocumentKey, DocumentKind},
 };
@@ -14,6 +14,15 @@ use std::{
     os::unix::fs::OpenOptionsExt,
     path::Path,
 };
+
+/// `hearten test` refuses files without a test.
+const FIRST_TEST: &str = "# Add your own tests here: see `hearten help runbooks`.
+[[test]]
+name      = \"nothing is repaired while all is well\"
+hosts     = { example = {} }
+lasts     = \"1m\"
+expect_no = [{ step = \"*\" }]
+";
 
 pub(super) fn run(session: &Session, folder: &Path) -> Result<(), Failure> {
     let view: SourcesView = session.ask_for(Query::Sources)?;
@@ -39,6 +48,13 @@ fn files(view: &SourcesView) -> BTreeMap<String, String> {
         let Some(first) = keys.first().filter(|_| !keys.iter().any(is_left_out)) else { continue };
         files.insert(format!("{}-{}.toml", first.kind.as_str(), first.name), source.text.clone());
         done.extend(keys);
+    }
+    let has_test = |text: &String| {
+        let source = Source { file: String::new(), text: text.clone() };
+        parse_tests(&source).is_ok_and(|tests| !tests.is_empty())
+    };
+    if !files.is_empty() && !files.values().any(has_test) {
+        files.insert("tests.toml".to_owned(), FIRST_TEST.to_owned());
     }
     files
 }
