@@ -76,6 +76,7 @@ mod tests {
     use crate::cli::arguments::later_commands;
     use clap::Command;
     use protocol::document::parse::ALL_TABLES;
+    use std::collections::BTreeMap;
 
     const DOCUMENTS: &str = "# Documents\n\nEvery key of every kind of document. This page is generated.\n\
         `hearten help check` shows one kind, and `hearten schema` prints a JSON Schema for your editor.\n\n\
@@ -85,57 +86,82 @@ mod tests {
         `-o table|json|yaml`, or `--json` for short. `--log-format text|json|journald` (`HEARTEN_LOG_FORMAT`) sets the\n\
         format of the agent's log, for `run` and `up`.\n\n";
 
+    /// An option that so many commands have with the same meaning is described once.
+    const SHARED_FROM: usize = 3;
+
+    /// The name of an option, and its row in a table.
+    type OptionRow = (String, String);
+
     /// The reference of all commands.
     fn commands(root: &Command) -> String {
-        let mut text = String::new();
+        let mut all = Vec::new();
         for command in root.get_subcommands().filter(|command| !command.is_hide_set()) {
-            add_command(&mut text, command, "hearten");
+            add_command(&mut all, command, "hearten");
+        }
+        let mut counts = BTreeMap::<&OptionRow, usize>::new();
+        all.iter().flat_map(|(_, rows)| rows).for_each(|row| *counts.entry(row).or_default() += 1);
+        let mut frequent = Vec::from_iter(
+            counts
+                .into_iter()
+                .filter(|(row, count)| *count >= SHARED_FROM && row.0.starts_with("--")),
+        );
+        // A name stands only for its most frequent meaning.
+        frequent.sort_by_key(|(_, count)| *count);
+        let shared: BTreeMap<_, _> =
+            frequent.into_iter().map(|((name, row), _)| (name, row)).collect();
+        let table = |rows: Vec<&str>| {
+            format!("| option | meaning |\n| --- | --- |\n{}\n\n", rows.join("\n"))
+        };
+        let mut text = format!(
+            "## Shared options\n\n{}",
+            table(shared.values().map(|row| row.as_str()).collect())
+        );
+        for (head, rows) in &all {
+            let (common, own): (Vec<_>, Vec<_>) =
+                rows.iter().partition(|(name, row)| shared.get(name) == Some(&row));
+            text += head;
+            if !own.is_empty() {
+                text += &table(own.iter().map(|(_, row)| row.as_str()).collect());
+            }
+            if !common.is_empty() {
+                let names: Vec<&str> = common.iter().map(|(name, _)| name.as_str()).collect();
+                text += &format!("[Shared](#shared-options): `{}`\n\n", names.join("`, `"));
+            }
         }
         text
     }
 
-    fn add_command(text: &mut String, command: &Command, parent: &str) {
+    fn add_command(all: &mut Vec<(String, Vec<OptionRow>)>, command: &Command, parent: &str) {
         let name = format!("{parent} {}", command.get_name());
-        let about = command.get_about().map(ToString::to_string).unwrap_or_default();
-        if command.is_subcommand_required_set() {
-            return command.get_subcommands().for_each(|inner| add_command(text, inner, &name));
+        if !command.is_subcommand_required_set() {
+            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+            let arguments = || command.get_arguments().filter(|argument| is_own(argument));
+            let needed = arguments().filter(|one| one.is_positional() || one.is_required_set());
+            let usage: String = needed.map(|argument| format!(" {argument}")).collect();
+            let options =
+                arguments().filter(|one| !one.is_positional() || one.get_help().is_some());
+            all.push((format!("## `{name}{usage}`\n\n{about}\n\n"), options.map(row).collect()));
         }
-        let arguments: Vec<_> =
-            command.get_arguments().filter(|argument| is_own(argument)).collect();
-        let positional = arguments.iter().filter(|argument| argument.is_positional());
-        let usage: String = positional.map(|argument| format!(" {argument}")).collect();
-        add(text, format_args!("## `{name}{usage}`\n\n{about}\n"));
-        let options =
-            arguments.iter().filter(|one| !one.is_positional() || one.get_help().is_some());
-        let rows: Vec<String> = options
-            .map(|argument| {
-                let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
-                let env = argument.get_env().map(|name| format!(" (`{}`)", name.to_string_lossy()));
-                let default: Vec<_> = argument
-                    .get_default_values()
-                    .iter()
-                    .map(|value| value.to_string_lossy())
-                    .collect();
-                let takes_value = argument.get_action().takes_values();
-                let default = if default.concat().is_empty() || !takes_value {
-                    String::new()
-                } else {
-                    format!(" Default: `{}`.", default.join(" "))
-                };
-                let stop = if help.ends_with('.') || help.is_empty() { "" } else { "." };
-                let row = format!("{help}{stop}{default}{}", env.unwrap_or_default());
-                let short = argument.get_short().map(|short| format!("`-{short}`, "));
-                let cells = [format!("{}`{argument}`", short.unwrap_or_default()), row];
-                format!(
-                    "| {} |",
-                    cells.map(|cell| cell.replace('|', "\\|").replace('\n', " ")).join(" | ")
-                )
-            })
-            .collect();
-        if !rows.is_empty() {
-            add(text, format_args!("| option | meaning |\n| --- | --- |\n{}\n", rows.join("\n")));
-        }
-        command.get_subcommands().for_each(|inner| add_command(text, inner, &name));
+        command.get_subcommands().for_each(|inner| add_command(all, inner, &name));
+    }
+
+    fn row(argument: &clap::Arg) -> OptionRow {
+        let help = argument.get_help().map(ToString::to_string).unwrap_or_default();
+        let env = argument.get_env().map(|name| format!(" (`{}`)", name.to_string_lossy()));
+        let default: Vec<_> =
+            argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
+        let default = if default.concat().is_empty() || !argument.get_action().takes_values() {
+            String::new()
+        } else {
+            format!(" Default: `{}`.", default.join(" "))
+        };
+        let stop = if help.ends_with('.') || help.is_empty() { "" } else { "." };
+        let meaning = format!("{help}{stop}{default}{}", env.unwrap_or_default());
+        let short = argument.get_short().map(|short| format!("`-{short}`, "));
+        let cells = [format!("{}`{argument}`", short.unwrap_or_default()), meaning];
+        let cells = cells.map(|cell| cell.replace('|', "\\|").replace('\n', " "));
+        let name = argument.get_long().map(|long| format!("--{long}")).unwrap_or_default();
+        (name, format!("| {} |", cells.join(" | ")))
     }
 
     /// Whether an option belongs to one command, and not to all.

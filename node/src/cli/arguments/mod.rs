@@ -111,7 +111,7 @@ pub enum Command {
     Restore(RestoreOptions),
     /// Continue a mesh that has lost its quorum for good, with the data of this host.
     Recover(RecoverOptions),
-    /// Bring a new binary to all hosts, one at a time, and roll back if one becomes unhealthy.
+    /// Bring a new binary to all hosts, in waves, and roll back if one becomes unhealthy.
     Upgrade(UpgradeOptions),
     /// Convert the data directory of a stopped agent from format 1. The old directory stays unchanged.
     Migrate(MigrateOptions),
