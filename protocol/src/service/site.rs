@@ -41,6 +41,8 @@ pub struct SiteHistory {
     pub normal: Option<u16>,
     /// The neighbor that could connect to it.
     pub reached_by: Option<String>,
+    /// Whether the rules of the firewall have let visitors reach it.
+    pub was_open: bool,
 }
 
 impl SiteHistory {
@@ -119,7 +121,7 @@ mod tests {
 
     #[test]
     fn deploy_gets_more_time_while_a_service_starts_but_not_forever() {
-        let history = SiteHistory { normal: Some(200), reached_by: None };
+        let history = SiteHistory { normal: Some(200), ..SiteHistory::default() };
         let waits =
             |seconds, starts| history.may_be_restarting(Duration::from_secs(seconds), starts);
         assert!(waits(20, false) && waits(100, true));

@@ -192,7 +192,7 @@ async fn broken_page(
     facts.run_memory().blocking(check, read).await
 }
 
-/// Says so if a neighbor that could connect to the port of the site no longer can.
+/// Says so if visitors can no longer connect to the port. Without a neighbor that could, the firewall's rules decide.
 async fn unreachable(tools: &Tools, site: &Site, memory: &mut Memory) -> Option<String> {
     let own =
         tools.own.as_ref().filter(|_| site.stands_for_port && uptime() >= memory.neighbor_due)?;
@@ -208,7 +208,16 @@ async fn unreachable(tools: &Tools, site: &Site, memory: &mut Memory) -> Option<
         Some((neighbor, true)) => {
             drop(services.update_site(&site.url, |history| history.reached_by = Some(neighbor)))
         }
-        Some(_) | None => {}
+        Some(_) | None => {
+            let blocks = sites::firewall::blocks(&tools.facts.places().proc, port).await;
+            let ((), history) = services
+                .update_site(&site.url, |history| history.was_open |= blocks == Some(false));
+            if history.was_open && blocks == Some(true) {
+                return Some(format!(
+                    "answers here, but the firewall now blocks port {port}: see `nft list ruleset`"
+                ));
+            }
+        }
     }
     memory.neighbor_due = uptime() + NEIGHBOR_EVERY;
     None

@@ -5,10 +5,12 @@
 //!
 //! - `files` reads a configuration with its includes.
 //! - `nginx`, `apache`, `caddy` and `haproxy` each read one syntax.
+//! - `firewall` says whether visitors can reach a port at all.
 
 mod apache;
 mod caddy;
 mod files;
+pub(crate) mod firewall;
 mod haproxy;
 mod nginx;
 #[cfg(test)]

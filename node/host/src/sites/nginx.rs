@@ -10,6 +10,9 @@ use std::{
 /// nginx itself has no such limit, but no configuration comes near it.
 const NESTING_MAX: usize = 32;
 
+/// For this code, nginx sends no answer.
+const CLOSES_CONNECTION: u16 = 444;
+
 #[derive(Debug, Default)]
 struct Directive {
     words: Vec<String>,
@@ -75,13 +78,18 @@ fn port(words: &[String]) -> Option<Port> {
     port.filter(|_| words.iter().all(|word| word != "quic"))
 }
 
-/// A server that only turns unknown names away is no site.
+/// A server that only turns unknown names away is no site. One with other locations is, if its first page can be judged.
 fn refuses_all(server: &[Directive]) -> bool {
-    let root = server.iter().filter(|one| one.words == ["location", "/"]).map(|one| &one.block[..]);
-    let mut codes = root.chain([server]).flat_map(|block| arguments(block, "return"));
-    codes.any(|words| {
-        words.first().and_then(|code| code.parse::<u16>().ok()).is_some_and(|code| code >= 400)
-    }) || arguments(server, "ssl_reject_handshake").any(|words| words == ["on"])
+    let code =
+        |block| arguments(block, "return").find_map(|words| words.first()?.parse::<u16>().ok());
+    let (root, others): (Vec<_>, Vec<_>) = server
+        .iter()
+        .filter(|one| one.is("location"))
+        .partition(|one| one.words == ["location", "/"]);
+    let lowest = if others.is_empty() { 400 } else { CLOSES_CONNECTION };
+    code(server).is_some_and(|code| code >= 400)
+        || root.iter().filter_map(|one| code(&one.block)).any(|code| code >= lowest)
+        || arguments(server, "ssl_reject_handshake").any(|words| words == ["on"])
 }
 
 /// The directives of some files, with their includes in place. A file with a mistake is left out.

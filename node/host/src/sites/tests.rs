@@ -161,3 +161,15 @@ fn links_are_followed_unless_another_user_has_made_them() {
         assert_eq!(read(), 1);
     }
 }
+
+#[test]
+fn nginx_server_of_an_api_is_a_site_although_it_refuses_its_first_page() {
+    let sites = |root: &str, other: &str| {
+        let text =
+            format!("http {{ server {{ server_name api; {other} location / {{ {root}; }} }} }}");
+        read("nginx", &[("nginx.conf", &text)]).0
+    };
+    let api = "location /v1 { proxy_pass http://127.0.0.1:1; }";
+    assert_eq!(sites("return 404", api), ["http://api"]);
+    assert!(sites("return 404", "").is_empty() && sites("return 503", api).is_empty());
+}

@@ -1,0 +1,329 @@
+//! Finds out whether the firewall lets no visitor reach a port. A host without a neighbor can't try it.
+//!
+//! It follows a new IPv4 connection through the rules of nftables, which also show those of iptables and
+//! ufw. A condition that it doesn't know may be true or false. So a port counts as closed only if no way leads in.
+
+use crate::{
+    environment::Environment,
+    process::{self, RunOptions},
+};
+use protocol::document::command::Command;
+use std::{collections::BTreeMap, path::Path, time::Duration};
+use tokio_util::sync::CancellationToken;
+
+const WITHIN: Duration = Duration::from_secs(3);
+const OUTPUT_BYTES_MAX: usize = 1 << 20;
+
+/// The kernel has the same limit.
+const JUMPS_MAX: usize = 16;
+
+const OTHER_PROTOCOLS: [&str; 8] =
+    ["udp", "udplite", "icmp", "icmpv6", "igmp", "sctp", "esp", "ip6"];
+
+/// These send a packet to where the rules don't show.
+const DIVERSIONS: [&str; 8] =
+    ["dnat", "redirect", "tproxy", "queue", "fwd", "synproxy", "xt", "vmap"];
+
+/// A new connection from outside.
+#[derive(Clone, Copy)]
+struct Visitor<'a> {
+    interface: &'a str,
+    port: u16,
+}
+
+/// The ways in which a chain can end, other than by a drop.
+#[derive(Clone, Copy, Default)]
+struct Endings {
+    accepts: bool,
+    returns: bool,
+    diverts: bool,
+}
+
+/// The lines of each chain of a table.
+type Table<'a> = BTreeMap<&'a str, Vec<&'a str>>;
+
+/// Whether the port is closed on the interface of the default route. `None` if that can't be known.
+pub(crate) async fn blocks(proc: &Path, port: u16) -> Option<bool> {
+    let routes = std::fs::read_to_string(proc.join("net/route")).ok()?;
+    let interface = routes.lines().find_map(|line| {
+        let [name, "00000000", ..] = line.split_whitespace().collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        Some(name)
+    })?;
+    let command = Command::Argv(
+        ["nft", "--stateless", "--terse", "list", "ruleset"].map(str::to_owned).into(),
+    );
+    let options =
+        RunOptions { output_max_bytes: OUTPUT_BYTES_MAX, apart: true, ..RunOptions::new(WITHIN) };
+    let ran =
+        process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
+    let is_whole = ran.end.is_success() && ran.output.len() < OUTPUT_BYTES_MAX / 2;
+    is_whole.then(|| Visitor { interface, port }.is_blocked_by(&ran.output))
+}
+
+fn tables(ruleset: &str) -> Vec<Table<'_>> {
+    let (mut tables, mut chain, mut counts) = (Vec::<Table<'_>>::new(), None, false);
+    for line in ruleset.lines().map(str::trim) {
+        match (&line.split(' ').take(4).collect::<Vec<_>>()[..], chain) {
+            (["table", family, ..], _) => {
+                counts = ["ip", "inet"].contains(family);
+                tables.push(Table::new());
+            }
+            (["flags", "dormant"], None) => counts = false,
+            (["chain", name, "{"], _) => chain = Some(*name).filter(|_| counts),
+            (["}"], _) => chain = None,
+            (_, Some(name)) => {
+                tables
+                    .last_mut()
+                    .into_iter()
+                    .for_each(|all| all.entry(name).or_default().push(line));
+            }
+            (_, None) => {}
+        }
+    }
+    tables
+}
+
+/// A text in quotes and a set in braces are one word each.
+fn words(mut rest: &str) -> Vec<&str> {
+    let mut words = Vec::new();
+    while let Some(first) = rest.chars().next() {
+        let end = match first {
+            '"' => rest[1..].find('"').map(|at| at + 2),
+            '{' => rest.find('}').map(|at| at + 1),
+            _ => rest.find(' '),
+        };
+        let (word, after) = rest.split_at(end.unwrap_or(rest.len()));
+        words.push(word);
+        rest = after.trim_start();
+    }
+    words
+}
+
+fn members(set: &str) -> impl Iterator<Item = &str> {
+    set.trim_matches(['{', '}']).split(',').map(|member| member.trim().trim_matches('"'))
+}
+
+impl Visitor<'_> {
+    fn is_blocked_by(self, ruleset: &str) -> bool {
+        let (mut is_blocked, mut is_diverted) = (false, false);
+        for table in tables(ruleset) {
+            let mut known = BTreeMap::new();
+            for (name, lines) in &table {
+                let is_on_the_way = |line: &&&str| {
+                    line.starts_with("type ")
+                        && (line.contains(" hook input ") || line.contains(" hook prerouting "))
+                };
+                let Some(head) = lines.iter().find(is_on_the_way) else { continue };
+                let endings = self.follow(&table, name, &mut known, 0);
+                is_diverted |= endings.diverts;
+                is_blocked |=
+                    !endings.accepts && (!endings.returns || head.contains("policy drop"));
+            }
+        }
+        is_blocked && !is_diverted
+    }
+
+    fn follow(
+        self,
+        table: &Table<'_>,
+        chain: &str,
+        known: &mut BTreeMap<String, Endings>,
+        depth: usize,
+    ) -> Endings {
+        if let Some(endings) = known.get(chain) {
+            return *endings;
+        }
+        let mut all = Endings { diverts: depth > JUMPS_MAX, returns: true, accepts: false };
+        let mut may_return = false;
+        let lines = table.get(chain).filter(|_| !all.diverts).into_iter().flatten();
+        for line in lines.flat_map(|line| without_map(line)) {
+            let words = words(&line);
+            let is_verdict = |word: &&str| {
+                ["accept", "drop", "reject", "return", "jump", "goto"].contains(word)
+                    || DIVERSIONS.contains(word)
+            };
+            let Some(at) = words.iter().position(is_verdict) else { continue };
+            let fits = self.fits(&words[..at]);
+            if fits == Some(false) {
+                continue;
+            }
+            let mut goes_on = fits.is_none();
+            match words[at..] {
+                ["accept", ..] => all.accepts = true,
+                ["drop" | "reject", ..] => {}
+                ["return", ..] => may_return = true,
+                [verb @ ("jump" | "goto"), target, ..] => {
+                    let inner = self.follow(table, target, known, depth + 1);
+                    (all.accepts, all.diverts) =
+                        (all.accepts || inner.accepts, all.diverts || inner.diverts);
+                    goes_on |= inner.returns && verb == "jump";
+                    may_return |= inner.returns && verb == "goto";
+                }
+                _ => all.diverts = true,
+            }
+            if !goes_on {
+                all.returns = false;
+                break;
+            }
+        }
+        all.returns |= may_return;
+        known.insert(chain.to_owned(), all);
+        all
+    }
+
+    /// Whether all conditions of a rule are true. `None` if that depends on the visitor, or is unknown.
+    fn fits(self, mut words: &[&str]) -> Option<bool> {
+        let mut is_sure = true;
+        while let Some(first) = words.first() {
+            let (key, rest) = match words {
+                ["counter" | "log", rest @ ..] | ["prefix" | "level", _, rest @ ..] => {
+                    words = rest;
+                    continue;
+                }
+                ["tcp" | "th", "dport", rest @ ..] => (Key::Port, rest),
+                ["iif" | "iifname", rest @ ..] => (Key::Word(self.interface), rest),
+                ["ct", "state", rest @ ..] => (Key::Word("new"), rest),
+                ["meta", "l4proto", rest @ ..] | ["ip", "protocol", rest @ ..] => {
+                    (Key::Word("tcp"), rest)
+                }
+                ["meta", "nfproto", rest @ ..] => (Key::Word("ipv4"), rest),
+                ["fib", "daddr", "type", rest @ ..] => (Key::Word("local"), rest),
+                ["ip", "saddr" | "daddr", address, ..] if address.starts_with("127.") => {
+                    return Some(false);
+                }
+                _ if OTHER_PROTOCOLS.contains(first) => return Some(false),
+                // The rest may be a part of this condition, as in a concatenation.
+                [_, ".", ..] => return None,
+                _ => {
+                    (is_sure, words) = (false, &words[1..]);
+                    continue;
+                }
+            };
+            let (is_wanted, value, rest) = match rest {
+                ["!=", value, rest @ ..] => (false, *value, rest),
+                [value, rest @ ..] => (true, *value, rest),
+                [] => return None,
+            };
+            match self.is_among(key, value) {
+                Some(is_among) if is_among != is_wanted => return Some(false),
+                Some(_) => {}
+                None => return None,
+            }
+            words = rest;
+        }
+        is_sure.then_some(true)
+    }
+
+    fn is_among(self, key: Key<'_>, set: &str) -> Option<bool> {
+        let is_it = |member: &str| match key {
+            Key::Port => {
+                let (low, high) = member.split_once('-').unwrap_or((member, member));
+                Some((low.parse().ok()?..=high.parse().ok()?).contains(&self.port))
+            }
+            Key::Word(_) if !member.starts_with(char::is_alphabetic) => None,
+            Key::Word(word) => {
+                Some(member.strip_suffix('*').map_or(member == word, |it| word.starts_with(it)))
+            }
+        };
+        members(set).try_fold(false, |found, member| Some(found | is_it(member)?))
+    }
+}
+
+/// What a condition asks about.
+#[derive(Clone, Copy)]
+enum Key<'a> {
+    Port,
+    Word(&'a str),
+}
+
+/// Turns `KEY vmap { a : accept, b : drop }` into a rule for each entry.
+fn without_map(line: &str) -> Vec<String> {
+    match line.split_once(" vmap {").and_then(|(key, rest)| Some((key, rest.split_once('}')?.0))) {
+        Some((key, map)) => map
+            .split(',')
+            .map(|entry| format!("{key} {}", entry.trim().replacen(" : ", " ", 1)))
+            .collect(),
+        None => vec![line.to_owned()],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `|` ends a line. The chain `user` follows after `||`.
+    fn blocks(policy: &str, rules: &str) -> bool {
+        let (input, user) = rules.split_once("||").unwrap_or((rules, ""));
+        let ruleset = format!(
+            "table inet f {{|chain in {{|type filter hook input priority filter; policy {policy};|{input}|}}|chain user {{|{user}|}}|}}"
+        );
+        Visitor { interface: "eth0", port: 80 }.is_blocked_by(&ruleset.replace('|', "\n"))
+    }
+
+    const USUAL: &str = "iifname \"lo\" counter accept|ct state related,established counter accept|\
+        meta l4proto icmp icmp type echo-request accept|udp dport 68 accept|tcp dport 22 accept";
+
+    #[test]
+    fn port_is_closed_if_no_way_leads_in() {
+        for (policy, rules) in [
+            ("accept", "tcp dport 80 drop"),
+            (
+                "accept",
+                "iif \"eth0\" tcp dport { 80, 443 } counter log prefix \"no accept\" reject with tcp reset",
+            ),
+            (
+                "accept",
+                "iifname != \"lo\" tcp dport 1-1023 drop comment \"accept\"|tcp dport 80 accept",
+            ),
+            ("accept", "jump user||tcp dport != 22 drop"),
+            ("drop", USUAL),
+            (
+                "drop",
+                "ct state vmap { invalid : drop, established : accept }|jump user||limit rate 3/minute return",
+            ),
+            ("drop", "iifname \"wg*\" accept|ip saddr 127.0.0.0/8 accept|ip6 saddr ::1 accept"),
+        ] {
+            assert!(blocks(policy, rules), "{policy}: {rules}");
+        }
+    }
+
+    #[test]
+    fn port_is_open_if_any_visitor_may_get_in() {
+        for (policy, rules) in [
+            ("accept", USUAL),
+            ("accept", "ip saddr @banned tcp dport { 80, 443 } drop"),
+            (
+                "accept",
+                "tcp dport 80 ct count over 100 drop|tcp dport 80 limit rate over 9/second drop",
+            ),
+            ("accept", "ip saddr 203.0.113.0/24 tcp dport 80 accept|tcp dport 80 drop"),
+            (
+                "accept",
+                "iif \"eth1\" tcp dport 80 drop|tcp dport 8080 drop|udp dport 80 drop|tcp sport 80 drop",
+            ),
+            ("accept", "goto user|drop||tcp dport 22 drop"),
+            ("drop", "jump user||tcp dport 80 ct state new accept"),
+            ("drop", "tcp dport @open accept"),
+            ("drop", "tcp dport > 22 accept"),
+            ("drop", "ip saddr . tcp dport { 10.0.0.1 . 80 } accept"),
+            ("drop", "iifname vmap { \"lo\" : accept, \"eth0\" : jump user }||tcp dport 80 accept"),
+            ("drop", "tcp dport vmap @services"),
+            ("drop", "tcp dport 80 redirect to :8080"),
+            ("drop", "jump user||jump user"),
+        ] {
+            assert!(!blocks(policy, rules), "{policy}: {rules}");
+        }
+    }
+
+    #[test]
+    fn only_active_tables_for_ipv4_count() {
+        let closed = "chain in {\ntype filter hook input priority 0; policy drop;\n}\n}";
+        let visitor = Visitor { interface: "eth0", port: 80 };
+        assert!(visitor.is_blocked_by(&format!("table ip f {{\n{closed}")));
+        for head in ["table ip6 f {", "table ip f {\nflags dormant"] {
+            assert!(!visitor.is_blocked_by(&format!("{head}\n{closed}")), "{head}");
+        }
+    }
+}
