@@ -19,6 +19,10 @@ use std::time::Duration;
 /// People hear of a stop after ten minutes, and `within` counts from then.
 const REPORTED_AFTER: Duration = Duration::from_secs(600);
 
+/// Other kinds, such as `memory`, still pass after a stop.
+const ASK_A_SERVICE: [&str; 8] =
+    ["unit", "container", "process", "tcp", "http", "dns", "command", "plugin"];
+
 /// What follows if the service of a check stays stopped on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -41,7 +45,8 @@ pub(super) fn candidates<'a>(stage: &Stage<'a>) -> Vec<(&'a CheckSpec, Name)> {
         .filter(|runbook| runbook.steps.iter().any(|step| !units(step, &STARTS).is_empty()));
     let started: Vec<&Name> = starts.filter_map(|runbook| runbook.on.check()).collect();
     let checks = stage.catalog.checks().filter(|check| {
-        check.service.is_some() || (started.contains(&&check.name) && !check.is_judged_by_leader())
+        check.service.is_some()
+            || (started.contains(&&check.name) && ASK_A_SERVICE.contains(&check.probe.kind()))
     });
     checks.filter_map(|check| Some((check, hosts_of(stage, check).first()?.name.clone()))).collect()
 }

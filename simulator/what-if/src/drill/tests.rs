@@ -228,7 +228,9 @@ fn maintenance_that_ends_in_the_morning_is_no_surprise() {
 #[test]
 fn stop_is_undone_unless_the_check_knows_its_service() {
     let text = GOOD.replace("unit  = \"nginx\"", "unit = \"nginx\"\nservice = true");
-    let stops = with_drill(&mesh(), &text, |drill| drill.stops(&|_, _| {}).unwrap());
+    let leak = "[[check]]\nname = 'leak'\nmemory = { fail = 90 }\n[[runbook]]\nname = 'leak'\n\
+        on = { check = 'leak' }\nstep = [{ name = 'a', run = 'systemctl restart shop' }]\n";
+    let stops = with_drill(&mesh(), &(text + leak), |drill| drill.stops(&|_, _| {}).unwrap());
     let [postgres, web] = &stops[..] else { panic!("{stops:?}") };
     let undone_by = postgres.undone_by.as_ref().map(Name::as_str);
     assert_eq!((postgres.verdict, postgres.state, undone_by), ("fail", None, Some("postgres")));
