@@ -3,13 +3,13 @@
 use crate::{
     checks::{averages::cpu_ticks, host_checks},
     service_watch::targets,
-    system::{Facts, filesystems::percent, processes, sockets},
+    system::{Facts, filesystems::percent, processes, service_memory::wall_clock, sockets},
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
     document::{host_probes::CpuTime, spec::CheckSpec},
     text::counted,
-    types::{internal::since, numbered},
+    types::{internal::since, numbered, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -26,6 +26,7 @@ const CRONTABS: [&str; 4] =
 const NO_OWN_JOB: [&str; 4] = ["hearten job run", "run-parts", "/run/systemd/system", "debian-sa1"];
 
 const CPU_SAMPLE: Duration = Duration::from_millis(250);
+const UNINSTALLED_SHOWN_FOR: Duration = Duration::from_secs(7 * 86_400);
 pub const UNWATCHED_MAX: usize = 20;
 
 numbered! {
@@ -52,10 +53,14 @@ pub enum Unwatched {
         port: u16,
         program: String,
     },
+    Uninstalled {
+        service: String,
+        at: Timestamp,
+    },
 }
 
 impl Unwatched {
-    /// What is not watched, and the command that helps.
+    /// What is not watched, and the command that helps, if one does.
     pub fn describe(&self) -> (String, String) {
         match self {
             Self::NoSystemd => (
@@ -75,6 +80,11 @@ impl Unwatched {
                 format!("port {port} of {program}, which is no service"),
                 format!("hearten watch http://ADDRESS:{port}/"),
             ),
+            Self::Uninstalled { service, at } => {
+                let date = at.to_string();
+                let day = date.split('T').next().unwrap_or_default();
+                (format!("{service}, which was uninstalled on {day}"), String::new())
+            }
         }
     }
 }
@@ -88,12 +98,21 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     let asked: BTreeSet<u16> =
         addresses.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
     let (proc, has_systemd) = (facts.places().proc.clone(), facts.places().systemd.exists());
+    let gone = facts.services().uninstalled().into_iter();
+    let gone = gone.filter(|(_, at)| wall_clock().since(*at) < UNINSTALLED_SHOWN_FOR);
+    let gone = gone.map(|(service, at)| Unwatched::Uninstalled { service, at });
     let search = run_blocking(move || {
         let general = (!has_systemd).then_some(Unwatched::NoSystemd);
         let ports = loose_ports(&proc)?.into_iter().filter(|(port, _)| !asked.contains(port));
         let ports = ports.map(|(port, program)| Unwatched::Port { port, program });
         Ok::<_, String>(
-            general.into_iter().chain(cron_jobs()).chain(ports).take(UNWATCHED_MAX).collect(),
+            general
+                .into_iter()
+                .chain(gone)
+                .chain(cron_jobs())
+                .chain(ports)
+                .take(UNWATCHED_MAX)
+                .collect(),
         )
     });
     Ok(Survey {

@@ -25,6 +25,7 @@ use node_api::{
 use node_recipes::{
     Existing, Host, Plan, Proposal, Recipe, mesh_wide_plan,
     replacement::{self, KeptRunbook, Renewal},
+    versions::{NewVersion, new_versions},
 };
 use protocol::{
     text::counted,
@@ -88,6 +89,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let mut renewal = replacement::renew(&existing, &old_hosts);
     let mut plan = mesh_wide_plan::plan(&recipes, &hosts, &existing, &mut renewal, shadow);
     plan.skipped.extend(silent);
+    let versions = new_versions(&recipes, &existing.documents);
+    let unedited = versions.iter().filter(|one| !one.is_edited);
+    plan.sources.extend(unedited.map(|one| one.proposed.clone()));
     if !applies || plan.sources.is_empty() {
         let mut answer = serde_json::json!(plan);
         answer["schema"] = SCHEMA.into();
@@ -99,6 +103,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     format::message(
         &(summary(&plan, hosts.len())
             + &about_unwatched(&unwatched)
+            + &about_new_versions(&versions)
             + &about_old_recipes(&renewal)),
     );
     if plan.sources.is_empty() {
@@ -153,10 +158,25 @@ fn about_unwatched(all: &[UnwatchedRow]) -> String {
     let mut hosts = BTreeMap::<_, Vec<&str>>::new();
     all.iter().for_each(|one| hosts.entry((&one.what, &one.command)).or_default().push(&one.host));
     let lines = hosts.into_iter().map(|((what, command), hosts)| {
-        let line = format!("not watched on {}: {what}; use `{command}`", named(&hosts));
+        let advice = if command.is_empty() { String::new() } else { format!("; use `{command}`") };
+        let line = format!("not watched on {}: {what}{advice}", named(&hosts));
         table::wrapped(&table::one_line(&line), "", "  ")
     });
     lines.collect()
+}
+
+fn about_new_versions(versions: &[NewVersion]) -> String {
+    let about = |NewVersion { name, is_edited, current, proposed }: &NewVersion| {
+        if !is_edited {
+            return format!("{name}: the recipe of this release replaces the signed one.\n");
+        }
+        let line = format!(
+            "{name}: this release has another recipe, but you have edited yours. Merge this difference with its comments, and apply it:"
+        );
+        let titles = ["your documents", "the new recipe"].map(str::to_owned);
+        table::wrapped(&line, "", "  ") + &unified_diff([current, &proposed.text], titles)
+    };
+    versions.iter().map(about).collect()
 }
 
 fn about_old_recipes(renewal: &Renewal) -> String {

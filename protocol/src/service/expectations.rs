@@ -1,6 +1,7 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
 use super::{ports::KnownPorts, site::SiteHistory};
+use crate::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -15,6 +16,8 @@ pub struct Expectations {
     pub should_run: bool,
     /// The file that its unit starts. If that is gone, the service was uninstalled.
     pub program: Option<String>,
+    /// When it was found to be uninstalled.
+    pub uninstalled_at: Option<Timestamp>,
     pub ports: KnownPorts,
     pub site: SiteHistory,
     /// The probes that have passed, each with its address.

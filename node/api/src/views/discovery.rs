@@ -32,7 +32,7 @@ pub struct FoundService {
 pub struct UnwatchedRow {
     pub host: String,
     pub what: String,
-    /// The command that would cover it.
+    /// The command that would cover it. Empty if there is nothing to do.
     pub command: String,
 }
 

@@ -8,7 +8,7 @@ use crate::{
     containers::{Container, ContainerError},
     environment::Environment,
     services::{ContainerService, UnitService, container::age, listeners::UnitSockets, uptime},
-    system::Facts,
+    system::{Facts, service_memory::wall_clock},
 };
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
@@ -81,8 +81,10 @@ pub(super) async fn of_unit(
     let (is_written, is_unit) =
         (check.name.item().is_none(), matches!(check.probe, ProbeSpec::Unit(_)));
     let is_named = is_written || check.is_for_known_services();
+    // Whichever check sees a service first learns that its stop matters.
+    let is_up = (is_unit || !is_written) && is_active(facts, check, name, probed.0.verdict).await?;
     // A pattern lets a stopped unit pass.
-    let may_hide_stop = is_unit && !is_active(facts, check, name, probed.0.verdict).await?;
+    let may_hide_stop = is_unit && !is_up;
     if probed.0.verdict == Verdict::Pass && !may_hide_stop {
         let matters = !is_unit || is_written || facts.services().get(name).expected.should_run;
         return Ok(Judged::new(probed, name, matters.then_some(ServiceStatus::Serving)));
@@ -103,12 +105,12 @@ pub(super) async fn of_unit(
     let is_stopped =
         matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::Masked);
     if has_ended && is_stopped && is_gone && !is_written {
-        if facts
-            .services()
-            .expect(name, |expected| std::mem::replace(&mut expected.should_run, false))
-        {
+        if expected.should_run {
             tracing::info!(service = name, "a service was uninstalled, and is no longer watched");
-            facts.services().expect(name, |expected| expected.forget());
+            facts.services().expect(name, |expected| {
+                expected.forget();
+                expected.uninstalled_at = Some(wall_clock());
+            });
         }
         return Ok(Judged::new(
             (CheckRun::new(Verdict::Pass, format!("{name} was uninstalled")), None),
@@ -161,15 +163,7 @@ async fn is_active(
     if verdict != Verdict::Pass {
         return Ok(false);
     }
-    let all = facts.unit_states().await;
-    let Some(state) = all
-        .as_ref()
-        .as_ref()?
-        .iter()
-        .find(|one| one.unit.name == name && one.unit.active == "active")
-    else {
-        return Ok(false);
-    };
+    let Some(state) = facts.active_unit(name, check.every).await? else { return Ok(false) };
     // The details of a unit take another process, so they are read once for each run.
     let expected = facts.services().get(name).expected;
     let now =
@@ -177,7 +171,7 @@ async fn is_active(
     let mut examined = facts.run_memory().lock::<(String, bool, bool)>(check).await;
     if *examined != now {
         let unit = UnitService::read(facts, name, check.is_for_known_services()).await?;
-        let has_port = !UnitSockets::read(facts, state, false).await?.tcp.is_empty();
+        let has_port = !UnitSockets::read(facts, &state, false).await?.tcp.is_empty();
         // systemd starts it again when it is needed.
         let is_on_demand = !unit.state.text("TriggeredBy").is_empty();
         let should_run =

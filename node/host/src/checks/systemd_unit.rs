@@ -36,7 +36,7 @@ async fn judge(
     only_failed: bool,
 ) -> Result<(CheckRun, bool), String> {
     let mut has_failed = facts.run_memory().lock::<bool>(check).await;
-    let state = read(facts, name).await?;
+    let state = read(facts, check, name).await?;
     let crash_loop = record(facts, &state).await?.crash_loop(uptime());
     let has_ended = matches!(state.unit.active.as_str(), "inactive" | "failed") && !state.has_job();
     if let Some(found) = crash_loop.filter(|_| !has_ended) {
@@ -73,17 +73,11 @@ async fn judge(
 }
 
 /// One list serves all checks of active units. After an event, one unit is asked for much sooner.
-async fn read(facts: &Facts, name: &str) -> Result<UnitState, String> {
-    if !facts.has_just_changed() {
-        let all = facts.unit_states().await;
-        let is_named = |one: &&UnitState| {
-            one.unit.name == name || one.unit.name.strip_suffix(".service") == Some(name)
-        };
-        if let Some(state) =
-            all.as_ref().as_ref()?.iter().find(is_named).filter(|one| one.unit.active == "active")
-        {
-            return Ok(state.clone());
-        }
+async fn read(facts: &Facts, check: &CheckSpec, name: &str) -> Result<UnitState, String> {
+    if !facts.has_just_changed()
+        && let Some(state) = facts.active_unit(name, check.every).await?
+    {
+        return Ok(state);
     }
     state_of(facts, name).await
 }

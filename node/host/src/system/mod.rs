@@ -17,6 +17,7 @@ pub mod processes;
 mod run_memory;
 pub(crate) mod service_memory;
 pub mod shortage;
+mod socket_diagnostics;
 pub mod sockets;
 pub mod systemd_units;
 
@@ -146,6 +147,24 @@ impl Facts {
     /// For the many checks that only need to know which units exist.
     pub(crate) async fn recent_unit_states(&self) -> Found<Vec<UnitState>> {
         self.unit_states_within(RECENT).await
+    }
+
+    /// The state of a unit if it is active. A list as old as `every` does while the run that it shows goes on.
+    pub(crate) async fn active_unit(
+        &self,
+        name: &str,
+        every: Duration,
+    ) -> Result<Option<UnitState>, String> {
+        let find = |all: Found<Vec<UnitState>>| {
+            let mut active =
+                all.as_ref().as_ref()?.iter().filter(|one| one.unit.active == "active");
+            let is_named = |it: &str| it == name || it.strip_suffix(".service") == Some(name);
+            Ok::<_, String>(active.find(|one| is_named(&one.unit.name)).cloned())
+        };
+        match find(self.unit_states_within(every.clamp(FRESH, RECENT)).await)? {
+            Some(state) if state.still_runs(self.places()) => Ok(Some(state)),
+            Some(_) | None => find(self.unit_states().await),
+        }
     }
 
     /// Shares the result of a search that takes long.

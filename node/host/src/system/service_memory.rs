@@ -7,7 +7,10 @@ use node_disk::{
     durable_file::{PRIVATE, read_if_present, write_durably},
 };
 use parking_lot::Mutex;
-use protocol::service::{Expectations, ServiceHistory, SiteHistory};
+use protocol::{
+    service::{Expectations, ServiceHistory, SiteHistory},
+    types::time::Timestamp,
+};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -29,6 +32,11 @@ const AFTER_FAILED_WRITE: Duration = Duration::from_secs(60);
 /// The clock of the histories, and of the timestamps of systemd.
 pub fn uptime() -> Duration {
     Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default()
+}
+
+/// For the dates that people read.
+pub(crate) fn wall_clock() -> Timestamp {
+    Timestamp::default().plus(std::time::UNIX_EPOCH.elapsed().unwrap_or_default())
 }
 
 #[derive(Debug, Default)]
@@ -106,6 +114,13 @@ impl ServiceMemory {
         let stored = self.stored.lock();
         let wanted = stored.services.iter().filter(|(_, history)| history.expected.should_run);
         wanted.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
+    }
+
+    /// The services that were uninstalled, and have not come back.
+    pub(crate) fn uninstalled(&self) -> Vec<(String, Timestamp)> {
+        let stored = self.stored.lock();
+        let gone = stored.services.iter().filter(|(_, history)| !history.expected.should_run);
+        gone.filter_map(|(name, one)| Some((name.clone(), one.expected.uninstalled_at?))).collect()
     }
 
     /// Changes what is expected of a service.

@@ -77,6 +77,12 @@ pub(crate) fn listening_on(proc: &Path, address: SocketAddr) -> Vec<u64> {
 
 /// The TCP sockets that listen, each with the number of connections that it has not accepted yet.
 pub(crate) fn listeners(proc: &Path) -> Vec<(Socket, u32)> {
+    // Any other path may show another network namespace. A kernel can also lack this interface.
+    if proc == Path::new("/proc")
+        && let Ok(all) = super::socket_diagnostics::listeners()
+    {
+        return all;
+    }
     let with_queue =
         |line: String| entry(&line).map(|entry| (socket("tcp", &entry), entry.rx_queue));
     let listening = |file| {

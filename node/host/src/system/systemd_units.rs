@@ -38,9 +38,9 @@ pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
     Ok(state(places, name).await?.map(|state| state.unit))
 }
 
-const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,UnitFileState,\
+const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,MainPID,UnitFileState,\
     KillMode,Delegate,ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
-const DETAILS: &str = "Result,Restart,MainPID,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
+const DETAILS: &str = "Result,Restart,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
     ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
     Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
     ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
@@ -101,6 +101,14 @@ impl UnitState {
 
     pub(crate) fn main_pid(&self) -> i32 {
         self.text("MainPID").parse().unwrap_or(0)
+    }
+
+    /// Whether this run goes on. systemd keeps a link with the ID of each run, so it needn't be asked.
+    pub(super) fn still_runs(&self, places: &Places) -> bool {
+        let link =
+            places.systemd.with_file_name("units").join(format!("invocation:{}", self.unit.name));
+        let lives = || self.main_pid() == 0 || places.proc.join(self.text("MainPID")).exists();
+        link.read_link().is_ok_and(|run| run.as_os_str() == self.text("InvocationID")) && lives()
     }
 
     pub(crate) fn timers(&self) -> Vec<&str> {

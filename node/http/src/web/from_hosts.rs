@@ -50,11 +50,13 @@ pub(super) struct ShownHosts {
     pub(super) matching: usize,
 }
 
-pub(super) fn period(query: &Parameters) -> Period {
-    Period::ALL
-        .into_iter()
-        .find(|period| period.as_str() == query.text("period"))
-        .unwrap_or(Period::Day)
+/// A mesh that is younger than an hour has too little for the bars of a day.
+pub(super) fn period(agent: &Agent, now: Timestamp, query: &Parameters) -> Period {
+    let chosen = Period::ALL.into_iter().find(|period| period.as_str() == query.text("period"));
+    let is_young = || {
+        agent.ledger().roster().members().all(|(_, one)| one.joined_at >= Period::Hour.start(now))
+    };
+    chosen.unwrap_or_else(|| if is_young() { Period::Hour } else { Period::Day })
 }
 
 pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) -> ShownHosts {
@@ -71,12 +73,6 @@ pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) 
     let rows = all.iter().skip(query.text("from").parse().unwrap_or(0)).take(HOSTS_PER_PAGE);
     let rows: Vec<PeerId> = rows.map(|(peer, _)| *peer).collect();
     ShownHosts { charted: chosen.or(rows.first().copied()), rows, matching: all.len() }
-}
-
-/// A mesh that is younger than an hour has too little for the bars of a day.
-pub(super) fn period_of_board(agent: &Agent, now: Timestamp) -> Period {
-    let founded = agent.ledger().roster().members().map(|(_, member)| member.joined_at).min();
-    if founded.is_some_and(|at| at >= Period::Hour.start(now)) { Period::Hour } else { Period::Day }
 }
 
 /// The hosts whose load a page shows.
@@ -131,8 +127,7 @@ impl FromHosts {
         let (hosts, check) = questions(&backend.agent(), uri, &query).unwrap_or_default();
         let now = backend.log_now();
         let surveyed = surveyed(&backend.agent(), uri);
-        let period =
-            if uri.path() == "/" { period_of_board(&backend.agent(), now) } else { period(&query) };
+        let period = period(&backend.agent(), now, &query);
         let ask = async |host| {
             Some((host, backend.history(host, check.clone(), period, HISTORY_WITHIN).await?))
         };

@@ -4,25 +4,21 @@ use super::{
     checks,
     history_charts::{Window, with_unit},
     view::{ROWS_MAX, View},
-    widgets::{counted, duration, percent},
+    widgets::{counted, percent},
 };
-use crate::web::from_hosts::period_of_board;
 use maud::{Markup, html};
 use node_api::views::{discovery::UnwatchedRow, find_peer, services::ServiceRow};
 use protocol::history::{Excerpt, Times};
 
 pub(super) fn services(view: &View<'_>, all: &[ServiceRow]) -> Markup {
-    let window = Window { period: period_of_board(view.agent, view.at), now: view.at };
-    let histories = || all.iter().take(ROWS_MAX).filter_map(|service| history_of(view, service));
-    let first = window.first_slot(histories().map(|history| &history.verdicts[..]));
-    let slots = window.slots();
-    let shown = view.at.since(window.period.start(view.at)) * (slots - first) / slots;
+    let histories = all.iter().take(ROWS_MAX).filter_map(|service| history_of(view, service));
+    let window = Window::fitting(view.period(), view.at, histories);
     html! {
         section.board id="board" { @if !all.is_empty() {
             h2 { a href="/checks" { "Services" } }
             table {
-                thead { tr { th { "Service" } th { "Last " (duration(shown)) } th.num { "Response" } } }
-                tbody { @for service in all.iter().take(ROWS_MAX) { (row(view, service, window, first)) } }
+                thead { tr { th { "Service" } th { "Last " (window.in_words()) } th.num { "Response" } } }
+                tbody { @for service in all.iter().take(ROWS_MAX) { (row(view, service, window)) } }
             }
             @if all.len() > ROWS_MAX { p.soft { "And " (counted(all.len() - ROWS_MAX, "other service")) "." } }
         } }
@@ -36,7 +32,7 @@ fn history_of<'a>(view: &View<'a>, service: &ServiceRow) -> Option<&'a Excerpt> 
     view.history(peer).ok()?.iter().find(|one| one.name == worst.check)
 }
 
-fn row(view: &View<'_>, service: &ServiceRow, window: Window, first: u32) -> Markup {
+fn row(view: &View<'_>, service: &ServiceRow, window: Window) -> Markup {
     let Some(worst) = service.hosts.first() else { return html! {} };
     let history = history_of(view, service);
     // A stopped service only warns, but it is not available. A plain check warns if it is slow.
@@ -57,7 +53,7 @@ fn row(view: &View<'_>, service: &ServiceRow, window: Window, first: u32) -> Mar
             a href={ "/checks/" (worst.check.base()) "?host=" (worst.host) } { (service.name.trim_end_matches(".service")) }
             span.sum.plain { (service.summary()) @if let Some(count) = serving { "; serving on " (count) } }
         }
-        td.strip { @if let Some(history) = history { (window.strip_from(first, &history.verdicts)) span.sum.plain { (availability(history.day)) } } }
+        td.strip { @if let Some(history) = history { (window.strip(&history.verdicts)) span.sum.plain { (availability(history.day)) } } }
         td.num { @if let Some(time) = time { (with_unit(time.value * 1_000.0, "ms")) } }
     } }
 }
@@ -82,7 +78,7 @@ pub(super) fn surveys(view: &View<'_>) -> Markup {
             @if !unwatched.is_empty() {
                 h2 { "Not watched" }
                 ul.unwatched { @for one in unwatched.iter().take(ROWS_MAX) {
-                    li { b { (one.host) } ": " (one.what) code { (one.command) } }
+                    li { b { (one.host) } ": " (one.what) @if !one.command.is_empty() { code { (one.command) } } }
                 } }
             }
         }

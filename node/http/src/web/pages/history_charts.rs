@@ -1,11 +1,11 @@
 //! Strips of verdicts, and charts of metrics. One unit of their width is one slot of the period.
 
-use super::widgets::counted;
+use super::widgets::{counted, duration};
 use maud::{Markup, html};
 use node_api::views::check_history::short;
 use node_api::views::check_history::{Repair, Scale};
 use protocol::{
-    history::{MetricExcerpt, Period, Slot, Times},
+    history::{Excerpt, MetricExcerpt, Period, Slot, Times},
     types::{time::Timestamp, verdict::Verdict},
 };
 
@@ -15,20 +15,45 @@ const SLOTS_MIN: u32 = 10;
 pub(super) struct Window {
     pub(super) period: Period,
     pub(super) now: Timestamp,
+    /// The slots before this one are left out.
+    first: u32,
 }
 
 impl Window {
+    /// The part of a period with data in any of these, but enough of it for a bar that can be read.
+    pub(super) fn fitting<'a>(
+        period: Period,
+        now: Timestamp,
+        all: impl IntoIterator<Item = &'a Excerpt>,
+    ) -> Self {
+        let whole = Self { period, now, first: 0 };
+        let verdicts = all.into_iter().flat_map(|one| whole.placed(&one.verdicts));
+        let first = verdicts.map(|(x, _)| x).min().unwrap_or(0);
+        Self { first: first.min(whole.slots().saturating_sub(SLOTS_MIN)), ..whole }
+    }
+
+    /// How long it is.
+    pub(super) fn in_words(self) -> String {
+        let slots = self.slots();
+        match (self.first, self.period) {
+            (0, Period::Hour) => "1 hour".to_owned(),
+            (0, period) => period.in_words().to_owned(),
+            (first, period) => duration(period.span() * (slots - first) / (slots - 1)),
+        }
+    }
+
     fn placed<T: Copy>(self, slots: &[Slot<T>]) -> impl Iterator<Item = (u32, T)> {
         slots
             .iter()
             .filter_map(move |slot| Some((self.period.place(slot.at, self.now)?, slot.value)))
     }
 
-    pub(super) fn slots(self) -> u32 {
+    fn slots(self) -> u32 {
         self.period.slots().try_into().unwrap_or(u32::MAX)
     }
 
-    fn plot(self, first: u32, height: u32, label: &str, content: Markup) -> Markup {
+    fn plot(self, height: u32, label: &str, content: Markup) -> Markup {
+        let first = self.first;
         html! {
             svg.plot viewBox={ (first) " 0 " (self.slots() - first) " 100" } preserveAspectRatio="none" height=(height)
                 role="img" aria-label=(label) { (content) }
@@ -36,22 +61,11 @@ impl Window {
     }
 
     pub(super) fn axis(self) -> Markup {
-        let start = if self.period == Period::Hour { "1 hour" } else { self.period.in_words() };
-        html! { p.axis.soft { span { (start) " ago" } span { "now" } } }
-    }
-
-    /// The first slot with data in any of these, but early enough for a bar that can be read.
-    pub(super) fn first_slot<'a>(self, all: impl Iterator<Item = &'a [Slot<Times>]>) -> u32 {
-        let first = all.flat_map(|verdicts| self.placed(verdicts)).map(|(x, _)| x).min();
-        first.unwrap_or(0).min(self.slots().saturating_sub(SLOTS_MIN))
-    }
-
-    pub(super) fn strip(self, verdicts: &[Slot<Times>]) -> Markup {
-        self.strip_from(0, verdicts)
+        html! { p.axis.soft { span { (self.in_words()) " ago" } span { "now" } } }
     }
 
     /// A short failure is a low bar, and a long one fills its slot.
-    pub(super) fn strip_from(self, first: u32, verdicts: &[Slot<Times>]) -> Markup {
+    pub(super) fn strip(self, verdicts: &[Slot<Times>]) -> Markup {
         let bars = |verdict: Verdict| {
             let heights = self.placed(verdicts).filter_map(|(x, times)| {
                 let worst = times.worst()?;
@@ -85,11 +99,10 @@ impl Window {
         let failures = verdicts.iter().filter(|slot| slot.value.fail_ms > 0).count();
         let label = format!("Failures in {} of {}", failures, counted(verdicts.len(), "time slot"));
         self.plot(
-            first,
             16,
             &label,
             html! {
-                path.grid d={ "M" (first) " 50H" (self.period.slots()) } {}
+                path.grid d={ "M" (self.first) " 50H" (self.period.slots()) } {}
                 @for verdict in [Verdict::Pass, Verdict::Unknown, Verdict::Warn, Verdict::Fail] {
                     @let bars = bars(verdict);
                     @if !bars.is_empty() { path.(verdict.as_str()) d=(bars) {} }
@@ -111,7 +124,6 @@ impl Window {
 
     pub(super) fn small_chart(self, metric: &MetricExcerpt) -> Markup {
         self.plot(
-            0,
             24,
             &format!("Chart of {}", metric.latest.label),
             self.line(metric, Scale::of(metric)),
@@ -133,9 +145,9 @@ impl Window {
         repairs.dedup();
         let drawing = html! {
             path.usual d=(usual.collect::<String>()) {}
-            path.grid d={ "M0 0H" (width) "M0 100H" (width) } {}
+            path.grid d={ "M" (self.first) " 0H" (width) "M" (self.first) " 100H" (width) } {}
             @for (is_critical, limit) in scale.limits(latest) {
-                path.limit.crit[is_critical] d={ "M0 " (y(scale, limit)) "H" (width) } {}
+                path.limit.crit[is_critical] d={ "M" (self.first) " " (y(scale, limit)) "H" (width) } {}
             }
             path.repair d={ @for x in &repairs { "M" (x) ".5 0V100" } } {}
             path.spread d=(spread.collect::<String>()) {}
@@ -148,7 +160,7 @@ impl Window {
                     span.soft { @for limit in Scale::limits_in_words(latest) { " · " (limit) } }
                 }
                 div.scale { span { (short(scale.high)) } span { (short(scale.low)) } }
-                (self.plot(0, 120, &format!("Chart of {title}"), drawing))
+                (self.plot(120, &format!("Chart of {title}"), drawing))
                 (self.axis())
             }
         }
@@ -187,8 +199,8 @@ mod tests {
             history.add_value(&datum, Some((0.0, 20.0)), minute(number));
             history.add_verdict(verdict, minute(number), minute(number + 1));
         }
-        let window = Window { period: Period::Hour, now: minute(60) };
-        let excerpt = history.excerpt(window.period, window.now, &[]);
+        let excerpt = history.excerpt(Period::Hour, minute(60), &[]);
+        let window = Window::fitting(Period::Hour, minute(60), [&excerpt]);
         let chart = window.chart("<b>", &excerpt.metrics[0], &[]).0;
         for part in [
             "M0.5 75h0L1.5 50M5.5 0h0",
@@ -199,8 +211,10 @@ mod tests {
         ] {
             assert!(chart.contains(part), "{part}: {chart}");
         }
-        let later = Window { now: minute(30), ..window };
-        assert_eq!(later.first_slot([&excerpt.verdicts[..]].into_iter()), 30);
+        let young = Window::fitting(Period::Hour, minute(29), [&excerpt]);
+        let fitted = young.chart("", &excerpt.metrics[0], &[]).0;
+        assert!(fitted.contains("viewBox=\"31 0 30 100\"") && fitted.contains(">30"), "{fitted}");
+        assert!(!fitted.contains("M0 "), "a line begins outside of the chart: {fitted}");
         let strip = window.strip(&excerpt.verdicts).0;
         assert!(strip.contains("\"M0 100v-100h2V100zM5 100v-100h1V100z\""), "{strip}");
         assert!(strip.contains("class=\"fail\" d=\"M5 100v-100h1V100z\""), "{strip}");

@@ -169,7 +169,7 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
             h2 { "Latest results" }
             (view.period_tabs())
             table {
-                thead { tr { th { "Check" } th { "Last " (window.period.in_words()) } th.num.wide { "Unchanged for" } } }
+                thead { tr { th { "Check" } th { "Last " (window.in_words()) } th.num.wide { "Unchanged for" } } }
                 tbody { @for (name, state) in checks { tr {
                     th scope="row" {
                         (checks::mark(Some(state.verdict)))
@@ -183,7 +183,7 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                                 (window.small_chart(metric))
                                 span.sum { (metric.latest.label) " " (with_unit(metric.latest.value, &metric.latest.unit)) }
                             }
-                        } @else if window.period == Period::Day {
+                        } @else if history.is_empty() && window.period == Period::Day {
                             (day_strip(view.at, recent.iter().filter(|one| one.trigger.check() == Some(name)).copied()))
                         }
                     }

@@ -50,15 +50,21 @@ impl<'a> View<'a> {
         }
     }
 
+    pub(super) fn period(&self) -> Period {
+        from_hosts::period(self.agent, self.at, &self.query)
+    }
+
+    /// It fits all histories that hosts have sent for this page.
     pub(super) fn window(&self) -> Window {
-        Window { period: from_hosts::period(&self.query), now: self.at }
+        let all = self.from_hosts.histories.values().filter_map(|answer| answer.as_deref().ok());
+        Window::fitting(self.period(), self.at, all.flatten())
     }
 
     pub(super) fn period_tabs(&self) -> Markup {
         html! {
             nav.tabs aria-label="Period" { @for period in Period::ALL {
                 a href=(self.query.link_with(&[("period", period.as_str())]))
-                    aria-current=[(period == self.window().period).then_some("true")] {
+                    aria-current=[(period == self.period()).then_some("true")] {
                     @if period == Period::Hour { "1 " } (period.in_words())
                 }
             } }

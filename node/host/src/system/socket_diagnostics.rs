@@ -1,0 +1,135 @@
+//! Asks the kernel for the TCP sockets that listen, as `ss` does. Reading `/proc/net/tcp` instead walks the
+//! table of all connections, which takes milliseconds even if it is empty.
+
+use super::sockets::Socket;
+use rustix::net::{
+    AddressFamily, RecvFlags, SendFlags, SocketFlags, SocketType, netlink, recv, send, socket_with,
+};
+use std::{
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+};
+
+// See linux/netlink.h and linux/inet_diag.h.
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const NLMSG_DONE: u16 = 3;
+const NLM_F_REQUEST_DUMP: u16 = 0x301;
+const AF_INET: u8 = 2;
+const AF_INET6: u8 = 10;
+const IPPROTO_TCP: u8 = 6;
+const TCP_LISTEN: u32 = 10;
+const REQUEST_BYTES: u32 = 72;
+const HEADER_BYTES: usize = 16;
+
+// The offsets in `inet_diag_msg`.
+const PORT_AT: usize = 4;
+const ADDRESS_AT: usize = 8;
+const QUEUE_AT: usize = 56;
+const UID_AT: usize = 64;
+const INODE_AT: usize = 68;
+
+/// The kernel sends no larger packet.
+const PACKET_BYTES_MAX: usize = 32 << 10;
+
+/// Each socket has the number of connections that it has not accepted yet.
+pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
+    let socket = socket_with(
+        AddressFamily::NETLINK,
+        SocketType::DGRAM,
+        SocketFlags::CLOEXEC,
+        Some(netlink::SOCK_DIAG),
+    )?;
+    let (mut all, mut packet) = (Vec::new(), vec![0; PACKET_BYTES_MAX]);
+    for family in [AF_INET, AF_INET6] {
+        send(&socket, &request(family), SendFlags::empty())?;
+        loop {
+            // The kernel writes each packet before a call returns, so there is nothing to wait for.
+            let (length, _) = recv(&socket, &mut packet[..], RecvFlags::DONTWAIT)?;
+            if add_sockets(&packet[..length], &mut all).ok_or(io::ErrorKind::Unsupported)? {
+                break;
+            }
+        }
+    }
+    Ok(all)
+}
+
+fn request(family: u8) -> Vec<u8> {
+    let parts: [&[u8]; 7] = [
+        &REQUEST_BYTES.to_ne_bytes(),
+        &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
+        &NLM_F_REQUEST_DUMP.to_ne_bytes(),
+        &[0; 8],
+        &[family, IPPROTO_TCP, 0, 0],
+        &(1_u32 << TCP_LISTEN).to_ne_bytes(),
+        &[0; 48],
+    ];
+    parts.concat()
+}
+
+fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+    bytes.get(at..)?.first_chunk().copied()
+}
+
+/// Returns whether this was the last packet, or `None` for an error.
+fn add_sockets(mut packet: &[u8], all: &mut Vec<(Socket, u32)>) -> Option<bool> {
+    while !packet.is_empty() {
+        let length = usize::try_from(u32::from_ne_bytes(bytes_at(packet, 0)?)).ok()?;
+        let body = packet.get(HEADER_BYTES..length)?;
+        match u16::from_ne_bytes(bytes_at(packet, 4)?) {
+            SOCK_DIAG_BY_FAMILY => all.push(socket_in(body)?),
+            NLMSG_DONE if bytes_at(body, 0)? == [0; 4] => return Some(true),
+            _ => return None,
+        }
+        packet = packet.get(length.next_multiple_of(4)..).unwrap_or_default();
+    }
+    Some(false)
+}
+
+fn socket_in(body: &[u8]) -> Option<(Socket, u32)> {
+    let number = |at| bytes_at(body, at).map(u32::from_ne_bytes);
+    let (ip, any): (IpAddr, IpAddr) = match *body.first()? {
+        AF_INET => (bytes_at::<4>(body, ADDRESS_AT)?.into(), Ipv4Addr::UNSPECIFIED.into()),
+        _ => (bytes_at::<16>(body, ADDRESS_AT)?.into(), Ipv6Addr::UNSPECIFIED.into()),
+    };
+    let socket = Socket {
+        protocol: "tcp",
+        local: SocketAddr::new(ip, u16::from_be_bytes(bytes_at(body, PORT_AT)?)),
+        remote: SocketAddr::new(any, 0),
+        state: "listen",
+        uid: number(UID_AT)?,
+        inode: number(INODE_AT)?.into(),
+    };
+    Some((socket, number(QUEUE_AT)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{
+        net::{TcpListener, TcpStream},
+        path::Path,
+    };
+
+    #[test]
+    fn kernel_gives_the_same_sockets_as_its_tables() {
+        // They need several packets. A host may have no IPv6.
+        let addresses = ["127.0.0.1:0"; 300].into_iter().chain(["[::1]:0"]);
+        let own: Vec<_> = addresses.filter_map(|address| TcpListener::bind(address).ok()).collect();
+        let addresses: Vec<_> = own.iter().map(|one| one.local_addr().unwrap()).collect();
+        let _waiting = TcpStream::connect(addresses[0]).unwrap();
+        let of_this_test = |mut all: Vec<(Socket, u32)>| {
+            all.retain(|(one, _)| addresses.contains(&one.local));
+            all.sort_by_key(|(one, _)| one.local);
+            all.dedup();
+            all
+        };
+        // Either list can miss a socket while other tests close theirs.
+        let agree = (0..100).any(|_| {
+            let asked = of_this_test(listeners().unwrap());
+            asked.len() == own.len()
+                && asked.iter().any(|(one, waiting)| (one.local, *waiting) == (addresses[0], 1))
+                && asked == of_this_test(crate::system::sockets::listeners(Path::new("/proc/self")))
+        });
+        assert!(agree && own.len() >= 300);
+    }
+}
