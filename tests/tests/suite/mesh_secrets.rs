@@ -116,6 +116,24 @@ fn step_gets_a_secret_of_the_mesh_and_its_output_is_masked() -> Result<()> {
 }
 
 #[test]
+fn messages_reach_an_address_that_is_a_secret() -> Result<()> {
+    let (mesh, server) = (Mesh::of(&[""])?, HttpMock::open()?);
+    let kinds = [("ntfy", ""), ("pagerduty", "routing_key = 'secret:key'")];
+    ensure!(typed(&mesh, &["secret", "set", "key"], VALUE)?.0);
+    for (kind, keys) in kinds {
+        let address = format!("{}/private-{kind}", server.url().trim_end_matches('/'));
+        ensure!(typed(&mesh, &["secret", "set", kind], &address)?.0);
+        mesh.apply(&format!(
+            "[[notifier]]\nname = '{kind}'\nkind = '{kind}'\nurl = 'secret:{kind}'\n{keys}\n"
+        ))?;
+        mesh[0].ok(&["notifier", "test", kind])?;
+        ensure!(server.count(&format!("POST /private-{kind}")) > 0, "{:?}", server.asked());
+        ensure!(!contains(&mesh.folder(), &address), "a file has the address");
+    }
+    Ok(())
+}
+
+#[test]
 fn notifier_is_added_with_one_command_only_if_its_test_message_arrives() -> Result<()> {
     let mesh = Mesh::of(&[""])?;
     let server = HttpMock::open()?;

@@ -67,6 +67,42 @@ fn exported_documents_are_accepted_unchanged_and_never_overwrite_files() -> Resu
 }
 
 #[test]
+fn export_of_documents_without_a_test_passes_hearten_test() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    mesh.apply("[[check]]\nname = 'one'\ncommand = 'true'\n")?;
+    let folder = mesh.folder().join("git").display().to_string();
+    mesh[0].ok(&["document", "export", &folder])?;
+    mesh[0].ok(&["apply", "--check", "--prune", &folder])?;
+    ensure!(mesh[0].ok(&["test", &folder])?.contains("nothing is repaired while all is well"));
+    Ok(())
+}
+
+#[test]
+fn pages_show_the_load_of_a_host_and_what_is_not_watched() -> Result<()> {
+    let mesh = Mesh::with_http(1)?;
+    mesh.apply("[[check]]\nname = 'one'\ncommand = 'true'\n")?;
+    let port = mesh[0].http.context("a port")?;
+    let unwatched = mesh[0].json(&["discover"])?["unwatched"].clone();
+    let commands = unwatched.as_array().context("a list")?.iter().map(|one| &one["command"]);
+    // Other tests open and close ports.
+    let commands: Vec<_> =
+        commands.filter_map(|one| one.as_str().filter(|it| !it.contains("ADDRESS"))).collect();
+    for path in ["/", "/hosts/h1"] {
+        tests::until(&format!("{path} has the load, and {commands:?}"), || {
+            let (_, page) = tests::web::exchange(
+                port,
+                &format!("GET {path} HTTP/1.1\r\nhost: localhost\r\naccept: text/html\r\n"),
+                b"",
+            )
+            .ok()?;
+            let has_load = page.matches("<td class=\"share\"><svg").count() >= 3;
+            (has_load && commands.iter().all(|command| page.contains(command))).then_some(())
+        })?;
+    }
+    Ok(())
+}
+
+#[test]
 fn watched_site_is_on_the_board_and_its_outage_too() -> Result<()> {
     let mesh = Mesh::of(&[""])?;
     let closed = test_support::ClosedPort::reserve()?;
