@@ -1,15 +1,21 @@
 """Outages of sites and applications that no one has described, and the harmless events that look like them."""
 
+import sys
+import time
+
 from ..documents import ADDRESSES, example
+from ..system import wait_for
 from .scene import happens, is_shown_as_stopped
 from .situation import Missed, Topic
-from .units import CURL, application, nginx, put, wait_until
+from .units import CURL, Unit, application, nginx, put, wait_until
 
 situation = Topic()
 
-SERVER = """import http.server, os
+SERVER = """import http.server, os, time
 class Shop(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
+        while os.path.exists("/run/hangs"):
+            time.sleep(1)
         self.send_response(500 if os.path.exists("/run/broken") else 200)
         self.end_headers()
 http.server.HTTPServer(("127.0.0.1", 8000), Shop).serve_forever()"""
@@ -123,3 +129,78 @@ def written_runbook(scene, host):
     scene.wait_for_checks()
     web.crash()
     scene.repairs(web)
+
+
+@situation(seconds=120)
+def firewall_on_a_single_host(scene, host):
+    """A ban of one visitor is harmless. Then the firewall lets only SSH in, and there is no neighbor to notice."""
+    web = nginx(host)
+    scene.protect()
+    host.run("""iptables -A INPUT -s 192.0.2.7 -p tcp --dport 80 -j DROP
+        iptables -A INPUT -i lo -j ACCEPT
+        iptables -A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
+        iptables -A INPUT -p tcp -m multiport --dports 22,2222 -j ACCEPT""")
+    scene.ignores(web, 75)
+    host.run("iptables -P INPUT DROP")
+    web.word = "firewall"
+    scene.reports(web, "^ops problem: ", "port 80")
+
+
+def reports_errors_behind(scene, host, unit, path, *lines):
+    shop(host)
+    host.run("systemctl disable --now nginx")
+    put(host, path, *lines)
+    server = Unit(host, unit, f"{CURL} -H 'Host: shop.example' 127.0.0.1", "http://shop.example").start()
+    scene.protect()
+    scene.has_been_quiet()
+    host.run("touch /run/broken")
+    scene.reports(server, "^ops problem: ", "500")
+    scene.leaves_alone(server, seconds=1)
+
+
+@situation(packages=["apache2"], seconds=70)
+def apache_site_errors(scene, host):
+    """The application behind Apache answers with errors."""
+    host.run("a2enmod proxy_http")
+    reports_errors_behind(scene, host, "apache2", "/etc/apache2/sites-enabled/shop.conf",
+        "<VirtualHost *:80>", "ServerName shop.example", "ProxyPass / http://127.0.0.1:8000/", "</VirtualHost>")
+
+
+@situation(packages=["caddy"], seconds=70)
+def caddy_site_errors(scene, host):
+    """The application behind Caddy answers with errors."""
+    reports_errors_behind(scene, host, "caddy", "/etc/caddy/Caddyfile",
+        "http://shop.example {", "reverse_proxy 127.0.0.1:8000", "}")
+
+
+@situation(packages=["haproxy"], seconds=70)
+def haproxy_site_errors(scene, host):
+    """The application behind HAProxy answers with errors."""
+    reports_errors_behind(scene, host, "haproxy", "/etc/haproxy/haproxy.cfg",
+        "defaults", "mode http", "frontend web", "bind :80", "use_backend shop if { hdr(host) -i shop.example }",
+        "backend shop", "server shop 127.0.0.1:8000")
+
+
+@situation(seconds=60)
+def frozen_site(scene, host):
+    """The application takes requests, and answers none. The time until the message is printed."""
+    _, web = shop_behind_nginx(host)
+    scene.protect()
+    host.run("touch /run/hangs")
+    began, web.word = time.monotonic(), "shop.example"
+    wait_for("a message about the site", lambda: scene.problems(web.word))
+    print(f"frozen-site: the message came after {time.monotonic() - began:.1f} s", file=sys.stderr)
+
+
+@situation(seconds=110)
+def uninstalled(scene, host):
+    """A package is removed. That wakes no one, and `discover` and the pages say so."""
+    scene.protect()
+    wait_for("the shop on the board", lambda: is_serving(host, "shop.service"))
+    host.run("dpkg --purge shop; systemctl daemon-reload")
+    line = "shop.service, which was uninstalled"
+    if not happens(lambda: line in (host.page("/hosts/web-1") or "")):
+        raise Missed(f"the page doesn't say so: {host.run('hearten status')}")
+    if line not in (printed := host.run("hearten discover")):
+        raise Missed(f"`discover` doesn't say so: {printed}")
+    scene.has_been_quiet()

@@ -7,12 +7,22 @@ from pathlib import Path
 
 from ..play import save_logs
 from ..system import Wrong, attempt
-from . import containers, crashes, databases, jobs, old_recipes, outages, stops, working
+from . import (
+    containers,
+    crashes,
+    databases,
+    day,
+    jobs,
+    old_recipes,
+    outages,
+    stops,
+    working,
+)
 from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, old_recipes]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

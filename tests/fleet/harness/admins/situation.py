@@ -37,6 +37,8 @@ class Situation:
     downloads: tuple = ()
     # With "docker" or "podman", the host runs this engine instead of systemd.
     engine: str = ""
+    # It is only played if `--only` has its whole name.
+    on_request: bool = False
     needs_old: bool = False
     needs_cgroup2: bool = False
 

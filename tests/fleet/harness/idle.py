@@ -1,0 +1,61 @@
+"""Measures idle hosts with the same ten services, each with another watcher."""
+
+import os
+import sys
+import time
+
+from .admins.units import Unit, application, put
+from .host import GATEWAY
+from .system import wait_for
+
+PORTS = {"nginx": 80, "ssh": 22, "shop": 8080, "redis-server": 6379, "postgres": 5432, "memcached": 11211,
+         "app-1": 8001, "app-2": 8002, "app-3": 8003}
+WARM_UP = 150
+# A process that has ended counts for the parent that has waited for it.
+TIMES = "cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' | awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'"
+MEMORY = "for pid in $(pgrep -x 'monit|hearten'); do cat /proc/$pid/status; done | awk '/^%s:/ { sum += $2 } END { print sum }'"
+
+
+def start_services(host):
+    Unit(host, "memcached").start()
+    for name in (one for one in PORTS if one.startswith("app-")):
+        listen = f"import socket; one = socket.create_server(('127.0.0.1', {PORTS[name]}))"
+        application(host, name, f'exec python3 -c "{listen}\nwhile True: one.accept()[0].close()"')
+
+
+def start_hearten(host, binary):
+    host.run(f"""install {binary} /usr/bin/hearten
+        hearten up --service
+        hearten notifier add ntfy http://{GATEWAY}/ops
+        hearten discover --apply""")
+
+
+def start_monit(host, folder):
+    host.run(f"dpkg-deb --fsys-tarfile {folder}/monit_*.deb | tar -x --keep-directory-symlink -C /")
+    ports = [f"check host {name} address 127.0.0.1 if failed port {port} then alert" for name, port in PORTS.items()]
+    put(host, "/etc/monitrc", "set daemon 30", "check process cron pidfile /run/crond.pid", *ports)
+    host.run("chmod 600 /etc/monitrc; systemd-run --quiet monit -Ic /etc/monitrc")
+
+
+def main(fleet_of, order, ready):
+    """Returns the share of a core, and the private and resident KiB of each watcher."""
+    watchers = ["none", "monit", *order["binaries"]]
+    fleet = fleet_of([f"db-{number}" for number, _ in enumerate(watchers, 1)], {})
+    fleet.boot()
+    hosts = dict(zip(watchers, fleet.hosts.values()))
+    for host in hosts.values():
+        start_services(host)
+    start_monit(hosts["monit"], order["shared"])
+    for name, binary in order["binaries"].items():
+        start_hearten(hosts[name], binary)
+    ready()
+    print(f"waiting {WARM_UP} s, and measuring for {order['seconds']} s", file=sys.stderr)
+    time.sleep(WARM_UP)
+    for name in order["binaries"]:
+        wait_for(f"passing checks of {name}", lambda name=name: hosts[name].api("status")["hosts"][0]["health"] == "passing")
+    before = {name: int(host.run(TIMES)) for name, host in hosts.items()}
+    time.sleep(order["seconds"])
+    ticks = {name: int(host.run(TIMES)) - before[name] for name, host in hosts.items()}
+    shares = {name: (ticks[name] - ticks["none"]) / os.sysconf("SC_CLK_TCK") / order["seconds"] for name in watchers[1:]}
+    return {name: [share, *(int(hosts[name].run(MEMORY % kind)) for kind in ("RssAnon", "VmRSS"))]
+            for name, share in shares.items()}
