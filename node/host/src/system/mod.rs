@@ -63,6 +63,7 @@ struct Inner {
     places: Places,
     processes: Shared<Result<Vec<Process>, String>>,
     units: Shared<Result<Vec<UnitState>, String>>,
+    services_in_use: Shared<Result<Vec<UnitState>, String>>,
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
     recent: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
@@ -141,12 +142,17 @@ impl Facts {
     }
 
     pub(crate) async fn unit_states(&self) -> Found<Vec<UnitState>> {
-        self.unit_states_within(FRESH).await
+        let (places, count) = (self.0.places.clone(), Arc::clone(&self.0.collections));
+        let collect = move || async move {
+            count.fetch_add(1, Ordering::Relaxed);
+            systemd_units::read(&places).await
+        };
+        or_why(self.0.units.get(FRESH, self.changed(), collect).await)
     }
 
-    /// For the many checks that only need to know which units exist.
+    /// For the many checks that only need to know which services and timers run, and what has failed.
     pub(crate) async fn recent_unit_states(&self) -> Found<Vec<UnitState>> {
-        self.unit_states_within(RECENT).await
+        self.services_within(RECENT).await
     }
 
     /// The state of a unit if it is active. A list as old as `every` does while the run that it shows goes on.
@@ -161,9 +167,10 @@ impl Facts {
             let is_named = |it: &str| it == name || it.strip_suffix(".service") == Some(name);
             Ok::<_, String>(active.find(|one| is_named(&one.unit.name)).cloned())
         };
-        match find(self.unit_states_within(every.clamp(FRESH, RECENT)).await)? {
+        match find(self.services_within(every.clamp(FRESH, RECENT)).await)? {
             Some(state) if state.still_runs(self.places()) => Ok(Some(state)),
-            Some(_) | None => find(self.unit_states().await),
+            Some(_) => find(self.services_within(FRESH).await),
+            None => find(self.unit_states().await),
         }
     }
 
@@ -183,14 +190,14 @@ impl Facts {
         self.collect(&slot, RECENT, read).await
     }
 
-    async fn unit_states_within(&self, fresh: Duration) -> Found<Vec<UnitState>> {
+    async fn services_within(&self, fresh: Duration) -> Found<Vec<UnitState>> {
         let places = self.0.places.clone();
         let count = Arc::clone(&self.0.collections);
         let collect = move || async move {
             count.fetch_add(1, Ordering::Relaxed);
-            systemd_units::read(&places).await
+            systemd_units::read_services(&places).await
         };
-        or_why(self.0.units.get(fresh, self.changed(), collect).await)
+        or_why(self.0.services_in_use.get(fresh, self.changed(), collect).await)
     }
 
     /// Returns how full the file system is that contains this path. Not cached.

@@ -30,7 +30,18 @@ pub struct Unit {
 
 /// Reads all units that systemd has loaded.
 pub(super) async fn read(places: &Places) -> Result<Vec<UnitState>, String> {
-    show(places, &["*".to_owned()], LISTED).await
+    show(places, &[LISTED], &["*".to_owned()]).await
+}
+
+/// Reads the services and timers that are not inactive, and all units that have failed. Each unit costs
+/// systemd a millisecond, and most are devices, mounts and targets.
+pub(super) async fn read_services(places: &Places) -> Result<Vec<UnitState>, String> {
+    let mut all =
+        show(places, &[LISTED, IN_USE], &["*.service", "*.timer"].map(str::to_owned)).await?;
+    let mut failed = show(places, &[LISTED, "--state=failed"], &["*".to_owned()]).await?;
+    failed.retain(|one| all.iter().all(|known| known.unit.name != one.unit.name));
+    all.append(&mut failed);
+    Ok(all)
 }
 
 /// Reads one unit, even if it is not loaded.
@@ -40,6 +51,7 @@ pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
 
 const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,MainPID,UnitFileState,\
     KillMode,Delegate,ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
+const IN_USE: &str = "--state=active,activating,deactivating,reloading,refreshing,maintenance";
 const DETAILS: &str = "Result,Restart,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
     ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
     Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
@@ -153,7 +165,7 @@ pub(crate) async fn state(places: &Places, name: &str) -> Result<Option<UnitStat
 }
 
 pub(crate) async fn states(places: &Places, names: &[String]) -> Result<Vec<UnitState>, String> {
-    show(places, names, &format!("{LISTED},{DETAILS}")).await
+    show(places, &[&format!("{LISTED},{DETAILS}")], names).await
 }
 
 fn property<'a>(block: &'a str, key: &str) -> &'a str {
@@ -162,16 +174,16 @@ fn property<'a>(block: &'a str, key: &str) -> &'a str {
 
 async fn show(
     places: &Places,
+    options: &[&str],
     patterns: &[String],
-    properties: &str,
 ) -> Result<Vec<UnitState>, String> {
     if !places.systemd.exists() {
         return Err("this host is not run by systemd".to_owned());
     }
 
-    let words =
-        [places.systemctl.as_str(), "show", "--no-pager", properties, "--"].map(str::to_owned);
-    let command = Command::Argv([&words, patterns].concat());
+    let words = [&[places.systemctl.as_str(), "show", "--no-pager"], options, &["--"]].concat();
+    let command =
+        Command::Argv(words.into_iter().map(str::to_owned).chain(patterns.to_vec()).collect());
     let options =
         RunOptions { output_max_bytes: OUTPUT_BYTES_MAX, apart: true, ..RunOptions::new(WITHIN) };
     let cancel = CancellationToken::new();
