@@ -1,7 +1,10 @@
 //! The inputs and outputs of an agent that came after release 0.2.0. Only Hearten's own crates use them.
 
 pub use crate::{
-    record::internal::{AnyEntry, AnyRecord},
+    record::{
+        internal::{AnyEntry, AnyRecord},
+        local_start::LocalStart,
+    },
     types::internal::{envelope::Envelope, report::CheckDetails, service_status::ServiceStatus},
 };
 
@@ -23,7 +26,10 @@ pub enum NewProposal {}
 
 /// Further variants of [`PendingFact`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NewPendingFact {}
+pub enum NewPendingFact {
+    /// With its number.
+    LocalStart((u64, u64)),
+}
 
 /// Further variants of [`Input`]. One with the same name means the same.
 #[derive(Debug, Clone)]
@@ -47,13 +53,23 @@ pub enum NewInput {
         forwarding: AnyPendingFact,
         result: Result<Outcome, String>,
     },
+    /// The answer to [`NewOutput::SaveLocalStarts`].
+    LocalStartsSaved(Result<(), String>),
 }
 
 /// Further variants of [`Output`](crate::agent::Output). One with the same name means the same.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NewOutput {
-    Propose { proposal: AnyProposal, entry: AnyEntry },
-    Forward { forwarding: AnyPendingFact, entry: AnyEntry },
+    Propose {
+        proposal: AnyProposal,
+        entry: AnyEntry,
+    },
+    Forward {
+        forwarding: AnyPendingFact,
+        entry: AnyEntry,
+    },
+    /// Replace the list on the disk, also if that is full. The next agent gets it in `resume_local_starts`.
+    SaveLocalStarts(Vec<LocalStart>),
 }
 
 /// The input for a committed entry. It is a released one if that loses nothing.
@@ -86,5 +102,7 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
         NewInput::Forwarded { forwarding: Envelope::Released(forwarding), result } => {
             Input::Forwarded { forwarding, result }
         }
+        NewInput::Forwarded { forwarding: Envelope::New(_), .. }
+        | NewInput::LocalStartsSaved(_) => Input::Tick,
     })
 }

@@ -74,6 +74,9 @@ async fn perform_new(daemon: &Daemon, output: NewOutput) {
             let result = result.map(|(_, outcome)| outcome).map_err(|error| error.to_string());
             NewInput::Forwarded { forwarding, result }
         }
+        NewOutput::SaveLocalStarts(starts) => {
+            NewInput::LocalStartsSaved(crate::steps::local_starts::save(daemon, starts).await)
+        }
     };
     daemon.agent.send_any(Envelope::New(input)).await;
 }

@@ -1,6 +1,6 @@
 //! Which steps leave a service alone that someone has stopped.
 
-use crate::{Mode, Runbook, Step, command::Command};
+use crate::{By, Mode, Runbook, Step, command::Command};
 
 /// The agent carries out a command that begins like this. It looks at the service first.
 pub const REPAIR: [&str; 2] = ["hearten", "repair"];
@@ -21,6 +21,22 @@ impl Runbook {
             || step.approve.is_some()
             || step.tells().is_some()
             || step.is_built_in_repair()
+    }
+
+    /// Whether its first step starts a crashed service of its own host, without a person or a budget.
+    #[doc(hidden)]
+    pub fn starts_after_a_crash(&self) -> bool {
+        let Some(step) = self.steps.first() else { return false };
+        let verb = step.action.command().and_then(|command| command.texts().nth(REPAIR.len()));
+        let is_plain =
+            step.approve.is_none() && step.verify.is_none() && step.undo.is_none() && !step.reboot;
+        let is_own = step.by == By::Affected && step.selector.0.is_empty() && !step.without_quorum;
+        step.is_built_in_repair()
+            && verb.is_some_and(|verb| ["start", "start-container"].contains(&verb.as_str()))
+            && is_plain
+            && is_own
+            && self.mode == Mode::Auto
+            && !self.sequence
     }
 
     #[doc(hidden)]

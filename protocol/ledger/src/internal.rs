@@ -1,5 +1,6 @@
 //! What only Hearten's own crates share. It can change in any release.
 
+pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;
 pub use crate::whole::WholeLedger;
 

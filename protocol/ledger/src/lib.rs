@@ -50,6 +50,7 @@ pub mod incident_store;
 pub mod internal;
 pub mod jobs;
 mod later_state;
+mod local_starts;
 mod locks;
 pub mod members;
 mod new_state;

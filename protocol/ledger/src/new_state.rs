@@ -1,11 +1,14 @@
 //! The part of the ledger that formats 4 to 6 lack. A field must keep its default until the mesh has
 //! its format.
 
-use protocol_types::{internal::since, numbered};
+use protocol_types::{id::PeerId, internal::since, numbered};
+use std::collections::BTreeMap;
 
 numbered! {
     pub(crate) struct NewState {
         1 => shared: SharedState, since since::ENVELOPES;
+        /// The number of the latest start without a quorum that each host has logged.
+        2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since since::LOCAL_STARTS;
     }
 }
 

@@ -12,6 +12,7 @@ use protocol_records::{
     Author, Entry, Record,
     budget::{JOURNAL_OUTPUT_BYTES_MAX, Journal},
     internal::{AnyEntry, NewRecord},
+    local_start::LocalStart,
     proposal::Proposal,
 };
 use protocol_types::{
@@ -173,6 +174,12 @@ fn check_plain(name: &protocol_types::id::Name) -> Result<(), LimitError> {
         .map_err(|error| LimitError::Invalid(error.to_string()))
 }
 
+pub(super) fn check_local_start(start: &LocalStart) -> Result<(), LimitError> {
+    limit("the summary of the check", start.summary.len(), "bytes", SUMMARY_BYTES_MAX)?;
+    let output = start.report.as_ref().map_or(0, |report| report.output.len());
+    limit("the output of the attempt", output, "bytes", JOURNAL_OUTPUT_BYTES_MAX)
+}
+
 pub(super) fn check_journal(journal: &Journal) -> Result<(), LimitError> {
     limit("the summary of the check", journal.summary.len(), "bytes", SUMMARY_BYTES_MAX)?;
     let copies = journal.evidence.as_ref().map_or(0, |evidence| evidence.keepers.len());
@@ -242,6 +249,7 @@ pub fn may_forward_any(from: PeerId, entry: &AnyEntry) -> Result<(), Refusal> {
         Author::Leader => return refused("only the leader decides"),
     }
     let checked = match &entry.record {
+        Envelope::New(NewRecord::StartedLocally(start)) => check_local_start(start),
         Envelope::Released(record) => check_limits(record),
         Envelope::New(NewRecord::Extended(record, fields)) => {
             let bytes = codec::encode(fields).len();

@@ -1,6 +1,6 @@
 //! The entries of the log in all formats. Only Hearten's own crates use this module.
 
-use crate::{Author, Entry, Record};
+use crate::{Author, Entry, Record, local_start::LocalStart};
 use protocol_types::{
     format::Format,
     id::{IncidentId, PeerId},
@@ -35,6 +35,8 @@ impl RecordFields {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NewRecord {
     Extended(Box<Record>, RecordFields),
+    /// It is about the host that writes it.
+    StartedLocally(Box<LocalStart>),
 }
 
 pub type AnyRecord = Envelope<Record, NewRecord>;
@@ -69,6 +71,7 @@ impl AnyEntry {
         match &self.record {
             Envelope::Released(record) => Some(record),
             Envelope::New(NewRecord::Extended(record, _)) => Some(record),
+            Envelope::New(NewRecord::StartedLocally(_)) => None,
         }
     }
 
@@ -82,14 +85,12 @@ impl AnyEntry {
         match &self.record {
             Envelope::Released(record) => record.author(),
             Envelope::New(NewRecord::Extended(record, _)) => record.author(),
+            Envelope::New(NewRecord::StartedLocally(_)) => Author::Peer(self.by),
         }
     }
 
     pub fn incident(&self) -> Option<IncidentId> {
-        match &self.record {
-            Envelope::Released(record) => record.incident(),
-            Envelope::New(NewRecord::Extended(record, _)) => record.incident(),
-        }
+        self.released_record()?.incident()
     }
 
     /// Refuses a new record that some host of a mesh with this format could not read.
@@ -97,6 +98,7 @@ impl AnyEntry {
         let first = match &self.record {
             Envelope::Released(_) => return Ok(()),
             Envelope::New(NewRecord::Extended(_, fields)) => fields.since(),
+            Envelope::New(NewRecord::StartedLocally(start)) => start.since(),
         };
         if format < first.max(since::ENVELOPES) {
             let why = format!("the mesh still uses format {format}: upgrade all hosts first");

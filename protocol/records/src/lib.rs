@@ -8,6 +8,8 @@ pub mod epoch;
 pub mod evidence_request;
 #[doc(hidden)]
 pub mod internal;
+#[doc(hidden)]
+pub mod local_start;
 pub mod operator_command;
 pub mod pause;
 pub mod proposal;

@@ -4,7 +4,7 @@
 use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
 use crate::types::verdict::Verdict;
 use crate::{
-    internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput},
+    internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput, NewPendingFact},
     record::{Entry, Record},
     types::{health_report::Report, member::MemberStatus as Running, time::Now},
 };
@@ -158,6 +158,11 @@ impl Agent {
             (forwarding, result)
         {
             self.context.pauses.logged(*number);
+        }
+        if let (Envelope::New(NewPendingFact::LocalStart(number)), Ok(_answered)) =
+            (forwarding, result)
+        {
+            self.local_starts.logged(*number);
         }
         match result {
             // The log has accepted it, and the replica will soon show it.

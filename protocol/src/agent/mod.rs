@@ -11,6 +11,7 @@
 //! - [`confirmation`]: a majority of the voters has to confirm each attempt.
 //! - [`leader`]: opens incidents, chooses steps and workers, and notifies people.
 //! - `local_repair`: repairs this host while the mesh has no quorum. `local_pause` holds its repairs.
+//! - `local_starts`: starts the crashed services of this host without a quorum, and without a budget.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
 //! - [`alarms`]: notifies people of problems with the data of the mesh itself.
 //! - [`clock_check`]: whether the clock of this host is good enough to lead.
@@ -40,6 +41,7 @@ mod last_probe;
 pub mod leader;
 mod local_pause;
 mod local_repair;
+mod local_starts;
 pub mod log_clock;
 mod mesh_secrets;
 pub mod output;
@@ -99,6 +101,7 @@ pub struct Agent {
     pub(crate) leader: Leader,
     quorum: QuorumWatch,
     local: local_repair::LocalRepairs,
+    local_starts: local_starts::LocalStarts,
     alarm_notices: alarms::state::AlarmNotices,
     repair_notes: repair_notes::RepairNotes,
     facts: BTreeMap<String, String>,
@@ -161,6 +164,7 @@ impl Agent {
             leader: Leader::default(),
             quorum: QuorumWatch::default(),
             local: local_repair::LocalRepairs::default(),
+            local_starts: local_starts::LocalStarts::default(),
             alarm_notices: BTreeMap::new(),
             repair_notes: repair_notes::RepairNotes::default(),
             facts: BTreeMap::new(),
@@ -310,6 +314,7 @@ impl Agent {
             NewInput::Forwarded { forwarding, result } => {
                 self.forwarded_back(now, &forwarding, &result)
             }
+            NewInput::LocalStartsSaved(result) => self.local_starts.saved(now, &result),
         }
     }
 
@@ -465,6 +470,7 @@ impl Agent {
         self.follow_clock_correction(now, out);
         self.follow_pauses(now, out);
         self.repair_locally(now, out);
+        self.start_locally(now, out);
         self.manage_budgets(now, out);
         self.announce(now, out);
         if self.stopping.is_some() {

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     document::Severity,
+    internal::LocalStart,
     ledger::incident::NotificationKind,
     types::{
         id::{IncidentId, Name},
@@ -69,14 +70,22 @@ impl RepairNotes {
             {
                 return true;
             }
+            let (text, explain) = if LocalStart::is_local_id(*incident) {
+                (format!("{host}: {text}"), "hearten status".to_owned())
+            } else {
+                (
+                    format!("{host}: {text} ({incident})"),
+                    format!("hearten incident explain {incident}"),
+                )
+            };
             let content = Content {
                 number: *number,
                 news: NotificationKind::Repaired,
                 about: "service-started",
                 problem: format!("{host}/service-started/{incident}"),
                 title: format!("{host}: a crashed service was started"),
-                text: format!("{host}: {text} ({incident})"),
-                explain: format!("hearten incident explain {incident}"),
+                text,
+                explain,
             };
             if let Some(message) = context.message_without_incident(notifier, content, at) {
                 sending.begin(now);

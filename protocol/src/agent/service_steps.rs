@@ -17,12 +17,14 @@ use std::time::Duration;
 impl Agent {
     /// The circumstances that the ledger knows, for a service that has been down for this time.
     pub fn circumstances(&self, now: Now, order: &WorkOrder, down_for: Duration) -> Circumstances {
-        let incident = self.ledger().incidents().get(&order.incident);
+        let incident = self.incident_of_step(order.incident);
         let step = incident.and_then(|incident| {
             incident.step(incident.attempts.iter().find(|one| one.number == order.attempt)?.step)
         });
         // The ledger keeps the latest pause of each source, also after its end.
-        let mut pauses = self.ledger().pauses_of(self.info().id, Timestamp::default());
+        // Without a quorum, it lacks the latest ones.
+        let logged = self.ledger().pauses_of(self.info().id, Timestamp::default());
+        let mut pauses = logged.chain(self.context.ended_pauses(self.info().id, self.log_now(now)));
         let mut timeline = incident.into_iter().flat_map(|incident| &incident.timeline);
         let was_paused = pauses.any(|(pause, until)| {
             pause.source != PauseSource::Apt && until.plus(down_for) > self.log_now(now)

@@ -68,8 +68,7 @@ fn each_group_without_a_quorum_reports_it_once() {
     driver.pass(600_000);
     assert_eq!(senders(&driver), [1, 4]);
     let text = messages(&driver).pop().expect("a message").text;
-    let words = "web-4, web-5: the mesh has no quorum. They do not reach web-1, web-2, web-3. \
-                 Nothing is repaired until";
+    let words = "web-1, web-2, web-3 are down or cut off. web-4, web-5: the mesh has no quorum.";
     assert!(text.starts_with(words), "{text}");
 }
 
@@ -90,4 +89,28 @@ fn short_election_and_healthy_mesh_report_nothing() {
     driver.elect(2);
     driver.pass(600_000);
     assert_eq!(told(&driver), []);
+}
+
+#[test]
+fn group_sends_one_summary_that_leads_with_what_is_broken_and_one_for_each_later_failure() {
+    let mut driver = leaderless(&notifier("ops", ""));
+    driver.kill(5);
+    driver.fails(2);
+    driver.fails(3);
+    driver.pass(300_000);
+    let text = messages(&driver).remove(0).text;
+    let lead = "web-5 is down or cut off. web-2: check \"web\" fails: as it is. web-3: check";
+    assert!(text.starts_with(lead) && senders(&driver) == [1], "{text}");
+    driver.fails(4);
+    driver.pass(8_000);
+    driver.host(4).verdict = Verdict::Pass;
+    driver.pass(100_000);
+    assert_eq!(senders(&driver), [1], "a short failure wakes no one");
+    driver.fails(4);
+    driver.pass(300_000);
+    let text = messages(&driver).remove(1).text;
+    assert!(text.starts_with("web-4: check") && senders(&driver) == [1, 1], "{text}");
+    driver.kill(1);
+    driver.pass(300_000);
+    assert_eq!(senders(&driver), [1, 1, 2], "the next host takes over");
 }

@@ -75,6 +75,7 @@ mod ledger_retention;
 mod ledger_storm;
 mod ledger_streams;
 mod ledger_trust;
+mod local_starts;
 mod log_repairs;
 mod pauses;
 mod recovery;

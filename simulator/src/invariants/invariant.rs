@@ -3,6 +3,7 @@
 use crate::invariants::observation::Observed;
 use protocol::{
     agent::Output,
+    internal::LocalStart,
     ledger::incident::{Attempt, Incident},
     record::{Author, Entry, Position},
     types::id::PeerId,
@@ -35,14 +36,16 @@ pub trait Invariant: Send {
 }
 
 /// Returns the incident and attempt of every execution that starts in this step, as they are in the
-/// committed log. Those without a quorum are not in it yet: `budgets` checks them.
+/// committed log. Those without a quorum are not in it yet: `budgets` and `local_starts` check them.
 pub(super) fn executions<'w>(
     world: &'w dyn Observed,
     agent_step: &AgentStep<'_>,
 ) -> Vec<Result<(&'w Incident, &'w Attempt), String>> {
     let orders = agent_step.outputs.iter().filter_map(|output| {
         let Output::Execute(order) = output else { return None };
-        world.truth().budget(order.incident).is_none().then_some(order)
+        let is_local = world.truth().budget(order.incident).is_some()
+            || LocalStart::is_local_id(order.incident);
+        (!is_local).then_some(order)
     });
     orders
         .map(|order| {

@@ -5,6 +5,7 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     document::{Selector, spec::OnSpec},
+    internal::LocalStart,
     ledger::incident::Incident,
     types::id::PeerId,
 };
@@ -22,7 +23,7 @@ impl Invariant for Limits {
     }
 
     fn after(&mut self, world: &dyn Observed, _step: &AgentStep<'_>) -> Result<(), String> {
-        let state = (world.truth().position().index, world.executions().collect());
+        let state = (world.truth().position().index, limited(world).collect());
         if std::mem::replace(&mut self.counted, state) == self.counted {
             return Ok(());
         }
@@ -36,11 +37,11 @@ impl Invariant for Limits {
         if let Some(lock) = held.find(|lock| !locks.insert(*lock)) {
             return Err(format!("two repairs hold lock \"{lock}\""));
         }
-        let executed = world.executions().count();
+        let executed = limited(world).count();
         if let Some(limit) = limits.mesh.at_once.and_then(|limit| usize::try_from(limit).ok()) {
             if executed > limit {
                 let which: Vec<String> =
-                    world.executions().map(|((id, number), _)| format!("{id}/{number}")).collect();
+                    limited(world).map(|((id, number), _)| format!("{id}/{number}")).collect();
                 return Err(format!(
                     "{executed} executions at once, but the limit is {limit}: {}",
                     which.join(", ")
@@ -59,7 +60,7 @@ impl Invariant for Limits {
             let targets: BTreeSet<PeerId> = given_out
                 .iter()
                 .map(|other| other.latest_target())
-                .chain(world.executions().map(|(_, target)| target))
+                .chain(limited(world).map(|(_, target)| target))
                 .filter(|peer| fits.contains(peer))
                 .collect();
             let percent = usize::try_from(percent).unwrap_or(100);
@@ -73,7 +74,7 @@ impl Invariant for Limits {
             }
         }
         let mut busy: BTreeSet<_> = BTreeSet::new();
-        for ((incident, number), _) in world.executions() {
+        for ((incident, number), _) in limited(world) {
             if !busy.insert(incident) {
                 return Err(format!(
                     "{incident} executes attempt {number} at the same time as another attempt"
@@ -82,6 +83,11 @@ impl Invariant for Limits {
         }
         Ok(())
     }
+}
+
+/// The default limits don't apply to the starts of a lone host, and `local_starts` checks the written ones.
+fn limited(world: &dyn Observed) -> impl Iterator<Item = (super::AttemptKey, PeerId)> {
+    world.executions().filter(|((incident, _), _)| !LocalStart::is_local_id(*incident))
 }
 
 /// Returns the hosts that an incident's runbook applies to, including agentless hosts.

@@ -24,6 +24,7 @@ mod job_expiry;
 mod limits;
 mod live_host_not_fenced;
 mod liveness;
+mod local_starts;
 mod no_quorum;
 mod notices;
 mod notified_in_time;
@@ -83,6 +84,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(default_limits::DefaultLimits),
         Box::new(equal_slices::EqualSlices),
         Box::new(stop_not_undone::StopNotUndone),
+        Box::new(local_starts::LocalStarts::default()),
     ]
 }
 

@@ -3,6 +3,8 @@
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
+    agent::Output,
+    internal::LocalStart,
     ledger::incident::Incident,
     record::{Record, Trigger},
     types::{
@@ -13,12 +15,17 @@ use protocol::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
+/// For so long after a start by a lone host, the leader may still get the report from before it.
+const OLD_REPORT_LASTS: Duration = Duration::from_secs(30);
+
 /// Since when each service has been broken without interruption, and when each incident was opened.
 /// Uses the simulation's own time.
 #[derive(Debug, Default)]
 pub(super) struct Verified {
     wrong_since: BTreeMap<(PeerId, Name), Duration>,
     opened: BTreeMap<IncidentId, Duration>,
+    /// When each host has last started a service without a quorum.
+    started_alone: BTreeMap<PeerId, Duration>,
     read: usize,
 }
 
@@ -27,7 +34,12 @@ impl Invariant for Verified {
         "an incident is resolved only after its check can pass"
     }
 
-    fn after(&mut self, world: &dyn Observed, _step: &AgentStep<'_>) -> Result<(), String> {
+    fn after(&mut self, world: &dyn Observed, step: &AgentStep<'_>) -> Result<(), String> {
+        if step.outputs.iter().any(
+            |one| matches!(one, Output::Execute(order) if LocalStart::is_local_id(order.incident)),
+        ) {
+            self.started_alone.insert(step.peer, world.time());
+        }
         let fails = |key: &(PeerId, Name)| world.broken().get(key) == Some(&Verdict::Fail);
         self.wrong_since.retain(|key, _| fails(key));
         for key in world.broken().keys().filter(|key| fails(key)) {
@@ -55,7 +67,14 @@ impl Verified {
             return Ok(());
         };
         let wrong_since = self.wrong_since.get(&(incident.peer, check.clone()));
+        let started = self.started_alone.get(&incident.peer);
         match (wrong_since, self.opened.get(&id)) {
+            // It was about an earlier failure, which the host had ended by itself.
+            (Some(since), Some(opened))
+                if started.is_some_and(|at| at < since && *opened < *at + OLD_REPORT_LASTS) =>
+            {
+                Ok(())
+            }
             (Some(since), Some(opened)) if since <= opened => Err(format!(
                 "{id} is resolved, but {check} has been failing on {} since {since:?}",
                 world.name(incident.peer)

@@ -62,6 +62,7 @@ impl World<'_> {
         if let Some(mesh) = self.raft.truth.mesh().filter(|_| self.scenario.model.has_uplinks) {
             agent.pin_trust(&mesh.trust);
         }
+        agent.resume_local_starts(host.disk.local_starts.clone());
         agent.begin_at(Arc::clone(&host.disk.ledger));
         host.process = Some(Process {
             agent,

@@ -92,6 +92,14 @@ impl World<'_> {
         match output {
             NewOutput::Propose { proposal, entry } => self.decide(daemon, proposal, entry),
             NewOutput::Forward { forwarding, entry } => self.forward(daemon, &forwarding, &entry),
+            NewOutput::SaveLocalStarts(starts) => {
+                let takes = self.disk_takes(daemon.peer);
+                let host = self.hosts.get_mut(&daemon.peer).filter(|host| host.can_write());
+                let saved = host.map(|host| host.disk.local_starts = starts);
+                let input =
+                    NewInput::LocalStartsSaved(saved.ok_or_else(|| "no space left".to_owned()));
+                self.after(takes, Event::Give(daemon, Box::new(Envelope::New(input))));
+            }
         }
     }
 

@@ -21,7 +21,7 @@ use protocol::{
         AlertProbe, Check, EvidenceItem, Power,
         spec::{CheckSpec, ProbeSpec},
     },
-    internal::{Envelope, NewInput},
+    internal::{Envelope, LocalStart, NewInput},
     record::attempt_report::{AttemptReport, EvidenceSummary},
     types::{
         id::{IncidentId, Name, PeerId},
@@ -90,7 +90,10 @@ impl World<'_> {
         let host = &self.hosts[&daemon.peer];
         let (dies, started_at) = (host.executor_fails, host.wall(self.time));
         let power = self.power_of(order);
-        let key = (order.incident, order.attempt);
+        // Two hosts can use the same ID for their own starts, each of which is a first attempt.
+        let place = self.place(daemon.peer).and_then(|place| u32::try_from(place + 1).ok());
+        let place = place.filter(|_| LocalStart::is_local_id(order.incident));
+        let key = (order.incident, place.unwrap_or(order.attempt));
         let variables = &order.variables;
         let task = Task { key, variables, timeout: order.timeout, power, started_at };
         self.begin_execution(Worker::Daemon(daemon), &task, dies);
@@ -112,6 +115,7 @@ impl World<'_> {
             Some(incident.attempts.iter().find(|attempt| attempt.number == number)?.part)
         });
         let part = part.or_else(|| self.raft.truth.budget(incident).map(|_| Part::Act));
+        let part = part.or(LocalStart::is_local_id(incident).then_some(Part::Act));
         let effect =
             self.scenario.steps.iter().enumerate().filter(|_| part == Some(Part::Act)).find(
                 |(index, effect)| {
@@ -215,7 +219,8 @@ impl World<'_> {
                     finished_at: self.hosts[&worker.peer].wall(self.time),
                     output: String::new(),
                 };
-                let input = Input::Finished { incident: key.0, attempt: key.1, report };
+                let attempt = if LocalStart::is_local_id(key.0) { 1 } else { key.1 };
+                let input = Input::Finished { incident: key.0, attempt, report };
                 self.after(Duration::from_millis(1), Event::Give(worker, Box::new(input.into())));
             }
             Worker::Surgeon(surgery) => self.surgery_ends(surgery, outcome),

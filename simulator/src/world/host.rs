@@ -95,6 +95,7 @@ pub(crate) struct Disk {
     /// Whether the data was restored from an old copy, and the log does not know it yet.
     pub(crate) is_restored: bool,
     pub(crate) started: BTreeSet<(IncidentId, u32)>,
+    pub(crate) local_starts: Vec<protocol::internal::LocalStart>,
     pub(crate) ledger: Arc<Ledger>,
     /// The previous snapshot. After a power failure, the host has only this one if the latest was
     /// not synced yet.

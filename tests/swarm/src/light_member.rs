@@ -215,6 +215,10 @@ impl Member {
                 let input = NewInput::Forwarded { forwarding, result };
                 self.uplink.wait().agent.send_any(Envelope::New(input)).await;
             }
+            NewOutput::SaveLocalStarts(_) => {
+                let input = NewInput::LocalStartsSaved(Err("it has no disk".to_owned()));
+                self.uplink.wait().agent.send_any(Envelope::New(input)).await;
+            }
             NewOutput::Propose { .. } => unreachable!("a light member never leads"),
         }
     }

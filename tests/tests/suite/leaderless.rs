@@ -87,7 +87,7 @@ fn lost_quorum_is_reported_once_and_so_is_its_return() -> Result<()> {
     until_within(patience, "the loss is reported", || (events() == ["problem"]).then_some(()))?;
     let text = hook.taken()[0]["text"].to_string();
     assert!(
-        text.contains("h1, h2: the mesh has no quorum. They do not reach h3, h4, h5."),
+        text.contains("h3, h4, h5 are down or cut off. h1, h2: the mesh has no quorum."),
         "{text}"
     );
     let status = String::from_utf8(mesh[0].hearten(&["status"])?.stdout)?;

@@ -20,8 +20,15 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
     let mut warnings = Vec::from_iter(stopping_checks(ledger, after));
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         let Document::Runbook(runbook) = &parsed.document else { continue };
-        let Some(check) = check_of(runbook, after) else { continue };
         let place = format!("{}:{}: runbook \"{}\"", parsed.file, parsed.line, runbook.name);
+        let starts =
+            |one: &Document| matches!(one, Document::Runbook(it) if it.starts_after_a_crash());
+        if Ledger::may_take_over(runbook) && after.documents.values().any(starts) {
+            warnings.push(format!(
+                "{place} lets others act on a host that is cut off, so its hosts no longer start crashed services without a quorum: narrow its `where` if you need that"
+            ));
+        }
+        let Some(check) = check_of(runbook, after) else { continue };
         for unit in started_units(runbook) {
             if check.service.is_none() && ledger.format() >= since::SERVICES {
                 let value =
@@ -140,6 +147,15 @@ mod tests {
         let both = format!("{}{recipe}", OWN.replace("tcp =", "service = 'shop'\ntcp ="));
         assert!(warned(&both).contains("runbook \"all\" both repair shop.service"));
         assert_eq!(warned(&both.replace("unit = '*'", "unit = '*'\nexcept = 'shop'")), "");
+    }
+
+    #[test]
+    fn takeover_that_ends_the_starts_without_a_quorum_is_named() {
+        let text = "[[check]]\nname = 'all'\nunit = '*'\n[[runbook]]\nname = 'all'\non = { check = 'all' }\n\
+            step = [{ name = 'a', run = ['hearten', 'repair', 'start', '$HEARTEN_ITEM'] }]\n\
+            [[runbook]]\nname = 'lost'\non = { host = 'unreachable' }\nstep = [{ name = 'a', run = 'take', by = 'neighbor' }]\n";
+        assert!(warned(text).contains("no longer start crashed services"), "{}", warned(text));
+        assert!(!warned(&text.replace("unreachable", "agent-down")).contains("no longer start"));
     }
 
     #[test]

@@ -156,6 +156,7 @@ impl Running {
         let config = Config::load(data)?;
         let (daemon, inputs) = assemble(&config, data, test_hooks).await?;
         supervised_steps::resume(&daemon);
+        crate::steps::local_starts::resume(&daemon);
         crate::steps::local_pause::resume(&daemon);
         let mut parts = JoinSet::new();
         let shared = Arc::clone(&daemon);

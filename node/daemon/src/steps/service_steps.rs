@@ -121,7 +121,7 @@ impl Repair<'_> {
     /// The check whose incident the step belongs to.
     fn check(&self) -> Result<(CheckSpec, Variables), String> {
         let agent = self.daemon.agent();
-        let incident = agent.ledger().incidents().get(&self.order.incident);
+        let incident = agent.incident_of_step(self.order.incident);
         let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
         let (_, check) = check.ok_or("`hearten repair restart` needs a runbook for a check")?;
         agent.signed_check(check).map_err(|error| error.to_string())

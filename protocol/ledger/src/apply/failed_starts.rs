@@ -15,6 +15,11 @@ const WAIT_MAX: Duration = Duration::from_secs(900);
 /// They cover about six hours. Each one stays in the incident, with its output.
 const TRIES_MAX: u32 = 30;
 
+/// The wait before the next start, if so many have followed the first one.
+pub fn wait_after_failed_starts(retries: u32) -> Duration {
+    FIRST_WAIT.saturating_mul(1 << retries.min(16)).min(WAIT_MAX)
+}
+
 impl Ledger {
     /// When the first step may run again, if that is `hearten repair` and has failed. The wait doubles each time.
     #[doc(hidden)]
@@ -31,7 +36,7 @@ impl Ledger {
         let is_possible = self.format >= since::SERVICES
             && incident.ladder().is_none()
             && incident.restarts < TRIES_MAX;
-        let wait = FIRST_WAIT.saturating_mul(1 << incident.restarts.min(16)).min(WAIT_MAX);
+        let wait = wait_after_failed_starts(incident.restarts);
         Some(last.ended_at?.plus(wait)).filter(|_| has_failed && waits && is_possible)
     }
 }

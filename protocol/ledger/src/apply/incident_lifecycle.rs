@@ -121,8 +121,19 @@ pub(crate) fn draft(
     peer: PeerId,
     trigger: &Trigger,
 ) -> Result<Incident, Refusal> {
-    let member = ledger.roster.known(peer)?;
+    ledger.roster.known(peer)?;
     ledger.incidents.can_open(peer, trigger)?;
+    draft_beside_others(ledger, context, peer, trigger)
+}
+
+/// Like [`draft`], also if the problem has an incident already.
+pub(crate) fn draft_beside_others(
+    ledger: &Ledger,
+    context: &Context,
+    peer: PeerId,
+    trigger: &Trigger,
+) -> Result<Incident, Refusal> {
+    let member = ledger.roster.known(peer)?;
     let job_check = trigger.check().filter(|_| trigger.is_about_job());
     let has_no_host =
         job_check.and_then(|check| ledger.documents.check_spec(check)).is_some_and(|check| {

@@ -4,7 +4,7 @@ pub(crate) mod after_attempt;
 pub mod approvals;
 pub mod assignments;
 pub mod attempts;
-mod failed_starts;
+pub(crate) mod failed_starts;
 pub(crate) mod formats;
 pub(crate) mod hold_notifications;
 pub mod incident_closing;
@@ -22,7 +22,7 @@ pub(crate) mod trust;
 
 use crate::{
     Ledger, Token, agentless_hosts, alert_silences, alerts, budgets, change_description,
-    clock_correction, documents, history_size, jobs,
+    clock_correction, documents, history_size, jobs, local_starts,
     outcome::{Context, Effect, Outcome},
     pauses, replacements, rollout, stream_offsets,
 };
@@ -132,6 +132,7 @@ impl Ledger {
                 Err(Refusal::NotAllowed { by: context.by, why: why.to_owned() })
             }
             NewRecord::Extended(record, fields) => self.apply_record(context, record, fields),
+            NewRecord::StartedLocally(start) => local_starts::log(self, context, start),
         }
     }
 

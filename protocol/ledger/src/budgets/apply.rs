@@ -80,7 +80,7 @@ pub(crate) fn take_back_budget(
 
 /// Stores a local repair as an incident that is over. It doesn't become the latest incident of
 /// its check, so the leader still opens one if the problem remains.
-fn merge(
+pub(crate) fn merge(
     ledger: &mut Ledger,
     context: &Context,
     mut incident: Incident,

@@ -122,7 +122,9 @@ impl Agent {
         confirmation.ask(&self.context, now, key, out);
         let is_silent =
             probe.as_mut().map_or(Ok(true), |probe| probe.is_silent(&self.context, now.mono, out));
-        if !*is_recorded {
+        // A start that this host has begun by itself comes first.
+        let incident = self.context.ledger.incidents().get(&key.0);
+        if !*is_recorded || incident.is_some_and(|one| self.local_starts.is_starting(one)) {
             return;
         }
         let confirmed = confirmation.check(&self.context);

@@ -63,6 +63,11 @@ impl Worker {
         self.under_way.contains_key(&key)
     }
 
+    /// Whether it has begun, and doesn't only wait for the voters.
+    pub(crate) fn is_executing(&self, key: (IncidentId, u32)) -> bool {
+        matches!(self.under_way.get(&key), Some(Phase::Executing | Phase::Detached))
+    }
+
     /// When a voter has to be asked again.
     pub(crate) fn next_due(&self) -> Option<Duration> {
         let dues = self.under_way.values().filter_map(|phase| match phase {

@@ -33,7 +33,7 @@ impl AgentContext {
     }
 
     /// Checks that operators signed the runbook for this host, and that its own policy allows it.
-    pub(super) fn check_runbook(&self, incident: &Incident) -> Result<(), Refusal> {
+    pub(in crate::agent) fn check_runbook(&self, incident: &Incident) -> Result<(), Refusal> {
         self.check_one_epoch()?;
         as_signed(self, incident)?;
         self.check_own_labels(incident)?;
@@ -110,8 +110,16 @@ impl Agent {
     ) -> Option<String> {
         let ledger = &self.context.ledger;
         let member = ledger.roster().member(peer)?;
-        ledger.documents_for(peer).runbook_for(trigger, &member.labels)?.local_steps().next()?;
-        let host = &member.info().name;
+        let (runbook, host) =
+            (ledger.documents_for(peer).runbook_for(trigger, &member.labels)?, &member.info().name);
+        if runbook.starts_after_a_crash() && peer == self.context.info.id {
+            return self.explain_local_start(now, trigger.check()?);
+        } else if runbook.starts_after_a_crash() {
+            return Some(format!(
+                "{host} may start it by itself: run this command there for details"
+            ));
+        }
+        runbook.local_steps().next()?;
         Some(match ledger.budget_for(peer, trigger.check()?) {
             None => format!("{host} has no budget to repair itself"),
             Some(_) if peer != self.context.info.id => {

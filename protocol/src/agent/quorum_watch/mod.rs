@@ -3,8 +3,9 @@
 //!
 //! The hosts that still reach each other need no vote for this. Each of them puts the group into the
 //! same order, and the first one sends the notification. It says so in its health report. If the
-//! others do not see that in time, the next one tries.
+//! others do not see that in time, the next one tries. The same host reports what fails later.
 
+mod problems;
 pub(crate) mod state;
 
 use super::{
@@ -13,17 +14,18 @@ use super::{
     leader::{notification_facts::Content, notification_queue::Sending},
 };
 use crate::{
-    document::Severity,
+    document::{Runbook, Severity},
     ledger::incident::NotificationKind,
     trigger::description::shortened,
     types::{
-        id::PeerId,
+        id::{Name, PeerId},
         member::Member,
         time::{Now, Timestamp},
     },
 };
+use problems::ProblemKey;
 use state::{FACT, LOST, Told};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// How long the mesh must be without a quorum before people are notified, and how long it must have
 /// one again. Elections and restarts are shorter.
@@ -52,8 +54,13 @@ impl Agent {
         let told = self.quorum.told;
         let me = self.context.info.id;
         if told.is_some_and(|told| told.is_lost) == is_lost {
-            if told.is_some_and(|told| told.by != me) {
+            if told.is_some_and(|told| {
+                told.by != me && self.context.view.is_alive(told.by) != Some(false)
+            }) {
                 self.quorum.sending.clear();
+            }
+            if let Some(told) = told.filter(|_| is_lost && now.mono >= self.quorum.next_look) {
+                self.report_further_problems(now, told.by);
             }
         } else if self.quorum.sending.is_empty() {
             let documents = self.context.ledger.documents();
@@ -76,11 +83,45 @@ impl Agent {
             if !group.contains(&me) || lasted < LASTS.saturating_add(self.quorum.turn) {
                 return;
             }
-            let begin = |name| (name, Sending { due_at: at, ..Sending::default() });
-            let first = u32::try_from(at.millis() / 1_000).unwrap_or_default();
-            self.quorum.sending = (first..).zip(notifiers.into_iter().map(begin)).collect();
+            self.begin_quorum_notices(
+                now,
+                notifiers,
+                self.context.problems_in(&group, at).into_keys().collect(),
+            );
         }
         self.send_quorum_notices(now, is_lost, out);
+    }
+
+    fn begin_quorum_notices(
+        &mut self,
+        now: Now,
+        notifiers: BTreeSet<Name>,
+        problems: BTreeSet<ProblemKey>,
+    ) {
+        let at = self.context.clock.now(now);
+        let begin = |name| (name, Sending { due_at: at, ..Sending::default() });
+        let first = u32::try_from(at.millis() / 1_000).unwrap_or_default();
+        self.quorum.sending = (first..).zip(notifiers.into_iter().map(begin)).collect();
+        self.quorum.named_before = std::mem::replace(&mut self.quorum.named, problems);
+        self.quorum.next_look = now.mono + LASTS;
+    }
+
+    /// The host that has reported the loss sends at most one further summary per minute. If it is gone, the first
+    /// of the others does, and names all problems again.
+    fn report_further_problems(&mut self, now: Now, reporter: PeerId) {
+        self.quorum.next_look = now.mono + super::TICK;
+        let at = self.context.clock.now(now);
+        let group = self.context.reachable_group(at);
+        let sender = group.iter().min_by_key(|peer| (**peer != reporter, **peer));
+        if sender != Some(&self.context.info.id) {
+            return;
+        }
+        let problems: BTreeSet<_> = self.context.problems_in(&group, at).into_keys().collect();
+        self.quorum.named.retain(|key| problems.contains(key));
+        if problems != self.quorum.named {
+            let notifiers = self.context.ledger.documents().for_the_mesh(&self.context.labels());
+            self.begin_quorum_notices(now, notifiers, problems);
+        }
     }
 
     fn send_quorum_notices(&mut self, now: Now, is_lost: bool, out: &mut Vec<Output>) {
@@ -101,7 +142,8 @@ impl Agent {
                 sending.answered((now, at), Err(DeliveryError::this_time(why)));
                 continue;
             }
-            let content = self.context.quorum_notice(*number, is_lost, at);
+            let content =
+                self.context.quorum_notice(*number, is_lost, &self.quorum.named_before, at);
             if let Some(message) = self.context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
                 out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
@@ -161,7 +203,13 @@ impl AgentContext {
         fresh.max_by_key(|told| told.at)
     }
 
-    fn quorum_notice(&self, number: u32, is_lost: bool, at: Timestamp) -> Content {
+    fn quorum_notice(
+        &self,
+        number: u32,
+        is_lost: bool,
+        known: &BTreeSet<ProblemKey>,
+        at: Timestamp,
+    ) -> Content {
         let group = self.reachable_group(at);
         let names = shortened(group.iter().map(|peer| self.ledger.roster().name(*peer)));
         let (about, explain) = ("quorum", "hearten status".to_owned());
@@ -184,19 +232,33 @@ impl AgentContext {
             .roster()
             .running()
             .filter(|(peer, _)| self.gossips_with(*peer) && !group.contains(peer));
-        let missing = shortened(missing.map(|(_, member)| member.info().name.to_string()));
-        let missing = if missing.is_empty() {
-            String::new()
-        } else {
-            format!(" They do not reach {missing}.")
+        let missing: Vec<String> =
+            missing.map(|(_, member)| member.info().name.to_string()).collect();
+        let lost = match missing.len() {
+            0 => String::new(),
+            1 => format!("{} is down or cut off. ", missing[0]),
+            _ => format!("{} are down or cut off. ", shortened(missing.into_iter())),
         };
-        let voters = self.raft_status.voters.len();
-        let needed = voters / 2 + 1;
+        let problems = self.problems_in(&group, at);
+        let failures = problems::summary(&problems, |key| !known.contains(key));
+        // The first message leads with the cause, and a later one with what is new.
+        let is_first = self
+            .view
+            .report(self.info.id)
+            .is_none_or(|own| own.facts.get(FACT).is_none_or(|it| !it.starts_with(LOST)));
+        let lead = if is_first { lost + &failures } else { failures + &lost };
+        let until = match self.raft_status.voters.len() {
+            0 | 1 => "its only voter works again".to_owned(),
+            voters => format!("{} of {voters} voters reach each other", voters / 2 + 1),
+        };
+        let starts = self.ledger.documents().runbooks().any(Runbook::starts_after_a_crash);
+        let local = match self.ledger.reserved().next() {
+            Some(_) => ", except by hosts with a budget",
+            None if starts => ", except that hosts may start their crashed services",
+            None => "",
+        };
         let title = format!("{names}: the mesh has no quorum");
-        let local = self.ledger.reserved().next().map_or("", |_| ", except by hosts with a budget");
-        let text = format!(
-            "{title}.{missing} Nothing is repaired until {needed} of {voters} voters reach each other{local}."
-        );
+        let text = format!("{lead}{title}. Nothing is repaired until {until}{local}.");
         Content {
             number,
             news: NotificationKind::Called,

@@ -1,5 +1,6 @@
 //! What this host remembers about a lost quorum.
 
+use super::problems::ProblemKey;
 use crate::{
     agent::leader::notification_queue::Sending,
     types::{
@@ -7,7 +8,10 @@ use crate::{
         time::Timestamp,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The name of the fact in the health report of the host that notified people. Its value is
 /// `lost` or `back`, and the time in milliseconds.
@@ -32,6 +36,11 @@ pub(crate) struct QuorumWatch {
     pub(super) sending: BTreeMap<u32, (Name, Sending)>,
     /// How long this host waits for those that come before it.
     pub(super) turn: Duration,
+    /// The problems that a message has named, and those that the message before it had.
+    pub(super) named: BTreeSet<ProblemKey>,
+    pub(super) named_before: BTreeSet<ProblemKey>,
+    /// When to look for further problems.
+    pub(super) next_look: Duration,
 }
 
 impl QuorumWatch {
@@ -41,6 +50,7 @@ impl QuorumWatch {
             Some((before, since)) if before == is_lost => since,
             Some(_) | None => {
                 self.sending.clear();
+                self.named.clear();
                 self.state = Some((is_lost, mono));
                 mono
             }

@@ -95,6 +95,8 @@ pub(crate) struct Driver {
     pub(crate) gossip: bool,
     /// All outputs, each with its peer and time.
     pub(crate) outputs: Vec<(u64, u64, Output)>,
+    /// What each host has on its disk.
+    pub(crate) local_starts: BTreeMap<u64, Vec<internal::LocalStart>>,
     /// The hosts that a network split separates from the others.
     apart: BTreeSet<u64>,
     voters: BTreeMap<PeerId, RaftId>,
@@ -144,6 +146,7 @@ impl Driver {
             probes_at_once: usize::MAX,
             gossip: true,
             outputs: Vec::new(),
+            local_starts: BTreeMap::new(),
             apart: BTreeSet::new(),
             voters: BTreeMap::from([(id(1), RaftId(1))]),
             learners: BTreeMap::new(),
@@ -178,7 +181,8 @@ impl Driver {
         let (verdict, ahead) =
             self.hosts.get(&n).map_or((Verdict::Pass, 0), |host| (host.verdict, host.ahead));
         let findings = self.hosts.get(&n).map_or_else(BTreeMap::new, |host| host.findings.clone());
-        let agent = Agent::new(origin);
+        let mut agent = Agent::new(origin);
+        agent.resume_local_starts(self.local_starts.get(&n).cloned().unwrap_or_default());
         let host = Host {
             agent,
             up: true,

@@ -14,3 +14,6 @@ pub const CHECK_DETAILS: Format = Format(7);
 
 /// Checks can follow the states of services, and a failed start of a recipe is tried again.
 pub const SERVICES: Format = Format(7);
+
+/// A host starts its crashed services without a quorum, and logs that later.
+pub const LOCAL_STARTS: Format = Format(7);

@@ -13,6 +13,7 @@ from . import (
     databases,
     day,
     jobs,
+    lone_hosts,
     old_recipes,
     outages,
     stops,
@@ -22,7 +23,7 @@ from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, lone_hosts, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

@@ -135,7 +135,7 @@ fn banners(view: &View<'_>) -> Markup {
         div id="notices" {
             @if !status.quorum {
                 (banner(Mark::NeedsAction, "The mesh has no quorum", &html! {
-                    "Nothing is repaired, and incidents may be out of date. Checks continue. "
+                    "Most repairs have stopped, and incidents may be out of date. Checks continue. "
                     @if !missing.is_empty() { "Start or reconnect " (missing.join(", ")) "." }
                 }, None))
             }

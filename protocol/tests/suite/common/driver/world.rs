@@ -32,6 +32,11 @@ impl Driver {
                 };
                 NewInput::Forwarded { forwarding, result }
             }
+            NewOutput::SaveLocalStarts(starts) if self.hosts[&n].disk => {
+                self.local_starts.insert(n, starts);
+                NewInput::LocalStartsSaved(Ok(()))
+            }
+            NewOutput::SaveLocalStarts(_) => NewInput::LocalStartsSaved(Err("no space".to_owned())),
         };
         self.post(n, Envelope::New(answer));
     }

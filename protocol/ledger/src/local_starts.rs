@@ -1,0 +1,149 @@
+//! When a host may start a crashed service without a quorum, and how the log learns of that.
+//!
+//! Such a start takes no capacity away, and the step itself makes sure that the service has crashed. So the
+//! signature of its runbook is enough, unless a document sets a limit that only a majority can keep.
+
+use crate::{
+    Ledger,
+    apply::incident_lifecycle::draft_beside_others,
+    budgets::apply::merge,
+    incident::{Fact, Incident},
+    outcome::{Context, Outcome},
+    record_limits::check_local_start,
+    repair_rules,
+};
+use protocol_documents::{
+    Bounds, By, Mode, Rollout, Runbook,
+    spec::{OnSpec, Spec},
+};
+use protocol_records::{Position, Trigger, budget::Journal, local_start::LocalStart};
+use protocol_types::{
+    id::{IncidentId, Labels, PeerId},
+    incident_state::IncidentState,
+    internal::since,
+    refusal::Refusal,
+    silence::Silence,
+    time::Timestamp,
+    verdict::Verdict,
+};
+
+/// These depend on what the other hosts do.
+const RULES_OF_THE_MAJORITY: [&str; 2] = ["blast radius", "budgets"];
+
+fn refused<T>(why: impl Into<String>) -> Result<T, Refusal> {
+    Err(Refusal::LocalPolicy { why: why.into() })
+}
+
+fn has_limits(plan: &Runbook) -> bool {
+    plan.bounds != Bounds::default()
+        || plan.lock.is_some()
+        || plan.breaker.is_some()
+        || plan.rollout != Rollout::Parallel
+        || !plan.repeat.within.is_zero()
+}
+
+impl Ledger {
+    /// Whether this runbook lets other hosts act on a host that they can't reach, such as by a takeover.
+    #[doc(hidden)]
+    pub fn may_take_over(runbook: &Runbook) -> bool {
+        let acts =
+            runbook.steps.iter().any(|step| step.by != By::Affected && step.tells().is_none());
+        let is_about_loss =
+            matches!(runbook.on.spec(), OnSpec::Peer(silence) if *silence != Silence::AgentDown);
+        acts && is_about_loss && runbook.mode != Mode::Shadow
+    }
+
+    /// The document with which the others may replace a host while it is cut off.
+    fn takeover(&self, peer: PeerId, labels: &Labels) -> Option<String> {
+        let documents = self.documents_for(peer);
+        let is_remote = |runbook: &Runbook| {
+            let check = runbook.on.check().and_then(|name| documents.check_spec(name));
+            check.is_some_and(|check| check.from.is_some() || check.is_judged_by_leader())
+                && runbook
+                    .steps
+                    .iter()
+                    .any(|step| step.by != By::Affected && step.tells().is_none())
+        };
+        let mut all = documents.specs().iter();
+        let found = all.find(|(_, spec)| {
+            matches!(spec, Spec::Ladder(_))
+                || matches!(spec, Spec::Runbook(runbook)
+                    if is_remote(runbook) || (Self::may_take_over(runbook) && runbook.selector.fits(labels)))
+        });
+        found.map(|(key, _)| key.to_string())
+    }
+
+    /// The incident in which a host may start its service now. `None` if its runbook has no such start.
+    #[doc(hidden)]
+    pub fn local_start(
+        &self,
+        id: IncidentId,
+        peer: PeerId,
+        trigger: &Trigger,
+        at: Timestamp,
+    ) -> Result<Option<Incident>, Refusal> {
+        let context = Context { position: Position { index: id.0, ..self.position }, at, by: peer };
+        let incident = draft_beside_others(self, &context, peer, trigger)?;
+        let plan = incident.plan.as_ref().filter(|plan| plan.starts_after_a_crash());
+        let Some(plan) = plan.filter(|_| self.format >= since::LOCAL_STARTS) else {
+            return Ok(None);
+        };
+        if has_limits(plan) || self.documents_for(peer).has_limits() {
+            return refused(
+                "a written limit applies to the start, and only a majority can keep it",
+            );
+        }
+        if let Some(document) = self.takeover(peer, &self.roster.known(peer)?.labels) {
+            return refused(format!("other hosts may take its services over, with {document}"));
+        }
+        match self.incidents.can_open(peer, trigger) {
+            // The leader has opened it, and was lost before the repair.
+            Err(Refusal::AlreadyOpen { incident: open }) if !self.is_with_a_person(open) => {}
+            other => other?,
+        }
+        let mut rules =
+            repair_rules::rules().filter(|rule| !RULES_OF_THE_MAJORITY.contains(&rule.name));
+        rules.try_for_each(|rule| rule.permits(self, &incident, at))?;
+        Ok(Some(incident))
+    }
+
+    fn is_with_a_person(&self, id: IncidentId) -> bool {
+        self.incidents().get(&id).is_some_and(|one| {
+            let was_held = |fact: &Fact| matches!(fact, Fact::Held(Refusal::Maintenance { .. }));
+            one.state == IncidentState::HandedOver
+                || one.timeline.iter().any(|line| was_held(&line.fact))
+        })
+    }
+}
+
+/// Stores a start as an incident that is over. A host sends its starts in order, so a copy is refused.
+pub(crate) fn log(ledger: &mut Ledger, context: &Context, start: &LocalStart) -> Outcome {
+    let by = context.by;
+    let invalid = |why: String| Refusal::NotAllowed { by, why };
+    check_local_start(start).map_err(|error| invalid(error.to_string()))?;
+    if ledger.new.local_starts.get(&by).is_some_and(|latest| *latest >= start.number) {
+        return Err(invalid("the log has this start already".to_owned()));
+    }
+    let (Some(check), Some(report)) = (start.check.clone(), start.report.clone()) else {
+        return Err(invalid("the start lacks its check or its report".to_owned()));
+    };
+    let (verdict, since, summary) =
+        (Verdict::Fail, start.since.min(context.at), start.summary.clone());
+    let trigger = Trigger::Check { check, verdict, since, summary: summary.clone() };
+    let draft = draft_beside_others(ledger, context, by, &trigger)?;
+    if !draft.plan.as_ref().is_some_and(Runbook::starts_after_a_crash) {
+        return Err(invalid("the runbook of this check has no start".to_owned()));
+    }
+    let (key, ended_at) = (draft.cooldown_key(), report.finished_at.min(context.at));
+    let earlier = key.as_ref().and_then(|key| ledger.incidents.last_repair_at.get(key).copied());
+    let incident = Incident { opened_at: since, timeline: Vec::new(), ..draft };
+    let (reports, is_solved) = (vec![report], start.is_solved);
+    let journal = Journal { verdict, since, summary, evidence: None, reports, is_solved };
+    let effect = merge(ledger, context, incident, &journal)?;
+    // The cooldown has begun with the start, and not with its record.
+    let last_repair_at = earlier.map_or(ended_at, |earlier| earlier.max(ended_at));
+    ledger.incidents.last_repair_at.extend(key.map(|key| (key, last_repair_at)));
+    ledger.new.local_starts.retain(|peer, _| ledger.roster.member(*peer).is_some());
+    ledger.new.local_starts.insert(by, start.number);
+    Ok(effect)
+}

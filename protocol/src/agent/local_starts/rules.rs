@@ -1,0 +1,131 @@
+//! Decides which service this host starts next without a quorum.
+
+use crate::{
+    agent::Agent,
+    internal::{LocalStart, ServiceStatus},
+    ledger::{incident::Incident, internal::wait_after_failed_starts},
+    record::Trigger,
+    types::{
+        id::{IncidentId, Name},
+        outcome::Outcome,
+        refusal::Refusal,
+        time::{Now, Timestamp},
+        verdict::Verdict,
+    },
+};
+
+fn refused<T>(why: &str) -> Result<T, Refusal> {
+    Err(Refusal::LocalPolicy { why: why.to_owned() })
+}
+
+impl Agent {
+    pub(super) fn find_due_start(&mut self, now: Now, id: IncidentId) -> Option<(Incident, Name)> {
+        let report = self.context.view.report(self.context.info.id)?;
+        let failing = report.checks.iter().filter(|(_, state)| state.verdict == Verdict::Fail);
+        let failing: Vec<_> = failing.map(|(check, state)| (check.clone(), state.since)).collect();
+        self.local_starts
+            .worked_on
+            .retain(|check, since| failing.contains(&(check.clone(), *since)));
+        failing.into_iter().find_map(|(check, since)| match self.due_start(now, id, &check) {
+            Ok(incident) => Some((incident?, check)),
+            Err(Refusal::Maintenance { .. }) => {
+                self.local_starts.worked_on.insert(check, since);
+                None
+            }
+            // `explain` shows it.
+            Err(_refusal) => None,
+        })
+    }
+
+    /// `None` if the check shows no crash, or its runbook has no start.
+    fn due_start(
+        &self,
+        now: Now,
+        id: IncidentId,
+        check: &Name,
+    ) -> Result<Option<Incident>, Refusal> {
+        let (me, at) = (self.context.info.id, self.log_now(now));
+        let details = self.context.view.details(me, check);
+        let may_have_crashed = details.status.is_none_or(|status| status == ServiceStatus::Crashed);
+        let state = self
+            .checks
+            .state(check)
+            .filter(|state| state.verdict == Verdict::Fail && !state.is_left_alone());
+        let Some(state) = state.filter(|_| may_have_crashed) else { return Ok(None) };
+        let (since, summary) = (state.since, state.summary.clone());
+        let trigger =
+            Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary };
+        let Some(incident) = self.context.ledger.local_start(id, me, &trigger, at)? else {
+            return Ok(None);
+        };
+        self.may_start_locally(now, &incident)?;
+        if self.local_starts.worked_on.contains_key(check) {
+            return refused("it was down during maintenance, so someone may have worked on it");
+        }
+        self.check_earlier_starts(&incident, details.has_failed_start, at)?;
+        Ok(Some(incident))
+    }
+
+    /// The rules that can change between the decision and the start.
+    pub(super) fn may_start_locally(&self, now: Now, incident: &Incident) -> Result<(), Refusal> {
+        let (ledger, at) = (&self.context.ledger, self.log_now(now));
+        if self.stopping.is_some() {
+            return Err(Refusal::PeerNotRunning);
+        }
+        ledger
+            .local_start(incident.id, incident.peer, &incident.trigger, at)?
+            .ok_or(Refusal::NoRunbook)?;
+        self.context.check_runbook(incident)?;
+        self.context.check_not_paused(incident, now)?;
+        self.context.check_time_after_pause(incident, at)?;
+        // The assigned and the local start of one crash must not both run.
+        let mut own = ledger.open_incidents().filter(|one| {
+            one.peer == incident.peer && one.trigger.check() == incident.trigger.check()
+        });
+        match own.find(|one| {
+            one.in_flight().is_some_and(|it| self.worker.is_executing((one.id, it.number)))
+        }) {
+            Some(other) => Err(Refusal::AlreadyOpen { incident: other.id }),
+            None => Ok(()),
+        }
+    }
+
+    /// The ledger lacks the starts of this outage, so their cooldown and their waits are kept here.
+    fn check_earlier_starts(
+        &self,
+        incident: &Incident,
+        has_failed_start: bool,
+        at: Timestamp,
+    ) -> Result<(), Refusal> {
+        let all = self.local_starts.unlogged.iter().rev();
+        let own = all.filter(|start| start.check.as_ref() == incident.trigger.check());
+        let (Some(latest), Some(plan)) = (own.clone().next(), &incident.plan) else {
+            return Ok(());
+        };
+        let has_failed = |start: &&LocalStart| {
+            start.report.as_ref().is_some_and(|it| it.outcome == Outcome::Failed)
+        };
+        let failures = u32::try_from(own.take_while(has_failed).count()).unwrap_or(u32::MAX);
+        if failures > 0 && !has_failed_start && latest.since == incident.trigger.since() {
+            return refused("its start has declined, so a person has to decide");
+        }
+        let wait = failures.checked_sub(1).map_or(plan.cooldown, wait_after_failed_starts);
+        let until = latest.started_at.plus(wait);
+        // After the clock was set back, the start would wait for too long.
+        match failures {
+            _ if at >= until || at.plus(wait) < latest.started_at => Ok(()),
+            0 => Err(Refusal::CoolDown { runbook: plan.name.clone(), until }),
+            _ => Err(Refusal::Backoff { until }),
+        }
+    }
+
+    /// Explains whether this host starts the service of a check by itself. `None` if no runbook has it do so.
+    pub(in crate::agent) fn explain_local_start(&self, now: Now, check: &Name) -> Option<String> {
+        match self.due_start(now, LocalStart::default().local_id(), check) {
+            Ok(due) => {
+                due.map(|_| format!("{} is about to start it by itself", self.context.info.name))
+            }
+            Err(refusal) => Some(refusal.to_string()),
+        }
+    }
+}

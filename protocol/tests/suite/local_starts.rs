@@ -1,0 +1,204 @@
+//! A host without a quorum starts its crashed services, and logs that later.
+
+use crate::common::{
+    at,
+    driver::{Driver, Effect},
+    id, name, ordered, trust,
+};
+use protocol::{
+    agent::LocalPolicy,
+    internal::{AnyEntry, CheckDetails, Envelope, ServiceStatus},
+    ledger::incident::Fact,
+    record::{
+        Record,
+        internal::NewRecord,
+        operator_command::Action,
+        pause::{Pause, PauseSource},
+    },
+    types::{outcome::Outcome, verdict::Verdict},
+};
+use std::time::Duration;
+
+const RECIPE: &str = r#"
+[[check]]
+name = "web"
+unit = "nginx"
+service = true
+every = "1s"
+flapping = false
+
+[[runbook]]
+name = "web"
+on = { check = "web" }
+cooldown = "10s"
+repeat = { within = "0s" }
+#runbook
+step = [
+    { name = "restart", run = ["hearten", "repair", "start", "nginx"] },
+    { name = "anyway", run = ["hearten", "repair", "start", "nginx"], approve = { within = "7d" } },
+]
+#end
+"#;
+
+fn alone(documents: &str) -> Driver {
+    let mut driver = Driver::newest(3, documents);
+    driver.pass(5_000);
+    driver.lose_leader();
+    driver.pass(5_000);
+    driver
+}
+
+fn crash(driver: &mut Driver, then: u64) {
+    driver.fails(2);
+    driver.pass(then);
+}
+
+/// The outcomes of the starts that the log has from host 2.
+fn logged(driver: &Driver) -> Vec<Option<Outcome>> {
+    let all = driver.ledger.incidents().values();
+    let merged =
+        all.filter(|one| one.timeline.iter().any(|line| line.fact == Fact::StartedLocally(1)));
+    merged.map(|one| one.attempts[0].outcome()).collect()
+}
+
+#[test]
+fn each_crash_is_repaired_also_after_a_restart_and_is_logged_once() {
+    let mut driver = alone(RECIPE);
+    crash(&mut driver, 4_000);
+    crash(&mut driver, 3_000);
+    assert_eq!(driver.executed().len(), 1, "the cooldown holds");
+    driver.pass(10_000);
+    driver.restart(2);
+    crash(&mut driver, 25_000);
+    assert_eq!((driver.executed().len(), driver.hosts[&2].verdict), (3, Verdict::Pass));
+    let first = driver.local_starts[&2][0].clone();
+    driver.elect(1);
+    driver.pass(10_000);
+    assert_eq!(logged(&driver), [Some(Outcome::Succeeded); 3]);
+    assert!(driver.ledger.incidents().values().all(|one| one.was_repaired()));
+    assert_eq!((driver.executed().len(), driver.local_starts[&2].len()), (3, 0));
+    let record = Envelope::New(NewRecord::StartedLocally(Box::new(first)));
+    let copy = AnyEntry { at: at(driver.now), by: id(2), term: driver.term, record };
+    assert!(driver.commit(copy).1.is_err());
+}
+
+#[test]
+fn with_a_quorum_the_leader_assigns_the_start() {
+    let mut driver = Driver::newest(3, RECIPE);
+    driver.pass(20_000);
+    crash(&mut driver, 20_000);
+    assert_eq!((driver.executed().len(), logged(&driver)), (1, vec![]));
+}
+
+#[test]
+fn interrupted_start_is_logged_as_unknown() {
+    let mut driver = alone(RECIPE);
+    driver.effects.insert("restart".to_owned(), Effect::Hangs);
+    crash(&mut driver, 4_000);
+    driver.host(2).verdict = Verdict::Pass;
+    driver.restart(2);
+    driver.elect(1);
+    driver.pass(30_000);
+    assert_eq!((driver.executed().len(), logged(&driver)), (1, vec![Some(Outcome::Unknown)]));
+}
+
+#[test]
+fn failed_start_is_tried_again_with_growing_waits_and_a_declined_one_is_not() {
+    for (has_failed_start, starts) in [(true, 4), (false, 1)] {
+        let mut driver = alone(RECIPE);
+        driver.effects.insert("restart".to_owned(), Effect::Fails);
+        let status = Some(ServiceStatus::Crashed);
+        let details = CheckDetails { status, has_failed_start, ..CheckDetails::default() };
+        driver.host(2).details.insert("web".to_owned(), details);
+        crash(&mut driver, 150_000);
+        assert_eq!(driver.executed().len(), starts);
+    }
+}
+
+#[test]
+fn documents_that_need_a_majority_hold_the_start() {
+    let takeover = "[[runbook]]\nname = 'lost'\non = { host = 'unreachable' }\n\
+        step = [{ name = 'take', run = 'take-address', by = 'neighbor' }]";
+    for (old, new, reason) in [
+        ("#end", "[limits]\nat_once = 2", "written limit"),
+        ("#runbook", "lock = 'web'", "written limit"),
+        ("#runbook", "limits = { per_hour = 9 }", "written limit"),
+        ("#runbook", "mode = 'ask'", "no quorum"),
+        ("\"start\", \"nginx\"] }", "\"restart\", \"nginx\"] }", "no quorum"),
+        ("#end", takeover, "runbook/lost"),
+    ] {
+        let mut driver = alone(&RECIPE.replace(old, new));
+        crash(&mut driver, 30_000);
+        let why = driver.hosts[&2].agent.why_not(driver.clock(2), &name("web"), id(2)).text;
+        assert!(driver.executed().is_empty() && why.contains(reason), "{new}: {why}");
+    }
+    let mut driver = alone(&RECIPE.replace("#end", &takeover.replace("unreachable", "agent-down")));
+    crash(&mut driver, 5_000);
+    assert_eq!(driver.executed().len(), 1);
+}
+
+#[test]
+fn stop_freeze_pause_policy_and_a_failed_write_hold_the_start() {
+    let cases: [fn(&mut Driver); 5] = [
+        |driver| {
+            let details = CheckDetails {
+                status: Some(ServiceStatus::CannotStart),
+                ..CheckDetails::default()
+            };
+            driver.host(2).details.insert("web".to_owned(), details);
+        },
+        |driver| {
+            let order = ordered(1, at(driver.now), Action::Freeze { reason: String::new() });
+            driver.write(Record::Ordered { order }).expect("signed");
+        },
+        |driver| {
+            let (now, lasts) = (driver.clock(2), Duration::from_secs(600));
+            driver
+                .host(2)
+                .agent
+                .pause(
+                    now,
+                    Pause {
+                        source: PauseSource::Manual,
+                        lasts,
+                        reason: String::new(),
+                        except: None,
+                    },
+                    lasts,
+                )
+                .expect("valid");
+        },
+        |driver| {
+            driver.configure(
+                2,
+                trust(),
+                LocalPolicy { observe_only: true, ..LocalPolicy::default() },
+            )
+        },
+        |driver| driver.host(2).disk = false,
+    ];
+    for (number, prepare) in cases.into_iter().enumerate() {
+        let mut driver = alone(RECIPE);
+        prepare(&mut driver);
+        crash(&mut driver, 60_000);
+        assert_eq!(driver.executed(), [], "case {number}");
+    }
+}
+
+#[test]
+fn network_is_cut_and_restored_a_hundred_times_around_a_crash() {
+    let mut driver = Driver::newest(3, RECIPE);
+    for round in 0..100 {
+        driver.pass(12_000);
+        let (before, after) = (round % 10 * 500, round / 10 * 500);
+        driver.lose_leader();
+        driver.pass(before);
+        crash(&mut driver, after);
+        driver.elect(1);
+        driver.until("it runs again", |driver| driver.hosts[&2].verdict == Verdict::Pass);
+    }
+    driver.pass(10_000);
+    let attempts: usize = driver.ledger.incidents().values().map(|one| one.attempts.len()).sum();
+    assert_eq!((driver.executed().len(), attempts), (100, 100));
+    assert!((10..90).contains(&logged(&driver).len()), "both kinds of starts have run");
+}
