@@ -5,7 +5,7 @@
 //! - `mesh_wide` writes them as rules that each host binds, and `mesh_wide_plan` decides which the mesh lacks.
 //! - `plan` writes documents for single hosts instead, and `conversion` decides whether those can be replaced.
 //! - `watch` writes the documents for one service or site.
-//! - `versions` finds the signed standing recipes that this binary has in another version.
+//! - `versions` finds the signed standing recipes that this binary has in another version, by their `version_marks`.
 //! - `replacement` renews the documents of earlier recipes, which are in `released`.
 //!
 //! **What a host reports is data.** It can only fill placeholders, and only with characters that mean
@@ -24,6 +24,7 @@ mod recipe;
 pub mod replacement;
 #[cfg(test)]
 mod tests;
+mod version_marks;
 #[doc(hidden)]
 pub mod versions;
 #[doc(hidden)]

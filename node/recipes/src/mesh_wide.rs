@@ -42,7 +42,7 @@ pub(crate) fn documents(recipe: &Recipe, name: &str) -> Result<DocumentMut, Stri
             }
         }
     }
-    crate::versions::mark(recipe, &mut tables)?;
+    crate::version_marks::mark(recipe, &mut tables)?;
     Ok(tables)
 }
 

@@ -233,7 +233,7 @@ fn documents(
         taken.extend(parsed.iter().map(|one| one.document.key()));
         let mut tables: DocumentMut = source.text.parse().map_err(|error| format!("{error}"))?;
         if finding.recipe.is_mesh_wide {
-            crate::versions::mark(finding.recipe, &mut tables)?;
+            crate::version_marks::mark(finding.recipe, &mut tables)?;
         }
         adapt(&mut tables, finding.label(), mode, own_units);
         let source = headed(finding.recipe, &name, &tables);

@@ -1,13 +1,11 @@
 //! Finds the signed standing recipes of which this binary has another version.
-//!
-//! Each document has a comment with the digest of its keys as the recipe wrote them. The comment survives
-//! an edit. So it tells an edit from a new version.
 
 use crate::{
     conversion::keys_of,
     mesh_wide,
     plan::{adapt, headed, set, tables_of},
     recipe::Recipe,
+    version_marks::{digest, mark, version_of},
 };
 use protocol::{
     document::{
@@ -16,12 +14,8 @@ use protocol::{
     },
     types::document_key::DocumentKey,
 };
-use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
-use toml_edit::{DocumentMut, Item};
-
-/// `discover` sets these for each mesh.
-const ADAPTED_KEYS: [&str; 2] = ["mode", "except"];
+use toml_edit::DocumentMut;
 
 /// A recipe gets a number if its name is taken.
 const NUMBER_MAX: u32 = 9;
@@ -34,36 +28,6 @@ pub struct NewVersion {
     pub is_edited: bool,
     pub current: String,
     pub proposed: Source,
-}
-
-fn digest(mut keys: toml::Table) -> String {
-    keys.retain(|key, _| !ADAPTED_KEYS.contains(&key));
-    let sorted: BTreeMap<_, _> =
-        keys.into_iter().map(|(key, one)| (key, one.to_string())).collect();
-    data_encoding::HEXLOWER.encode(&Sha256::digest(protocol::codec::encode(&sorted))[..4])
-}
-
-fn marker(recipe: &Recipe) -> String {
-    format!("    # recipe {}, version ", recipe.name)
-}
-
-fn version_of<'a>(recipe: &Recipe, document: &'a Written) -> Option<&'a str> {
-    document.text.split_once(marker(recipe).trim_start())?.1.split_whitespace().next()
-}
-
-/// Adds the comment to each document.
-pub(crate) fn mark(recipe: &Recipe, tables: &mut DocumentMut) -> Result<(), String> {
-    let parsed: toml::Table = tables.to_string().parse().map_err(|error| format!("{error}"))?;
-    for kind in ["check", "runbook"] {
-        let all = parsed.get(kind).and_then(toml::Value::as_array).into_iter().flatten();
-        let tables = tables_of(tables, kind);
-        for (table, keys) in tables.zip(all.filter_map(toml::Value::as_table)) {
-            if let Some(name) = table.get_mut("name").and_then(Item::as_value_mut) {
-                name.decor_mut().set_suffix(marker(recipe) + &digest(keys.clone()));
-            }
-        }
-    }
-    Ok(())
 }
 
 pub fn new_versions(

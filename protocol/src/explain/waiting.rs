@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-pub(super) const NO_QUORUM: &str = "the mesh has no quorum, so nothing is repaired: `hearten status` shows which hosts are missing";
+pub(super) const NO_QUORUM: &str =
+    "the mesh has no quorum, so most repairs wait: `hearten status` shows which hosts are missing";
 
 /// The reason why an incident does not progress now.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -246,7 +246,7 @@ impl Agent {
         let then = if reason == Reason::NotOftenEnough {
             "; the check fails if the leader sees this for long enough"
         } else if reason == Reason::NoLeader {
-            "; the mesh has no quorum, so nothing is repaired"
+            "; the mesh has no quorum, so most repairs wait"
         } else {
             ""
         };
