@@ -20,8 +20,13 @@ SERVERS = {
 
 SYSTEMCTL = f"""
 [ "$1" = show ] || exit 1
-for pattern; do :; done
-cat {UNITS}/$pattern
+while [ "$1" != -- ] && [ $# -gt 1 ]; do shift; done
+[ "$1" != -- ] || shift
+for pattern; do
+    for unit in {UNITS}/$pattern; do
+        [ ! -e "$unit" ] || cat "$unit"
+    done
+done
 """
 
 

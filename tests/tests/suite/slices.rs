@@ -127,6 +127,12 @@ fn lose_the_quorum(mesh: &mut Mesh) -> Result<()> {
     let broken = mesh.folder().join("h4.broken");
     fs::write(&broken, "")?;
     until("h4 repairs itself", || (!broken.exists()).then_some(()))?;
+    // A recovery is refused while any host still sees the quorum.
+    for host in 1..8 {
+        until("each host has noticed the loss", || {
+            (mesh[host].status()?["quorum"] == false).then_some(())
+        })?;
+    }
 
     let recover = ["recover", "--yes", "--key", &mesh.key()];
     let (_, refusal) = mesh[7].fails(&recover)?;
