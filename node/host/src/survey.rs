@@ -60,7 +60,7 @@ pub enum Unwatched {
 }
 
 impl Unwatched {
-    /// What is not watched, and the command that helps, if one does.
+    /// Returns a description, and the command that helps. The command may be empty.
     pub fn describe(&self) -> (String, String) {
         match self {
             Self::NoSystemd => (

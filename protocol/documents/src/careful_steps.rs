@@ -23,7 +23,7 @@ impl Runbook {
             || step.is_built_in_repair()
     }
 
-    /// Whether its first step starts a crashed service of its own host, without a person or a budget.
+    /// Whether its first step starts a crashed service on the affected host, and needs no approval.
     #[doc(hidden)]
     pub fn starts_after_a_crash(&self) -> bool {
         let Some(step) = self.steps.first() else { return false };

@@ -231,7 +231,7 @@ impl Visitor<'_> {
     }
 }
 
-/// What a condition asks about.
+/// The subject of a condition.
 #[derive(Clone, Copy)]
 enum Key<'a> {
     Port,

@@ -1,4 +1,4 @@
-//! What is broken in a group of hosts without a quorum. No leader reports it, so their message leads with it.
+//! Lists the problems of hosts without a quorum. No leader reports them, so the message begins with them.
 
 use crate::{
     agent::context::AgentContext,
@@ -61,7 +61,7 @@ impl AgentContext {
     }
 }
 
-/// The problems as the beginning of a message. Those that `is_new` come first.
+/// The problems as the beginning of a message. New ones come first.
 pub(super) fn summary(
     problems: &BTreeMap<ProblemKey, String>,
     is_new: impl Fn(&ProblemKey) -> bool,

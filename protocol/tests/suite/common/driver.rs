@@ -95,7 +95,7 @@ pub(crate) struct Driver {
     pub(crate) gossip: bool,
     /// All outputs, each with its peer and time.
     pub(crate) outputs: Vec<(u64, u64, Output)>,
-    /// What each host has on its disk.
+    /// The starts that each host has saved.
     pub(crate) local_starts: BTreeMap<u64, Vec<internal::LocalStart>>,
     /// The hosts that a network split separates from the others.
     apart: BTreeSet<u64>,

@@ -126,7 +126,7 @@ impl Drill<'_> {
         }
     }
 
-    /// What follows if an admin stops a service. A runbook may be meant to undo that, so it is no surprise.
+    /// Plays an admin who stops each service. A runbook may be meant to undo that, so it is no surprise.
     ///
     /// # Errors
     /// If a stop can't be played.

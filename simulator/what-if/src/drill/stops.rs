@@ -23,7 +23,7 @@ const REPORTED_AFTER: Duration = Duration::from_secs(600);
 const ASK_A_SERVICE: [&str; 8] =
     ["unit", "container", "process", "tcp", "http", "dns", "command", "plugin"];
 
-/// What follows if the service of a check stays stopped on one host.
+/// The result of a stop of one service on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Stop {
