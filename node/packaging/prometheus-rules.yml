@@ -15,7 +15,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The mesh has no quorum, so nothing is repaired."
+          summary: "The mesh has no quorum, so most repairs wait."
           description: "`hearten status` shows which voters are missing."
       - alert: HeartenNotificationsFail
         expr: max by (job) (hearten_notifications_failing) > 0

@@ -6,10 +6,10 @@
 use crate::mesh::{HOSTS_MAX, Mesh};
 use protocol::{
     document::{
-        By, Document, Runbook,
+        By, Document, Jobs, Runbook,
         bundle::{Bundle, Source},
         source_text::{Written, written},
-        spec::{CheckSpec, OnSpec, ProbeSpec, Spec, Specs},
+        spec::{CheckSpec, JobSpec, OnSpec, ProbeSpec, Spec, Specs},
         validate::read_bundle,
     },
     types::{
@@ -215,17 +215,44 @@ impl<'a> Slice<'a> {
         let present = self.documents.iter().filter(
             |one| !matches!(&one.document, Document::Host(host) if mesh.host(&host.name).is_none()),
         );
-        let sources = present
-            .map(|one| source(one))
-            .chain([Source { file: String::new(), text: PLACEHOLDER.to_owned() }]);
+        // The ledger refuses a job whose host it doesn't know. That host may have left, or not be simulated.
+        let complete = |documents: Vec<&Written>| {
+            let described = |name: &str| {
+                documents.iter().any(|one| matches!(&one.document, Document::Host(host) if host.name.as_str() == name))
+            };
+            let named = documents.iter().filter_map(|one| host_of_job(self.check_of(one)?));
+            let unknown = named.filter(|name| {
+                !described(name) && mesh.hosts.iter().all(|host| host.name.as_str() != *name)
+            });
+            let placeholders: BTreeSet<&str> = unknown.chain([PLACEHOLDER]).collect();
+            let describe = |name| Source {
+                file: format!("host/{name}"),
+                text: format!(
+                    "[[host]]
+name = \"{name}\"
+"
+                ),
+            };
+            Vec::from_iter(
+                documents
+                    .iter()
+                    .map(|one| source(one))
+                    .chain(placeholders.into_iter().map(describe)),
+            )
+        };
         // A document of the slice can name one that was left out.
-        Player::new(join(sources.collect()))
-            .or_else(|_incomplete| Player::new(self.catalog.texts.values().map(source).collect()))
+        Player::new(join(complete(present.copied().collect())))
+            .or_else(|_incomplete| Player::new(complete(self.catalog.texts.values().collect())))
     }
 }
 
+pub(crate) fn host_of_job(check: &CheckSpec) -> Option<&str> {
+    let ProbeSpec::Job(JobSpec { jobs: Jobs::Job(job), .. }) = &check.probe else { return None };
+    job.labels.get("host").map(String::as_str)
+}
+
 /// A revision needs at least one document.
-const PLACEHOLDER: &str = "[[host]]\nname = \"no-such-host\"\n";
+const PLACEHOLDER: &str = "no-such-host";
 
 pub(crate) fn is_slow(check: &CheckSpec) -> bool {
     !check.is_judged_by_leader() && check.variants().any(|one| one.every > SLOW)

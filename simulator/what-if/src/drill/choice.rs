@@ -2,6 +2,7 @@
 
 use super::fault::{Fault, Part, Place, Repair, Stage, job_of};
 use crate::{
+    catalog::host_of_job,
     catalog::{Slice, words},
     mesh::{Host, Vote},
 };
@@ -157,8 +158,12 @@ pub(super) fn failing_name(check: &CheckSpec) -> Option<Name> {
     (!is_outside || job_of(check).is_some()).then(|| check.name.clone())
 }
 
-/// A job is not on a host of the mesh, so any one stands for it.
+/// Any host stands for a job that names none of the mesh.
 pub(super) fn hosts_of<'a>(stage: &Stage<'a>, check: &CheckSpec) -> Vec<&'a Host> {
+    let is_named = |host: &&Host| host.is_up && host_of_job(check) == Some(host.name.as_str());
+    if let Some(host) = stage.mesh.hosts.iter().find(is_named) {
+        return vec![host];
+    }
     let hosts =
         stage.mesh.hosts.iter().filter(|host| host.is_up && check.selector.fits(&host.labels));
     hosts.take(if job_of(check).is_some() { 1 } else { usize::MAX }).collect()

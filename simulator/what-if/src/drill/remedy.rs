@@ -33,12 +33,12 @@ pub(super) fn for_quorum(stage: &Stage<'_>, fault: &Fault) -> Finding {
         .filter(|host| !host.is_up || lost.contains(&&host.name))
         .partition(|host| host.is_up);
     let effect = match (hit.len(), voters.len()) {
-        (_, 1) => "it has the only voter, so nothing is repaired".to_owned(),
+        (_, 1) => "it has the only voter, so most repairs stop".to_owned(),
         (hit, all) if down.is_empty() => {
-            format!("{hit} of {all} voters are there, so nothing is repaired")
+            format!("{hit} of {all} voters are there, so most repairs stop")
         }
         (hit, all) => {
-            format!("{} of {all} voters are gone then, so nothing is repaired", hit + down.len())
+            format!("{} of {all} voters are gone then, so most repairs stop", hit + down.len())
         }
     };
     let voters_in = |zone: &str| voters.iter().filter(|host| host.zone() == zone).count();

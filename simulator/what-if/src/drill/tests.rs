@@ -171,7 +171,7 @@ fn two_of_three_voters_share_a_zone() {
     );
     assert_eq!(
         (&*found.fault, &*found.effect),
-        ("zone a is lost", "2 of 3 voters are there, so nothing is repaired")
+        ("zone a is lost", "2 of 3 voters are there, so most repairs stop")
     );
 }
 
