@@ -160,7 +160,18 @@ impl Line<'_> {
         let input = command.match_indices('%').find(|(at, _)| !command[..*at].ends_with('\\'));
         let (script, input) = command.split_at(input.map_or(command.len(), |(at, _)| at));
         let quoted = script.replace('\'', r#"'"'"'"#);
-        format!("{} job run {name} -- {} -c '{quoted}'{input}", self.options.program, self.shell)
+        let (program, shell) = (&self.options.program, self.shell);
+        let wrapper = format!("{program} job run {name} --");
+        // The job must outlive an uninstall. The shell would not remove quotes from the output of `echo`.
+        let is_plain = program.starts_with('/')
+            && !program.contains(['\'', '"', '\\'])
+            && !shell.ends_with("csh");
+        let wrapper = if is_plain {
+            format!("$(test -x {} && echo {wrapper})", first_word(program).0)
+        } else {
+            wrapper
+        };
+        format!("{wrapper} {shell} -c '{quoted}'{input}")
     }
 }
 
