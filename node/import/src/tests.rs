@@ -69,7 +69,8 @@ fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
     has(
         &import,
         &[
-            "name = \"shop\"\nprocess = { pidfile = \"/run/shop.pid\" }\nevery = \"60s\"",
+            "name = \"shop\"\nprocess = { pidfile = \"/run/shop.pid\" }\nflapping = false\nevery = \"60s\"",
+            "\"start-with\", \"/bin/sh\", \"-c\", \"/bin/shop stop; /bin/shop start 'a b'\"]\nuser = \"shop\"",
             "run = \"/bin/shop stop; /bin/shop start 'a b'\"\nuser = \"shop\"\ntimeout = \"90s\"",
             "http = \"http://localhost:8080/up\"\nstatus = \"100-399\"\nfail_after = 3",
             "children = true, memory_fail = \"1536MiB\"",

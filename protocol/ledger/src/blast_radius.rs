@@ -98,8 +98,9 @@ pub(super) fn within_bounds_with(
     let counted = OnceCell::new();
     let scope = || counted.get_or_init(|| peers_in_scope(ledger, plan));
     let for_this = || "that this runbook is for".to_owned();
+    let is_free = ledger.has_default_limits() && ledger.is_start_next(incident);
     // Budgets keep the strict minimum. They are returned when a repair needs their place.
-    if ledger.has_default_limits() && reserved.is_empty() {
+    if ledger.has_default_limits() && reserved.is_empty() && !is_free {
         let others =
             others.iter().copied().filter(|other| default_limits::competes(incident, other));
         let mesh = Counted {
@@ -115,7 +116,7 @@ pub(super) fn within_bounds_with(
         if !needs_no_minimum(ledger, incident, scope()) {
             default_limits::permit(ledger, incident, scope(), &mesh.others, at)?;
         }
-    } else if limits.mesh != Bounds::NONE {
+    } else if limits.mesh != Bounds::NONE && !is_free {
         let mesh = Counted {
             whole: "in the mesh".to_owned(),
             peers_in_words: for_this(),

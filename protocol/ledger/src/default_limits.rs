@@ -2,6 +2,7 @@
 //!
 //! A repair can't make a dead service worse. So those go on, one host at a time, and more slowly
 //! if they don't help. A host that only warns still serves. It waits until enough others do.
+//! The start of a crashed service never waits.
 
 use crate::{Ledger, incident::Incident, recent_repairs::HOUR, shared_check::spec_of_others};
 use protocol_documents::Bounds;

@@ -10,6 +10,7 @@ use crate::{
     incident::{Fact, Incident},
     outcome::{Context, Outcome},
     record_limits::check_local_start,
+    repair_results::RECURRING_AT,
     repair_rules,
 };
 use protocol_documents::{
@@ -26,6 +27,7 @@ use protocol_types::{
     time::Timestamp,
     verdict::Verdict,
 };
+use std::time::Duration;
 
 /// These depend on what the other hosts do.
 const RULES_OF_THE_MAJORITY: [&str; 2] = ["blast radius", "budgets"];
@@ -39,7 +41,6 @@ fn has_limits(plan: &Runbook) -> bool {
         || plan.lock.is_some()
         || plan.breaker.is_some()
         || plan.rollout != Rollout::Parallel
-        || !plan.repeat.within.is_zero()
 }
 
 impl Ledger {
@@ -105,6 +106,48 @@ impl Ledger {
             repair_rules::rules().filter(|rule| !RULES_OF_THE_MAJORITY.contains(&rule.name));
         rules.try_for_each(|rule| rule.permits(self, &incident, at))?;
         Ok(Some(incident))
+    }
+
+    /// Whether the next step starts a crashed service. That waits neither for evidence nor for the default limits.
+    #[doc(hidden)]
+    pub fn is_start_next(&self, incident: &Incident) -> bool {
+        self.format >= since::LOCAL_STARTS
+            && incident.next_step_index == 0
+            && incident.ladder().is_none()
+            && matches!(incident.trigger, Trigger::Check { verdict: Verdict::Fail, .. })
+            && incident.plan.as_ref().is_some_and(Runbook::starts_after_a_crash)
+    }
+
+    /// The time from one repair to the next. For starts, it doubles once they recur, up to the cooldown.
+    /// `unlogged` counts the recent starts that the log lacks.
+    #[doc(hidden)]
+    pub fn cooldown(&self, incident: &Incident, unlogged: u32, at: Timestamp) -> Duration {
+        let Some(plan) = &incident.plan else { return Duration::ZERO };
+        if !self.is_start_next(incident) || !plan.has_growing_cooldown() {
+            return plan.cooldown;
+        }
+        let starts =
+            self.later.results.recurring(&plan.name, incident.peer, at).saturating_add(unlogged);
+        let doublings = starts.saturating_sub(RECURRING_AT - 1).min(16);
+        Duration::from_secs(1 << doublings).min(plan.cooldown)
+    }
+
+    /// The logged starts that count toward the `repeat` of the runbook.
+    #[doc(hidden)]
+    pub fn repeated_starts(&self, incident: &Incident, at: Timestamp) -> usize {
+        let (Some(plan), Some(runbook), Some(step)) =
+            (&incident.plan, incident.runbook_and_item(), incident.step(0))
+        else {
+            return 0;
+        };
+        self.memory()
+            .on_peer(
+                at,
+                &(runbook, step.name.clone(), incident.peer),
+                plan.repeat.within,
+                incident.id,
+            )
+            .count()
     }
 
     fn is_with_a_person(&self, id: IncidentId) -> bool {

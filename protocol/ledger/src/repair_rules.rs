@@ -326,7 +326,7 @@ fn cooled_down(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Result<()
     let Some(acted) = key.and_then(|key| ledger.incidents.last_repair_at.get(&key)) else {
         return Ok(());
     };
-    let until = acted.plus(plan.cooldown);
+    let until = acted.plus(ledger.cooldown(incident, 0, at));
     if until > at { Err(Refusal::CoolDown { runbook: plan.name.clone(), until }) } else { Ok(()) }
 }
 

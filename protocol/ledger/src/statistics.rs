@@ -113,7 +113,11 @@ impl Incident {
 impl Ledger {
     /// The incidents that were opened in the last days, newest first.
     pub fn recent_incidents(&self, at: Timestamp, days: u32) -> impl Iterator<Item = &Incident> {
-        self.incidents().values().rev().take_while(move |one| at.since(one.opened_at) < DAY * days)
+        let is_recent = move |time: Timestamp| at.since(time) < DAY * days;
+        // A repair without a quorum is logged when it ends, perhaps days after its beginning.
+        let all = self.incidents().values().rev();
+        all.take_while(move |one| is_recent(one.closed_at.unwrap_or(one.opened_at)))
+            .filter(move |one| is_recent(one.opened_at))
     }
 
     /// The figures of the last days. Zones and labels are those that the hosts have now.

@@ -3,7 +3,10 @@
 //! The agent carries it out itself. It has the history of the service, and the installed program may be
 //! older than the agent. An agent that doesn't know the command fails the step, which does no harm.
 
-use crate::document::{careful_steps::REPAIR, command::Command};
+use crate::document::{
+    careful_steps::{REPAIR, is_built_in},
+    command::Command,
+};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceStep {
@@ -27,7 +30,7 @@ pub enum StepTarget {
 
 impl ServiceStep {
     pub fn is_meant_by(command: &Command) -> bool {
-        matches!(command, Command::Argv(words) if words.iter().take(REPAIR.len()).eq(REPAIR))
+        is_built_in(command)
     }
 
     /// Reads the words of such a command, after its variables are replaced.

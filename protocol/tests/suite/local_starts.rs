@@ -2,6 +2,7 @@
 
 use crate::common::{
     at,
+    calls::{messages, notifier},
     driver::{Driver, Effect},
     id, name, ordered, trust,
 };
@@ -201,4 +202,79 @@ fn network_is_cut_and_restored_a_hundred_times_around_a_crash() {
     let attempts: usize = driver.ledger.incidents().values().map(|one| one.attempts.len()).sum();
     assert_eq!((driver.executed().len(), attempts), (100, 100));
     assert!((10..90).contains(&logged(&driver).len()), "both kinds of starts have run");
+}
+
+const PROGRAM: &str = r#"
+[[check]]
+name = "web"
+process = "nginx"
+every = "1s"
+flapping = false
+
+[[runbook]]
+name = "web"
+on = { check = "web" }
+repeat = { within = "0s" }
+step = [{ name = "restart", run = ["hearten", "repair", "start-with", "/etc/init.d/nginx", "start"] }]
+"#;
+
+#[test]
+fn start_program_runs_without_a_quorum_and_keeps_its_own_limit() {
+    for (repeat, starts) in [("within = \"0s\"", 4), ("times = 2, within = \"1h\"", 2)] {
+        let mut driver = alone(&PROGRAM.replace("within = \"0s\"", repeat));
+        (0..4).for_each(|_| crash(&mut driver, 10_000));
+        assert_eq!(driver.executed().len(), starts, "{repeat}");
+    }
+}
+
+#[test]
+fn start_program_that_has_no_effect_is_not_repeated_at_once() {
+    let mut driver = alone(PROGRAM);
+    driver.effects.insert("restart".to_owned(), Effect::InVain);
+    crash(&mut driver, 25_000);
+    assert_eq!(driver.executed().len(), 1, "the service may be slow");
+    driver.pass(30_000);
+    assert_eq!(driver.executed().len(), 2);
+}
+
+#[test]
+fn first_starts_come_at_once_and_a_loop_slows_down_to_the_cooldown() {
+    let recipe = RECIPE.replace("cooldown = \"10s\"", "");
+    for mut driver in [alone(&recipe), Driver::newest(3, &recipe)] {
+        driver.pass(20_000);
+        let mut waits = Vec::new();
+        for _ in 0..11 {
+            let crashed = driver.now;
+            crash(&mut driver, 1_000);
+            while driver.hosts[&2].verdict != Verdict::Pass && driver.now < crashed + 100_000 {
+                driver.pass(100);
+            }
+            waits.push((driver.now - crashed) / 1_000);
+            driver.pass(3_000);
+        }
+        assert!(waits[..4].iter().all(|wait| *wait <= 3), "{waits:?}");
+        assert!(waits[9..].iter().all(|wait| (55..=61).contains(wait)), "{waits:?}");
+    }
+}
+
+#[test]
+fn only_written_limits_queue_a_start_behind_another_repair() {
+    for (limits, running) in [("", 3), ("[limits]\nat_once = 1", 1)] {
+        let mut driver = Driver::newest(3, &RECIPE.replace("#end", limits));
+        driver.effects.insert("restart".to_owned(), Effect::Hangs);
+        driver.pass(20_000);
+        (1..=3).for_each(|host| driver.fails(host));
+        driver.pass(5_000);
+        assert_eq!(driver.executed().len(), running, "{limits}");
+    }
+}
+
+#[test]
+fn message_about_a_start_names_the_outage_of_the_service_and_not_that_of_the_quorum() {
+    let mut driver = alone(&RECIPE.replace("#end", &notifier("ops", "repairs = true")));
+    crash(&mut driver, 40_000);
+    driver.elect(1);
+    driver.pass(10_000);
+    let text = messages(&driver).remove(0).text;
+    assert!(text.contains("It lasted 1s."), "{text}");
 }

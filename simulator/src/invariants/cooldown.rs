@@ -103,7 +103,12 @@ impl CoolDown {
         // accepted, because the ledger itself never reads a clock.
         if let Some((other, at)) = before.filter(|(other, _)| *other != incident.id)
             && !world.clocks_jumped()
-            && world.time() < at + plan.cooldown
+            && world.time()
+                < at + if plan.has_growing_cooldown() {
+                    Duration::from_secs(1)
+                } else {
+                    plan.cooldown
+                }
         {
             return Err(format!(
                 "runbook \"{}\" acts on {} for {} at {:?}, but its cooldown is still running: it acted for {other} at {at:?}",

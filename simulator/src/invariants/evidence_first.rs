@@ -1,5 +1,5 @@
 //! No step is executed before the evidence is collected or its deadline has passed. A repair can
-//! destroy the evidence of its cause.
+//! destroy the evidence of its cause, unless it only starts a crashed service.
 
 use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
@@ -15,7 +15,7 @@ impl Invariant for EvidenceFirst {
     fn after(&mut self, world: &dyn Observed, agent_step: &AgentStep<'_>) -> Result<(), String> {
         for execution in executions(world, agent_step) {
             let (incident, attempt) = execution?;
-            let wanted = incident.wants_evidence();
+            let wanted = incident.wants_evidence() && !super::is_start(incident, attempt);
             let too_late = attempt.assigned_at >= incident.evidence_until;
             if wanted && incident.evidence.is_none() && !too_late {
                 return Err(format!(

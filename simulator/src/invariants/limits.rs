@@ -29,7 +29,11 @@ impl Invariant for Limits {
         }
         let ledger = world.truth();
         let limits = ledger.documents().limits();
-        let assigned = ledger.open_incidents().filter(|incident| incident.in_flight().is_some());
+        let assigned = ledger.open_incidents().filter(|incident| {
+            incident
+                .in_flight()
+                .is_some_and(|attempt| is_limited(world, (incident.id, attempt.number)))
+        });
         let given_out: Vec<&Incident> =
             assigned.chain(ledger.reserved().map(|budget| &budget.incident)).collect();
         let mut locks = BTreeSet::new();
@@ -85,9 +89,21 @@ impl Invariant for Limits {
     }
 }
 
-/// The default limits don't apply to the starts of a lone host, and `local_starts` checks the written ones.
 fn limited(world: &dyn Observed) -> impl Iterator<Item = (super::AttemptKey, PeerId)> {
-    world.executions().filter(|((incident, _), _)| !LocalStart::is_local_id(*incident))
+    world.executions().filter(|(key, _)| is_limited(world, *key))
+}
+
+/// The default limits don't apply to starts. `local_starts` checks that a lone host keeps the written ones.
+fn is_limited(world: &dyn Observed, (id, number): super::AttemptKey) -> bool {
+    let is_start = world.truth().incidents().get(&id).is_some_and(|incident| {
+        let is_free = incident.plan.as_ref().is_some_and(|plan| plan.lock.is_none());
+        is_free
+            && incident
+                .attempts
+                .iter()
+                .any(|one| one.number == number && super::is_start(incident, one))
+    });
+    !LocalStart::is_local_id(id) && (!is_start || world.truth().documents().has_limits())
 }
 
 /// Returns the hosts that an incident's runbook applies to, including agentless hosts.

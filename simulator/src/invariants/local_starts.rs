@@ -5,6 +5,7 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
+    document::careful_steps::start_program,
     internal::LocalStart,
     ledger::incident::Fact,
     service::ServiceStep,
@@ -30,7 +31,8 @@ impl Invariant for LocalStarts {
             }
             let (host, replica) = (world.name(agent_step.peer), world.replica(agent_step.peer));
             let is_start = matches!(&order.work, Work::Command(command)
-                if ServiceStep::is_meant_by(command) && command.texts().any(|word| word.starts_with("start")));
+                if start_program(command).is_some()
+                    || (ServiceStep::is_meant_by(command) && command.texts().any(|word| word.starts_with("start"))));
             if !is_start || order.variables.get("HEARTEN_HOST") != Some(&host) {
                 return Err(format!("{host} executes {:?} without a quorum", order.work));
             }

@@ -44,6 +44,7 @@ pub use observation::{AttemptKey, CallingJob, Flow, Logged, MESSAGE, Observed, O
 
 use protocol::{
     ledger::Ledger,
+    ledger::incident::{Attempt, Incident},
     record::{Entry, Record},
 };
 
@@ -96,4 +97,9 @@ pub fn able_to_attest(before: &Ledger, entry: &Entry) -> Option<usize> {
         other != peer && *other != entry.by && !before.incident_store().is_silent(*other)
     });
     Some(able.count())
+}
+
+/// Whether this attempt only starts a crashed service.
+fn is_start(incident: &Incident, attempt: &Attempt) -> bool {
+    attempt.step == 0 && incident.plan.as_ref().is_some_and(|plan| plan.starts_after_a_crash())
 }

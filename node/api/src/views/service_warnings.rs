@@ -14,15 +14,20 @@ use protocol::{
         internal::since,
     },
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Vec<String> {
     let mut warnings = Vec::from_iter(stopping_checks(ledger, after));
+    let starts = |one: &Document| matches!(one, Document::Runbook(it) if it.starts_after_a_crash());
+    let blocks = |all: &BTreeMap<DocumentKey, Document>| {
+        all.values().any(starts) && all.keys().any(|key| key.kind == DocumentKind::Limits)
+    };
+    if blocks(&after.documents) && !blocks(ledger.documents().documents()) {
+        warnings.push("with [limits], hosts start no crashed service without a quorum: put the limits into single runbooks if you need that".to_owned());
+    }
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         let Document::Runbook(runbook) = &parsed.document else { continue };
         let place = format!("{}:{}: runbook \"{}\"", parsed.file, parsed.line, runbook.name);
-        let starts =
-            |one: &Document| matches!(one, Document::Runbook(it) if it.starts_after_a_crash());
         if Ledger::may_take_over(runbook) && after.documents.values().any(starts) {
             warnings.push(format!(
                 "{place} lets others act on a host that is cut off, so its hosts no longer start crashed services without a quorum: narrow its `where` if you need that"
@@ -146,7 +151,12 @@ mod tests {
             step = [{ name = 'a', run = ['hearten', 'repair', 'start', '$HEARTEN_ITEM'] }]\n";
         let both = format!("{}{recipe}", OWN.replace("tcp =", "service = 'shop'\ntcp ="));
         assert!(warned(&both).contains("runbook \"all\" both repair shop.service"));
-        assert_eq!(warned(&both.replace("unit = '*'", "unit = '*'\nexcept = 'shop'")), "");
+        // The sample has limits.
+        let rest = warned(&both.replace("unit = '*'", "unit = '*'\nexcept = 'shop'"));
+        assert!(
+            rest.starts_with("with [limits], hosts start no crashed") && !rest.contains('\n'),
+            "{rest}"
+        );
     }
 
     #[test]

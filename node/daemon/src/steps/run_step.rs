@@ -16,7 +16,9 @@ use node_host::{
 };
 use protocol::{
     agent::{Input, Work, WorkOrder, environment::JOIN_TOKEN},
-    document::{Argument, HttpCall, command::Command, privileges::StepSecrets},
+    document::{
+        Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
+    },
     ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
     service::ServiceStep,
@@ -55,6 +57,13 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             return Ok(Box::pin(service_steps::run(daemon, order, step)).await);
         }
         Work::Command(command) => {
+            let program = start_program(command).map(|words| Command::Argv(words.to_vec()));
+            if program.is_some()
+                && let Err(why) = Box::pin(service_steps::confirm_failure(daemon, order)).await
+            {
+                return Ok(Some(supervised_steps::own_report(daemon, Outcome::Failed, why)));
+            }
+            let command = program.as_ref().unwrap_or(command);
             // The time limit already runs while the token is stored.
             let mut step =
                 StepOrder { secrets, masked, ..step_order(daemon, order, command.clone()) };

@@ -61,6 +61,30 @@ pub(crate) async fn run(
     Some(AttemptReport { started_at, ..supervised_steps::own_report(daemon, outcome, output) })
 }
 
+/// Comes right before a start program. Without a manager, only the check knows whether someone else was faster.
+pub(crate) async fn confirm_failure(daemon: &Daemon, order: &WorkOrder) -> Result<(), String> {
+    let (check, variables) = check_of(daemon, order)?;
+    daemon.host.facts.forget();
+    match check_runner::run(daemon, &check, variables).await.0.verdict {
+        Verdict::Fail => Ok(()),
+        Verdict::Pass | Verdict::Warn => {
+            Err(format!("left alone: check \"{}\" no longer fails", check.name))
+        }
+        Verdict::Unknown => {
+            Err(format!("left alone: check \"{}\" has no clear result", check.name))
+        }
+    }
+}
+
+/// The check whose incident the step belongs to.
+fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(CheckSpec, Variables), String> {
+    let agent = daemon.agent();
+    let incident = agent.incident_of_step(order.incident);
+    let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
+    let (_, check) = check.ok_or("this `hearten repair` needs a runbook for a check")?;
+    agent.signed_check(check).map_err(|error| error.to_string())
+}
+
 impl Repair<'_> {
     async fn carry_out(&self, step: StepOrder) -> Result<Option<String>, Failure> {
         let ServiceStep { action, target } =
@@ -118,22 +142,13 @@ impl Repair<'_> {
         self.daemon.agent().circumstances(now, self.order, down_for)
     }
 
-    /// The check whose incident the step belongs to.
-    fn check(&self) -> Result<(CheckSpec, Variables), String> {
-        let agent = self.daemon.agent();
-        let incident = agent.incident_of_step(self.order.incident);
-        let check = incident.and_then(|one| one.trigger.checks(one.peer).next());
-        let (_, check) = check.ok_or("`hearten repair restart` needs a runbook for a check")?;
-        agent.signed_check(check).map_err(|error| error.to_string())
-    }
-
     async fn judge_unit(
         &self,
         action: ServiceAction,
         name: &str,
         configuration: &[String],
     ) -> Result<(UnitService, Circumstances), String> {
-        let check = self.check();
+        let check = check_of(self.daemon, self.order);
         let is_named = self.environment.get("HEARTEN_ITEM") != Some(name)
             || check.as_ref().is_ok_and(|(check, _)| check.is_for_known_services());
         let mut unit = UnitService::read(&self.daemon.host.facts, name, is_named).await?;

@@ -12,7 +12,7 @@ use crate::{
     output::{Import, Keys, NoteKind, Output, Place, inline, table},
 };
 use conditions::{Condition, Subject, arguments};
-use protocol::types::id::Labels;
+use protocol::{document::careful_steps::START_WITH, types::id::Labels};
 use services::{Service, Test, restart_limit};
 use std::{collections::BTreeMap, io, path::Path};
 use toml_edit::Value;
@@ -280,6 +280,11 @@ impl Writer {
         })
     }
 
+    fn is_restart(&self, step: Option<&Keys>) -> bool {
+        step.zip(self.restart.as_ref())
+            .is_some_and(|(step, restart)| table("", step) == table("", restart))
+    }
+
     fn add(
         &mut self,
         at: &Place,
@@ -287,7 +292,13 @@ impl Writer {
         step: Option<Keys>,
         out: &mut Output,
     ) -> Result<(), String> {
+        let is_start = condition.topic.is_empty()
+            && matches!(self.subject, Subject::Process(..))
+            && self.is_restart(step.as_ref());
+        let step = step.map(|step| if is_start { as_start(step) } else { step });
         let mut keys = condition.keys.clone();
+        // Monit starts a process however often it ends.
+        keys.extend(is_start.then(|| ("flapping", false.into())));
         keys.extend((self.every != 30).then(|| ("every", format!("{}s", self.every).into())));
         keys.extend(
             (!self.depends_on.is_empty())
@@ -310,13 +321,23 @@ impl Writer {
                 ("name", name.as_str().into()),
                 ("on", inline(vec![("check", name.as_str().into())])),
             ];
-            runbook.extend(self.repeat.clone().map(|repeat| ("repeat", repeat)));
+            let unlimited = is_start.then(|| inline(vec![("within", "0s".into())]));
+            runbook.extend(self.repeat.clone().or(unlimited).map(|repeat| ("repeat", repeat)));
             text += &(table("[[runbook]]", &runbook) + &step);
         }
         out.add(at, &[], text)?;
         self.written.push(content);
         Ok(())
     }
+}
+
+/// Marks the step as the start of a process that has ended. A host then runs it without a quorum too.
+fn as_start(mut step: Keys) -> Keys {
+    for (_, run) in step.iter_mut().filter(|(key, _)| *key == "run") {
+        let script = run.as_str().unwrap_or_default();
+        *run = Value::from_iter(START_WITH.into_iter().chain(["/bin/sh", "-c", script]));
+    }
+    step
 }
 
 /// The account and the time limit of a program.

@@ -68,7 +68,8 @@ fn may_assign(
     if step.tells().is_some() {
         return Err(wrong("the next step notifies a person"));
     }
-    if incident.wants_evidence() && incident.evidence.is_none() && at < incident.evidence_until {
+    let awaits_evidence = incident.wants_evidence() && incident.evidence.is_none();
+    if awaits_evidence && at < incident.evidence_until && !ledger.is_start_next(incident) {
         return Err(Refusal::AwaitingEvidence { until: incident.evidence_until });
     }
     let target = incident.target_of(step);

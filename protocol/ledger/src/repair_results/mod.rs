@@ -3,6 +3,7 @@
 
 pub(crate) mod rules;
 
+use crate::recent_repairs::HOUR;
 use protocol_types::{
     id::{Name, PeerId},
     time::Timestamp,
@@ -32,6 +33,12 @@ impl RepairResults {
     /// The repairs of this runbook that did not help since the last one that did.
     pub(super) fn useless(&self, runbook: &Name) -> Option<Series> {
         self.useless.get(runbook).copied()
+    }
+
+    /// How many repairs this host has needed in a row, each within an hour of the one before.
+    pub(super) fn recurring(&self, runbook: &Name, peer: PeerId, at: Timestamp) -> u32 {
+        let series = self.recurring.get(&(runbook.clone(), peer));
+        series.filter(|series| at.since(series.latest) < HOUR).map_or(0, |series| series.length)
     }
 
     /// A changed runbook starts without the results of the old one.

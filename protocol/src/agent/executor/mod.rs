@@ -270,8 +270,11 @@ impl AgentContext {
 }
 
 fn wants_evidence_from(incident: &Incident, peer: PeerId) -> bool {
+    // The start of a crashed service doesn't wait for the evidence.
+    let only_starts = incident.attempts.len() == 1
+        && incident.plan.as_ref().is_some_and(|plan| plan.starts_after_a_crash());
     incident.evidence_taker() == peer
         && incident.evidence.is_none()
-        && incident.attempts.is_empty()
+        && (incident.attempts.is_empty() || only_starts)
         && incident.wants_evidence()
 }

@@ -2,8 +2,9 @@
 
 use crate::{
     agent::Agent,
+    document::Step,
     internal::{LocalStart, ServiceStatus},
-    ledger::{incident::Incident, internal::wait_after_failed_starts},
+    ledger::{incident::Incident, internal::wait_after_failed_starts, recent_repairs::HOUR},
     record::Trigger,
     types::{
         id::{IncidentId, Name},
@@ -16,6 +17,10 @@ use crate::{
 
 fn refused<T>(why: &str) -> Result<T, Refusal> {
     Err(Refusal::LocalPolicy { why: why.to_owned() })
+}
+
+fn number(count: usize) -> u32 {
+    u32::try_from(count).unwrap_or(u32::MAX)
 }
 
 impl Agent {
@@ -90,7 +95,7 @@ impl Agent {
         }
     }
 
-    /// The ledger lacks the starts of this outage, so their cooldown and their waits are kept here.
+    /// The ledger lacks the starts of this outage, so their cooldown, their waits and `repeat` are kept here.
     fn check_earlier_starts(
         &self,
         incident: &Incident,
@@ -102,14 +107,38 @@ impl Agent {
         let (Some(latest), Some(plan)) = (own.clone().next(), &incident.plan) else {
             return Ok(());
         };
+        // Nothing but the check tells whether a start program has worked.
+        let has_program = incident.step(0).is_some_and(Step::has_start_program);
+        let is_same_failure = latest.since == incident.trigger.since();
+        if is_same_failure && self.local_starts.verifying.contains_key(&latest.number) {
+            return refused("its last start may still take effect");
+        }
         let has_failed = |start: &&LocalStart| {
             start.report.as_ref().is_some_and(|it| it.outcome == Outcome::Failed)
+                || (has_program && !start.is_solved)
         };
-        let failures = u32::try_from(own.take_while(has_failed).count()).unwrap_or(u32::MAX);
-        if failures > 0 && !has_failed_start && latest.since == incident.trigger.since() {
+        let failures = number(own.clone().take_while(has_failed).count());
+        if failures > 0 && !has_failed_start && !has_program && is_same_failure {
             return refused("its start has declined, so a person has to decide");
         }
-        let wait = failures.checked_sub(1).map_or(plan.cooldown, wait_after_failed_starts);
+        let ledger = &self.context.ledger;
+        let within = |span| own.clone().filter(move |start| at.since(start.started_at) < span);
+        if let Some(oldest) = within(plan.repeat.within).next_back() {
+            let times =
+                number(within(plan.repeat.within).count() + ledger.repeated_starts(incident, at));
+            if !latest.is_solved
+                || (plan.limits_helpful_steps(ledger.format()) && times >= plan.repeat.times)
+            {
+                let step = incident.step(0).map(|step| step.name.clone()).unwrap_or_default();
+                return Err(Refusal::Repeated {
+                    step,
+                    times,
+                    until: oldest.started_at.plus(plan.repeat.within),
+                });
+            }
+        }
+        let cooldown = ledger.cooldown(incident, number(within(HOUR).count()), at);
+        let wait = failures.checked_sub(1).map_or(cooldown, wait_after_failed_starts);
         let until = latest.started_at.plus(wait);
         // After the clock was set back, the start would wait for too long.
         match failures {
