@@ -5,8 +5,16 @@
 use crate::peer_messages::{PeerRequest, PeerResponse};
 use node_host::survey::Survey;
 use protocol::{
+    document::template::Facts,
     internal::{AnyEntry, Envelope},
-    types::{format::Format, id::PeerId, internal::since, numbered, refusal::Refusal},
+    ledger::incident::NotificationKind,
+    types::{
+        format::Format,
+        id::{Name, PeerId},
+        internal::since,
+        numbered,
+        refusal::Refusal,
+    },
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +29,33 @@ pub enum NewRequest {
     /// Asks for a TCP connection to a port of the caller.
     Connect(ConnectRequest),
     Survey(SurveyRequest),
+    /// Asks for the delivery of a message that the caller can't deliver.
+    Deliver(Box<DeliverRequest>),
+}
+
+numbered! {
+    /// The fields of a [`Notification`](protocol::agent::Notification).
+    pub struct DeliverRequest {
+        1 => notifier: Option<Name>, since since::PROTECTION;
+        2 => notice: (u64, u32), since since::PROTECTION;
+        3 => news: Option<NotificationKind>, since since::PROTECTION;
+        4 => peer: String, since since::PROTECTION;
+        5 => runbook: Option<Name>, since since::PROTECTION;
+        6 => title: String, since since::PROTECTION;
+        7 => text: String, since since::PROTECTION;
+        8 => facts: Facts, since since::PROTECTION;
+        9 => others: Vec<(u64, u32, String)>, since since::PROTECTION;
+        10 => job_addresses: String, since since::PROTECTION;
+    }
+}
+
+numbered! {
+    pub struct DeliverResponse {
+        1 => is_delivered: bool, since since::PROTECTION;
+        2 => may_be_delivered: bool, since since::PROTECTION;
+        /// The answer of the channel, or the error.
+        3 => detail: String, since since::PROTECTION;
+    }
 }
 
 numbered! {
@@ -44,6 +79,7 @@ numbered! {
 pub enum NewResponse {
     Connect(ConnectResponse),
     Survey(Survey),
+    Deliver(DeliverResponse),
 }
 
 /// Refuses a new request that some host of a mesh with this format could not read.
@@ -53,8 +89,10 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
         Envelope::New(NewRequest::Propose(entry) | NewRequest::ProposeFor(_, entry)) => {
             entry.check_format(format)
         }
-        // These change nothing, so an older host can simply refuse them.
-        Envelope::New(NewRequest::Connect(_) | NewRequest::Survey(_)) => Ok(()),
+        // These store nothing, so an older host can simply refuse them.
+        Envelope::New(NewRequest::Connect(_) | NewRequest::Survey(_) | NewRequest::Deliver(_)) => {
+            Ok(())
+        }
     }
 }
 

@@ -14,15 +14,11 @@ use crate::{
 };
 use node_api::peer_messages::PeerRequest;
 use node_disk::blocking::run_blocking;
-use node_host::{
-    attempt_journal::Recorded,
-    environment::Environment,
-    notifiers::{self as notify, webhook},
-};
+use node_host::{attempt_journal::Recorded, environment::Environment, notifiers::webhook};
 
 use protocol::{
-    agent::{DeliveryError, Input, Notification, Output, RetryAfter, voters::MemberChange},
-    document::{CheckIn, CheckInMethod, Notifier},
+    agent::{Input, Output, RetryAfter, voters::MemberChange},
+    document::{CheckIn, CheckInMethod},
     internal::{Envelope, NewInput, NewOutput},
     record::attempt_report::AttemptReport,
     types::{
@@ -171,7 +167,8 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             );
             url.iter().for_each(|url| message.link_to(url));
             let (incident, notice) = (message.incident, message.notice);
-            let result = notify(daemon, &notifier, &message).await;
+            let result =
+                Box::pin(crate::notifications::couriers::send(daemon, &notifier, &message)).await;
             if let Err(error) = &result {
                 let again = match error.again {
                     RetryAfter::Later | RetryAfter::After(_) => "it will be sent again",
@@ -246,23 +243,6 @@ async fn record_start(daemon: &Arc<Daemon>, incident: IncidentId, attempt: u32) 
         output: problem,
     };
     Input::Finished { incident, attempt, report }
-}
-
-/// Sends a notification, and masks secrets in the answer.
-pub(super) async fn notify(
-    daemon: &Daemon,
-    notifier: &Notifier,
-    message: &Notification,
-) -> Result<String, DeliveryError> {
-    let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
-    let notifier = daemon.agent().context().notifier_spec(notifier);
-    let sent =
-        notify::send_spec(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands)
-            .await;
-    // Answers of servers and programs go into the log, so secrets must be masked.
-    let mask = secrets.mask();
-    sent.map(|text| mask.apply(text))
-        .map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })
 }
 
 /// Checks in with the external dead man's switch. The request says nothing about the mesh: its URL

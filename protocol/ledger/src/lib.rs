@@ -72,6 +72,7 @@ pub mod rollback_proof;
 mod rollout;
 mod service_hours;
 pub mod shared_check;
+mod short_gaps;
 pub mod slice;
 mod snapshot;
 pub mod statistics;

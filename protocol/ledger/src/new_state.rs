@@ -1,7 +1,7 @@
 //! The part of the ledger that formats 4 to 6 lack. A field must keep its default until the mesh has
 //! its format.
 
-use protocol_types::{id::PeerId, internal::since, numbered};
+use protocol_types::{id::PeerId, internal::since, numbered, time::Timestamp};
 use std::collections::BTreeMap;
 
 numbered! {
@@ -9,6 +9,8 @@ numbered! {
         1 => shared: SharedState, since since::ENVELOPES;
         /// The number of the latest start without a quorum that each host has logged.
         2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since since::LOCAL_STARTS;
+        /// While fewer hosts may vote than before: how many did, and when the latest vote was lost.
+        3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
     }
 }
 

@@ -14,6 +14,7 @@
 //! - `local_starts`: starts the crashed services of this host without a quorum, and without a budget.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
 //! - [`alarms`]: notifies people of problems with the data of the mesh itself.
+//! - `protection`: what the mesh no longer survives, and which hosts can deliver a message.
 //! - [`clock_check`]: whether the clock of this host is good enough to lead.
 //! - [`voters`]: which hosts vote in the Raft group.
 
@@ -30,7 +31,9 @@ pub mod environment;
 pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
-mod repair_notes;
+mod notes;
+#[doc(hidden)]
+pub mod protection;
 mod service_rules;
 mod service_steps;
 
@@ -103,7 +106,8 @@ pub struct Agent {
     local: local_repair::LocalRepairs,
     local_starts: local_starts::LocalStarts,
     alarm_notices: alarms::state::AlarmNotices,
-    repair_notes: repair_notes::RepairNotes,
+    notes: notes::Notes,
+    protection: protection::watch::ProtectionWatch,
     facts: BTreeMap<String, String>,
     reported_facts: BTreeMap<String, String>,
     sequence: u64,
@@ -166,7 +170,8 @@ impl Agent {
             local: local_repair::LocalRepairs::default(),
             local_starts: local_starts::LocalStarts::default(),
             alarm_notices: BTreeMap::new(),
-            repair_notes: repair_notes::RepairNotes::default(),
+            notes: notes::Notes::default(),
+            protection: Default::default(),
             facts: BTreeMap::new(),
             reported_facts: BTreeMap::new(),
             sequence: 0,
@@ -411,7 +416,7 @@ impl Agent {
             }
             Input::NoticeSent { incident: NO_INCIDENT, notice, result } => {
                 self.alarm_sent(now, notice, &result);
-                self.repair_notes.sent(&self.context, now, notice, &result);
+                self.notes.sent(&self.context, now, notice, &result);
                 self.quorum_notice_sent(now, notice, result, &mut out);
             }
             Input::NoticeSent { incident, notice, result } => {
@@ -484,7 +489,10 @@ impl Agent {
         self.publish_waiting_results(now, out);
         self.watch_quorum(now, out);
         self.send_alarms(now, out);
-        self.repair_notes.send(&self.context, now, out);
+        if self.is_start_in_ledger() {
+            self.protection.look(&self.context, now, &mut self.notes);
+        }
+        self.notes.send(&self.context, now, out);
         self.announce_boot(now, out);
         self.run_checks(now, out);
         self.verify_repairs(now);

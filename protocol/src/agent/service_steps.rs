@@ -1,8 +1,9 @@
 //! Gives the steps of recipes the approvals and pauses from the ledger, and a way to notify people.
 
-use super::{Agent, WorkOrder};
+use super::{Agent, WorkOrder, leader::notification_facts::Content};
 use crate::{
-    ledger::incident::Fact,
+    internal::LocalStart,
+    ledger::incident::{Fact, NotificationKind},
     record::pause::PauseSource,
     service::Circumstances,
     types::{
@@ -35,7 +36,23 @@ impl Agent {
         Circumstances { is_approved, down_for, was_paused, ..Circumstances::default() }
     }
 
-    pub fn send_repair_note(&mut self, now: Now, incident: IncidentId, text: &str) {
-        self.repair_notes.add(&self.context, now, incident, text);
+    /// Notifies people of a start that has worked, but may have run a job again, or loaded an edit.
+    pub fn send_repair_note(&mut self, now: Now, incident: IncidentId, note: &str) {
+        let host = &self.context.info.name;
+        let (text, explain) = if LocalStart::is_local_id(incident) {
+            (format!("{host}: {note}"), "hearten status".to_owned())
+        } else {
+            (format!("{host}: {note} ({incident})"), format!("hearten incident explain {incident}"))
+        };
+        let content = Content {
+            number: 0,
+            news: NotificationKind::Repaired,
+            about: "service-started",
+            problem: format!("{host}/service-started/{incident}"),
+            title: format!("{host}: a crashed service was started"),
+            text,
+            explain,
+        };
+        self.notes.add(&self.context, now, note, &content);
     }
 }

@@ -88,6 +88,15 @@ pub fn plan(me: PeerId, group: &RaftStatus, candidates: &[Candidate], voters_max
     Plan { change: next_change(group, candidates, wanted), irreplaceable }
 }
 
+/// The next step towards a group with only this voter.
+pub(super) fn hand_over(group: &RaftStatus, successor: &Candidate) -> Option<MemberChange> {
+    next_change(
+        group,
+        std::slice::from_ref(successor),
+        Voters::from([(successor.peer, successor.raft_id)]),
+    )
+}
+
 fn next_change(
     group: &RaftStatus,
     candidates: &[Candidate],

@@ -118,6 +118,12 @@ pub fn waiting(
         );
         return timed("verifying", text, until);
     }
+    let gap_ends_at =
+        ledger.gap_ends_at(incident).filter(|end| at < *end && incident.held.is_none());
+    if let Some(until) = gap_ends_at.filter(|_| ledger.documents().has_notifiers()) {
+        let text = format!("it may be a short gap: people are notified if it lasts until {until}");
+        return timed("short-gap", text, until);
+    }
     match rule(ledger, incident, leader, at) {
         Some(Refusal::NoRunbook) if !ledger.documents().has_notifiers() => event(
             "no-notifier",

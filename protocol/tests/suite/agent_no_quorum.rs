@@ -57,7 +57,7 @@ fn one_host_reports_that_the_quorum_is_lost_and_that_it_is_back() {
     driver.pass(200_000);
     let ends = messages(&driver).into_iter().filter(|one| one.news == NotificationKind::Resolved);
     let ends: Vec<String> = ends.map(|message| message.text).collect();
-    let end = "web-2, web-3, web-4, web-5: the mesh has a quorum again. Repairs continue.";
+    let end = "web-2, web-3, web-4, web-5: the mesh has a quorum again. Repairs continue. The outage lasted 11m12s.";
     assert_eq!(ends, [end, end], "{}", driver.history());
 }
 

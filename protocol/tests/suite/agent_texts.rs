@@ -62,7 +62,9 @@ fn notification_says_what_was_tried_and_why_it_did_not_help() {
                  \"clean up\" failed (no space left on device); \
                  \"reinstall\" ran, but the problem remained. No step is left. ({id})"
             ),
-            format!("web-2: check \"web\" passes again, 1s after step \"reinstall\" ({id})"),
+            format!(
+                "web-2: check \"web\" passes again, 1s after step \"reinstall\". It lasted 1s. ({id})"
+            ),
         ]
     );
 }

@@ -78,6 +78,7 @@ mod ledger_trust;
 mod local_starts;
 mod log_repairs;
 mod pauses;
+mod protection;
 mod recovery;
 mod replacements;
 mod rollback;

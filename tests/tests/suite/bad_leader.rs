@@ -127,6 +127,9 @@ fn stolen_member_token_gives_no_vote_even_if_a_seat_is_free() -> Result<()> {
     let to = store_of(&stores, "h1")?;
     let refused = lead(&mesh[0], &stolen(&mesh[thief].data)?, [7, to], term + RAISE)?;
     ensure!(refused.is_err_and(|why| why.contains("may not vote")), "the thief leads");
+    // Only h2 could take the seat of h1.
+    mesh.hosts[1].stop()?;
+    until("h2 is stopped", || mesh[0].peer("h2").filter(|spare| spare["state"] == "stopped"))?;
     mesh[0].refused(&["host", "demote", "h1"], 5, &["majority"]).map(drop)
 }
 

@@ -57,6 +57,7 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::ProposeFor(..)) => ("ProposeFor", Voter),
             Self::New(NewRequest::Connect(_)) => ("Connect", Member),
             Self::New(NewRequest::Survey(_)) => ("Survey", Member),
+            Self::New(NewRequest::Deliver(_)) => ("Deliver", Voter),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -99,6 +100,7 @@ calls! {
     ]
     NewPeer {
         Member => Connect Survey,
+        Voter => Deliver,
     }
     Remote {
         Operator(Viewer) => Status Peers Peer Incidents Incident Explain WhyNot Documents Document

@@ -29,6 +29,8 @@ pub mod secrets;
 mod service_warnings;
 #[doc(hidden)]
 pub mod services;
+#[doc(hidden)]
+pub mod small_mesh;
 mod statistics;
 mod status;
 pub mod streams;

@@ -98,7 +98,8 @@ pub struct StatusView {
     pub limits: String,
     /// Incidents with failed notifications, and the reasons.
     pub failed_notifications: Vec<String>,
-    /// Full disks, wrong clocks and other problems of agents, with the names of the hosts.
+    /// Full disks, wrong clocks and other problems of agents, with the names of the hosts. Also what the mesh no
+    /// longer survives.
     pub host_problems: Vec<String>,
     pub hosts: Vec<PeerRow>,
     pub incidents: IncidentCounts,
@@ -156,7 +157,10 @@ impl StatusView {
                     Some(format!("{}: {}", incident.id, agent.context().undelivered(incident)?))
                 })
                 .collect(),
-            host_problems: host_problems(agent),
+            host_problems: host_problems(agent)
+                .into_iter()
+                .chain(agent.context().weaknesses(at).iter().map(ToString::to_string))
+                .collect(),
             hosts: PeerRow::all(agent),
             incidents: IncidentCounts {
                 open: ledger.open_incidents().count(),

@@ -1,16 +1,25 @@
 //! Collects facts about this host, such as kernel and number of CPUs, for its health report.
 
-use crate::{monitoring::problem_board::Problems, test_hooks::TestHooks};
+use crate::{
+    cluster::mesh_secrets::lacking, monitoring::problem_board::Problems, test_hooks::TestHooks,
+};
 use node_agent::shared_agent::SharedAgent;
+use node_api::views::secrets::of_notifier;
+use node_host::secrets::Secrets;
 use protocol::{
-    agent::{BOOT_ID, Input, failure_detector::witnesses::SERVICE_MANAGER},
-    types::health_report::TIME_ZONE,
+    agent::{BOOT_ID, Input, failure_detector::witnesses::SERVICE_MANAGER, protection::couriers},
+    document::Notifier,
+    types::{health_report::TIME_ZONE, id::Name},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// How often the facts are collected.
 const EVERY: Duration = Duration::from_secs(60);
+
+/// The warning about a missing secret has to end soon after someone has added it to the file.
+const WHILE_LACKING: Duration = Duration::from_secs(2);
 
 /// Passes the facts of the host to the agent.
 pub(crate) struct FactCollector {
@@ -18,23 +27,54 @@ pub(crate) struct FactCollector {
     pub(crate) stop: CancellationToken,
     pub(crate) problems: Problems,
     pub(crate) test_hooks: Arc<TestHooks>,
+    pub(crate) secrets: Secrets,
+    pub(crate) applied: watch::Receiver<u64>,
 }
 
 /// Sends the facts about this host to the agent, at the start and then regularly.
-pub(crate) async fn collect(task: FactCollector) {
+pub(crate) async fn collect(mut task: FactCollector) {
     let mut problems = task.problems.subscribe();
     loop {
         let mut facts =
             task.test_hooks.effects().as_ref().map_or_else(facts, |effects| effects.facts());
         let current = problems.borrow_and_update().clone();
         facts.extend(current.into_iter().map(|(fact, problem)| (fact.to_owned(), problem)));
+        let revision = task.agent.lock().ledger().documents().revision();
+        let lacking = lacking_secrets(&task.agent, &task.secrets);
+        let pause = if lacking.is_some() { WHILE_LACKING } else { EVERY };
+        facts.extend(lacking);
         task.agent.send(Input::Facts(facts)).await;
+        let next_revision = async {
+            while task.agent.lock().ledger().documents().revision() == revision {
+                task.applied.changed().await.ok()?;
+            }
+            Some(())
+        };
         tokio::select! {
             () = task.stop.cancelled() => return,
             Ok(()) = problems.changed() => {}
-            () = tokio::time::sleep(EVERY) => {}
+            Some(()) = next_revision => {}
+            () = tokio::time::sleep(pause) => {}
         }
     }
+}
+
+/// The fact about the notifiers that this host can't use. A host with a slice delivers for no one.
+fn lacking_secrets(agent: &SharedAgent, secrets: &Secrets) -> Option<(String, String)> {
+    if agent.has_slice() {
+        return None;
+    }
+    let needs = |notifier: &Notifier| {
+        let names = of_notifier(notifier).into_iter().filter_map(|name| Name::parse(&name).ok());
+        Some((notifier.name.clone(), names.collect::<Vec<_>>()))
+            .filter(|(_, names)| !names.is_empty())
+    };
+    let needed: Vec<_> = agent.lock().ledger().documents().notifiers().filter_map(needs).collect();
+    couriers::fact(
+        needed
+            .into_iter()
+            .filter_map(|(notifier, names)| Some((notifier, lacking(secrets, names).pop()?))),
+    )
 }
 
 fn facts() -> BTreeMap<String, String> {

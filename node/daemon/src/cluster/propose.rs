@@ -9,6 +9,9 @@ use protocol::{
     record::{Author, Record, internal::AnyEntry, operator_command::Action},
     types::{id::PeerId, refusal::Refusal},
 };
+use std::time::Duration;
+
+const ASK_AGAIN: Duration = Duration::from_millis(300);
 
 /// Proposes an entry as the leader, if its sender is allowed to.
 pub(crate) async fn propose_for(
@@ -25,6 +28,10 @@ pub(crate) async fn propose_for(
         daemon.reject("record", &name, &refusal.to_string());
     };
     if let Err(refusal) = check(daemon, from, &entry) {
+        if matches!(refusal, Refusal::QuorumLost { .. }) && starts_handover(daemon, &entry) {
+            let reason = "the only voter gives its seat to another host".to_owned();
+            return Ok(PeerResponse::Later { after: ASK_AGAIN, reason });
+        }
         reject(&refusal);
         return Ok(PeerResponse::Proposed(None, Err(refusal)));
     }
@@ -51,6 +58,16 @@ pub(crate) async fn propose_for(
         Err(consensus::ProposeError::NotLeader { leader }) => Ok(PeerResponse::NotLeader(leader)),
         Err(error) => Err(error.to_string()),
     }
+}
+
+/// Whether this signed change demotes the only voter, and a spare is about to replace it.
+fn starts_handover(daemon: &Daemon, entry: &AnyEntry) -> bool {
+    let Some(Record::TrustChanged { trust }) = entry.released_record() else { return false };
+    let (now, mut agent) = (daemon.now(), daemon.agent());
+    // An old version could be replayed.
+    let is_valid =
+        agent.ledger().mesh().is_some_and(|mesh| mesh.trust.clone().accept(trust.clone()).is_ok());
+    is_valid && agent.hand_over_seat(now, |peer| !trust.document.voters.contains_key(&peer))
 }
 
 /// The leader itself has no quota. Another host only passes the sender on to the leader.

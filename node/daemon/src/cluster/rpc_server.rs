@@ -9,6 +9,7 @@ use crate::{
     audit,
     checks::{neighbors, surveys},
     context::Daemon,
+    notifications::couriers,
     recovery::{epoch_watch, old_copy},
     upgrade,
 };
@@ -38,6 +39,9 @@ pub(crate) async fn answer_ask(
         Envelope::New(NewRequest::Connect(request)) => {
             Envelope::New(NewResponse::Connect(neighbors::connect(daemon, from, &request).await?))
         }
+        Envelope::New(NewRequest::Deliver(request)) => Envelope::New(NewResponse::Deliver(
+            Box::pin(couriers::deliver(daemon, *request)).await?,
+        )),
         Envelope::New(NewRequest::Survey(_)) => {
             Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
         }

@@ -9,7 +9,6 @@ use crate::{
     cluster::{evidence_reading, leader_client, removal, voter_search},
     context::Daemon,
     control::commit::{SEEN_WITHIN, commit, give_order, wait_applied},
-    effects,
     intake::local_alerts,
     recovery::new_epoch,
 };
@@ -288,7 +287,7 @@ async fn test_notifier(daemon: &Daemon, name: &Name) -> Result<Value, Failure> {
         };
         Failure::new(exit, why.to_string())
     })?;
-    let sent = effects::notify(daemon, &notifier, &message).await;
+    let sent = crate::notifications::delivery::notify(daemon, &notifier, &message).await;
     match sent {
         Ok(answer) => Ok(json!(views::NotifierTestView {
             schema: SCHEMA,

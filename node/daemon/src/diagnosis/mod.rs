@@ -7,11 +7,18 @@ use futures::StreamExt;
 use node_api::{
     finding::{Area, Finding, word},
     peer_messages::{PeerRequest, PeerResponse},
-    views::{PeerRow, PeerState, old_recipes},
+    views::{PeerRow, PeerState, old_recipes, small_mesh},
 };
 use node_disk::blocking::run_blocking;
 use node_net::StreamKind;
-use protocol::{agent::alarms::state::Alarm, codec, types::id::PeerId};
+use protocol::{
+    agent::{
+        alarms::state::Alarm,
+        protection::{Weakness, WeaknessKind},
+    },
+    codec,
+    types::id::PeerId,
+};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
@@ -52,13 +59,20 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
     findings.push(if daemon.agent().context().has_quorum() {
-        Area::Agent.ok("it runs, and the mesh has a quorum")
+        let lacks = small_mesh_note(daemon).map(|note| format!("; {note}"));
+        Area::Agent.ok(format!("it runs, and the mesh has a quorum{}", lacks.unwrap_or_default()))
     } else {
         Area::Agent.problem(
             "it knows no leader with a quorum: start the missing voters",
             "hearten host list",
         )
     });
+    let at = daemon.log_now();
+    let weaknesses = daemon.agent().context().weaknesses(at);
+    findings.extend(weaknesses.into_iter().map(|Weakness { kind, summary, command }| match kind {
+        WeaknessKind::Voters => Area::Agent.warning(summary, command),
+        WeaknessKind::Secret(_) => Area::Notifiers.warning(summary, command),
+    }));
     let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
     findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
     let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));
@@ -96,6 +110,13 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         findings.push(Area::Versions.warning(summary, "systemctl restart hearten"));
     }
     findings
+}
+
+fn small_mesh_note(daemon: &Daemon) -> Option<&'static str> {
+    let agent = daemon.agent();
+    let ledger = agent.ledger();
+    small_mesh::note(ledger.roster().members().count())
+        .filter(|_| !ledger.is_slice() && ledger.settings().check_in.is_none())
 }
 
 fn alarm(alarm: Alarm) -> Option<Finding> {

@@ -1,7 +1,7 @@
 //! Checks that this host has the secrets of all notifiers, and reaches their servers. It sends no
 //! message, because that could wake a person.
 
-use crate::context::Daemon;
+use crate::{context::Daemon, notifications::delivery};
 use node_api::{
     finding::{Area, Finding, edit},
     views::StatusView,
@@ -9,10 +9,6 @@ use node_api::{
 use node_host::notifiers::{self as notify, Destination};
 use protocol::{document::command::Command, types::id::Name};
 use rustix::fs::{Access, access};
-use std::time::Duration;
-use tokio::net::TcpStream;
-
-const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (at, area) = (daemon.log_now(), Area::Notifiers);
@@ -52,14 +48,9 @@ async fn examine(daemon: &Daemon, name: &Name) -> Result<(), Finding> {
             problem("lacks a valid secret on this host", &command).because(error.why)
         })?;
     match destination {
-        Destination::Server(address) => {
-            let connected =
-                tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(&address)).await;
-            let connected = connected.map_err(std::io::Error::from).flatten();
-            connected.map(drop).map_err(|error| {
-                problem("cannot reach its server", &test).because(format!("{address}: {error}"))
-            })
-        }
+        Destination::Server(address) => delivery::connect(&address).await.map_err(|error| {
+            problem("cannot reach its server", &test).because(format!("{address}: {error}"))
+        }),
         Destination::Command(Command::Argv(words)) => {
             let missing = words
                 .first()

@@ -38,6 +38,8 @@ impl Daemon {
 
     pub(crate) fn fact_collector(&self) -> FactCollector {
         FactCollector {
+            secrets: self.host.secrets.clone(),
+            applied: self.log.applied.subscribe(),
             agent: self.agent.clone(),
             stop: self.shutdown.stop.clone(),
             problems: self.monitoring.problems.clone(),

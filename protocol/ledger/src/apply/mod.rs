@@ -24,7 +24,7 @@ use crate::{
     Ledger, Token, agentless_hosts, alert_silences, alerts, budgets, change_description,
     clock_correction, documents, history_size, jobs, local_starts,
     outcome::{Context, Effect, Outcome},
-    pauses, replacements, rollout, stream_offsets,
+    pauses, replacements, rollout, stream_offsets, voting,
 };
 use protocol_records::{
     Author, Entry, Position, Record, Trigger,
@@ -90,6 +90,7 @@ impl Ledger {
         let context = Context { position, at, by: entry.by };
         let change =
             released.and_then(|record| change_description::describe_change(self, &context, record));
+        let votes = released.and_then(|record| voting::votes_before(self, record));
         let outcome = match &entry.record {
             Envelope::Released(record) => {
                 self.apply_record(&context, record, &RecordFields::default())
@@ -104,6 +105,9 @@ impl Ledger {
                 formats::raise_format(self, record);
             }
             formats::follow_settings(self);
+            if let Some(before) = votes {
+                voting::remember_lost_votes(self, before, at);
+            }
             history_size::rules::count_history_bytes(self, entry, at);
             if matches!(
                 released,

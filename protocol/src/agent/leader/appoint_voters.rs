@@ -27,12 +27,17 @@ const STEADY_AFTER: Duration = Duration::from_secs(30);
 /// gossip rounds; see scenarios/silent-rack.toml.
 const HEARD_WITHIN: Duration = Duration::from_secs(3);
 
+/// The command that waits for it asks again much sooner.
+const HANDOVER_WITHIN: Duration = Duration::from_secs(2);
+
 #[derive(Debug, Clone, Default)]
 pub(in crate::agent) struct VoterChanges {
     pub(super) members_due: Duration,
     pub(super) changing_members: bool,
     /// When the choice of voters first waited for hosts that gossip had not reported yet.
     awaits_candidates_since: Option<Duration>,
+    /// The host that takes the seat of this one, the only voter, and until when that is tried.
+    successor: Option<(PeerId, Duration)>,
 }
 
 impl Agent {
@@ -43,6 +48,27 @@ impl Agent {
     /// [`Refusal::QuorumLost`]
     pub fn keeps_quorum(&self, loses_vote: impl Fn(PeerId) -> bool) -> Result<(), Refusal> {
         self.context.keeps_quorum(loses_vote)
+    }
+
+    /// Gives the seat of the only voter to a healthy spare that keeps its vote. Returns whether there is one.
+    ///
+    /// That has to come before its demotion, because the others would refuse its calls afterward.
+    #[doc(hidden)]
+    pub fn hand_over_seat(&mut self, now: Now, loses_vote: impl Fn(PeerId) -> bool) -> bool {
+        let (context, me) = (&self.context, self.context.info.id);
+        let group = &context.raft_status;
+        if !group.leads || !group.voters.keys().eq([&me]) || !loses_vote(me) {
+            return false;
+        }
+        let allowed = context.ledger.mesh().map(|mesh| mesh.trust.voters()).unwrap_or_default();
+        let spares = allowed.into_keys().filter(|peer| !loses_vote(*peer));
+        let mut spares =
+            spares.filter_map(|peer| candidate(&self.leader.suspicions, context, now, peer));
+        let successor = spares
+            .find(|spare| spare.healthy)
+            .map(|spare| (spare.peer, now.mono + HANDOVER_WITHIN));
+        self.leader.voter_changes.successor = successor;
+        successor.is_some()
     }
 }
 
@@ -98,6 +124,16 @@ impl VoterChanges {
         let voters_max = context.ledger.settings().voters_max;
         let allowed = |peer: &PeerId| context.ledger.may_vote(*peer);
         let candidate = |peer: PeerId| candidate(suspicions, context, now, peer);
+        if let Some(successor) = self
+            .successor
+            .filter(|(_, until)| now.mono < *until)
+            .and_then(|(peer, _)| candidate(peer))
+        {
+            let change = voters::hand_over(group, &successor);
+            self.changing_members = change.is_some();
+            out.extend(change.map(Output::ChangeMembers));
+            return;
+        }
         let voting = group.voters.keys().copied().filter(allowed).filter_map(candidate);
         // The usual case. It avoids looking at all other hosts.
         if voters::is_complete(me, group, &voting.collect::<Vec<_>>(), voters_max) {

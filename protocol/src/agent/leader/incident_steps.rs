@@ -157,6 +157,9 @@ impl Leader {
             HoldReason::For(refusal) => return held(refusal),
             HoldReason::ProbesPending => return None,
         }
+        if context.ledger.gap_ends_at(incident).is_some_and(|end| at < end) {
+            return None;
+        }
         if incident.plan.is_none() {
             let reason = "no runbook covers this problem".to_owned();
             return Some(Record::HandedOver { incident: id, reason });

@@ -25,7 +25,7 @@ pub(super) mod notification_facts;
 pub mod notification_groups;
 pub mod notification_queue;
 mod notification_quotes;
-mod notification_text;
+pub(super) mod notification_text;
 mod notifications;
 pub(super) mod proposals;
 mod recovery;

@@ -45,6 +45,16 @@ impl AgentContext {
         content: Content,
         at: Timestamp,
     ) -> Option<Notification> {
+        self.message_of_severity(notifier, content, Severity::Critical, at)
+    }
+
+    pub(in crate::agent) fn message_of_severity(
+        &self,
+        notifier: &Notifier,
+        content: Content,
+        severity: Severity,
+        at: Timestamp,
+    ) -> Option<Notification> {
         let mesh = self.ledger.mesh()?.name().clone();
         let Content { number, news, about, problem, title, text, explain } = content;
         let (host, seconds) = (self.info.name.to_string(), at.millis() / 1_000);
@@ -58,7 +68,7 @@ impl AgentContext {
             ("address", self.info.address.ip().to_string()),
             ("check", about.to_owned()),
             ("verdict", verdict.to_owned()),
-            ("severity", Severity::Critical.as_str().to_owned()),
+            ("severity", severity.as_str().to_owned()),
             ("why", title.clone()),
             ("attempts", "0".to_owned()),
             ("explain", explain),

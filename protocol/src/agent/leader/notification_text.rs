@@ -145,12 +145,17 @@ impl AgentContext {
             }
             NotificationKind::Resolved if incident.trigger.is_storm() => {
                 let reason = ended_because(incident);
-                let rest = format!(": {reason}. Neighbors repair silent hosts again. ({id})");
+                let rest = format!(
+                    ": {reason}. Neighbors repair silent hosts again{} ({id})",
+                    lasted(incident)
+                );
                 Words { who, what: "the storm is over".to_owned(), rest }
             }
-            NotificationKind::Resolved | NotificationKind::Repaired => {
-                Words { who, what: ended_because(incident), rest: format!(" ({id})") }
-            }
+            NotificationKind::Resolved | NotificationKind::Repaired => Words {
+                who,
+                what: ended_because(incident),
+                rest: format!("{} ({id})", lasted(incident)),
+            },
             NotificationKind::Recurring => {
                 let step = incident.repaired_by().and_then(|by| incident.step(by.step));
                 let step = step.map_or("", |step| &step.name);
@@ -266,6 +271,8 @@ impl AgentContext {
             && let Some(ladder) = self.ledger.documents().ladder_for(check, &labels)
         {
             format!(" Ladder \"{}\" waits for a person because of an earlier failure.", ladder.name)
+        } else if self.ledger.is_recurring_gap(incident) {
+            " It was silent for a moment several times within an hour: look at its network and its load.".to_owned()
         } else if incident.trigger.is_shutdown() {
             " Hearten does not start a host that was shut down.".to_owned()
         } else {
@@ -346,6 +353,26 @@ impl AgentContext {
         });
         hosts.collect::<Vec<_>>().join(", ")
     }
+}
+
+/// Ends a sentence, and adds one with the duration of the problem.
+fn lasted(incident: &Incident) -> String {
+    let is_problem = !matches!(incident.trigger, Trigger::Operator { .. });
+    // The log learns late of a repair without a quorum.
+    let is_merged = incident.timeline.iter().any(|line| line.fact == Fact::Merged);
+    let repaired_at = incident.attempts.last().and_then(|last| last.ended_at).filter(|_| is_merged);
+    match repaired_at.or(incident.closed_at).filter(|_| is_problem) {
+        Some(end) => format!(". It lasted {}.", whole_seconds(end.since(incident.trigger.since()))),
+        None => String::new(),
+    }
+}
+
+/// Rounds up, because nothing lasts no time.
+pub(in crate::agent) fn whole_seconds(span: Duration) -> String {
+    format_span(
+        Duration::from_secs(span.as_secs() + u64::from(span.subsec_nanos() > 0))
+            .max(Duration::from_secs(1)),
+    )
 }
 
 /// What ended an incident.

@@ -11,7 +11,9 @@ pub(crate) mod state;
 use super::{
     Agent, DeliveryError, Output,
     context::AgentContext,
-    leader::{notification_facts::Content, notification_queue::Sending},
+    leader::{
+        notification_facts::Content, notification_queue::Sending, notification_text::whole_seconds,
+    },
 };
 use crate::{
     document::{Runbook, Severity},
@@ -125,7 +127,7 @@ impl Agent {
     }
 
     fn send_quorum_notices(&mut self, now: Now, is_lost: bool, out: &mut Vec<Output>) {
-        let at = self.context.clock.now(now);
+        let (at, outage) = (self.context.clock.now(now), self.quorum.outage());
         for (number, (name, sending)) in &mut self.quorum.sending {
             let Some(notifier) = self.context.ledger.documents().notifier_spec(name) else {
                 continue;
@@ -143,7 +145,7 @@ impl Agent {
                 continue;
             }
             let content =
-                self.context.quorum_notice(*number, is_lost, &self.quorum.named_before, at);
+                self.context.quorum_notice(*number, is_lost, outage, &self.quorum.named_before, at);
             if let Some(message) = self.context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
                 out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
@@ -207,6 +209,7 @@ impl AgentContext {
         &self,
         number: u32,
         is_lost: bool,
+        outage: Option<Duration>,
         known: &BTreeSet<ProblemKey>,
         at: Timestamp,
     ) -> Content {
@@ -215,7 +218,8 @@ impl AgentContext {
         let (about, explain) = ("quorum", "hearten status".to_owned());
         if !is_lost {
             let title = format!("{names}: the mesh has a quorum again");
-            let text = format!("{title}. Repairs continue.");
+            let lasted = outage.map(|span| format!(" The outage lasted {}.", whole_seconds(span)));
+            let text = format!("{title}. Repairs continue.{}", lasted.unwrap_or_default());
             let news = NotificationKind::Resolved;
             return Content {
                 number,

@@ -31,6 +31,8 @@ pub(super) struct Told {
 pub(crate) struct QuorumWatch {
     /// Whether the quorum is lost, and since when this has been so.
     pub(super) state: Option<(bool, Duration)>,
+    /// When the outage began, unless that was before this agent started.
+    lost_at: Option<Duration>,
     pub(super) told: Option<Told>,
     /// The notifications that this host sends, by their numbers.
     pub(super) sending: BTreeMap<u32, (Name, Sending)>,
@@ -48,13 +50,24 @@ impl QuorumWatch {
     pub(super) fn since(&mut self, is_lost: bool, mono: Duration) -> Duration {
         match self.state {
             Some((before, since)) if before == is_lost => since,
-            Some(_) | None => {
+            before => {
+                // A quorum that returns only for a moment ends no outage that people know of.
+                let is_known = self.told.is_some_and(|told| told.is_lost);
+                if is_lost && !is_known {
+                    self.lost_at = before.map(|_| mono);
+                }
                 self.sending.clear();
                 self.named.clear();
                 self.state = Some((is_lost, mono));
                 mono
             }
         }
+    }
+
+    /// How long the outage has lasted, if it is over.
+    pub(super) fn outage(&self) -> Option<Duration> {
+        let (_, back_at) = self.state.filter(|(is_lost, _)| !is_lost)?;
+        Some(back_at.saturating_sub(self.lost_at?))
     }
 
     /// The fact for this host's health report, if it was this host that notified people.

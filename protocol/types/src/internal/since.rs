@@ -17,3 +17,6 @@ pub const SERVICES: Format = Format(7);
 
 /// A host starts its crashed services without a quorum, and logs that later.
 pub const LOCAL_STARTS: Format = Format(7);
+
+/// The ledger remembers lost votes, hosts deliver messages for each other, and a short silence wakes no one.
+pub const PROTECTION: Format = Format(7);

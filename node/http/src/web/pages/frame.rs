@@ -161,6 +161,9 @@ fn banners(view: &View<'_>) -> Markup {
                     "Until " (date(pause.until)) ": " (pause.reason)
                 }, pause.is_ordered().then_some(end)))
             }
+            @for weakness in view.agent.context().weaknesses(view.at) {
+                (banner(Mark::Unreported, "The mesh is less protected", &sentence(&weakness.to_string()), None))
+            }
             @for (title, problem) in problems {
                 @if let Some(text) = problem { (banner(Mark::NeedsAction, title, &sentence(text), None)) }
             }

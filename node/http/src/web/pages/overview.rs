@@ -86,6 +86,9 @@ pub(super) fn calm_state(view: &View<'_>) -> (Mark, String) {
     };
     match view.status.hosts.iter().filter(is_broken).count() {
         0 if has_stopped_service(view) => (Mark::Unreported, "A service is stopped".to_owned()),
+        0 if !view.agent.context().weaknesses(view.at).is_empty() => {
+            (Mark::Unreported, "All hosts work, with less protection".to_owned())
+        }
         0 => (Mark::Good, "No action needed".to_owned()),
         broken => (Mark::Unreported, format!("{} not healthy", counted(broken, "host"))),
     }

@@ -1,0 +1,11 @@
+//! What a mesh with fewer than three hosts lacks. It is no problem, so people are told only once.
+
+pub const fn note(hosts: usize) -> Option<&'static str> {
+    match hosts {
+        1 => Some(
+            "no one is notified if the only host dies, unless `check_in` lets an external service watch it",
+        ),
+        2 => Some("only one of the two hosts votes, so most repairs wait while it is down"),
+        _ => None,
+    }
+}

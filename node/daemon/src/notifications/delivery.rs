@@ -1,0 +1,34 @@
+//! Sends a notification from this host.
+
+use crate::context::Daemon;
+use node_host::notifiers as notify;
+use protocol::{
+    agent::{DeliveryError, Notification},
+    document::Notifier,
+};
+use std::{io, time::Duration};
+use tokio::net::TcpStream;
+
+const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+
+/// Sends a notification, and masks secrets in the answer.
+pub(crate) async fn notify(
+    daemon: &Daemon,
+    notifier: &Notifier,
+    message: &Notification,
+) -> Result<String, DeliveryError> {
+    let (http, secrets) = (&daemon.host.http, &daemon.host.secrets);
+    let notifier = daemon.agent().context().notifier_spec(notifier);
+    let sent =
+        notify::send_spec(http, secrets, &notifier, message, &daemon.shutdown.cancel_commands)
+            .await;
+    // Answers of servers and programs go into the log, so secrets must be masked.
+    let mask = secrets.mask();
+    sent.map(|text| mask.apply(text))
+        .map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })
+}
+
+/// Tries a connection to the server of a notifier, and sends nothing.
+pub(crate) async fn connect(address: &str) -> io::Result<()> {
+    tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(address)).await?.map(drop)
+}
