@@ -162,7 +162,8 @@ pub(super) fn rename(
         apply(Source { file: format!("host {}", old.name), text: removal(&old) })?;
     }
     format::message(&format!("{} is now {new_name}", old.name));
-    warn_of_mentions(session, &old.name)
+    warn_of_mentions(session, old.name.as_str());
+    Ok(())
 }
 
 fn await_name(session: &Session, host: &PeerRow, name: &Name) -> Result<(), Failure> {
@@ -184,19 +185,35 @@ fn await_name(session: &Session, host: &PeerRow, name: &Name) -> Result<(), Fail
     )))
 }
 
-fn warn_of_mentions(session: &Session, old: &Name) -> Result<(), Failure> {
+/// The documents that name a host, without its secrets.
+fn mentions(session: &Session, host: &str) -> Result<Vec<DocumentKey>, Failure> {
+    let mut found = Vec::new();
     for DocumentRow { kind, name, .. } in session.rows(Query::Documents)? {
         let Ok(key) = DocumentKey::from_text(&format!("{kind}/{name}")) else { continue };
         let text = session
             .ask_for::<DocumentView>(Query::Document { key: key.clone() })?
             .text
             .unwrap_or_default();
-        if text
-            .split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c))
-            .any(|word| word == old.as_str())
-        {
-            format::message(&format!("warning: {key} still names {old}"));
+        let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_.".contains(c));
+        if key.kind != DocumentKind::Secret && words.any(|word| word == host) {
+            found.push(key);
         }
     }
-    Ok(())
+    Ok(found)
+}
+
+/// These are only advice, so an error is a warning too.
+pub(super) fn warnings_of_mentions(session: &Session, host: &str) -> Vec<String> {
+    match mentions(session, host) {
+        Ok(keys) => keys.iter().map(|key| format!("{key} still names {host}")).collect(),
+        Err(failure) => {
+            vec![format!("documents may still name {host}, but can't be read: {failure}")]
+        }
+    }
+}
+
+pub(super) fn warn_of_mentions(session: &Session, host: &str) {
+    for warning in warnings_of_mentions(session, host) {
+        format::message(&format!("warning: {warning}"));
+    }
 }

@@ -39,6 +39,7 @@ mod import;
 mod incidents;
 mod job_run;
 mod jobs;
+mod leave;
 mod live_mesh;
 mod man_pages;
 mod manual;
@@ -207,7 +208,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
     match command {
         Command::Init(options) => setup::init(session, options)?,
         Command::Join(options) => setup::join(session, options)?,
-        Command::Leave => setup::leave(session)?,
+        Command::Leave => leave::leave(session)?,
         Command::Backup(options) => backup::backup(session, &options).map_err(failure)?,
         Command::Restore(options) => backup::restore(session, &options).map_err(failure)?,
         Command::Recover(options) => recover::recover(session, options)?,

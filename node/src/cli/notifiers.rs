@@ -9,7 +9,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query, Request,
-    views::{DocumentRow, MeshView, NotifierTestView, secrets::of_notifier},
+    views::{DocumentRow, MeshView, NotifierTestView, PeerRow, secrets::of_notifier, small_mesh},
 };
 use node_host::{
     http_client::HttpClient,
@@ -130,6 +130,12 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     documents::apply_sources(session, operator, sources, Vec::new(), change)?;
     if sends && !can_send && !is_proposal {
         format::message(answer(&session.ask_for(Request::TestNotifier { name })?).trim_end());
+    }
+    if sends && existing.iter().all(|row| row.kind != "notifier") {
+        let hosts: Vec<PeerRow> = session.rows(Query::Peers)?;
+        if let Some(note) = small_mesh::note(hosts.len()) {
+            format::message(&format!("note: {note}; see `hearten help installation`"));
+        }
     }
     Ok(())
 }

@@ -9,7 +9,10 @@ use super::{
 use crate::cli::arguments::common::KeyOption;
 use node_api::{
     Exit, Failure, Query,
-    views::{AttemptRow, FrozenView, IncidentRow, PeerRow, PeerState, Role, StatusView},
+    views::{
+        AttemptRow, FrozenView, IncidentRow, PeerRow, PeerState, Role, StatusView,
+        secrets::SecretRow,
+    },
 };
 use node_net::identity::Token;
 use protocol::{
@@ -39,7 +42,14 @@ pub(super) fn create_token(session: &Session, options: TokenOptions) -> Result<(
     let (uses, ttl) = (options.uses, format_span(options.ttl));
     let text = new_token(session, options)?;
     format::message(&format!("{} can join with this token within {ttl}", hosts(uses)));
-    format::data(&text)
+    format::data(&text)?;
+    format::message("next, run `hearten up --service TOKEN` on the new host");
+    for SecretRow { name, .. } in session.rows(Query::Secrets)? {
+        format::message(&format!(
+            "then, if it needs secret \"{name}\", run `hearten secret set {name}` again"
+        ));
+    }
+    Ok(())
 }
 
 /// Creates a token that contains the addresses of this host and of some voters.
@@ -108,6 +118,14 @@ pub(super) fn remove_peer(
     format::message(&format!(
         "{name} ({peer}) is removed from the mesh; to come back, it has to join as a new host, with a new data directory"
     ));
+    // The agent that answers may be the removed one.
+    match voters::others(session, Some(&name)) {
+        Ok(hosts) => voters::warn_of_few_votes(&hosts),
+        Err(failure) => {
+            format::message(&format!("warning: the remaining voters are unknown: {failure}"))
+        }
+    }
+    super::host_changes::warn_of_mentions(session, &name);
     Ok(())
 }
 

@@ -7,7 +7,7 @@ use super::{
     service::Installation,
     session::Session,
 };
-use node_api::{Exit, Failure, Query, Request, views::StatusView};
+use node_api::{Exit, Failure, Query, views::StatusView};
 use node_net::identity::{Token, recovery_key::RecoveryKey};
 use node_setup::{
     data_dir::DataDir,
@@ -198,12 +198,6 @@ pub(super) fn own_name() -> Result<Name, Failure> {
         let message = format!("the host name \"{full}\" cannot be used: choose a name with --name");
         Failure::new(Exit::Usage, message)
     })
-}
-
-pub(super) fn leave(session: &Session) -> Result<(), Failure> {
-    session.ask(Request::Leave)?;
-    format::message("this host has left the mesh for good; its data directory may be deleted");
-    Ok(())
 }
 
 /// The token from a file, from the command line, or from standard input.

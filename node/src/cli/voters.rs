@@ -7,7 +7,7 @@ use super::{
 use crate::cli::arguments::common::KeyOption;
 use node_api::{
     Exit, Failure, Query,
-    views::{Role, StatusView},
+    views::{PeerRow, PeerState, Role, StatusView},
 };
 use protocol::types::id::PeerId;
 use serde::Deserialize;
@@ -34,7 +34,7 @@ pub(super) fn promote(session: &Session, name: String, key: KeyOption) -> Result
     } else {
         format::message(&format!("{} may vote already", host.name));
     }
-    list(session)
+    list(session, None)
 }
 
 pub(super) fn demote(session: &Session, name: String, key: KeyOption) -> Result<(), Failure> {
@@ -45,7 +45,9 @@ pub(super) fn demote(session: &Session, name: String, key: KeyOption) -> Result<
     } else {
         format::message(&format!("{} may not vote anyway", host.name));
     }
-    list(session)
+    list(session, Some(&host.name))?;
+    format::message(&format!("to remove {0} from the mesh, run `hearten leave` on {0}", host.name));
+    Ok(())
 }
 
 /// Takes away a host's vote. Returns whether it had one.
@@ -63,14 +65,31 @@ pub(super) fn withdraw(
 }
 
 /// Shows all hosts that may vote.
-fn list(session: &Session) -> Result<(), Failure> {
-    let status: StatusView = session.ask_for(Query::Status)?;
-    let may_vote = status.hosts.into_iter().filter(|row| row.role != Role::Member);
-    let names: Vec<String> = may_vote.map(|row| row.name).collect();
-    if names.len() < 3 {
-        format::message(
-            "warning: fewer than three hosts may vote, so only one does, and repairs stop if it fails: use `hearten host promote NAME`",
-        );
+fn list(session: &Session, demoted: Option<&str>) -> Result<(), Failure> {
+    let hosts = others(session, demoted)?;
+    warn_of_few_votes(&hosts);
+    let may_vote = hosts.iter().filter(|row| row.role != Role::Member);
+    format::data(&may_vote.map(|row| format!("{}\n", row.name)).collect::<String>())
+}
+
+/// Leaves out a host that has just lost its vote, because it keeps its seat for a moment.
+pub(super) fn others(session: &Session, demoted: Option<&str>) -> Result<Vec<PeerRow>, Failure> {
+    let StatusView { mut hosts, .. } = session.ask_for(Query::Status)?;
+    hosts.retain(|row| Some(row.name.as_str()) != demoted);
+    Ok(hosts)
+}
+
+/// Names the next command.
+pub(super) fn warn_of_few_votes(hosts: &[PeerRow]) {
+    if hosts.iter().filter(|row| row.role != Role::Member).count() >= 3 {
+        return;
     }
-    format::data(&format!("{}\n", names.join("\n")))
+    let members = hosts.iter().filter(|row| row.role == Role::Member && row.state == PeerState::Up);
+    let next = match members.max_by_key(|row| row.since) {
+        Some(newest) => format!("run `hearten host promote {}`", newest.name),
+        None => "add a host with `hearten token create`".to_owned(),
+    };
+    format::message(&format!(
+        "warning: fewer than three hosts may vote, so only one does, and most repairs stop if it fails: {next}"
+    ));
 }

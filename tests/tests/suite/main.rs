@@ -81,6 +81,7 @@ mod service_hours;
 mod service_manager;
 mod silence;
 mod slices;
+mod small_meshes;
 mod stalls;
 mod step_privileges;
 mod step_supervisor;
