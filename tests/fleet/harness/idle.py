@@ -4,7 +4,8 @@ import os
 import sys
 import time
 
-from .admins.units import Unit, application, put
+from . import monit
+from .admins.units import Unit, application
 from .host import GATEWAY
 from .system import wait_for
 
@@ -31,10 +32,9 @@ def start_hearten(host, binary):
 
 
 def start_monit(host, folder):
-    host.run(f"dpkg-deb --fsys-tarfile {folder}/monit_*.deb | tar -x --keep-directory-symlink -C /")
     ports = [f"check host {name} address 127.0.0.1 if failed port {port} then alert" for name, port in PORTS.items()]
-    put(host, "/etc/monitrc", "set daemon 30", "check process cron pidfile /run/crond.pid", *ports)
-    host.run("chmod 600 /etc/monitrc; systemd-run --quiet monit -Ic /etc/monitrc")
+    monit.unpack(host, folder)
+    monit.start(host, "set daemon 30", "check process cron pidfile /run/crond.pid", *ports)
 
 
 def main(fleet_of, order, ready):

@@ -1,9 +1,12 @@
 """A host has no quorum. It must still start what crashes, leave a stop alone, and tell someone."""
 
+import random
+import time
+
 from ..system import wait_for
 from .scene import happens
-from .situation import Missed, Topic
-from .units import Unit, nginx, put
+from .situation import Harm, Missed, Topic
+from .units import Unit, nginx, put, wait_until
 
 situation = Topic()
 
@@ -71,3 +74,86 @@ def only_disk_is_full(scene, host):
         raise Missed(f"no message leads with the disk: {scene.messages()}")
     host.run("systemctl stop filler; rm /var/filler")
     logs_starts(host, 1)
+
+
+@situation(hosts=["web-1", "web-2", "web-3"], seconds=120)
+def short_gap(scene, first, host, _third):
+    """The network of a host is down for three seconds, and later for longer."""
+    scene.protect()
+    host.unplug()
+    time.sleep(3)
+    host.plug()
+    time.sleep(40)
+    scene.has_been_quiet()
+    recorded = len(first.api("incidents")["incidents"])
+    host.unplug()
+    if not happens(lambda: scene.problems("web-2")):
+        raise Missed("the long gap was not reported")
+    host.plug()
+    if not happens(lambda: scene.messages("^ops over: web-2", r"It lasted \d+s")):
+        raise Missed(f"no all-clear has the duration: {scene.messages()}")
+    return f"incidents after the short gap: {recorded}"
+
+
+@situation(seconds=120)
+def uninstall(scene, host):
+    """Hearten has started nginx, and a cron job is wrapped. Then the package is purged."""
+    web = nginx(host)
+    scene.protect()
+    crashes_and_is_started(scene, web)
+    web.remember()
+    put(host, "/etc/cron.d/stamp", "* * * * * root hearten job run stamp -- touch /run/stamp")
+    host.run("dpkg --purge hearten; rm -f /run/stamp")
+    wait_for("the next run of the job", lambda: host.succeeds("test -e /run/stamp"), 90, pause=1)
+    if (change := web.change()) or not web.works():
+        raise Harm(f"nginx {change or 'does not answer'}")
+
+
+# The step of the recipe, without its growing waits.
+EAGER = """
+[[check]]
+name     = "nginx"
+unit     = "nginx"
+service  = true
+flapping = false
+
+[[runbook]]
+name     = "nginx"
+on       = { check = "nginx" }
+cooldown = "1s"
+repeat   = { within = "0s" }
+step     = [{ name = "start", run = ["hearten", "repair", "start", "nginx.service"], timeout = "5s" }]
+"""
+
+
+@situation(hosts=["web-1", "web-2", "web-3"], seconds=1200, on_request=True)
+def hundred_cuts(scene, *hosts):
+    """A host is cut off shortly before or after a crash, 100 times. Each crash has one start, and the log has it."""
+    scene.protect(EAGER)
+    chance, rounds = random.Random(1), 100
+    for host in hosts:
+        put(host, "/etc/systemd/system/nginx.service.d/count.conf", "[Service]", "ExecStartPre=sh -c 'echo >>/run/starts'")
+        host.run("systemctl daemon-reload")
+    for number in range(rounds):
+        host = hosts[number % len(hosts)]
+        first, second = chance.sample([host.unplug, lambda host=host: host.run("systemctl kill --signal KILL nginx")], 2)
+        first()
+        time.sleep(chance.choice([0, 0.02, 0.05, 0.1, 1]))
+        second()
+        time.sleep(chance.choice([0.2, 1, 3, 4, 5, 7]))
+        host.plug()
+        wait_until(host, "curl -fs 127.0.0.1/health")
+        wait_for("a complete mesh", scene.fleet.is_complete)
+
+    def attempts():
+        incidents = hosts[0].api("incidents?limit=1000")["incidents"]
+        return [attempt for incident in incidents for attempt in incident["attempts"]]
+
+    happens(lambda: sum(one["outcome"] == "succeeded" for one in attempts()) >= rounds, 60)
+    outcomes = [one["outcome"] for one in attempts()]
+    counts = {outcome: outcomes.count(outcome) for outcome in set(outcomes)}
+    if (starts := sum(int(host.run("wc -l </run/starts")) for host in hosts)) != rounds:
+        raise Harm(f"{starts} starts for {rounds} crashes; the log has {counts}")
+    if counts.get("succeeded") != rounds:
+        raise Missed(f"the log has {counts} for {rounds} starts")
+    return f"{starts} starts; the log has {counts}"

@@ -17,13 +17,14 @@ from . import (
     old_recipes,
     outages,
     stops,
+    twins,
     working,
 )
 from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, lone_hosts, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, lone_hosts, twins, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
@@ -51,8 +52,8 @@ def main(fleet_of, order, ready):
     scene = Scene(fleet, ready, order["old"])
     try:
         boot(fleet, situation, order)
-        situation.play(scene, *fleet.hosts.values())
-        result, details = "right", f"messages: {len(scene.messages())}"
+        remark = situation.play(scene, *fleet.hosts.values())
+        result, details = "right", f"messages: {len(scene.messages())} {remark or ''}"
     except Finding as finding:
         result, details = finding.result, str(finding)
     except (Wrong, subprocess.TimeoutExpired) as error:

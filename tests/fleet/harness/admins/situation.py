@@ -26,7 +26,7 @@ class Skipped(Finding):
 
 @dataclass
 class Situation:
-    # It gets the scene, and then each host.
+    # It gets the scene, and then each host. It can return a remark.
     play: Callable
     hosts: tuple = ("web-1",)
     # A rough duration, which only decides the order.
