@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use std::{fs, os::unix::fs::PermissionsExt};
 use tests::{Hook, Host, Mesh, parts::isolated, until, web};
 
-/// What a command that succeeds tells its user.
+/// Runs a command that must succeed, and returns all its output.
 fn says(host: &Host, arguments: &[&str]) -> Result<String> {
     let output = host.hearten(arguments)?;
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();

@@ -1,4 +1,4 @@
-//! What a mesh with fewer than three hosts lacks. It is no problem, so people are told only once.
+//! Advice for a mesh with fewer than three hosts. It never makes the status a warning.
 
 pub const fn note(hosts: usize) -> Option<&'static str> {
     match hosts {
