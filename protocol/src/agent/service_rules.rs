@@ -7,8 +7,12 @@ use super::context::AgentContext;
 use crate::{
     document::Step,
     ledger::incident::Incident,
-    types::{internal::report::CheckDetails, refusal::Refusal, time::Timestamp},
+    types::{internal::report::CheckDetails, refusal::Refusal, time::Timestamp, verdict::Verdict},
 };
+use std::time::Duration;
+
+/// Two services that can't start also pass for a moment, and must not use up each other's tries.
+const RECOVERED_FOR: Duration = Duration::from_secs(5);
 
 impl AgentContext {
     /// What the affected host has reported about the check of an incident.
@@ -41,8 +45,25 @@ impl AgentContext {
     }
 
     pub(super) fn is_start_due(&self, incident: &Incident, at: Timestamp) -> bool {
-        self.ledger.next_start_at(incident).is_some_and(|due| due <= at)
-            && self.details_of(incident).has_failed_start
+        self.details_of(incident).has_failed_start
+            && self
+                .ledger
+                .next_start_at(incident, self.has_other_check_recovered(incident, at))
+                .is_some_and(|due| due <= at)
+    }
+
+    /// Whether a check of the same host, such as that of its disk, passes again since the latest step.
+    fn has_other_check_recovered(&self, incident: &Incident, at: Timestamp) -> bool {
+        let ended_at = incident.last_attempt().and_then(|last| last.ended_at);
+        let Some((ended_at, report)) = ended_at.zip(self.view.report(incident.peer)) else {
+            return false;
+        };
+        report.checks.values().any(|state| {
+            state.verdict == Verdict::Pass
+                && !state.flapping
+                && state.since > ended_at
+                && at.since(state.since) >= RECOVERED_FOR
+        })
     }
 }
 

@@ -152,3 +152,18 @@ fn failed_starts_on_two_hosts_are_both_tried_again() {
     let attempts = driver.ledger.open_incidents().map(|incident| incident.attempts.len());
     assert_eq!(Vec::from_iter(attempts), [5, 5], "{}", driver.history());
 }
+
+#[test]
+fn failed_start_is_tried_again_soon_after_another_check_has_recovered() {
+    for (status, tries) in [(ServiceStatus::Serving, 6), (ServiceStatus::AnswersWrongly, 5)] {
+        let mut driver = mesh_wide();
+        finds(&mut driver, SITE, ServiceStatus::AnswersWrongly);
+        finds(&mut driver, UNIT, ServiceStatus::Crashed);
+        driver.host(2).details.get_mut(UNIT).expect("set above").has_failed_start = true;
+        driver.host(2).details.get_mut(SITE).expect("set above").service.clear();
+        driver.pass(300_000);
+        driver.host(2).findings.insert(SITE.to_owned(), status.verdict());
+        driver.pass(100_000);
+        assert_eq!(steps(&driver), tries, "{}", driver.history());
+    }
+}

@@ -21,12 +21,14 @@ pub fn wait_after_failed_starts(retries: u32) -> Duration {
 }
 
 impl Ledger {
-    /// When the first step may run again, if that is `hearten repair` and has failed. The wait doubles each time.
+    /// When the first step may run again, if that is `hearten repair` and has not helped. The wait doubles each
+    /// time, unless something that the service may need `has_recovered`.
     #[doc(hidden)]
-    pub fn next_start_at(&self, incident: &Incident) -> Option<Timestamp> {
+    pub fn next_start_at(&self, incident: &Incident, has_recovered: bool) -> Option<Timestamp> {
         let last = incident.last_attempt()?;
+        // A service can also end some seconds after a good start.
         let has_failed = last.step == 0
-            && last.outcome() == Some(Outcome::Failed)
+            && matches!(last.outcome(), Some(Outcome::Failed | Outcome::Succeeded))
             && incident.step(0)?.is_built_in_repair();
         // A limit can hold the incident too, and then takes the place of the question in `held`.
         let waits = incident.state == IncidentState::Waiting
@@ -36,7 +38,7 @@ impl Ledger {
         let is_possible = self.format >= since::SERVICES
             && incident.ladder().is_none()
             && incident.restarts < TRIES_MAX;
-        let wait = wait_after_failed_starts(incident.restarts);
+        let wait = wait_after_failed_starts(if has_recovered { 0 } else { incident.restarts });
         Some(last.ended_at?.plus(wait)).filter(|_| has_failed && waits && is_possible)
     }
 }

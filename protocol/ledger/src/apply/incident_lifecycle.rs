@@ -404,7 +404,8 @@ pub(crate) fn skip_step(
 pub(crate) fn restart(ledger: &mut Ledger, context: &Context, id: IncidentId) -> Outcome {
     let wrong = |why: &str| Refusal::WrongState { incident: id, why: why.to_owned() };
     let incident = ledger.incidents.known(id)?;
-    let is_due = ledger.next_start_at(incident).is_some_and(|due| due <= context.at);
+    // Only the leader sees whether something has recovered.
+    let is_due = ledger.next_start_at(incident, true).is_some_and(|due| due <= context.at);
     if !is_due && !ledger.documents.may_restart(incident) {
         return Err(wrong("the ladder may not be started again now"));
     }
