@@ -8,10 +8,10 @@ use crate::common::{
     id, name, trust,
 };
 use protocol::{
-    agent::{LocalPolicy, Output},
+    agent::{Input, LocalPolicy, Output},
     explain::why_not::Reason,
     ledger::incident::NotificationKind,
-    types::verdict::Verdict,
+    types::{health_report::DISK_PROBLEM, verdict::Verdict},
 };
 
 /// A mesh of five hosts that has just lost its leader.
@@ -113,4 +113,19 @@ fn group_sends_one_summary_that_leads_with_what_is_broken_and_one_for_each_later
     driver.kill(1);
     driver.pass(300_000);
     assert_eq!(senders(&driver), [1, 1, 2], "the next host takes over");
+}
+
+#[test]
+fn failures_after_a_full_disk_wait_for_ten_minutes_and_those_of_other_hosts_do_not() {
+    for (failing, soon) in [(2, 1), (3, 2)] {
+        let mut driver = leaderless(&notifier("ops", ""));
+        let full = [(DISK_PROBLEM.to_owned(), "the disk is full".to_owned())];
+        driver.tell(2, Input::Facts(full.into()));
+        driver.pass(100_000);
+        driver.fails(failing);
+        driver.pass(300_000);
+        assert_eq!(senders(&driver).len(), soon);
+        driver.pass(400_000);
+        assert_eq!(senders(&driver).len(), 2);
+    }
 }

@@ -120,7 +120,8 @@ impl Agent {
         }
         let problems: BTreeSet<_> = self.context.problems_in(&group, at).into_keys().collect();
         self.quorum.named.retain(|key| problems.contains(key));
-        if problems != self.quorum.named {
+        let named = &self.quorum.named;
+        if problems.difference(named).any(|key| !self.context.follows_full_disk(key, named, at)) {
             let notifiers = self.context.ledger.documents().for_the_mesh(&self.context.labels());
             self.begin_quorum_notices(now, notifiers, problems);
         }

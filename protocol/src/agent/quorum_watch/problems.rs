@@ -9,11 +9,17 @@ use crate::{
         verdict::Verdict,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// A start by the host itself takes less.
 const FAILS_FOR: Duration = Duration::from_secs(20);
 const NAMED_MAX: usize = 5;
+
+/// A full disk breaks one check after the other, and one message is enough for all of them.
+const AFTER_FULL_DISK: Duration = Duration::from_secs(600);
 
 /// A host, and its check. `None` stands for the disk with the data of its agent.
 pub(super) type ProblemKey = (Option<Name>, PeerId);
@@ -58,6 +64,18 @@ impl AgentContext {
             }
         }
         all
+    }
+
+    /// Whether this problem can still wait, because people know that the disk of its host is full.
+    pub(super) fn follows_full_disk(
+        &self,
+        (check, peer): &ProblemKey,
+        named: &BTreeSet<ProblemKey>,
+        at: Timestamp,
+    ) -> bool {
+        let state = check.as_ref().and_then(|check| self.view.check(*peer, check));
+        named.contains(&(None, *peer))
+            && state.is_some_and(|state| at.since(state.since) < AFTER_FULL_DISK)
     }
 }
 
