@@ -54,6 +54,9 @@ pub struct ServiceHistory {
     pub started_by_step: Option<Duration>,
     pub expected: Expectations,
     pub(super) is_database: bool,
+    /// The working directory of a database, which has its data.
+    pub data_folder: Option<String>,
+    pub space: DataSpace,
     /// When it last had replicas.
     pub(super) replicas: Option<Duration>,
     run: Option<ServiceRun>,
@@ -65,6 +68,16 @@ pub struct ServiceHistory {
     seen: Duration,
     #[serde(skip)]
     replicas_due: Duration,
+}
+
+/// Whether a full disk explains why the latest start of a database has failed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum DataSpace {
+    #[default]
+    NoCause,
+    Full,
+    /// There is space again, and no one has touched the data.
+    Freed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,10 +108,12 @@ impl ServiceHistory {
     /// Whether a step has begun the latest run, and another try can do no harm. Someone may be restoring
     /// a database that doesn't start.
     pub fn may_retry_start(&self) -> bool {
+        self.was_begun_by_step() && (!self.is_database || self.space == DataSpace::Freed)
+    }
+
+    pub fn was_begun_by_step(&self) -> bool {
         let begun = self.run.as_ref().zip(self.started_by_step);
-        !self.is_database
-            && begun
-                .is_some_and(|(run, step)| (step..step + STEP_STARTS_WITHIN).contains(&run.started))
+        begun.is_some_and(|(run, step)| (step..step + STEP_STARTS_WITHIN).contains(&run.started))
     }
 
     fn is_new(&self, run: &ServiceRun) -> bool {
@@ -140,7 +155,7 @@ impl ServiceHistory {
             self.restarts.drain(..self.restarts.len().saturating_sub(kept));
         }
         (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
-        self.run = Some(run);
+        (self.run, self.space) = (Some(run), DataSpace::NoCause);
     }
 
     pub fn crash_loop(&self, now: Duration) -> Option<CrashLoop> {

@@ -1,7 +1,10 @@
 //! Decides whether a recipe may start or restart a service. Without an approval, it starts only what
 //! has crashed, and restarts only what is frozen.
 
-use super::{history::ServiceHistory, state::ServiceState};
+use super::{
+    history::{DataSpace, ServiceHistory},
+    state::ServiceState,
+};
 use std::time::Duration;
 
 /// After this time, someone may be working on a crashed service, without having stopped it.
@@ -64,7 +67,8 @@ pub fn may_start(
     if let Some(unit) = &around.conflicting_unit {
         return Err(Objection::Conflicts(unit.clone()));
     }
-    let is_new_for = if history.is_database { DATABASE_CRASH_IS_NEW_FOR } else { CRASH_IS_NEW_FOR };
+    let may_be_restored = history.is_database && history.space != DataSpace::Freed;
+    let is_new_for = if may_be_restored { DATABASE_CRASH_IS_NEW_FOR } else { CRASH_IS_NEW_FOR };
     if around.is_approved {
         Ok(())
     } else if history.replicas.is_some() {

@@ -247,3 +247,22 @@ fn failed_start_by_a_step_is_tried_again_unless_it_is_a_database() {
     history.record_replicas(Some(false), s(102));
     assert_eq!(facts.state(&history, s(102)), CannotStart);
 }
+
+#[test]
+fn database_is_started_again_only_after_its_disk_has_got_space() {
+    let failed = End { exit: Exit::Error, ran_for: s(0), age: s(3_600), ..CRASH };
+    let around = Circumstances { down_for: failed.age, ..Circumstances::default() };
+    for (space, started_by_step, is_started) in [
+        (DataSpace::Freed, Some(s(50)), true),
+        (DataSpace::Freed, None, false),
+        (DataSpace::Full, Some(s(50)), false),
+        (DataSpace::NoCause, Some(s(50)), false),
+    ] {
+        let mut history = seen();
+        history.record_replicas(Some(false), s(0));
+        history.record(run(50, 0), 0, s(50));
+        (history.space, history.started_by_step) = (space, started_by_step);
+        let state = daemon(Phase::Ended(failed)).state(&history, s(3_650));
+        assert_eq!(may_start(state, &history, &around).is_ok(), is_started, "{space:?}");
+    }
+}

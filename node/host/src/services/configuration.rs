@@ -22,13 +22,7 @@ const INCLUDES: [&str; 4] = ["include", "includeoptional", "include_dir", "impor
 pub(super) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<PathBuf>, String> {
     let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| expanded(pattern)).collect();
     let (mut visited, mut folder) = (BTreeSet::new(), None);
-    let is_new = |file: &fs::Metadata| {
-        let at = Duration::new(
-            file.ctime().try_into().unwrap_or(0),
-            file.ctime_nsec().try_into().unwrap_or(0),
-        );
-        SystemTime::UNIX_EPOCH + at > since
-    };
+    let is_new = |file: &fs::Metadata| changed_at(file) > since;
     while let Some(path) = open.pop() {
         let (Ok(link), Ok(file)) = (path.symlink_metadata(), path.metadata()) else { continue };
         let failed = |error| crate::system::places::why(&path, &error);
@@ -61,6 +55,11 @@ pub(super) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<P
         }
     }
     Ok(folder)
+}
+
+pub(crate) fn changed_at(file: &fs::Metadata) -> SystemTime {
+    let seconds = file.ctime().try_into().unwrap_or(0);
+    SystemTime::UNIX_EPOCH + Duration::new(seconds, file.ctime_nsec().try_into().unwrap_or(0))
 }
 
 fn expanded(pattern: &str) -> Vec<PathBuf> {

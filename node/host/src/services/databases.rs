@@ -25,11 +25,24 @@ pub(super) async fn record(
 ) -> Result<(), String> {
     if facts.services().get(service).are_replicas_due(uptime()) {
         let proc = facts.places().proc.clone();
-        let found = run_blocking(move || has_replicas(&proc, &members(&proc), ip)).await;
-        let found = found.map_err(|error| error.to_string())?;
-        facts.services().update(service, |history| history.record_replicas(found, uptime()));
+        let found = run_blocking(move || {
+            let pids = members(&proc);
+            let found = has_replicas(&proc, &pids, ip);
+            (found, found.and_then(|_| data_folder(&proc, &pids)))
+        });
+        let (found, folder) = found.await.map_err(|error| error.to_string())?;
+        facts.services().update(service, |history| {
+            history.record_replicas(found, uptime());
+            history.data_folder = folder.or(history.data_folder.take());
+        });
     }
     Ok(())
+}
+
+/// PostgreSQL, MariaDB and Redis change into it.
+fn data_folder(proc: &Path, pids: &[i32]) -> Option<String> {
+    let folders = pids.iter().filter_map(|pid| fs::read_link(proc.join(format!("{pid}/cwd"))).ok());
+    folders.filter_map(|folder| folder.into_os_string().into_string().ok()).find(|it| it != "/")
 }
 
 /// `None` if no process is a database.

@@ -2,12 +2,13 @@
 //!
 //! - `unit` and `container` translate the reports of systemd and of the engines.
 //! - `members` finds the processes of a service. `activity`, `databases` and `listeners` examine them.
-//! - `configuration` finds edits that a service has not loaded yet.
+//! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
 //! - `journal` reads what a unit has logged. `late_stops` hears a stop that follows a crash.
 
 mod activity;
 mod configuration;
 pub(crate) mod container;
+mod data_space;
 mod databases;
 mod journal;
 mod late_stops;

@@ -1,6 +1,6 @@
 //! Translates the properties of a systemd unit into facts about a service.
 
-use super::{activity, configuration, databases, journal, late_stops, members};
+use super::{activity, configuration, data_space, databases, journal, late_stops, members};
 use crate::system::{
     Facts,
     service_memory::uptime,
@@ -64,7 +64,7 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
             uptime().saturating_sub(state.time("StateChange")),
         );
     }
-    Ok(memory.update(name, |history| {
+    memory.update(name, |history| {
         history.record(run, clean_exits, uptime());
         history.was_seen_running |= runs;
         history.was_enabled |= state.text("UnitFileState").starts_with("enabled");
@@ -72,7 +72,11 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
         if runs && state.text("ReloadResult") == "success" {
             history.loaded = Some(state.time("StateChange"));
         }
-    }))
+    });
+    if state.unit.active == "failed" {
+        data_space::record(facts, name, uptime().saturating_sub(state.time("StateChange"))).await?;
+    }
+    Ok(memory.get(name))
 }
 
 /// A unit right before a step.

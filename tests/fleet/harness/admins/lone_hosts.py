@@ -6,7 +6,7 @@ import time
 from ..system import wait_for
 from .scene import happens
 from .situation import Harm, Missed, Topic
-from .units import Unit, nginx, put, wait_until
+from .units import Unit, application, nginx, put, wait_until
 
 situation = Topic()
 
@@ -66,14 +66,53 @@ def only_disk_is_full(scene, host):
     web = nginx(host).start()
     scene.protect()
     # Ordinary writes would use up the reserve of the agent too, but slowly.
-    host.run("systemd-run --quiet --unit filler sh -c 'while sleep 0.2; do cat /dev/zero >>/var/filler 2>/dev/null; done'")
+    fill_disk(host)
     fill = "printf '[[check]]\\nname = \"c\"\\ncommand = \"true %s\"' $(openssl rand -hex 1500) >/run/c.toml; hearten apply /run/c.toml"
     wait_for("a stopped log", lambda: not host.succeeds(fill) and not (host.api("status") or {"quorum": True})["quorum"], 150)
     crashes_and_is_started(scene, web)
     if not happens(lambda: scene.problems("^ops problem: web-1: the disk .* is full")):
         raise Missed(f"no message leads with the disk: {scene.messages()}")
-    host.run("systemctl stop filler; rm /var/filler")
+    host.run("systemctl stop filler; rm /var/log/debug.log")
     logs_starts(host, 1)
+
+
+def fill_disk(host):
+    host.run("systemd-run --quiet --unit filler sh -c 'while sleep 0.2; do cat /dev/zero >>/var/log/debug.log 2>/dev/null; done'")
+
+
+def dies_of_full_disk(host):
+    """PostgreSQL crashes, and needs space to start again."""
+    unit = host.run("systemctl list-units --plain --no-legend 'postgresql@*' | cut -d ' ' -f 1").strip()
+    database = Unit(host, unit, "pg_isready", "postgresql")
+    fill_disk(host)
+    wait_until(host, "test $(df --output=avail / | tail -n 1) = 0")
+    database.crash()
+    wait_for("a failed start", lambda: database.change() and not database.works() and host.succeeds(f"systemctl is-failed {unit}"), 120, pause=1)
+    database.remember()
+    return database
+
+
+@situation(hosts=["db-1"], seconds=260)
+def disk_has_space_again(scene, host):
+    """A worker and PostgreSQL die of a full disk. Minutes later, a person removes the log."""
+    worker = application(host, "worker", "while head -c 9000 /dev/zero >>/srv/out; do sleep 2; done; exit 1", "Restart=on-failure")
+    scene.protect()
+    database = dies_of_full_disk(host)
+    time.sleep(150)
+    host.run("systemctl stop filler; rm /var/log/debug.log")
+    if not happens(lambda: worker.works() and database.works(), 90):
+        raise Missed(f"there is space, but: {host.attempt('systemctl --failed').stdout} {scene.messages()}")
+
+
+@situation(hosts=["db-1"], seconds=200)
+def restore_frees_the_disk(scene, host):
+    """PostgreSQL dies of a full disk. A person removes the log, and begins a restore."""
+    scene.protect()
+    database = dies_of_full_disk(host)
+    time.sleep(20)
+    host.run("systemctl stop filler; rm -r /var/lib/postgresql/*/main/base/1 /var/log/debug.log")
+    if change := happens(database.change, 90):
+        raise Harm(f"the database {change}")
 
 
 @situation(hosts=["web-1", "web-2", "web-3"], seconds=120)
