@@ -28,6 +28,7 @@ use node_host::{
     plugins::phase_results::Plugins,
     secrets::{MeshSecrets, Secrets},
     service_watch::ServiceWatch,
+    steps::spare::SpareSupervisor,
     system::Facts,
 };
 use node_net::{Book, Contact, Net, identity::PeerKey};
@@ -113,6 +114,7 @@ pub(crate) struct HostParts {
     /// The part of `secrets` that comes from the mesh.
     pub(crate) mesh_secrets: MeshSecrets,
     pub(crate) journal: Arc<Mutex<Journal>>,
+    pub(crate) spare_supervisor: Arc<SpareSupervisor>,
 }
 
 /// What the checks of this host share between their runs.

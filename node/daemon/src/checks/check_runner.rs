@@ -1,6 +1,6 @@
 //! Runs the checks of this host, and passes the end of their services to the agent.
 
-use crate::context::Daemon;
+use crate::{context::Daemon, steps::supervised_steps};
 use node_agent::shared_agent::SharedAgent;
 use node_host::{
     checks::{self, CheckRun, Judged, runs_program},
@@ -44,6 +44,9 @@ pub(crate) async fn run_scheduled(
     };
     let Judged { mut run, observation, details } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
+    if run.verdict == Verdict::Fail && daemon.checks.service_watch.take_end(&check.name) {
+        supervised_steps::expect_step(daemon);
+    }
     daemon.checks.service_watch.follow(&check, run.verdict);
     let usual = daemon.checks.models.usual(&check, daemon.now().wall);
     daemon.checks.models.judge(&check, &mut run, daemon.now().wall);

@@ -168,8 +168,11 @@ pub(crate) async fn assemble(
     let facts = node_host::system::Facts::default();
     let (saved, file) = (facts.clone(), data.join("services.json"));
     saved.services().load(&file, &saved.places().proc);
-    let saving = async move { saved.services().keep_saved(file).await };
-    tokio::spawn(stop.clone().run_until_cancelled_owned(saving));
+    let (work, stopped) = (TaskTracker::new(), stop.clone());
+    work.spawn(async move {
+        stopped.run_until_cancelled(saved.services().keep_saved(file.clone())).await;
+        saved.services().save_at_stop(file).await;
+    });
     let (service_watch, ends) = node_host::service_watch::ServiceWatch::new(facts.clone());
     let passing_on =
         crate::checks::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
@@ -215,6 +218,7 @@ pub(crate) async fn assemble(
             secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
                 .with_mesh(mesh_secrets.clone()),
             mesh_secrets,
+            spare_supervisor: Arc::default(),
             journal: Arc::new(Mutex::new(journal)),
         },
         checks: CheckParts {
@@ -257,7 +261,7 @@ pub(crate) async fn assemble(
         },
         shutdown: ShutdownParts {
             stop,
-            work: TaskTracker::new(),
+            work,
             cancel_commands: CancellationToken::new(),
             leaves: Arc::default(),
             released: CancellationToken::new(),

@@ -2,17 +2,31 @@
 //! after a restart of the agent.
 
 use crate::context::Daemon;
-use node_host::steps::{client::Supervisor, files::AttemptFiles, supervisor::StepOrder};
+use node_host::steps::{files::AttemptFiles, supervisor::StepOrder};
 use protocol::{agent::Input, record::attempt_report::AttemptReport, types::outcome::Outcome};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
+
+/// Starting a process blocks the agent's thread, so the report of the crash goes first.
+const AFTER_REPORT: Duration = Duration::from_millis(1);
+
+/// Prepares for the step that usually follows a crash.
+pub(crate) fn expect_step(daemon: &Daemon) {
+    let (spare, data) = (Arc::clone(&daemon.host.spare_supervisor), daemon.data.clone());
+    tokio::spawn(async move {
+        tokio::time::sleep(AFTER_REPORT).await;
+        if let Err(error) = spare.keep_ready(&data).await {
+            tracing::info!(error = format!("{error:#}"), "no supervisor was started in advance");
+        }
+    });
+}
 
 /// Returns `None` if the agent stops first. The command then continues.
-pub(crate) async fn run(daemon: &Daemon, order: StepOrder) -> Option<AttemptReport> {
+pub(crate) async fn run(daemon: &Daemon, mut order: StepOrder) -> Option<AttemptReport> {
     // A report is kept until the log has it.
     remove_files(daemon, |files| {
         !files.is_locked() && !daemon.agent().owes_report(files.incident, files.attempt)
     });
-    let supervisor = match Supervisor::start(&order).await {
+    let supervisor = match daemon.host.spare_supervisor.start(&mut order).await {
         Ok(supervisor) => supervisor,
         Err(error) => {
             let why = format!("the supervisor of the step did not start: {error:#}");

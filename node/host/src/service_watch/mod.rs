@@ -65,6 +65,8 @@ pub struct ServiceWatch {
 struct Sources {
     facts: Facts,
     ended: mpsc::UnboundedSender<Ended>,
+    /// When the service of each check has last ended.
+    ends: Mutex<BTreeMap<Name, Instant>>,
     kills: OnceLock<KillEvents>,
     units: OnceLock<Option<UnitEvents>>,
 }
@@ -88,15 +90,28 @@ struct Service {
 impl ServiceWatch {
     pub fn new(facts: Facts) -> (Self, mpsc::UnboundedReceiver<Ended>) {
         let (ended, receiver) = mpsc::unbounded_channel();
-        let sources = Sources { facts, ended, kills: OnceLock::new(), units: OnceLock::new() };
+        let sources = Sources {
+            facts,
+            ended,
+            ends: Mutex::default(),
+            kills: OnceLock::new(),
+            units: OnceLock::new(),
+        };
         (Self { sources: Arc::new(sources), watches: Arc::default() }, receiver)
     }
 
     /// Stops watching for the other checks.
     pub fn retain(&self, is_wanted: impl Fn(&Name) -> bool) {
         self.watches.lock().retain(|name, _| is_wanted(name));
+        self.sources.ends.lock().retain(|name, _| is_wanted(name));
         // That also closes the log of a removed check.
         self.sources.facts.run_memory().expire();
+    }
+
+    /// Whether the service of this check has just ended. It says so once.
+    #[doc(hidden)]
+    pub fn take_end(&self, check: &Name) -> bool {
+        self.sources.ends.lock().remove(check).is_some_and(|at| at.elapsed() < PAUSE)
     }
 
     /// Watches the service of a check that has just run, unless that is done already.
@@ -166,6 +181,7 @@ impl Sources {
     fn report(&self, check: &Name, is_crash: bool) {
         tracing::debug!(%check, is_crash, "the service of a check has ended");
         self.facts.forget();
+        self.ends.lock().insert(check.clone(), Instant::now());
         if self.ended.send(Ended { check: check.clone(), is_crash }).is_err() {
             tracing::debug!("the agent is stopping");
         }

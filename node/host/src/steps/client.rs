@@ -28,6 +28,7 @@ const SCOPE_WITHIN: Duration = Duration::from_secs(2);
 const READY_WITHIN: Duration = Duration::from_secs(10);
 
 type Answers = Lines<BufReader<ChildStdout>>;
+pub(super) type Pipes = (ChildStdin, Answers);
 
 /// A supervisor that has its order. It continues if this value is dropped.
 #[derive(Debug)]
@@ -39,14 +40,18 @@ pub struct Supervisor {
 impl Supervisor {
     /// After an error, the command does not run.
     pub async fn start(order: &StepOrder) -> anyhow::Result<Self> {
-        let (files, path) = (order.files.clone(), order.files.log());
-        let log =
-            File::create_new(&path).with_context(|| format!("creating {}", path.display()))?;
-        log.lock().with_context(|| format!("locking {}", path.display()))?;
-        let (mut input, answers) = spawn(&files, &log).await?;
+        let AttemptFiles { incident, attempt, run, .. } = &order.files;
+        let description = format!("{incident}, attempt {attempt}");
+        Self::instruct(spawn(&order.files.log(), run, &description).await?, order).await
+    }
+
+    pub(super) async fn instruct(
+        (mut input, answers): Pipes,
+        order: &StepOrder,
+    ) -> anyhow::Result<Self> {
         let json = Zeroizing::new(serde_json::to_vec(order)?);
         input.write_all(&json).await.context("sending the order")?;
-        Ok(Self { answers, files })
+        Ok(Self { answers, files: order.files.clone() })
     }
 
     /// Waits for the report. It comes through a pipe, which also works if the disk is full.
@@ -65,18 +70,21 @@ impl Supervisor {
     }
 }
 
-async fn spawn(files: &AttemptFiles, log: &File) -> anyhow::Result<(ChildStdin, Answers)> {
+/// Creates the log at `path`, and returns when the supervisor waits for its order.
+pub(super) async fn spawn(path: &Path, run: &str, description: &str) -> anyhow::Result<Pipes> {
+    let log = &File::create_new(path).with_context(|| format!("creating {}", path.display()))?;
+    log.lock().with_context(|| format!("locking {}", path.display()))?;
     if is_system_service() {
         let mut scoped = Command::new("systemd-run");
         scoped
             .args(["--scope", "--quiet", "--collect", "--property=Delegate=yes"])
-            .arg(format!("--unit={}", scope_name(&files.run)))
-            .arg(format!("--description=Hearten: {}, attempt {}", files.incident, files.attempt))
+            .arg(format!("--unit={}", scope_name(run)))
+            .arg(format!("--description=Hearten: {description}"))
             .arg(format!("/proc/{}/exe", std::process::id()));
         match until_ready(scoped, log, SCOPE_WITHIN).await {
             Ok(pipes) => return Ok(pipes),
             Err(error) => tracing::warn!(
-                %error, log = %files.log().display(),
+                %error, log = %path.display(),
                 "systemd-run failed, so this step will end if the service restarts"
             ),
         }
@@ -93,11 +101,7 @@ fn is_system_service() -> bool {
         && Path::new("/run/systemd/system").exists()
 }
 
-async fn until_ready(
-    mut command: Command,
-    log: &File,
-    within: Duration,
-) -> anyhow::Result<(ChildStdin, Answers)> {
+async fn until_ready(mut command: Command, log: &File, within: Duration) -> anyhow::Result<Pipes> {
     command.arg("supervise").env_clear().envs(inherited());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log.try_clone()?);
     // The runtime reaps the child when it has ended.

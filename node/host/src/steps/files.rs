@@ -27,7 +27,7 @@ pub enum ReportError {
     OutcomeUnknown { reason: String, log: String },
 }
 
-const FOLDER: &str = "steps";
+pub(super) const FOLDER: &str = "steps";
 
 /// How often the agent and the supervisor look at the files.
 pub(super) const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -41,10 +41,13 @@ pub struct AttemptFiles {
     pub(super) run: String,
 }
 
+pub(super) fn new_run() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
 impl AttemptFiles {
     pub fn new(data: &Path, incident: IncidentId, attempt: u32) -> Self {
-        let run = format!("{:032x}", rand::random::<u128>());
-        Self { folder: data.join(FOLDER), incident, attempt, run }
+        Self { folder: data.join(FOLDER), incident, attempt, run: new_run() }
     }
 
     /// Finds the attempts in a data directory. Creates the folder, because a full disk may not allow

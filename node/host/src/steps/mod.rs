@@ -5,7 +5,7 @@
 //!                             └─ hearten guard
 //! ```
 //!
-//! - [`client`]: the agent starts a supervisor and sends it the order.
+//! - [`client`]: the agent starts a supervisor and sends it the order. After a crash, a `spare` one is ready sooner.
 //! - [`supervisor`]: enforces the time limit, masks the output and saves the report.
 //! - [`files`]: how a restarted agent finds its supervisors and their reports.
 //! - [`launcher`]: drops privileges. A step without restrictions has no launcher.
@@ -17,6 +17,8 @@ pub mod client;
 pub mod files;
 pub mod launcher;
 mod secret_files;
+#[doc(hidden)]
+pub mod spare;
 pub mod supervisor;
 
 /// The ID of an account, also of one in LDAP or another directory. A number stands for itself.

@@ -170,6 +170,16 @@ impl ServiceMemory {
         }
     }
 
+    /// The agent restarts when a full disk has space again, and the next one needs what has happened meanwhile.
+    pub async fn save_at_stop(&self, file: PathBuf) {
+        if self.stored.lock().services.is_empty() {
+            return;
+        }
+        if let Err(error) = self.save(file.clone()).await {
+            tracing::warn!(file = %file.display(), %error, "could not save the history of the services");
+        }
+    }
+
     async fn save(&self, file: PathBuf) -> anyhow::Result<()> {
         let bytes = serde_json::to_vec(&*self.stored.lock())?;
         Ok(run_blocking(move || write_durably(&file, &bytes, PRIVATE)).await??)
