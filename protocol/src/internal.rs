@@ -5,7 +5,11 @@ pub use crate::{
         internal::{AnyEntry, AnyRecord},
         local_start::LocalStart,
     },
-    types::internal::{envelope::Envelope, report::CheckDetails, service_status::ServiceStatus},
+    types::internal::{
+        envelope::Envelope,
+        report::{CheckDetails, SharedCause},
+        service_status::ServiceStatus,
+    },
 };
 
 use crate::{

@@ -32,6 +32,15 @@ impl Step {
         self.action.command().is_some_and(is_built_in)
     }
 
+    /// Whether it is `hearten repair undo`.
+    #[doc(hidden)]
+    pub fn is_undo(&self) -> bool {
+        let is_undo = |command: &Command| {
+            command.texts().nth(REPAIR.len()).is_some_and(|verb| verb == "undo")
+        };
+        self.is_built_in_repair() && self.action.command().is_some_and(is_undo)
+    }
+
     #[doc(hidden)]
     pub fn has_start_program(&self) -> bool {
         self.action.command().and_then(start_program).is_some()

@@ -126,8 +126,9 @@ impl Ledger {
         if !self.is_start_next(incident) || !plan.has_growing_cooldown() {
             return plan.cooldown;
         }
+        let series = self.series_of(incident).unwrap_or_else(|| plan.name.clone());
         let starts =
-            self.later.results.recurring(&plan.name, incident.peer, at).saturating_add(unlogged);
+            self.later.results.recurring(&series, incident.peer, at).saturating_add(unlogged);
         let doublings = starts.saturating_sub(RECURRING_AT - 1).min(16);
         Duration::from_secs(1 << doublings).min(plan.cooldown)
     }

@@ -183,6 +183,20 @@ impl Action {
     }
 }
 
+const CHANGE: &str = "change ";
+
+/// The reason of an approval that also names the change to undo. The released order has no field for that.
+#[doc(hidden)]
+pub fn with_change(digest: &str, reason: &str) -> String {
+    format!("{CHANGE}{digest} {reason}").trim_end().to_owned()
+}
+
+/// The digest that [`with_change`] has added.
+#[doc(hidden)]
+pub fn change_in(reason: &str) -> Option<&str> {
+    reason.strip_prefix(CHANGE)?.split(' ').next()
+}
+
 /// A build of Hearten.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binary {

@@ -56,6 +56,7 @@ pub mod shared_replica;
 pub mod simulation;
 mod start_rules;
 pub mod surgeon_script;
+mod undo_rules;
 pub mod voters;
 mod work_orders;
 mod worker_checks;

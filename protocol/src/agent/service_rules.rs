@@ -16,7 +16,7 @@ const RECOVERED_FOR: Duration = Duration::from_secs(5);
 
 impl AgentContext {
     /// What the affected host has reported about the check of an incident.
-    fn details_of(&self, incident: &Incident) -> CheckDetails {
+    pub(super) fn details_of(&self, incident: &Incident) -> CheckDetails {
         let check = incident.trigger.check();
         check.map(|check| self.view.details(incident.peer, check)).unwrap_or_default()
     }

@@ -7,6 +7,14 @@ use crate::{
     types::outcome::{Outcome, Part},
 };
 
+/// The output of a step of `hearten repair` begins like this if it has changed nothing.
+#[doc(hidden)]
+pub const DECLINED: &str = "left alone: ";
+
+/// A second line may follow that quotes the log of the service.
+#[doc(hidden)]
+pub const AT_FAILURE: &str = "\nat the failure: ";
+
 /// A phone shows little more.
 const LINES_MAX: usize = 3;
 const LINE_CHARACTERS_MAX: usize = 200;
@@ -58,12 +66,7 @@ pub fn lines(text: &str) -> Option<String> {
     let mut useful: Vec<(&str, String)> = Vec::new();
     for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let lower = line.to_lowercase();
-        let is_progress =
-            PROGRESS.iter().any(|start| lower.starts_with(start)) && !is_trouble(&lower);
-        // A message of the service can begin like one of systemd, but names no unit.
-        let is_generic =
-            lower.contains(".service") && GENERIC.iter().any(|part| lower.contains(part));
-        if !is_progress && !is_generic {
+        if !is_generic(line) {
             useful.retain(|(known, _)| *known != line);
             useful.push((line, lower));
             // Long output ends with the reason.
@@ -79,6 +82,39 @@ pub fn lines(text: &str) -> Option<String> {
     let last: Vec<String> =
         last.into_iter().map(|(line, _)| shortened(&without_passwords(line))).collect();
     (!last.is_empty()).then(|| last.join(" / "))
+}
+
+/// Whether systemd says this about every start or failure.
+#[doc(hidden)]
+pub fn is_generic(line: &str) -> bool {
+    let lower = line.to_lowercase();
+    let is_progress = PROGRESS.iter().any(|start| lower.starts_with(start)) && !is_trouble(&lower);
+    // A message of the service can begin like one of systemd, but names no unit.
+    is_progress || (lower.contains(".service") && GENERIC.iter().any(|part| lower.contains(part)))
+}
+
+#[doc(hidden)]
+pub fn is_error(line: &str) -> bool {
+    let lower = line.to_lowercase();
+    is_trouble(&lower)
+        || [
+            "not exist",
+            "in use",
+            "too many",
+            "timed out",
+            "[crit]",
+            "[alert]",
+            "bad ",
+            "unrecognized",
+        ]
+        .iter()
+        .any(|it| lower.contains(it))
+}
+
+/// The reason why a step of `hearten repair` has done nothing.
+#[doc(hidden)]
+pub fn why_declined(output: &str) -> Option<&str> {
+    output.strip_prefix(DECLINED)?.lines().next()
 }
 
 /// The part of a service's own log that says why it has ended, as one line.
@@ -144,7 +180,11 @@ pub fn of_failed_step(incident: &Incident) -> Option<(&Attempt, String)> {
     let mut ended = incident.attempts.iter().rev().filter(|_| !incident.trigger.is_silence());
     let attempt = ended.find(|attempt| attempt.part != Part::Undo && attempt.report.is_some())?;
     let report = attempt.report.as_ref().filter(|report| report.outcome == Outcome::Failed)?;
-    Some((attempt, lines(&redacted(incident, &report.output))?))
+    let output = redacted(incident, &report.output);
+    // The reason why a step has done nothing is not that of the failure.
+    let output =
+        if why_declined(&output).is_some() { output.split_once(AT_FAILURE)?.1 } else { &output };
+    Some((attempt, lines(output)?))
 }
 
 /// The unit whose journal `systemctl` refers to in this output.

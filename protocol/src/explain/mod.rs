@@ -125,6 +125,11 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::AlertEnded(alert, operator, reason) => {
             format!("alert {alert} is cleared by operator {operator}: {reason}")
         }
+        Fact::Skipped(place, crate::types::refusal::Refusal::LocalPolicy { why })
+            if incident.step(*place).is_some_and(|step| step.is_undo()) =>
+        {
+            format!("step {} is skipped: {why}", step(incident, *place))
+        }
         Fact::Skipped(place, refusal) => {
             format!("step {} is skipped: {refusal}", step(incident, *place))
         }
@@ -252,6 +257,9 @@ fn outcome(ledger: &Ledger, incident: &Incident, number: u32) -> String {
             } else {
                 text
             }
+        }
+        Outcome::Failed if let Some(reason) = cause::why_declined(&report.output) => {
+            format!("step {step} did nothing on {worker}, because {reason}")
         }
         Outcome::Failed => {
             let code =

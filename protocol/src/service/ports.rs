@@ -47,7 +47,9 @@ impl KnownPorts {
             self.lasting.retain(|port| *port < UNPRIVILEGED || open.contains(port));
         }
         self.new.retain(|port, _| open.contains(port));
-        for port in open.iter().filter(|port| **port < EPHEMERAL) {
+        // A port that has wrongly replaced another one would be missed after the repair.
+        let is_complete = self.lasting.is_subset(open);
+        for port in open.iter().filter(|port| **port < EPHEMERAL && is_complete) {
             if now >= *self.new.entry(*port).or_insert(now) + LASTING {
                 self.lasting.insert(*port);
             }
@@ -88,6 +90,13 @@ mod tests {
         assert_eq!(record(&mut known(&[9000]), &[], 50, 60), [9000]);
         assert_eq!(record(&mut known(&[80, 443]), &[81, 443], 50, 60), [80]);
         assert!(record(&mut known(&[9000]), &[9001], 50, 60).is_empty());
+    }
+
+    #[test]
+    fn port_is_not_learned_while_another_one_is_missing() {
+        let mut ports = known(&[80]);
+        assert_eq!([60, 600].map(|now| record(&mut ports, &[81], 50, now)), [[80], [80]]);
+        assert!(record(&mut ports, &[80], 650, 700).is_empty());
     }
 
     #[test]

@@ -33,6 +33,11 @@ impl ServiceStep {
         is_built_in(command)
     }
 
+    /// Whether these words are `hearten repair undo`, which has no target.
+    pub fn is_undo(words: &[String]) -> bool {
+        words.iter().skip(REPAIR.len()).eq(["undo"])
+    }
+
     /// Reads the words of such a command, after its variables are replaced.
     pub fn parse(words: &[String]) -> Result<Self, String> {
         let words: Vec<&str> = words.iter().skip(REPAIR.len()).map(String::as_str).collect();
@@ -49,7 +54,7 @@ impl ServiceStep {
             }
             _ => {
                 return Err(format!(
-                    "`hearten repair` can't use {words:?}: write start or restart, one unit, and absolute paths; see `hearten help recipes`"
+                    "`hearten repair` can't use {words:?}: write start or restart, one unit, and absolute paths, or only undo; see `hearten help recipes`"
                 ));
             }
         };

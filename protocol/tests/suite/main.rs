@@ -8,6 +8,7 @@ mod agent_alerts;
 mod agent_calls;
 mod agent_cannot_run;
 mod agent_cells;
+mod agent_changes;
 mod agent_checks;
 mod agent_confirmation;
 mod agent_endings;

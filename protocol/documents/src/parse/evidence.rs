@@ -37,7 +37,8 @@ const PATTERN: Value = Value::Text(&Form::new("a regular expression", |pattern| 
 }));
 
 table! {
-    /// Evidence is collected on the affected host before the first step, and copied to other hosts.
+    /// Evidence is collected on the affected host before the first step, and copied to other hosts. The start of a
+    /// crashed service doesn't wait for it.
     EVIDENCE = "[[runbook.evidence]]",
         one_of = &["run", "files", "journal", "processes", "sockets", "filesystems", "snapshot", "container"];
     /// The output of a command.

@@ -36,6 +36,30 @@ impl Incident {
         let asks = plan.mode == Mode::Ask && self.approved.is_empty();
         asks.then(Approve::default)
     }
+
+    /// Whether a person is asked about `hearten repair undo`.
+    #[doc(hidden)]
+    pub fn asks_for_undo(&self) -> bool {
+        let asked = self.asked.and_then(|asked| self.step(asked.step));
+        !self.state.is_over() && asked.is_some_and(|step| step.is_undo())
+    }
+
+    /// Whether its runbook could only have undone a change, and no step has run.
+    #[doc(hidden)]
+    pub fn has_only_skipped_undo(&self) -> bool {
+        let only_undoes = self
+            .plan
+            .as_ref()
+            .is_some_and(|plan| matches!(&plan.steps[..], [step] if step.is_undo()));
+        only_undoes && self.attempts.is_empty() && self.next_step().is_none()
+    }
+
+    #[doc(hidden)]
+    pub fn is_undoing(&self) -> bool {
+        self.in_flight()
+            .and_then(|attempt| self.step(attempt.step))
+            .is_some_and(|step| step.is_undo())
+    }
 }
 
 impl IncidentStore {

@@ -32,8 +32,10 @@ impl Ledger {
             && incident.step(0)?.is_built_in_repair();
         // A limit can hold the incident too, and then takes the place of the question in `held`.
         let waits = incident.state == IncidentState::Waiting
-            && incident.next_step_index == 1
-            && incident.asked.is_some_and(|asked| asked.step == 1)
+            && incident.asked.is_some_and(|asked| asked.step == incident.next_step_index)
+            && (1..incident.next_step_index)
+                .all(|place| incident.step(place).is_some_and(|it| it.is_undo()))
+            && incident.next_step_index > 0
             && incident.approved.is_empty();
         let is_possible = self.format >= since::SERVICES
             && incident.ladder().is_none()

@@ -3,7 +3,7 @@
 use crate::{
     Ledger,
     apply::notification_routing,
-    incident::{Incident, NotificationKind},
+    incident::{Fact, Incident, NotificationKind},
     recent_repairs::HOUR,
     repair_results::{RECURRING_AT, Series},
 };
@@ -11,6 +11,8 @@ use protocol_records::Trigger;
 use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
+    internal::since,
+    refusal::Refusal,
     time::Timestamp,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -33,6 +35,34 @@ fn own_repair(incident: &Incident) -> Option<Name> {
     incident.plan.as_ref().filter(|_| !is_ordered).map(|plan| plan.name.clone())
 }
 
+impl Incident {
+    /// Whether the problem has outlasted the latest step, so that a person was asked or took over. A recovery may then
+    /// be that person's work.
+    #[doc(hidden)]
+    pub fn went_to_a_person(&self) -> bool {
+        let facts = self.timeline.iter().rev().map(|line| &line.fact);
+        facts.take_while(|fact| !matches!(fact, Fact::Reported(_))).any(|fact| {
+            matches!(
+                fact,
+                Fact::HandedOver(_)
+                    | Fact::Denied(..)
+                    | Fact::Held(Refusal::AwaitingApproval { .. })
+            )
+        })
+    }
+}
+
+impl Ledger {
+    /// The name under which the repairs of this incident recur. Each item of a check has its own.
+    pub(crate) fn series_of(&self, incident: &Incident) -> Option<Name> {
+        if self.format >= since::CHANGES {
+            incident.runbook_and_item()
+        } else {
+            own_repair(incident)
+        }
+    }
+}
+
 /// Counts a repair that has helped, and warns people once if the host keeps needing it.
 pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) {
     let incident = ledger.incidents.all.get(&id).filter(|_| ledger.has(Feature::NoHiddenFailure));
@@ -40,7 +70,13 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
         return;
     };
     ledger.later.results.useless.remove(&runbook);
-    if extend(&mut ledger.later.results.recurring, (runbook, peer), at, HOUR) != RECURRING_AT {
+    let is_exact = ledger.format >= since::CHANGES;
+    let incident = ledger.incidents.all.get(&id);
+    if is_exact && incident.is_some_and(Incident::went_to_a_person) {
+        return;
+    }
+    let series = incident.and_then(|one| ledger.series_of(one)).unwrap_or(runbook);
+    if extend(&mut ledger.later.results.recurring, (series, peer), at, HOUR) != RECURRING_AT {
         return;
     }
     let notifiers = notification_routing::recipients(ledger, id);

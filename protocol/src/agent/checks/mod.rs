@@ -428,8 +428,9 @@ impl ScheduledCheck {
     fn essence(&self) -> Option<impl PartialEq + use<>> {
         let state = self.state.as_ref()?;
         let CheckState { verdict, since, verified, flapping, unstable_since, .. } = *state;
-        let CheckDetails { is_starting, status, has_failed_start, .. } = self.details;
-        let service = (is_starting, status, has_failed_start);
+        let CheckDetails { is_starting, status, has_failed_start, can_undo, .. } = self.details;
+        let service =
+            (is_starting, status, has_failed_start, can_undo, self.details.shared_cause.clone());
         Some((verdict, since, verified, flapping, unstable_since, service))
     }
 

@@ -90,7 +90,10 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };
     }
-    match last.ended_at.filter(|_| incident.handed_over_at().is_some()) {
+    match last
+        .ended_at
+        .filter(|_| incident.handed_over_at().is_some() || incident.went_to_a_person())
+    {
         // A person may have helped.
         Some(ended) => {
             let later = format_span(Duration::from_secs(at.since(ended).as_secs()));

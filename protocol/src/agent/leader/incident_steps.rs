@@ -184,11 +184,18 @@ impl Leader {
             let what = incident.trigger.wording().unsolved;
             let reason = if incident.ended_half_way() {
                 "the sequence has ended half-way".to_owned()
+            } else if incident.has_only_skipped_undo() {
+                crate::agent::undo_rules::NOTHING_TO_UNDO.to_owned()
             } else {
                 format!("every step was tried and {what}")
             };
             return Some(Record::HandedOver { incident: id, reason });
         };
+        match context.skip_undo(incident, at) {
+            Some(Ok(skipped)) => return Some(skipped),
+            Some(Err(refusal)) => return held(refusal),
+            None => {}
+        }
         let shadow = incident.plan.as_ref().is_some_and(|plan| plan.mode == Mode::Shadow);
         if shadow {
             return held(Refusal::Shadow { step: step.name.clone() });

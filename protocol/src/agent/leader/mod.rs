@@ -31,6 +31,7 @@ pub(super) mod proposals;
 mod recovery;
 mod remote_checks;
 mod replacing;
+mod shared_causes;
 mod side_effects;
 #[deprecated = "this module has no public items"]
 pub mod state;

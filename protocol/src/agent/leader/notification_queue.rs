@@ -40,6 +40,8 @@ pub(crate) struct Sending {
     pub(crate) again_at: Duration,
     /// The end of the notifier's quiet time, if it was quiet at the last attempt.
     pub(crate) quiet_until: Duration,
+    /// Until then, a message about another problem with the same cause stands for this one.
+    pub(crate) covered_until: Duration,
     /// Whether a request was sent and has no response yet.
     pub(crate) asked: bool,
     /// Whether an earlier attempt may have been delivered: it had no response, or another leader
@@ -131,7 +133,9 @@ impl NotificationQueue {
     pub(super) fn next_due(&self) -> Option<Duration> {
         // A notification with a result only waits for the log, which wakes the agent itself.
         let waiting = self.on_their_way.values().filter(|sending| sending.result.is_none());
-        waiting.map(|sending| sending.again_at.max(sending.quiet_until)).min()
+        waiting
+            .map(|sending| sending.again_at.max(sending.quiet_until).max(sending.covered_until))
+            .min()
     }
 
     pub(crate) fn look(&mut self, now: Now, due: &BTreeSet<(IncidentId, u32)>) {

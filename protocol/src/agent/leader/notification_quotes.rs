@@ -27,6 +27,47 @@ impl Notification {
         (self.title, self.text) = fill_templates(notifier, &mut self.facts, title, text);
     }
 
+    /// Adds what the affected host has found. Its `cause` replaces a quote of a step if that has no other content.
+    #[doc(hidden)]
+    pub fn add_diagnosis(
+        &mut self,
+        notifier: &Notifier,
+        incident: &Incident,
+        [cause, hint, change]: [&str; 3],
+    ) {
+        let [title, mut text, why] = [USUAL_TITLE, USUAL_TEXT, "why"]
+            .map(|fact| self.facts.get(fact).cloned().unwrap_or_default());
+        let last_step = incident.last_attempt().and_then(|last| incident.step(last.step));
+        if let Some(quote) = self.facts.get(CAUSE).filter(|_| !cause.is_empty()).cloned() {
+            text = text.replacen(&format!(": {quote}. Details"), "", 1).replacen(
+                &format!("{title}: {quote}"),
+                &title,
+                1,
+            );
+            // The steps of recipes quote the same log.
+            if last_step.is_some_and(|step| step.is_undo() || !step.is_built_in_repair()) {
+                text =
+                    text.replacen(" Tried: ", &format!(" The last step said: {quote}. Tried: "), 1);
+            }
+        }
+        let details = why.strip_prefix(&title).map(|details| format!("{details}."));
+        let start = title.len().min(text.len());
+        let end = details
+            .and_then(|details| Some(start + text.get(start..)?.find(&details)? + details.len()));
+        if let Some(end) = end.filter(|_| !hint.is_empty()) {
+            let (first, rest) = hint.split_at_checked(1).unwrap_or(("", hint));
+            text.insert_str(end, &format!(" {}{rest}.", first.to_uppercase()));
+        }
+        if !change.is_empty() && incident.asks_for_undo() {
+            let command = format!("`hearten approve {}", incident.id);
+            text = text.replace(&format!("{command}`"), &format!("{command} --change {change}`"));
+        }
+        (self.title, self.text) = fill_templates(notifier, &mut self.facts, title, text);
+        if !cause.is_empty() {
+            self.quote(notifier, cause);
+        }
+    }
+
     /// Links to the same page at another address.
     pub fn link_to(&mut self, web_url: &str) {
         let Some(old) = self.facts.get("link").cloned() else { return };

@@ -66,8 +66,11 @@ impl AgentContext {
         let problem = self.problem(incident, quotes);
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
         if !others.is_empty() {
+            // The items of one check can fail together on one host.
+            let all = || others.iter().map(|(other, _)| *other);
+            let with_items = all().any(|other| other.trigger.check() != incident.trigger.check());
             let (_, example) = self.place_of(incident);
-            let list = self.by_zone(others.iter().map(|(other, _)| *other));
+            let list = self.by_zone(all(), with_items);
             words.who = format!("{example} and {} more", others.len());
             words.rest = format!(". The others: {list}. {example}{}", words.rest);
             // The story of the first host says nothing about those that a rule holds back.
@@ -133,13 +136,14 @@ impl AgentContext {
             NotificationKind::Called => {
                 let next = self.state_of_repair(incident, quotes, at);
                 let earlier = called_before(incident, notice);
-                Words { who, what, rest: format!("{details}.{next}{earlier} ({id})") }
+                let reach = self.reach_of(incident);
+                Words { who, what, rest: format!("{details}.{reach}{next}{earlier} ({id})") }
             }
             NotificationKind::Asked => {
-                let tried = self.tried(incident, quotes);
+                let (reach, tried) = (self.reach_of(incident), self.tried(incident, quotes));
                 let step = incident.next_step().map_or("", |step| &step.name);
                 let rest = format!(
-                    "{details}.{tried} Step \"{step}\" waits for approval: `hearten approve {id}` or `hearten deny {id}`."
+                    "{details}.{reach}{tried} Step \"{step}\" waits for approval: `hearten approve {id}` or `hearten deny {id}`."
                 );
                 Words { who, what, rest }
             }
@@ -253,6 +257,7 @@ impl AgentContext {
                 Some(_) => handed_over_because(incident).map_or_else(String::new, |reason| {
                     format!(" The repair has stopped: {reason}.")
                 }),
+                None if incident.has_only_skipped_undo() => String::new(),
                 None if incident.ended_half_way() => " The sequence has ended half-way.".to_owned(),
                 None => " No step is left.".to_owned(),
             }
@@ -288,7 +293,9 @@ impl AgentContext {
         for line in &incident.timeline {
             if let Fact::Reported(number) | Fact::Lost(number, _) = &line.fact {
                 tried.extend(self.attempt_in_words(incident, *number, quotes, cause.as_deref()));
-            } else if let Fact::Skipped(place, refusal) = &line.fact {
+            } else if let Fact::Skipped(place, refusal) = &line.fact
+                && !incident.step(*place).is_some_and(|step| step.is_undo())
+            {
                 tried.push(format!("\"{}\" was skipped ({refusal})", name(*place)));
             }
         }
@@ -308,6 +315,11 @@ impl AgentContext {
         let step = incident.step(attempt.step).filter(|_| attempt.part == Part::Act)?;
         let output = attempt.report.as_ref().map_or("", |report| &report.output);
         let output = cause::redacted(incident, output);
+        if let Some(reason) = cause::why_declined(&output) {
+            let reason =
+                if quotes { format!(", because {}", one_line(reason)) } else { String::new() };
+            return Some(format!("\"{}\" did nothing{reason}", step.name));
+        }
         let lines = cause::lines(&output);
         let is_repeated = lines.is_some() && lines.as_deref() == cause;
         let output = one_line(&lines.unwrap_or(output));
@@ -342,9 +354,17 @@ impl AgentContext {
     }
 
     /// Names a few hosts of each zone, and counts the others.
-    fn by_zone<'a>(&self, incidents: impl Iterator<Item = &'a Incident>) -> String {
+    fn by_zone<'a>(
+        &self,
+        incidents: impl Iterator<Item = &'a Incident>,
+        with_items: bool,
+    ) -> String {
         let mut zones: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (zone, name) in incidents.map(|incident| self.place_of(incident)) {
+        for incident in incidents {
+            let (zone, name) = self.place_of(incident);
+            let item =
+                incident.trigger.check().and_then(|check| check.item()).filter(|_| with_items);
+            let name = item.map_or_else(|| name.clone(), |item| format!("{item} on {name}"));
             zones.entry(zone).or_default().push(name);
         }
         let hosts = zones.into_iter().map(|(zone, names)| {

@@ -10,7 +10,7 @@ use crate::{
         context::AgentContext,
         leader::{
             notification_groups::group_of, notification_queue::NotificationQueue,
-            proposals::PendingProposals,
+            proposals::PendingProposals, shared_causes::RECOVER_WITHIN,
         },
     },
     document::Channel,
@@ -112,6 +112,12 @@ impl NotificationQueue {
         sending.due_at = due_at.unwrap_or(notice.due_at);
         if let Some(until) = notifier.policy.quiet_until(notice.severity(incident.severity), at) {
             sending.quiet_until = now.mono + until.since(at);
+            return false;
+        }
+        if sending.tries == 0 && context.is_covered(incident, notice, at) {
+            sending.covered_until = now.mono + RECOVER_WITHIN;
+        }
+        if now.mono < sending.covered_until {
             return false;
         }
         if let Some(why) = objection {

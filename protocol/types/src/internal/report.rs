@@ -12,6 +12,7 @@ use crate::{
     numbered,
 };
 use data_encoding::BASE64_NOPAD;
+use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, sync::Arc};
 
 const FACT: &str = "#";
@@ -28,7 +29,18 @@ numbered! {
         4 => service: String, since since::SERVICES;
         /// The start by a step has failed, and no one else has touched the service since.
         5 => has_failed_start: bool, since since::SERVICES;
+        /// The host has found a change that `hearten repair undo` could take back.
+        6 => can_undo: bool, since since::CHANGES;
+        7 => shared_cause: Option<SharedCause>, since since::CHANGES;
     }
+}
+
+/// What several checks of one host can fail for. Sent in health reports: add variants only at the end.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SharedCause {
+    /// With its mount point.
+    Disk(String),
+    Service(String),
 }
 
 numbered! {

@@ -20,3 +20,6 @@ pub const LOCAL_STARTS: Format = Format(7);
 
 /// The ledger remembers lost votes, hosts deliver messages for each other, and a short silence wakes no one.
 pub const PROTECTION: Format = Format(7);
+
+/// A host says whether it can undo a change, and which of its failures have the same cause.
+pub const CHANGES: Format = Format(7);

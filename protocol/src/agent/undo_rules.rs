@@ -1,0 +1,107 @@
+//! When the step `hearten repair undo` is skipped, and which change its approval names.
+
+use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
+use crate::{
+    document::spec::ProbeSpec,
+    ledger::{
+        incident::{Incident, NotificationKind},
+        repair_rules,
+    },
+    record::{
+        Record,
+        operator_command::{Action, change_in},
+    },
+    types::{
+        internal::since,
+        refusal::Refusal,
+        time::{Now, Timestamp},
+    },
+};
+use std::collections::BTreeMap;
+
+pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
+
+impl AgentContext {
+    /// Skips an undo for which the host has nothing to offer, so that no one is asked in vain.
+    pub(super) fn skip_undo(
+        &self,
+        incident: &Incident,
+        at: Timestamp,
+    ) -> Option<Result<Record, Refusal>> {
+        let step = incident.next_step_index;
+        let was_asked = incident.asked.is_some_and(|it| it.step == step)
+            || incident.approved.contains_key(&step);
+        let is_undo = self.ledger.format() >= since::CHANGES
+            && incident.next_step().is_some_and(|it| it.is_undo());
+        if !is_undo || was_asked || self.details_of(incident).can_undo {
+            return None;
+        }
+        // Without a further step, people would be notified now.
+        if let Err(refusal @ Refusal::Maintenance { .. }) =
+            repair_rules::may_notify(&self.ledger, incident, at)
+        {
+            return Some(Err(refusal));
+        }
+        let refusal = Refusal::LocalPolicy { why: NOTHING_TO_UNDO.to_owned() };
+        Some(Ok(Record::Skipped { incident: incident.id, step, refusal }))
+    }
+}
+
+#[doc(hidden)]
+impl Agent {
+    /// The digest in the approval of this very step. The leader can't choose it, because it is signed.
+    pub fn approved_change(&self, order: &WorkOrder) -> Option<String> {
+        let (context, incident) = (&self.context, self.incident_of_step(order.incident)?);
+        let place = incident.attempts.iter().find(|one| one.number == order.attempt)?.step;
+        let (rule, signed) =
+            (incident.step(place)?.approve.as_ref()?, incident.approved.get(&place)?);
+        let Action::ApproveRequest { incident: id, host, step, reason, .. } = &signed.order.action
+        else {
+            return None;
+        };
+        let none = BTreeMap::new();
+        let browsers = if rule.command_line { &none } else { &context.browsers };
+        let is_valid = (*id, *step, host.as_str())
+            == (incident.id, place, context.info.name.as_str())
+            && signed.has_approvers(&context.trust, browsers);
+        change_in(reason).filter(|_| is_valid).map(str::to_owned)
+    }
+
+    /// Whether the host of this incident may know its cause: it is about a service or a disk, and that host is up.
+    pub fn may_have_diagnosis(&self, incident: &Incident) -> bool {
+        let ledger = self.ledger();
+        let check =
+            incident.trigger.check().and_then(|name| ledger.check_spec_for(incident.peer, name));
+        let is_local = check.is_some_and(|check| {
+            let is_about_host = matches!(
+                check.probe,
+                ProbeSpec::Disk(_) | ProbeSpec::Site(_) | ProbeSpec::Listener(_)
+            );
+            check.from.is_none() && (is_about_host || check.service.is_some())
+        });
+        is_local
+            && !ledger.roster().is_agentless(incident.peer)
+            && (incident.peer == self.info().id
+                || self.view().is_alive(incident.peer) != Some(false))
+    }
+
+    /// A test runs a program, and a person who has paused the host is still at work.
+    pub fn may_test_edits(&self, now: Now) -> bool {
+        let (me, at) = (self.info().id, self.log_now(now));
+        !self.context.policy.observe_only && self.ledger().pauses_of(me, at).next().is_none()
+    }
+
+    pub fn warn_of_invalid_edit(&mut self, now: Now, warning: &str) {
+        let host = &self.context.info.name;
+        let content = Content {
+            number: 0,
+            news: NotificationKind::Recurring,
+            about: "invalid-edit",
+            problem: format!("{host}/invalid-edit"),
+            title: format!("{host}: a service would not start again"),
+            text: format!("{host}: {warning} To see the edit, run `hearten changes` there."),
+            explain: "hearten changes".to_owned(),
+        };
+        self.notes.add(&self.context, now, warning, &content);
+    }
+}

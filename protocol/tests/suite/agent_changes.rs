@@ -1,0 +1,252 @@
+//! The question about an undo, and one message for one cause.
+
+use crate::common::{
+    at,
+    calls::{messages, notifier},
+    driver::{Driver, Effect},
+    name, ordered,
+};
+use protocol::{
+    agent::{Notification, Output},
+    internal::{CheckDetails, ServiceStatus, SharedCause},
+    record::{
+        Record,
+        operator_command::{Action, with_change},
+    },
+    types::verdict::Verdict,
+};
+
+const DOCUMENTS: &str = r#"
+[[check]]
+name = "shop"
+unit = "shop"
+service = true
+every = "5s"
+
+[[check]]
+name = "site"
+tcp = "a:1"
+service = "nginx"
+every = "5s"
+
+[[check]]
+name = "disk"
+disk = { path = "/" }
+every = "5s"
+
+[[runbook]]
+name = "shop"
+on = { check = "shop" }
+step = [
+    { name = "start", run = ["hearten", "repair", "start", "shop"] },
+    { name = "undo", run = ["hearten", "repair", "undo"], approve = { within = "7d" } },
+    { name = "anyway", run = ["hearten", "repair", "start", "shop"], approve = { within = "7d" } },
+]
+
+[[runbook]]
+name = "site"
+on = { check = "site" }
+step = [{ name = "undo", run = ["hearten", "repair", "undo"], approve = { within = "7d" } }]
+"#;
+
+fn mesh() -> Driver {
+    let mut driver = Driver::newest(3, &format!("{DOCUMENTS}{}", notifier("ops", "")));
+    driver.effects.insert("start".to_owned(), Effect::Fails);
+    driver.pass(15_000);
+    driver
+}
+
+fn fails(driver: &mut Driver, check: &str, can_undo: bool, shared_cause: Option<SharedCause>) {
+    let (status, service) = (Some(ServiceStatus::AnswersWrongly), check.to_owned());
+    let details =
+        CheckDetails { status, service, can_undo, shared_cause, ..CheckDetails::default() };
+    driver.host(2).details.insert(check.to_owned(), details);
+    driver.host(2).findings.insert(check.to_owned(), Verdict::Fail);
+}
+
+fn passes(driver: &mut Driver, check: &str) {
+    driver.host(2).details.remove(check);
+    driver.host(2).findings.insert(check.to_owned(), Verdict::Pass);
+}
+
+fn calls(driver: &Driver) -> Vec<Notification> {
+    messages(driver).into_iter().filter(|message| message.news.is_call()).collect()
+}
+
+fn full_disk() -> Option<SharedCause> {
+    Some(SharedCause::Disk("/".to_owned()))
+}
+
+#[test]
+fn person_is_only_asked_about_an_undo_if_the_host_has_one() {
+    for (check, can_undo, expected) in [
+        ("shop", true, "Step \"undo\" waits for approval"),
+        ("shop", false, "Step \"anyway\" waits for approval"),
+        ("site", true, "Step \"undo\" waits for approval"),
+        ("site", false, "The check still passes on web-1, web-3. (INC-"),
+    ] {
+        let mut driver = mesh();
+        fails(&mut driver, check, can_undo, None);
+        driver.pass(60_000);
+        let [message] = &calls(&driver)[..] else { panic!("{}", driver.history()) };
+        assert!(
+            message.text.contains(expected) && !message.text.contains("skipped"),
+            "{}",
+            message.text
+        );
+    }
+}
+
+#[test]
+fn failed_start_is_tried_again_with_and_without_an_undo() {
+    for can_undo in [true, false] {
+        let mut driver = mesh();
+        fails(&mut driver, "shop", can_undo, None);
+        driver.host(2).details.get_mut("shop").expect("set above").has_failed_start = true;
+        driver.pass(400_000);
+        let steps = driver.count(|output| matches!(output, Output::Execute(_)));
+        assert_eq!((steps, calls(&driver).len()), (5, 1), "{}", driver.history());
+    }
+}
+
+#[test]
+fn worker_takes_the_change_from_the_signed_approval() {
+    for (reason, expected) in
+        [(with_change("3fa9c1", "my typo"), Some("3fa9c1")), (String::new(), None)]
+    {
+        let mut driver = mesh();
+        fails(&mut driver, "site", true, None);
+        driver.pass(60_000);
+        let incident = driver.ledger.open_incidents().next().expect("a question").clone();
+        let (until, host) = (incident.asked.expect("a question").until, "web-2".to_owned());
+        let action = Action::ApproveRequest {
+            incident: incident.id,
+            runbook: name("site"),
+            host,
+            step: 0,
+            until,
+            reason,
+        };
+        driver
+            .write(Record::Ordered { order: ordered(1, at(driver.now), action) })
+            .expect("signed");
+        driver.until("the undo", |driver| !driver.executed().is_empty());
+        let order = protocol::agent::WorkOrder {
+            incident: incident.id,
+            attempt: 1,
+            work: protocol::agent::Work::RestartContainer(None),
+            timeout: std::time::Duration::ZERO,
+            variables: Default::default(),
+            privileges: Box::default(),
+            secrets: protocol::document::privileges::StepSecrets::NONE,
+        };
+        assert_eq!(driver.hosts[&2].agent.approved_change(&order).as_deref(), expected);
+        assert_eq!(driver.hosts[&3].agent.approved_change(&order), None, "it is for another host");
+    }
+}
+
+#[test]
+fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
+    let mut driver = mesh();
+    fails(&mut driver, "site", true, None);
+    driver.pass(60_000);
+    let (mut message, incident) =
+        (calls(&driver).remove(0), driver.ledger.open_incidents().next().expect("open"));
+    let ops = driver.ledger.documents().notifier_spec(&name("ops")).expect("applied");
+    message.add_diagnosis(ops, incident, ["it is full", "the mounts changed", "3fa9c1"]);
+    let (text, id) = (message.text, incident.id);
+    assert!(text.starts_with("web-2: check \"site\" fails: it is full. Details: as it is. The mounts changed. The check"), "{text}");
+    assert!(
+        text.contains(&format!("`hearten approve {id} --change 3fa9c1` or `hearten deny {id}`")),
+        "{text}"
+    );
+}
+
+#[test]
+fn one_cause_sends_one_message_and_two_causes_send_two() {
+    for (cause, expected) in
+        [(full_disk(), 1), (Some(SharedCause::Service("shop".to_owned())), 2), (None, 2)]
+    {
+        let mut driver = mesh();
+        fails(&mut driver, "disk", false, full_disk());
+        driver.pass(15_000);
+        fails(&mut driver, "shop", false, cause);
+        driver.pass(300_000);
+        assert_eq!(calls(&driver).len(), expected, "{}", driver.history());
+    }
+}
+
+#[test]
+fn failure_that_outlasts_its_cause_or_ten_minutes_gets_its_own_message() {
+    for (recovered, lasts, expected) in
+        [(&["disk", "shop"][..], 900_000, 1), (&["disk"], 150_000, 2), (&[], 700_000, 2)]
+    {
+        let mut driver = mesh();
+        fails(&mut driver, "disk", false, full_disk());
+        driver.pass(15_000);
+        fails(&mut driver, "shop", false, full_disk());
+        driver.pass(100_000);
+        for check in recovered {
+            passes(&mut driver, check);
+            driver.pass(20_000);
+        }
+        driver.pass(lasts);
+        let all = calls(&driver);
+        assert_eq!(all.len(), expected, "{recovered:?}: {}", driver.history());
+        let names_other = all.iter().any(|one| one.text.contains("This also affects disk."));
+        assert_eq!(names_other, recovered.is_empty(), "{all:?}");
+    }
+}
+
+#[test]
+fn question_does_not_wait_behind_a_message_that_offers_nothing() {
+    let (mut driver, cause) = (mesh(), Some(SharedCause::Service("shop".to_owned())));
+    fails(&mut driver, "site", false, cause.clone());
+    driver.pass(60_000);
+    fails(&mut driver, "shop", true, cause);
+    driver.pass(60_000);
+    assert_eq!(calls(&driver).len(), 2);
+}
+
+#[test]
+fn repair_by_a_person_does_not_count_as_a_recurring_one() {
+    for (is_by_person, warnings) in [(false, 1), (true, 0)] {
+        let mut driver = mesh();
+        driver.effects.insert("start".to_owned(), Effect::InVain);
+        for round in 1..=3 {
+            fails(&mut driver, "shop", false, None);
+            driver.until("the start", |driver| driver.executed().len() == round);
+            if is_by_person && round == 3 {
+                driver.until("the question", |driver| !calls(driver).is_empty());
+            }
+            passes(&mut driver, "shop");
+            driver.pass(200_000);
+        }
+        let all = messages(&driver);
+        assert_eq!(
+            all.iter().filter(|one| one.text.contains("again and again")).count(),
+            warnings,
+            "{all:?}"
+        );
+    }
+}
+
+#[test]
+fn repairs_of_different_items_do_not_recur_together() {
+    let documents = "[[check]]\nname = 'units'\nunit = '*'\nevery = '5s'\n[[runbook]]\nname = 'units'\n\
+        on = { check = 'units' }\nstep = [{ name = 'start', run = 'true' }]\n";
+    for (items, warnings) in [(["a", "b", "c"], 0), (["a", "a", "a"], 1)] {
+        let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+        driver.effects.insert("start".to_owned(), Effect::InVain);
+        let all = protocol::agent::Observation::Items(["a", "b", "c"].map(str::to_owned).into());
+        driver.host(2).observations.insert("units".to_owned(), all);
+        driver.pass(15_000);
+        for (done, item) in items.iter().enumerate() {
+            driver.host(2).findings.insert(format!("units:{item}"), Verdict::Fail);
+            driver.until("the start", |driver| driver.executed().len() > done);
+            passes(&mut driver, &format!("units:{item}"));
+            driver.pass(700_000);
+        }
+        assert_eq!(messages(&driver).len(), warnings, "{}", driver.history());
+    }
+}
