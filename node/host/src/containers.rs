@@ -8,10 +8,7 @@ use crate::{
 use jiff::Timestamp;
 use protocol::agent::environment::{CONTAINER, CONTAINER_SOCKET};
 use reqwest::{Method, Response, StatusCode};
-use serde::{
-    Deserialize,
-    de::{DeserializeOwned, IgnoredAny},
-};
+use serde::{Deserialize, de::DeserializeOwned};
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
@@ -57,6 +54,16 @@ pub(crate) struct Details {
     pub(crate) config: Config,
     pub(crate) host_config: HostConfig,
     network_settings: Option<NetworkSettings>,
+    /// The ID of its image.
+    image: String,
+    mounts: Option<Vec<Mount>>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Mount {
+    r#type: String,
+    source: String,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -92,6 +99,8 @@ pub(crate) struct HealthRun {
 pub(crate) struct Config {
     pub(crate) attach_stdin: bool,
     labels: Labels,
+    image: String,
+    env: Option<Vec<String>>,
     tty: bool,
     stop_timeout: Option<i64>,
 }
@@ -100,7 +109,7 @@ pub(crate) struct Config {
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct HostConfig {
     pub(crate) auto_remove: bool,
-    pub(crate) port_bindings: Option<BTreeMap<String, IgnoredAny>>,
+    pub(crate) port_bindings: Option<BTreeMap<String, serde_json::Value>>,
     network_mode: String,
     restart_policy: Option<RestartPolicy>,
 }
@@ -166,6 +175,30 @@ impl Event {
 impl Details {
     pub(crate) fn label(&self, key: &str) -> Option<&str> {
         label(&self.config.labels, key)
+    }
+
+    pub(crate) fn bind_mounts(&self) -> impl Iterator<Item = &str> {
+        self.mounts.iter().flatten().filter(|it| it.r#type == "bind").map(|it| it.source.as_str())
+    }
+
+    pub(crate) fn published_ports(&self) -> std::collections::BTreeSet<u16> {
+        let bindings = self.host_config.port_bindings.iter().flat_map(BTreeMap::values);
+        let bindings = bindings.filter_map(serde_json::Value::as_array).flatten();
+        bindings.filter_map(|it| it["HostPort"].as_str()?.parse().ok()).collect()
+    }
+
+    /// Its image, the keys of its variables and its mounts, each in a line.
+    pub(crate) fn description(&self) -> String {
+        let id: String = self.image.trim_start_matches("sha256:").chars().take(8).collect();
+        let keys = self
+            .config
+            .env
+            .iter()
+            .flatten()
+            .filter_map(|it| Some(format!("{}=\n", it.split_once('=')?.0)));
+        let mounts = self.bind_mounts().map(|path| format!("mount {path}\n"));
+        let lines: std::collections::BTreeSet<String> = keys.chain(mounts).collect();
+        format!("image {} {id}\n{}", self.config.image, String::from_iter(lines))
     }
 
     pub(crate) fn restart_policy(&self) -> &str {

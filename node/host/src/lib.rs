@@ -9,6 +9,7 @@
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
 //! - `services`: who has ended a unit or a container, and what its processes do.
+//! - `changes`: the last good state of each service, the cause of a failure, and the way back.
 //! - `sites`: the sites in the configuration of web servers.
 //! - `survey`: how busy the host is, and what no check sees.
 //! - [`containers`]: the API of Docker and Podman.
@@ -17,6 +18,8 @@
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
 
 pub mod attempt_journal;
+#[doc(hidden)]
+pub mod changes;
 pub mod checks;
 pub mod containers;
 pub mod environment;

@@ -44,6 +44,8 @@ pub mod tools;
 
 pub use result::CheckRun;
 #[doc(hidden)]
+pub use site::forget_page_errors;
+#[doc(hidden)]
 pub use {bound_probe::address_of, service::Judged};
 
 use crate::{

@@ -172,6 +172,12 @@ async fn is_starting(facts: &Facts, since: Duration) -> Result<bool, String> {
     }))
 }
 
+/// After a repair, only new errors say that the pages of a site are still broken.
+#[doc(hidden)]
+pub async fn forget_page_errors(facts: &Facts, check: &CheckSpec) {
+    facts.run_memory().lock::<SiteLog>(check).await.begin_anew();
+}
+
 async fn broken_page(
     facts: &Facts,
     check: &CheckSpec,

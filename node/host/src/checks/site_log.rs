@@ -40,6 +40,10 @@ impl SiteLog {
         Ok(self.errors.record(count, uptime()).then(|| self.latest.clone()))
     }
 
+    pub(super) fn begin_anew(&mut self) {
+        self.errors = PageErrors::default();
+    }
+
     pub(super) fn accept(&mut self) {
         (self.accepted, self.errors) = (self.latest.clone(), PageErrors::default());
     }

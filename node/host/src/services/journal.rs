@@ -4,7 +4,7 @@ use crate::{
     environment::Environment,
     process::{self, RunOptions},
 };
-use protocol::document::command::Command;
+use protocol::{document::command::Command, types::time::Timestamp};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +42,17 @@ pub(super) async fn last_lines(unit: &str, within: Duration) -> String {
     ])
     .await;
     text.lines().rev().collect::<Vec<_>>().join("\n")
+}
+
+/// The last lines of a unit in this time, with those that systemd has logged about it.
+pub(crate) async fn between(unit: &str, since: Timestamp, until: Option<Timestamp>) -> String {
+    let time = |at: Timestamp| format!("@{}.{:03}", at.millis() / 1_000, at.millis() % 1_000);
+    let (unit, since) = (format!("--unit={unit}"), format!("--since={}", time(since)));
+    let until = until.map(|at| format!("--until={}", time(at)));
+    let all = ["--output=cat", "--reverse", "--lines=200", &unit, &since]
+        .into_iter()
+        .chain(until.as_deref());
+    read(&Vec::from_iter(all)).await.lines().rev().collect::<Vec<_>>().join("\n")
 }
 
 async fn read(arguments: &[&str]) -> String {

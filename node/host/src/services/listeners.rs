@@ -21,7 +21,7 @@ const PROCESSES_MAX: usize = 16;
 pub(crate) struct UnitSockets {
     /// Each with the number of connections that it has not accepted yet.
     pub(crate) tcp: BTreeMap<SocketAddr, u32>,
-    unix: BTreeSet<String>,
+    pub(crate) unix: BTreeSet<String>,
     /// A signal has suspended its oldest process.
     pub(crate) is_suspended: bool,
 }

@@ -44,7 +44,7 @@ pub(crate) fn text(proc: &Path, pid: i32, file: &str) -> String {
         .into_owned()
 }
 
-pub(super) fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {
+pub(crate) fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
     files.filter_map(|file| fs::read_link(file.path()).ok())
 }

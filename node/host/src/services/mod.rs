@@ -6,11 +6,11 @@
 //! - `journal` reads what a unit has logged. `late_stops` hears a stop that follows a crash.
 
 mod activity;
-mod configuration;
+pub(crate) mod configuration;
 pub(crate) mod container;
 mod data_space;
 mod databases;
-mod journal;
+pub(crate) mod journal;
 mod late_stops;
 pub(crate) mod listeners;
 pub(crate) mod members;

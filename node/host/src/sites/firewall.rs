@@ -51,6 +51,11 @@ pub(crate) async fn blocks(proc: &Path, port: u16) -> Option<bool> {
         };
         Some(name)
     })?;
+    Some(Visitor { interface, port }.is_blocked_by(&ruleset().await?))
+}
+
+/// The rules without counters and without the elements of sets. `None` if they can't be read.
+pub(crate) async fn ruleset() -> Option<String> {
     let command = Command::Argv(
         ["nft", "--stateless", "--terse", "list", "ruleset"].map(str::to_owned).into(),
     );
@@ -58,8 +63,7 @@ pub(crate) async fn blocks(proc: &Path, port: u16) -> Option<bool> {
         RunOptions { output_max_bytes: OUTPUT_BYTES_MAX, apart: true, ..RunOptions::new(WITHIN) };
     let ran =
         process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
-    let is_whole = ran.end.is_success() && ran.output.len() < OUTPUT_BYTES_MAX / 2;
-    is_whole.then(|| Visitor { interface, port }.is_blocked_by(&ran.output))
+    (ran.end.is_success() && ran.output.len() < OUTPUT_BYTES_MAX / 2).then_some(ran.output)
 }
 
 fn tables(ruleset: &str) -> Vec<Table<'_>> {

@@ -8,7 +8,7 @@ use node_disk::{
 };
 use parking_lot::Mutex;
 use protocol::{
-    service::{Expectations, ServiceHistory, SiteHistory},
+    service::{CrashLoop, Expectations, ServiceHistory, SiteHistory},
     types::time::Timestamp,
 };
 use rustix::time::{ClockId, clock_gettime};
@@ -61,6 +61,20 @@ struct Stored {
 impl ServiceMemory {
     pub(crate) fn get(&self, service: &str) -> ServiceHistory {
         self.stored.lock().services.get(service).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.stored.lock().services.is_empty()
+    }
+
+    /// Whether this unit or container was started after a crash loop, and has not crashed since.
+    pub fn is_on_trial(&self, name: &str) -> bool {
+        let stored = self.stored.lock();
+        let mut own = stored
+            .services
+            .iter()
+            .filter(|(key, _)| key.rsplit([' ', '/', ':']).next() == Some(name));
+        own.any(|(_, history)| history.crash_loop(uptime()) == Some(CrashLoop::OnTrial))
     }
 
     pub(crate) fn update(
@@ -172,7 +186,7 @@ impl ServiceMemory {
 
     /// The agent restarts when a full disk has space again, and the next one needs what has happened meanwhile.
     pub async fn save_at_stop(&self, file: PathBuf) {
-        if self.stored.lock().services.is_empty() {
+        if self.is_empty() {
             return;
         }
         if let Err(error) = self.save(file.clone()).await {

@@ -55,6 +55,7 @@ const IN_USE: &str = "--state=active,activating,deactivating,reloading,refreshin
 const DETAILS: &str = "Result,Restart,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
     ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
     Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
+    ExecStartPre,ExecStartPost,WorkingDirectory,User,CanReload,\
     ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
 
 /// After so many restarts by systemd, a short run is part of a crash loop.

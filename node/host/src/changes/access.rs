@@ -1,0 +1,117 @@
+//! Reads and writes a path with the rights of whoever can change the folders above it.
+//!
+//! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
+
+use rustix::{
+    fs::{Mode, OFlags},
+    process::{Gid, Uid, geteuid},
+    thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
+};
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::fs::MetadataExt,
+    path::Path,
+};
+
+const NOBODY: u32 = 65_534;
+const STICKY: u32 = 0o1000;
+
+/// Who can change a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writer {
+    Agent,
+    User(u32),
+    /// Several users, or the path has a link.
+    Unclear,
+}
+
+impl Writer {
+    pub(super) fn above(path: &Path) -> Self {
+        let mut found = Self::Agent;
+        for folder in path.ancestors().skip(1).filter_map(|it| it.symlink_metadata().ok()) {
+            let is_shared =
+                folder.mode() & 0o002 != 0 || (folder.mode() & 0o020 != 0 && folder.gid() != 0);
+            let is_own = [0, geteuid().as_raw()].contains(&folder.uid());
+            let is_public = is_shared && folder.mode() & STICKY == 0;
+            found = match found {
+                _ if folder.is_symlink()
+                    || (is_public && (is_own || folder.mode() & 0o002 != 0)) =>
+                {
+                    Self::Unclear
+                }
+                _ if is_own => found,
+                Self::Agent => Self::User(folder.uid()),
+                Self::User(uid) if uid == folder.uid() => found,
+                Self::User(_) | Self::Unclear => Self::Unclear,
+            };
+        }
+        found
+    }
+
+    /// Whether no other user can change what this file says.
+    pub(super) fn is_trusted(path: &Path) -> bool {
+        let is_own = |file: fs::Metadata| {
+            [0, geteuid().as_raw()].contains(&file.uid())
+                && (file.is_symlink() || file.mode() & 0o022 == 0)
+        };
+        Self::above(path) == Self::Agent && path.symlink_metadata().is_ok_and(is_own)
+    }
+
+    /// Runs the work in a thread with these rights. Linux keeps them for each thread.
+    pub(super) fn run<T: Send>(self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        let uid = match self {
+            Self::User(uid) if geteuid().is_root() => uid,
+            Self::Unclear if geteuid().is_root() => NOBODY,
+            Self::Agent | Self::User(_) | Self::Unclear => return work(),
+        };
+        let groups: Vec<Gid> = groups_of(uid).into_iter().map(Gid::from_raw).collect();
+        let restricted = move || {
+            let (uid, gid) = (Uid::from_raw(uid), groups[0]);
+            set_thread_groups(&groups)?;
+            set_thread_res_gid(gid, gid, gid)?;
+            set_thread_res_uid(uid, uid, uid)?;
+            work()
+        };
+        std::thread::scope(|scope| {
+            let thread = std::thread::Builder::new().spawn_scoped(scope, restricted)?;
+            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
+    }
+}
+
+/// Follows no link at the end of the path, and doesn't wait for a pipe.
+pub(super) fn open(path: &Path) -> io::Result<File> {
+    let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+    let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
+    let kind = file.metadata()?.file_type();
+    if kind.is_file() || kind.is_dir() {
+        Ok(file)
+    } else {
+        Err(io::Error::other("it is no regular file"))
+    }
+}
+
+fn entries(database: &str) -> Vec<Vec<String>> {
+    let text = fs::read(Path::new("/etc").join(database)).unwrap_or_default();
+    let fields = |line: &str| line.split(':').map(str::to_owned).collect::<Vec<_>>();
+    String::from_utf8_lossy(&text).lines().map(fields).filter(|all| all.len() >= 4).collect()
+}
+
+/// The name of a local user or group, or else its number.
+pub(super) fn name_in(database: &str, id: u32) -> String {
+    let found = entries(database).into_iter().find(|fields| fields[2].parse() == Ok(id));
+    found.map_or_else(|| id.to_string(), |fields| fields[0].clone())
+}
+
+/// The primary group comes first.
+fn groups_of(uid: u32) -> Vec<u32> {
+    let Some(user) = entries("passwd").into_iter().find(|fields| fields[2].parse() == Ok(uid))
+    else {
+        return vec![NOBODY];
+    };
+    let groups = entries("group").into_iter();
+    let others = groups.filter(|group| group[3].split(',').any(|name| name == user[0]));
+    let primary = user[3].parse().unwrap_or(NOBODY);
+    [primary].into_iter().chain(others.filter_map(|group| group[2].parse().ok())).collect()
+}

@@ -1,0 +1,59 @@
+//! Lists the changes on this host from its store. It needs no running agent.
+
+use super::store::{HISTORY, Lookup, SERVICES, Store};
+use protocol::types::time::Timestamp;
+use protocol_changes::{Change, History, Services};
+use serde::Serialize;
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Listing {
+    /// Newest first.
+    pub changes: Vec<ChangeRow>,
+    /// The files that have no copy for lack of space, and the folders that have too many files.
+    pub not_kept: Vec<String>,
+    /// The space that the store takes.
+    pub bytes: u64,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct ChangeRow {
+    pub at: Timestamp,
+    pub subject: String,
+    /// `created`, `removed` or `changed`.
+    pub kind: String,
+    pub summary: String,
+    pub lines: Vec<String>,
+    pub services: Vec<String>,
+    /// Those of them that have not started or reloaded since.
+    pub not_loaded_by: Vec<String>,
+}
+
+/// `None` if the agent has recorded nothing yet.
+pub fn list(store: &Store, since: Timestamp) -> anyhow::Result<Option<Listing>> {
+    let Some(history) = store.read::<History>(HISTORY)? else { return Ok(None) };
+    let services: Services = store.read(SERVICES)?.unwrap_or_default();
+    let row = |change: Change| {
+        let path = change.subject.path().unwrap_or_default();
+        let owners = || services.iter().filter(|(_, it)| it.role_of(path).is_some());
+        let is_loaded = |it: &protocol_changes::Service| {
+            it.only_accesses(path) || it.loads().last() >= Some(&change.at)
+        };
+        ChangeRow {
+            at: change.at,
+            subject: change.subject.to_string(),
+            kind: change.verb().trim_start_matches("was ").to_owned(),
+            summary: change.summary(None),
+            lines: change.lines(),
+            services: owners().map(|(name, _)| name.clone()).collect(),
+            not_loaded_by: owners()
+                .filter(|(_, it)| !is_loaded(it))
+                .map(|(name, _)| name.clone())
+                .collect(),
+        }
+    };
+    let changes =
+        history.changes_since(since, &Lookup(store, &services)).into_iter().map(row).collect();
+    let not_kept =
+        history.without_space().map(ToString::to_string).chain(history.incomplete.iter().cloned());
+    Ok(Some(Listing { changes, not_kept: not_kept.collect(), bytes: store.bytes() }))
+}

@@ -1,0 +1,117 @@
+//! Notices when a watched service has started or reloaded, and then finds its files again.
+
+use super::service_files;
+use crate::{
+    containers::{self, Container},
+    services::{container::age, listeners::oldest_members, unit::state_of, uptime},
+    system::{Facts, processes, service_memory::wall_clock, systemd_units::UnitState},
+};
+use node_disk::blocking::run_blocking;
+use protocol::types::time::Timestamp;
+use protocol_changes::{Service, Services, Subject};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// The runs of a crash loop are shorter.
+pub(super) const RUNS_FOR: Duration = Duration::from_secs(10);
+
+/// A slow service has opened its ports by then, so it is examined a second time.
+const SETTLED_AFTER: Duration = Duration::from_secs(120);
+
+const SERVICES_MAX: usize = 200;
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(30 * 86_400);
+
+pub(super) fn before_now(age: Duration) -> Timestamp {
+    let age = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+    Timestamp::from_millis(wall_clock().millis().saturating_sub(age))
+}
+
+/// The time from the boot to the latest start or reload of an active unit.
+pub(super) fn loaded(proc: &Path, state: &UnitState) -> Duration {
+    // `nginx -s reload` bypasses systemd, but replaces all workers.
+    let is_nginx = ["nginx.service", "openresty.service"].contains(&state.unit.name.as_str());
+    let pids = if is_nginx { oldest_members(proc, state.text("ControlGroup")) } else { Vec::new() };
+    let worker = pids.get(1).and_then(|pid| processes::one(proc, *pid));
+    let by_worker = worker.map(|it| Duration::from_secs(it.started_after_seconds));
+    by_worker.unwrap_or_default().max(state.time("StateChange"))
+}
+
+/// Returns the texts that describe the containers which have started.
+pub(super) async fn update(
+    services: &mut Services,
+    facts: &Facts,
+    private: &[PathBuf],
+) -> Result<BTreeMap<Subject, String>, String> {
+    if facts.places().systemd.exists() {
+        let all = facts.recent_unit_states().await;
+        let is_watched = |state: &&UnitState| {
+            let name = &state.unit.name;
+            state.unit.active == "active"
+                && !name.starts_with("hearten")
+                && facts.services().get(name).was_seen_running
+        };
+        for state in all.as_ref().as_ref()?.iter().filter(is_watched) {
+            update_unit(services, facts, state, private).await?;
+        }
+    }
+    let mut texts = BTreeMap::new();
+    for name in containers::keys("", None).iter().flat_map(|key| facts.services().expected(key)) {
+        let Ok(container) = Container::find(&name, None).await else { continue };
+        let ran_for = age(container.details.state.times()[0]);
+        texts.insert(Subject::Container(name.clone()), container.details.description());
+        let run = container.details.state.times()[0].to_string();
+        let due = due(services, &name, run, ran_for)
+            .filter(|_| container.details.state.status == "running");
+        let Some(mut service) = due else { continue };
+        let private = private.to_vec();
+        let found = run_blocking(move || {
+            service_files::of_container(&mut service, &container, &private);
+            service.is_container = true;
+            service
+        });
+        services.insert(name, found.await.map_err(|error| error.to_string())?);
+    }
+    services.retain(|_, service| wall_clock().since(service.seen_at) < FORGOTTEN_AFTER);
+    Ok(texts)
+}
+
+async fn update_unit(
+    services: &mut Services,
+    facts: &Facts,
+    listed: &UnitState,
+    private: &[PathBuf],
+) -> Result<(), String> {
+    let (name, proc) = (&listed.unit.name, facts.places().proc.clone());
+    let loaded = loaded(&proc, listed);
+    let run = format!("{} {}", listed.text("InvocationID"), loaded.as_secs());
+    let due = due(services, name, run, uptime().saturating_sub(loaded));
+    let Some(mut service) = due.filter(|_| listed.text("ReloadResult") == "success") else {
+        return Ok(());
+    };
+    let (state, private) = (state_of(facts, name).await?, private.to_vec());
+    // The list can be older than the end of this run.
+    if state.unit.active == "active" && state.time("StateChange") == listed.time("StateChange") {
+        let found = run_blocking(move || {
+            service_files::of_unit(&mut service, &state, &proc, &private);
+            service
+        });
+        services.insert(name.clone(), found.await.map_err(|error| error.to_string())?);
+    }
+    Ok(())
+}
+
+/// The service with this load, if its files have to be found again. That also happens once per day.
+fn due(services: &Services, name: &str, run: String, age: Duration) -> Option<Service> {
+    let (known, now) = (services.get(name), wall_clock());
+    let run = format!("{run} {} {}", age >= SETTLED_AFTER, age.as_secs() / 86_400);
+    if age < RUNS_FOR || known.map_or(services.len() >= SERVICES_MAX, |known| known.run == run) {
+        return None;
+    }
+    let mut service = known.cloned().unwrap_or_default();
+    service.record_load(before_now(age));
+    (service.run, service.seen_at) = (run, now);
+    Some(service)
+}

@@ -1,0 +1,318 @@
+//! Walks the roots, and adds what has changed to the history. A file is only read if its inode has changed.
+
+use super::{
+    access::{self, Writer},
+    store::{Store, hash_of},
+};
+use crate::services::configuration::changed_at;
+use data_encoding::HEXLOWER;
+use protocol::types::time::Timestamp;
+use protocol_changes::{History, Kind, Root, Scope, Sighting, State, Subject};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    fs::{self, Metadata},
+    hash::{Hash, Hasher},
+    io::{self, Read},
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    time::UNIX_EPOCH,
+};
+
+const PATHS_MAX: usize = 10_000;
+const TREE_PATHS_MAX: usize = 6_000;
+const OTHER_PATHS_MAX: usize = 400;
+
+const COPY_BYTES_MAX: u64 = 2 << 20;
+const HASH_BYTES_MAX: u64 = 512 << 20;
+
+/// Programs write these all the time, or they are large and belong to packages.
+const SKIPPED: [&str; 9] = [
+    "/etc/ssl/certs",
+    "/etc/fonts",
+    "/etc/alternatives",
+    "/etc/selinux",
+    "/etc/lvm",
+    "/etc/pve",
+    "/etc/mtab",
+    "/etc/adjtime",
+    "/etc/ld.so.cache",
+];
+const SKIPPED_NAMES: [&str; 8] =
+    [".git", "node_modules", "venv", ".venv", "vendor", "__pycache__", ".pwd.lock", ".updated"];
+const LEFT_BY_TOOLS: [&str; 9] =
+    ["~", "-", ".swp", ".swo", ".dpkg-new", ".dpkg-old", ".dpkg-dist", ".dpkg-tmp", ".rpmnew"];
+
+/// The files of an application that are no data, and its folders that are.
+const SETTINGS: [&str; 15] = [
+    ".conf",
+    ".cnf",
+    ".cfg",
+    ".ini",
+    ".yml",
+    ".yaml",
+    ".toml",
+    ".env",
+    ".properties",
+    "Caddyfile",
+    "config.json",
+    "settings.json",
+    "package.json",
+    ".htaccess",
+    ".service",
+];
+const SCRIPTS: [&str; 7] = [".py", ".js", ".mjs", ".php", ".rb", ".pl", ".sh"];
+const DATA: [&str; 9] =
+    ["data", "uploads", "storage", "cache", "tmp", "log", "logs", "sessions", "backups"];
+
+const KEY_FILES: [&str; 8] =
+    [".key", "_key", ".p12", ".pfx", ".jks", ".keytab", "shadow", "opasswd"];
+
+pub(super) fn is_setting(path: &str) -> bool {
+    SETTINGS.iter().any(|end| path.ends_with(end))
+}
+
+pub(super) fn is_script(path: &str) -> bool {
+    SCRIPTS.iter().any(|end| path.ends_with(end))
+}
+
+pub(super) fn is_packaged(path: &str) -> bool {
+    ["/usr/", "/bin/", "/sbin/", "/lib/"].iter().any(|start| path.starts_with(start))
+        && !path.starts_with("/usr/local/")
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Found {
+    /// `None` for a root that doesn't exist.
+    pub(super) file: Option<Metadata>,
+    pub(super) has_content: bool,
+}
+
+impl Found {
+    fn stamp(&self) -> u64 {
+        let mut hasher = std::hash::DefaultHasher::new();
+        if let Some(file) = &self.file {
+            (file.mode(), file.uid(), file.gid()).hash(&mut hasher);
+            if self.has_content && !file.is_dir() {
+                (file.ino(), file.len(), changed_at(file)).hash(&mut hasher);
+            }
+        }
+        hasher.finish()
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Walk {
+    pub(super) paths: BTreeMap<String, Found>,
+    pub(super) incomplete: BTreeSet<String>,
+}
+
+impl Walk {
+    /// Nothing in or below the `private` paths is visited.
+    pub(super) fn of(roots: &BTreeSet<Root>, private: &[PathBuf]) -> Self {
+        let mut walk = Self::default();
+        let is_in_tree = |root: &Root| {
+            roots
+                .iter()
+                .any(|it| it.scope == Scope::Tree && it.path != root.path && it.covers(&root.path))
+        };
+        // The files of the services come first, in case that the tree around them is too large.
+        let (inner, outer): (Vec<_>, Vec<_>) = roots.iter().partition(|root| is_in_tree(root));
+        let (mut visited, all) = (BTreeSet::new(), inner.into_iter().chain(outer));
+        for root in
+            all.filter(|root| !private.iter().any(|it| Path::new(&root.path).starts_with(it)))
+        {
+            if visited.insert((root.path.clone(), root.scope)) {
+                walk.add(root, private, &visited);
+            }
+        }
+        walk
+    }
+
+    fn add(&mut self, root: &Root, private: &[PathBuf], visited: &BTreeSet<(String, Scope)>) {
+        let has_content = matches!(root.scope, Scope::Tree | Scope::Application);
+        let top = fs::symlink_metadata(&root.path).ok();
+        let device =
+            top.as_ref().filter(|it| it.is_dir() && root.scope != Scope::Access).map(Metadata::dev);
+        let mut open = VecDeque::from_iter(device.map(|_| root.path.clone()));
+        self.insert(root.path.clone(), Found { file: top, has_content });
+        let mut left = if root.scope == Scope::Tree { TREE_PATHS_MAX } else { OTHER_PATHS_MAX };
+        while let Some(folder) = open.pop_front() {
+            let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+            // The order must not depend on the file system, because the end may be left out.
+            let entries = entries
+                .take(TREE_PATHS_MAX)
+                .filter_map(|it| Some((it.file_name().into_string().ok()?, it)));
+            for (name, entry) in entries.collect::<BTreeMap<_, _>>() {
+                let path = format!("{folder}/{name}");
+                let is_private = private.iter().any(|it| it.as_os_str() == path.as_str());
+                if is_private
+                    || SKIPPED.contains(&path.as_str())
+                    || SKIPPED_NAMES.contains(&name.as_str())
+                    || LEFT_BY_TOOLS.iter().any(|end| name.ends_with(end))
+                {
+                    continue;
+                }
+                if left == 0 || self.paths.len() >= PATHS_MAX {
+                    self.incomplete.insert(root.path.clone());
+                    return;
+                }
+                left -= 1;
+                let Ok(file) = entry.metadata() else { continue };
+                let is_data = root.scope != Scope::Tree && DATA.contains(&name.as_str());
+                let is_done =
+                    root.scope == Scope::Tree && visited.contains(&(path.clone(), Scope::Tree));
+                if file.is_dir() && !is_data && !is_done && Some(file.dev()) == device {
+                    open.push_back(path.clone());
+                }
+                if root.scope != Scope::Application
+                    || file.is_dir()
+                    || is_setting(&name)
+                    || is_script(&name)
+                {
+                    self.insert(path, Found { file: Some(file), has_content });
+                }
+            }
+        }
+    }
+
+    fn insert(&mut self, path: String, found: Found) {
+        let is_special =
+            found.file.as_ref().is_some_and(|it| !(it.is_file() || it.is_dir() || it.is_symlink()));
+        if !is_special {
+            self.paths
+                .entry(path)
+                .and_modify(|known| known.has_content |= found.has_content)
+                .or_insert(found);
+        }
+    }
+
+    /// The same for two walks that have found the same.
+    pub(super) fn fingerprint(&self, hasher: &mut impl Hasher) {
+        self.paths.iter().for_each(|(path, found)| (path, found.stamp()).hash(hasher));
+    }
+
+    /// The files that fit `is_wanted` get their copies first.
+    pub(super) fn record(
+        &self,
+        history: &mut History,
+        copies: &mut Copies<'_>,
+        is_wanted: impl Fn(&str) -> bool,
+        now: Timestamp,
+    ) {
+        let is_gone = |path: &str| {
+            fs::symlink_metadata(path).is_err_and(|it| it.kind() != io::ErrorKind::PermissionDenied)
+        };
+        let unseen =
+            history.subjects().filter_map(Subject::path).filter(|it| !self.paths.contains_key(*it));
+        for path in Vec::from_iter(unseen.map(str::to_owned)) {
+            let (is_gone, subject) = (is_gone(&path), Subject::File(path.clone()));
+            let was_changed = history.changed_at(&subject).is_some();
+            if is_gone && (was_changed || history.current(&subject).is_some()) {
+                history.record(&subject, removal(&path), now);
+            } else {
+                history.forget(&subject);
+            }
+        }
+        let (first, rest): (Vec<_>, Vec<_>) =
+            self.paths.iter().partition(|(path, _)| is_wanted(path));
+        for (path, found) in first.into_iter().chain(rest) {
+            let (subject, stamp) = (Subject::File(path.clone()), found.stamp());
+            if !history.has_stamp(&subject, stamp) {
+                let seen = found.file.as_ref().map_or_else(
+                    || removal(path),
+                    |file| copies.sighting(path, file, found.has_content),
+                );
+                history.record(
+                    &subject,
+                    Sighting { stamp: if copies.error.is_some() { 0 } else { stamp }, ..seen },
+                    now,
+                );
+            }
+        }
+    }
+}
+
+fn time_of(file: &Metadata) -> Timestamp {
+    Timestamp::default().plus(changed_at(file).duration_since(UNIX_EPOCH).unwrap_or_default())
+}
+
+/// The folder above it knows when that was.
+fn removal(path: &str) -> Sighting {
+    let folder = Path::new(path).ancestors().find_map(|it| it.symlink_metadata().ok());
+    Sighting { changed_at: folder.as_ref().map(time_of).unwrap_or_default(), ..Sighting::default() }
+}
+
+/// Adds the copies of one scan to the store.
+pub(super) struct Copies<'a> {
+    store: &'a Store,
+    room: u64,
+    /// After it, nothing else is written, and the next scan tries again.
+    pub(super) error: Option<io::Error>,
+}
+
+impl<'a> Copies<'a> {
+    pub(super) fn new(store: &'a Store) -> Self {
+        Self { store, room: store.room(), error: None }
+    }
+
+    /// Returns whether it fits.
+    pub(super) fn add(&mut self, bytes: &[u8]) -> bool {
+        if self.error.is_some() {
+            return true;
+        }
+        self.store.add_copy(bytes, &mut self.room).unwrap_or_else(|error| {
+            self.error = Some(error);
+            true
+        })
+    }
+
+    fn sighting(&mut self, path: &str, file: &Metadata, has_content: bool) -> Sighting {
+        let (state, bytes) = read(Path::new(path), file, has_content);
+        let is_own = has_content && file.is_file() && !is_packaged(path) && !is_key_file(path);
+        let is_program = file.mode() & 0o111 != 0;
+        let lacks_space = is_own
+            && bytes.map_or(file.len() > COPY_BYTES_MAX, |bytes| {
+                (is_program || !bytes.contains(&0)) && !has_key(&bytes) && !self.add(&bytes)
+            });
+        Sighting { state: Some(state), changed_at: time_of(file), stamp: 0, lacks_space }
+    }
+}
+
+fn is_key_file(path: &str) -> bool {
+    KEY_FILES.iter().any(|end| path.ends_with(end)) || path.contains("/private/")
+}
+
+fn has_key(bytes: &[u8]) -> bool {
+    ["PRIVATE KEY-----", "PrivateKey =", "PrivateKey=", "AGE-SECRET-KEY-", "OpenVPN Static key"]
+        .iter()
+        .any(|sign| memchr::memmem::find(bytes, sign.as_bytes()).is_some())
+}
+
+/// The state of a path, and the content of a small file.
+pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, Option<Vec<u8>>) {
+    let mut state =
+        State { uid: file.uid(), gid: file.gid(), mode: file.mode() & 0o7777, ..State::default() };
+    if file.is_dir() {
+        return (State { kind: Kind::Folder, ..state }, None);
+    } else if file.is_symlink() {
+        let content = path.read_link().unwrap_or_default().to_string_lossy().into_owned();
+        return (State { kind: Kind::Link, content, ..state }, None);
+    } else if !has_content || file.len() > HASH_BYTES_MAX {
+        return (state, None);
+    }
+    let content = Writer::above(path).run(|| {
+        let (mut opened, mut bytes) = (access::open(path)?.take(HASH_BYTES_MAX), Vec::new());
+        if file.len() <= COPY_BYTES_MAX {
+            opened.take(COPY_BYTES_MAX).read_to_end(&mut bytes)?;
+            return Ok((hash_of(&bytes), Some(bytes)));
+        }
+        let mut hasher = Sha256::new();
+        io::copy(&mut opened, &mut hasher)?;
+        Ok((HEXLOWER.encode(&hasher.finalize()), None))
+    });
+    let content = content.inspect_err(|error| tracing::debug!(path = %path.display(), %error, "only the mode of a file is watched"));
+    let (hash, bytes) = content.unwrap_or_default();
+    state.content = hash;
+    (state, bytes)
+}

@@ -1,0 +1,214 @@
+//! The folder `changes` of the data directory. Only the agent's user can read it.
+//!
+//! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
+//! by their hashes. `undone` has both versions of each file that a step has replaced. A damaged part counts as missing.
+
+use super::access::{Writer, name_in};
+use data_encoding::HEXLOWER;
+use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
+use protocol_changes::{History, Host, Kind, Role, Services, State, Undo};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use sha2::{Digest, Sha256};
+use std::{
+    collections::BTreeSet,
+    fs::{self, DirBuilder},
+    io::{self, Write},
+    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+pub(super) const HISTORY: &str = "history.json";
+pub(super) const SERVICES: &str = "services.json";
+pub(super) const INCIDENTS: &str = "incidents.json";
+
+const VERSION: u32 = 1;
+
+/// The rest of 64 MiB is for the new history while it is written, and for the next undo.
+const BYTES_MAX: u64 = 52 << 20;
+
+/// Beyond this, the copies of earlier versions make room.
+const EARLIER_UP_TO: u64 = 40 << 20;
+
+/// Of all versions that one undo saves.
+const UNDO_BYTES_MAX: u64 = 6 << 20;
+const UNDONE_KEPT: usize = 3;
+
+#[derive(Debug, Clone)]
+pub struct Store(PathBuf);
+
+#[derive(Serialize, Deserialize)]
+struct Stored<T> {
+    version: u32,
+    value: T,
+}
+
+pub(super) fn hash_of(bytes: &[u8]) -> String {
+    HEXLOWER.encode(&Sha256::digest(bytes))
+}
+
+fn create(folder: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder)
+}
+
+fn bytes_below(path: &Path) -> u64 {
+    let Ok(file) = path.symlink_metadata() else { return 0 };
+    let entries = fs::read_dir(path).into_iter().flatten().flatten();
+    file.blocks() * 512 + entries.map(|entry| bytes_below(&entry.path())).sum::<u64>()
+}
+
+impl Store {
+    pub fn of(data: &Path) -> Self {
+        Self(data.join("changes"))
+    }
+
+    pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {
+        let Some(bytes) = read_if_present(&self.0.join(name))? else { return Ok(None) };
+        let Stored { version, value } = serde_json::from_slice(&bytes)?;
+        anyhow::ensure!(version == VERSION, "it has the unknown version {version}");
+        Ok(Some(value))
+    }
+
+    pub(super) fn load<T: DeserializeOwned + Default>(&self, name: &str) -> T {
+        let read = self.read(name).inspect_err(|error| {
+            tracing::warn!(file = %self.0.join(name).display(), %error, "the record of changes begins anew");
+        });
+        read.ok().flatten().unwrap_or_default()
+    }
+
+    pub(super) fn save(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
+        create(&self.0)?;
+        let bytes = serde_json::to_vec(&Stored { version: VERSION, value })?;
+        write_durably(&self.0.join(name), &bytes, PRIVATE)
+    }
+
+    /// The space that it takes on the disk.
+    pub fn bytes(&self) -> u64 {
+        bytes_below(&self.0)
+    }
+
+    pub(super) fn room(&self) -> u64 {
+        BYTES_MAX.saturating_sub(self.bytes())
+    }
+
+    fn copy_path(&self, hash: &str) -> Option<PathBuf> {
+        let is_hash = hash.len() == 64 && hash.chars().all(|c| c.is_ascii_hexdigit());
+        is_hash.then(|| self.0.join("copies").join(hash))
+    }
+
+    /// `None` if it is missing or damaged.
+    pub(super) fn copy(&self, hash: &str) -> Option<Vec<u8>> {
+        fs::read(self.copy_path(hash)?).ok().filter(|bytes| hash_of(bytes) == hash)
+    }
+
+    /// Returns `false` if it doesn't fit into `room`. The hash shows a copy that a power failure has cut.
+    pub(super) fn add_copy(&self, bytes: &[u8], room: &mut u64) -> io::Result<bool> {
+        let hash = hash_of(bytes);
+        let Some(path) = self.copy_path(&hash).filter(|_| self.copy(&hash).is_none()) else {
+            return Ok(true);
+        };
+        let size = u64::try_from(bytes.len()).unwrap_or(u64::MAX).next_multiple_of(4_096);
+        let Some(left) = room.checked_sub(size) else { return Ok(false) };
+        *room = left;
+        create(&self.0.join("copies"))?;
+        let mut file =
+            fs::File::options().write(true).create(true).truncate(true).mode(PRIVATE).open(path)?;
+        file.write_all(bytes).map(|()| true)
+    }
+
+    /// Removes the copies that the history doesn't need, and the oldest ones if space is short.
+    pub(super) fn tidy(&self, history: &History) -> io::Result<()> {
+        let (mut kept, earlier): (BTreeSet<&str>, _) = history.hashes();
+        let size = |hash: &str| self.copy_path(hash).map_or(0, |path| bytes_below(&path));
+        let mut total: u64 = kept.iter().map(|hash| size(hash)).sum();
+        // The latest earlier versions are the way back, however large the current ones are.
+        total = total.min(EARLIER_UP_TO - UNDO_BYTES_MAX);
+        for hash in earlier {
+            if !kept.contains(hash) && total + size(hash) <= EARLIER_UP_TO {
+                total += size(hash);
+                kept.insert(hash);
+            }
+        }
+        for entry in fs::read_dir(self.0.join("copies")).into_iter().flatten().flatten() {
+            if !entry.file_name().to_str().is_some_and(|name| kept.contains(name)) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The content that this version needs. A version that is no file needs none.
+    pub(super) fn content(&self, state: Option<&State>) -> Option<Vec<u8>> {
+        state
+            .filter(|it| it.kind == Kind::File)
+            .map_or(Some(Vec::new()), |it| self.copy(&it.content))
+    }
+
+    /// Writes both versions of each path to the disk, for people. Returns their folder.
+    pub(super) fn keep_versions(&self, name: &str, all: &[Undo]) -> io::Result<PathBuf> {
+        let undone = self.0.join("undone");
+        create(&undone)?;
+        let mut older: Vec<_> =
+            fs::read_dir(&undone)?.flatten().map(|entry| entry.path()).collect();
+        older.sort_by_cached_key(|path| path.metadata().and_then(|it| it.modified()).ok());
+        let excess = (older.len() + 1).saturating_sub(UNDONE_KEPT);
+        older.iter().take(excess).try_for_each(fs::remove_dir_all)?;
+        let (folder, mut total) = (undone.join(name), 0);
+        for undo in all.iter().filter(|undo| !undo.keeps_content()) {
+            for (side, state) in [("good", &undo.good), ("replaced", &undo.replaced)] {
+                let Some(file) = state.as_ref().filter(|it| it.kind == Kind::File) else {
+                    continue;
+                };
+                let missing = || io::Error::other(format!("the copy of {} is lost", undo.path));
+                let bytes = self.copy(&file.content).ok_or_else(missing)?;
+                total += u64::try_from(bytes.len()).unwrap_or(UNDO_BYTES_MAX);
+                if total > UNDO_BYTES_MAX {
+                    return Err(io::Error::other("the files are too large"));
+                }
+                let path = folder.join(side).join(undo.path.trim_start_matches('/'));
+                create(path.parent().unwrap_or(&folder))?;
+                write_durably(&path, &bytes, PRIVATE)?;
+            }
+        }
+        create(&folder)?;
+        write_durably(
+            &folder.join("owners-and-modes.json"),
+            &serde_json::to_vec_pretty(all)?,
+            PRIVATE,
+        )?;
+        rustix::fs::syncfs(fs::File::open(&folder)?)?;
+        Ok(folder)
+    }
+}
+
+/// The store, together with the services of this host.
+pub(super) struct Lookup<'a>(pub(super) &'a Store, pub(super) &'a Services);
+
+impl Host for Lookup<'_> {
+    fn text(&self, hash: &str) -> Option<String> {
+        let bytes = self.0.copy(hash).filter(|bytes| !bytes.contains(&0))?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    fn owner(&self, state: &State) -> String {
+        format!("{}:{}", name_in("passwd", state.uid), name_in("group", state.gid))
+    }
+
+    fn is_environment(&self, path: &str) -> bool {
+        let mut roots = self.1.values().flat_map(|service| &service.roots);
+        roots.any(|root| root.role == Role::Environment && root.covers(path))
+    }
+
+    fn can_undo(&self, undo: &Undo) -> bool {
+        let both = || [&undo.good, &undo.replaced].into_iter().map(Option::as_ref);
+        let is_writable = match Writer::above(Path::new(&undo.path)) {
+            Writer::Agent => true,
+            Writer::User(uid) => both().flatten().all(|state| state.uid == uid),
+            Writer::Unclear => false,
+        };
+        let is_known = |state: Option<&State>| {
+            state.is_none_or(|it| it.kind != Kind::Folder) && self.0.content(state).is_some()
+        };
+        let has_folder = Path::new(&undo.path).parent().is_some_and(Path::is_dir);
+        is_writable && has_folder && (undo.keeps_content() || both().all(is_known))
+    }
+}

@@ -1,0 +1,184 @@
+//! The store and the way back, with real files.
+
+use super::{
+    listing::list,
+    recorder::Recorder,
+    restore, scan,
+    store::{HISTORY, Lookup, Store},
+};
+use crate::system::service_memory::wall_clock;
+use protocol::types::time::Timestamp;
+use protocol_changes::{History, Host, Services, State, Subject, Undo};
+use std::{collections::BTreeMap, fs, path::PathBuf, process::Command};
+
+struct Folder {
+    top: PathBuf,
+    store: Store,
+    recorder: Recorder,
+    _kept: tempfile::TempDir,
+}
+
+impl Folder {
+    fn new(script: &str) -> Self {
+        let kept = tempfile::tempdir().unwrap();
+        let top = kept.path().canonicalize().unwrap();
+        fs::create_dir(top.join("etc")).unwrap();
+        let store = Store::of(&top);
+        let recorder = Recorder::open(&store, top.join("etc").to_str().unwrap());
+        let mut folder = Self { top, store, recorder, _kept: kept };
+        folder.work(&format!("chmod 755 .. .; {script}"));
+        folder
+    }
+
+    fn shell(&self, script: &str) -> String {
+        // The times of inodes come from a coarse clock.
+        let tick = "touch ../a ../b; for n in 1 2; do touch ../a; until [ ../b -nt ../a ]; do touch ../b; done; done";
+        let mut command = Command::new("sh");
+        let ran = command
+            .args(["-ec", &format!("umask 022; {tick}; {script}")])
+            .current_dir(self.top.join("etc"))
+            .output()
+            .unwrap();
+        assert!(ran.status.success(), "{script}: {ran:?}");
+        String::from_utf8(ran.stdout).unwrap()
+    }
+
+    fn work(&mut self, script: &str) {
+        self.shell(script);
+        self.recorder.scan(
+            &self.store,
+            BTreeMap::new(),
+            &[self.top.join("etc/secrets")],
+            wall_clock(),
+        );
+    }
+
+    fn path(&self, name: &str) -> String {
+        format!("{}/etc/{name}", self.top.display())
+    }
+
+    fn state(&self, name: &str) -> Option<State> {
+        self.store.load::<History>(HISTORY).current(&Subject::File(self.path(name))).cloned()
+    }
+
+    /// Runs the script, and returns the way back for one file.
+    fn undo_of(&mut self, name: &str, script: &str) -> Undo {
+        let good = self.state(name);
+        self.work(script);
+        Undo { path: self.path(name), good, replaced: self.state(name) }
+    }
+
+    fn changes(&self) -> Vec<String> {
+        let rows = list(&self.store, Timestamp::from_millis(1)).unwrap().unwrap().changes;
+        rows.iter()
+            .map(|row| {
+                format!("{} {} {}", row.subject.rsplit('/').next().unwrap(), row.kind, row.summary)
+            })
+            .collect()
+    }
+}
+
+const FILES: &str = "echo 'port 1' >main; echo 'port 1' >other; ln -s other link";
+const SHOW: &str = "for f in *; do stat -c '%N %a %F' $f; cat $f; done";
+
+#[test]
+fn each_kind_of_edit_is_listed_undone_and_put_back() {
+    for (name, edit, listed) in [
+        ("main", "sed -i s/1/2/ main", "main changed port 1 → 2"),
+        ("main", "chmod 600 main", "main changed mode 644 → 600"),
+        ("main", "rm main", "main removed "),
+        ("main", r"sed -i 's/$/\r/' main", "main changed it now has Windows line ends"),
+        ("new", "echo 'debug on' >new", "new created added `debug on`"),
+        ("link", "sed -i s/1/2/ link", "link changed port 1 → 2"),
+        ("link", "ln -sf main link", "link changed link other → main"),
+    ] {
+        let mut folder = Folder::new(FILES);
+        let good = folder.shell(SHOW);
+        let undo = folder.undo_of(name, edit);
+        let bad = folder.shell(SHOW);
+        assert_eq!(folder.changes(), [listed]);
+        assert!(Lookup(&folder.store, &Services::new()).can_undo(&undo), "{edit}");
+        for (step, expected) in [(undo.clone(), good), (undo.reversed(), bad)] {
+            assert_eq!(restore::all(&folder.store, &[step]), (1, None), "{edit}");
+            assert_eq!(folder.shell(SHOW), expected, "{edit}");
+        }
+    }
+}
+
+#[test]
+fn reading_touching_and_the_files_of_editors_are_no_change() {
+    let mut folder = Folder::new(FILES);
+    folder.work(
+        "cat main; touch main; cp -p other copy; mv copy other; echo a >.main.swp; echo a >main~",
+    );
+    assert_eq!(folder.changes(), [""; 0]);
+}
+
+#[test]
+fn file_that_was_edited_again_is_left_alone_and_both_versions_are_kept() {
+    let mut folder = Folder::new(FILES);
+    let undo = folder.undo_of("main", "echo 'port 2' >main");
+    let kept = folder.store.keep_versions("INC-1", std::slice::from_ref(&undo)).unwrap();
+    let version =
+        |side: &str| fs::read_to_string(format!("{}/{side}{}", kept.display(), undo.path)).unwrap();
+    assert_eq!([version("good"), version("replaced")], ["port 1\n", "port 2\n"]);
+    folder.shell("echo 'port 3' >main");
+    let (done, error) = restore::all(&folder.store, &[undo]);
+    assert!(done == 0 && error.unwrap().ends_with("it has changed again"));
+    assert_eq!(folder.shell("cat main; ls -A"), "port 3\nlink\nmain\nother\n");
+}
+
+#[test]
+fn setuid_bit_never_returns() {
+    let mut folder = Folder::new("echo a >tool; chmod 4755 tool");
+    let undo = folder.undo_of("tool", "chmod 700 tool");
+    assert_eq!(restore::all(&folder.store, &[undo]), (1, None));
+    assert_eq!(folder.shell("stat -c %a tool"), "755\n");
+}
+
+#[test]
+fn keys_and_secrets_are_not_copied_and_what_does_not_fit_is_named() {
+    let folder = Folder::new(
+        "echo '-----BEGIN PRIVATE KEY-----hunter' >site.pem; echo hunter >site.key; echo hunter >secrets
+        yes a | head -c 3000000 >large; for n in $(seq 30); do yes $n | head -c 2000000 >part-$n; done",
+    );
+    assert_eq!(folder.shell("grep -rl hunter ../changes || true"), "");
+    let listing = list(&folder.store, Timestamp::default()).unwrap().unwrap();
+    assert!(
+        listing.not_kept.contains(&folder.path("large")) && listing.not_kept.len() > 2,
+        "{listing:?}"
+    );
+    assert!((40 << 20..64 << 20).contains(&listing.bytes), "{}", listing.bytes);
+}
+
+#[test]
+fn damaged_store_loses_only_the_way_back() {
+    let mut folder = Folder::new("echo 'port 1' >main");
+    let undo = folder.undo_of("main", "echo 'port 2' >main");
+    folder.shell("for f in ../changes/copies/*; do echo 'port 9' >$f; done");
+    assert!(!Lookup(&folder.store, &Services::new()).can_undo(&undo));
+    assert_eq!(restore::all(&folder.store, &[undo]).0, 0);
+    folder.work("echo '{' >../changes/history.json; echo 'port 3' >main");
+    folder.work("echo 'port 4' >main");
+    assert_eq!(folder.changes(), ["main changed port 3 → 4"]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn folder_of_a_user_is_read_and_written_as_that_user() {
+    let mut folder = Folder::new(
+        "mkdir own ../root; echo hunter >../root/main; chmod 700 ../root; echo 'port 1' >own/main; chown -R 4242:65534 own
+        echo hunter >own/theirs; chmod 600 own/theirs",
+    );
+    assert_eq!(folder.shell("grep -rl hunter ../changes || true"), "");
+    let undo = folder.undo_of("own/main", "echo 'port 2' >own/main");
+    assert_eq!(restore::all(&folder.store, std::slice::from_ref(&undo)), (1, None));
+    assert_eq!(folder.shell("cat own/main; stat -c %u own/main"), "port 1\n4242\n");
+    // The user lets the path lead to a file of root.
+    folder.shell("mv own old; ln -s ../root own");
+    let path = std::path::Path::new(&undo.path);
+    let (found, bytes) = scan::read(path, &path.metadata().unwrap(), true);
+    assert_eq!(bytes, None);
+    assert_eq!(restore::all(&folder.store, &[Undo { replaced: Some(found), ..undo }]).0, 0);
+    assert_eq!(folder.shell("cat ../root/main"), "hunter\n");
+}

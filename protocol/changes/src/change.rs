@@ -1,0 +1,221 @@
+//! The difference between two versions, in words.
+
+use crate::{
+    diagnosis::Undo,
+    redaction::Privacy,
+    statements::statement,
+    version::{Kind, State, Subject},
+};
+use protocol_types::{
+    text::counted,
+    time::{Timestamp, format_span},
+};
+use std::{collections::BTreeSet, time::Duration};
+
+const QUOTE_CHARACTERS_MAX: usize = 80;
+const LINE_CHARACTERS_MAX: usize = 200;
+const LINES_MAX: usize = 20;
+
+/// What only the host can look up.
+pub trait Host {
+    /// The copy with this hash, if it is a text.
+    fn text(&self, hash: &str) -> Option<String>;
+    /// Such as `root:www-data`.
+    fn owner(&self, state: &State) -> String;
+    /// Whether a service reads this path as its environment.
+    fn is_environment(&self, path: &str) -> bool;
+    /// Whether both versions can be written.
+    fn can_undo(&self, undo: &Undo) -> bool;
+}
+
+#[derive(Debug, Clone)]
+pub struct Change {
+    pub subject: Subject,
+    pub at: Timestamp,
+    pub(crate) before: Option<State>,
+    pub(crate) after: Option<State>,
+    /// Both contents, if they differ and are known. That of a missing file is empty.
+    pub(crate) texts: Option<[String; 2]>,
+    /// Without comments and indentation.
+    pub(crate) removed: Vec<String>,
+    pub(crate) added: Vec<String>,
+    pub(crate) privacy: Privacy,
+    /// The changes of the owner and the mode.
+    access: Vec<String>,
+}
+
+fn only_in(text: &str, other: &str) -> Vec<String> {
+    let mut known: Vec<&str> = other.lines().filter_map(statement).collect();
+    known.sort_unstable();
+    let mut used = BTreeSet::new();
+    let mut is_known = |line: &str| {
+        let first = known.partition_point(|one| *one < line);
+        let mut equal = (first..known.len()).take_while(|place| known[*place] == line);
+        equal.any(|place| used.insert(place))
+    };
+    text.lines().filter_map(statement).filter(|line| !is_known(line)).map(str::to_owned).collect()
+}
+
+pub(crate) fn shortened(text: &str, max: usize) -> String {
+    let short: String =
+        text.chars().take(max).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    if text.chars().count() > max { format!("{short}…") } else { short }
+}
+
+impl Change {
+    /// `files` are the states with their links resolved.
+    pub(crate) fn new(
+        subject: Subject,
+        at: Timestamp,
+        [before, after]: [Option<State>; 2],
+        files: &[Option<State>; 2],
+        host: &dyn Host,
+    ) -> Self {
+        let text = |state: &Option<State>, file: &Option<State>| match (state, file) {
+            (None, _) => Some(String::new()),
+            (_, file) => host.text(&file.as_ref()?.content),
+        };
+        let both = before.as_ref().zip(after.as_ref());
+        let differs = both.is_none_or(|(a, b)| !a.has_content_of(b));
+        let texts = differs.then(|| Some([text(&before, &files[0])?, text(&after, &files[1])?]));
+        let texts = texts.flatten();
+        let [removed, added] =
+            texts.as_ref().map(|[a, b]| [only_in(a, b), only_in(b, a)]).unwrap_or_default();
+        let mut access = Vec::new();
+        if let [Some(a), Some(b)] = files {
+            if (a.uid, a.gid) != (b.uid, b.gid) {
+                access.push(format!("owner {} → {}", host.owner(a), host.owner(b)));
+            }
+            if a.mode != b.mode {
+                access.push(format!("mode {:o} → {:o}", a.mode, b.mode));
+            }
+        }
+        let privacy = subject.path().map_or(Privacy::Public, |path| Privacy::of(path, files, host));
+        Self { subject, at, before, after, texts, removed, added, privacy, access }
+    }
+
+    fn has_new_line_ends(&self) -> bool {
+        self.texts.as_ref().is_some_and(|[a, b]| !a.contains("\r\n") && b.contains("\r\n"))
+    }
+
+    fn is_reordered(&self) -> bool {
+        let differs = |[a, b]: &[String; 2]| {
+            a.lines().filter_map(statement).ne(b.lines().filter_map(statement))
+        };
+        self.removed.is_empty() && self.added.is_empty() && self.texts.as_ref().is_some_and(differs)
+    }
+
+    /// Whether a program could notice it. Indentation has a meaning in some languages.
+    pub(crate) fn is_significant(&self) -> bool {
+        let code = |text: &str| -> Vec<String> {
+            let with_margin = |line: &str| {
+                Some(format!("{} {}", line.len() - line.trim_start().len(), statement(line)?))
+            };
+            text.lines().filter_map(with_margin).collect()
+        };
+        // The files in a new folder are changes of their own.
+        if self.before.is_none() && self.after.as_ref().is_some_and(|it| it.kind == Kind::Folder) {
+            return false;
+        }
+        !self.access.is_empty()
+            || self.has_new_line_ends()
+            || self.texts.as_ref().is_none_or(|[a, b]| code(a) != code(b))
+    }
+
+    pub(crate) fn undo(&self) -> Option<Undo> {
+        let path = self.subject.path()?.to_owned();
+        Some(Undo { path, good: self.before.clone(), replaced: self.after.clone() })
+    }
+
+    /// Such as `/etc/hosts changed 3m before: …`. It quotes a line with `word` if there is one.
+    pub(crate) fn sentence(&self, failed_at: Timestamp, word: Option<&str>) -> String {
+        let (span, side) = if self.at <= failed_at {
+            (failed_at.since(self.at), "before")
+        } else {
+            (self.at.since(failed_at), "later")
+        };
+        let unit = [3_600, 60, 1].into_iter().find(|unit| span.as_secs() >= 2 * unit).unwrap_or(1);
+        let span = format_span(Duration::from_secs((span.as_secs() / unit * unit).max(1)));
+        // The time of a change that is no file is that of the next scan.
+        let when =
+            if self.subject.path().is_some() { format!(" {span} {side}") } else { String::new() };
+        let summary = self.summary(word);
+        let summary = if summary.is_empty() { summary } else { format!(": {summary}") };
+        let subject = shortened(&self.subject.to_string(), LINE_CHARACTERS_MAX);
+        format!("{subject} {}{when}{summary}", self.verb())
+    }
+
+    pub const fn verb(&self) -> &'static str {
+        match (&self.before, &self.after) {
+            (None, _) => "was created",
+            (_, None) => "was removed",
+            _ => "changed",
+        }
+    }
+
+    /// The change in a few words, without secrets.
+    pub fn summary(&self, word: Option<&str>) -> String {
+        let links = self.before.iter().chain(&self.after).filter(|it| it.kind == Kind::Link);
+        let content = match &links.collect::<Vec<_>>()[..] {
+            _ if self.after.is_none() => None,
+            [a, b] if a.content != b.content => Some(format!("link {} → {}", a.content, b.content)),
+            _ if self.has_new_line_ends() => Some("it now has Windows line ends".to_owned()),
+            _ if self.is_reordered() => Some("its lines are in another order".to_owned()),
+            _ => self.line_summary(word),
+        };
+        let parts: Vec<String> = self.access.iter().cloned().chain(content).collect();
+        shortened(&parts.join(", "), 2 * QUOTE_CHARACTERS_MAX)
+    }
+
+    fn line_summary(&self, word: Option<&str>) -> Option<String> {
+        let has_word = |line: &&String| word.is_some_and(|word| line.contains(word));
+        let key = |line: &str| line.split([' ', '\t', '=', ':']).next().map(str::to_owned);
+        let is_content = |line: &&String| !line.starts_with('[') && !line.ends_with(['{', '}']);
+        let all = || self.added.iter().chain(&self.removed);
+        let line = all().find(has_word).or_else(|| all().find(is_content)).or(all().next())?;
+        let (own, others) = (
+            |one: &&String| *one == line,
+            |one: &&String| key(one) == key(line) || has_word(one) || all().count() == 2,
+        );
+        let (old, new) = if self.added.contains(line) {
+            (self.removed.iter().find(others), self.added.iter().find(own))
+        } else {
+            (self.removed.iter().find(own), self.added.iter().find(others))
+        };
+        let rest = all().count() - old.iter().chain(&new).count();
+        let [old, new] = [old, new].map(|line| line.map(|line| self.privacy.shown(line)));
+        let quote = |line: &str| {
+            let bare = line.trim_end_matches([';', ' ', '}']);
+            shortened(if bare.is_empty() { line } else { bare }, QUOTE_CHARACTERS_MAX)
+        };
+        let text = match (old, new) {
+            (Some(old), Some(new)) if old == new => format!("another value in {}", quote(&old)),
+            (Some(old), Some(new)) => {
+                let same = old.split(' ').zip(new.split(' ')).take_while(|(a, b)| a == b).count();
+                let same = same.min(new.split(' ').count() - 1);
+                // The word before the difference says what it is.
+                let is_name = |place: &usize| old.split(' ').nth(*place) != Some("=");
+                let context = (0..same).rfind(is_name).unwrap_or(0);
+                let [old, new] = [(old, context), (new, same)].map(|(line, skipped)| {
+                    line.split(' ').skip(skipped).collect::<Vec<_>>().join(" ")
+                });
+                format!("{} → {}", quote(&old), quote(&new))
+            }
+            (Some(old), None) => format!("removed `{}`", quote(&old)),
+            (None, new) => format!("added `{}`", quote(&new?)),
+        };
+        Some(if rest == 0 { text } else { format!("{text} (and {})", counted(rest, "more line")) })
+    }
+
+    /// The changed lines with `-` and `+`, without secrets.
+    pub fn lines(&self) -> Vec<String> {
+        let signed = |sign: char, lines: &[String]| -> Vec<String> {
+            let shown = |line: &String| shortened(&self.privacy.shown(line), LINE_CHARACTERS_MAX);
+            let rest = lines.len().checked_sub(LINES_MAX).filter(|rest| *rest > 0);
+            let all = lines.iter().take(LINES_MAX).map(shown);
+            let all = all.chain(rest.map(|rest| format!("… and {}", counted(rest, "more line"))));
+            all.map(|line| format!("{sign} {line}")).collect()
+        };
+        [signed('-', &self.removed), signed('+', &self.added)].concat()
+    }
+}

@@ -1,0 +1,64 @@
+//! What a host says about a failure, and how the change that it names can be undone.
+
+use crate::version::State;
+use protocol_types::{codec, internal::since, numbered};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+/// People type it on a phone. The host only compares it with what it has offered for the same incident.
+const DIGEST_BYTES: usize = 5;
+
+numbered! {
+    /// It leaves the host, so all its texts are redacted.
+    pub struct Diagnosis {
+        /// The findings that the failure itself points to.
+        1 => cause: String, since since::CHANGES;
+        /// A change that nothing points to, or the statement that none was found.
+        2 => hint: String, since since::CHANGES;
+        3 => differences: Vec<Difference>, since since::CHANGES;
+        /// The digest of the differences that an approval would undo. Empty if there are none.
+        4 => change: String, since since::CHANGES;
+    }
+}
+
+numbered! {
+    pub struct Difference {
+        1 => title: String, since since::CHANGES;
+        /// Each begins with `-` or `+`.
+        2 => lines: Vec<String>, since since::CHANGES;
+        3 => is_undone: bool, since since::CHANGES;
+    }
+}
+
+impl Diagnosis {
+    pub fn text(&self) -> String {
+        let parts = [self.cause.as_str(), &self.hint];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(". ")
+    }
+}
+
+/// The way back for one path. `None` stands for a path that doesn't exist.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Undo {
+    pub path: String,
+    pub good: Option<State>,
+    pub replaced: Option<State>,
+}
+
+impl Undo {
+    #[must_use]
+    pub fn reversed(&self) -> Self {
+        Self { path: self.path.clone(), good: self.replaced.clone(), replaced: self.good.clone() }
+    }
+
+    /// Whether only the owner or the mode differs.
+    pub fn keeps_content(&self) -> bool {
+        self.good.as_ref().zip(self.replaced.as_ref()).is_some_and(|(a, b)| a.has_content_of(b))
+    }
+
+    pub(crate) fn digest(all: &[Self]) -> String {
+        let hash = Sha256::digest(codec::encode(&all));
+        let digest = data_encoding::HEXLOWER.encode(&hash[..DIGEST_BYTES]);
+        if all.is_empty() { String::new() } else { digest }
+    }
+}

@@ -1,0 +1,229 @@
+//! The versions of all watched things on one host.
+
+use crate::{
+    change::{Change, Host},
+    service::{Root, Scope},
+    version::{Kind, State, Subject, Version},
+};
+use protocol_types::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The versions that services have loaded come on top.
+const VERSIONS_MAX: usize = 10;
+const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    /// The time and the roots of the latest scan.
+    pub scanned_at: Timestamp,
+    pub roots: BTreeSet<Root>,
+    /// The folders that have too many files.
+    pub incomplete: BTreeSet<String>,
+    entries: BTreeMap<Subject, Entry>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Entry {
+    stamp: u64,
+    lacks_space: bool,
+    /// Oldest first, and never empty.
+    versions: Vec<Version>,
+}
+
+/// What a scan has found.
+#[derive(Debug, Clone, Default)]
+pub struct Sighting {
+    pub state: Option<State>,
+    pub changed_at: Timestamp,
+    /// While it stays the same, the content needn't be read again.
+    pub stamp: u64,
+    /// It would have been copied, but was too large.
+    pub lacks_space: bool,
+}
+
+impl Entry {
+    fn place_at(&self, at: Timestamp) -> usize {
+        self.versions.iter().rposition(|version| version.since <= at).unwrap_or(0)
+    }
+
+    fn state(&self, place: usize) -> Option<&State> {
+        self.versions.get(place)?.state.as_ref()
+    }
+
+    fn last(&self) -> usize {
+        self.versions.len().saturating_sub(1)
+    }
+}
+
+impl History {
+    pub fn subjects(&self) -> impl Iterator<Item = &Subject> {
+        self.entries.keys()
+    }
+
+    pub fn current(&self, subject: &Subject) -> Option<&State> {
+        self.entries.get(subject).and_then(|entry| entry.state(entry.last()))
+    }
+
+    /// All its versions that are kept.
+    pub(crate) fn states(&self, subject: &Subject) -> impl Iterator<Item = &State> {
+        let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);
+        versions.filter_map(|version| version.state.as_ref())
+    }
+
+    pub fn has_stamp(&self, subject: &Subject, stamp: u64) -> bool {
+        self.entries.get(subject).is_some_and(|entry| entry.stamp == stamp)
+    }
+
+    /// The things of which the current version has no copy, for lack of space.
+    pub fn without_space(&self) -> impl Iterator<Item = &Subject> {
+        self.entries.iter().filter(|(_, entry)| entry.lacks_space).map(|(subject, _)| subject)
+    }
+
+    /// Call it before `scanned_at` and `roots` get the values of this scan.
+    pub fn record(&mut self, subject: &Subject, seen: Sighting, now: Timestamp) {
+        let Sighting { state, changed_at, stamp, lacks_space } = seen;
+        let first = |state| Version { since: Timestamp::default(), state };
+        let lists = |root: &Root| {
+            matches!(root.scope, Scope::Tree | Scope::Application)
+                && subject.path().is_some_and(|path| root.covers(path))
+        };
+        // A file is only new if the last scan would have found it.
+        let is_new = changed_at > self.scanned_at && self.roots.iter().any(lists);
+        let entry = self.entries.entry(subject.clone()).or_insert_with(|| Entry {
+            stamp,
+            lacks_space,
+            versions: vec![first(state.clone().filter(|_| !is_new))],
+        });
+        (entry.stamp, entry.lacks_space) = (stamp, lacks_space);
+        let Some(last) = entry.versions.last_mut() else { return };
+        if !State::is_same(last.state.as_ref(), state.as_ref()) {
+            // `mv` keeps the times of the files in a folder, and clocks can be set back.
+            let since = changed_at.max(self.scanned_at).min(now).max(last.since);
+            entry.versions.push(Version { since, state });
+        } else if state.as_ref().is_some_and(|state| !state.content.is_empty()) {
+            last.state = state;
+        }
+    }
+
+    pub fn forget(&mut self, subject: &Subject) {
+        self.entries.remove(subject);
+    }
+
+    /// Drops old versions, except those that were current at one of the `loads`.
+    pub fn prune(&mut self, loads: &[Timestamp], now: Timestamp) {
+        self.entries.retain(|_, entry| {
+            let loaded: BTreeSet<usize> = loads.iter().map(|at| entry.place_at(*at)).collect();
+            let ends: Vec<Timestamp> = entry.versions.iter().skip(1).map(|it| it.since).collect();
+            let versions = std::mem::take(&mut entry.versions).into_iter().enumerate();
+            let is_kept = |(place, _): &(usize, Version)| {
+                let is_recent = |end: &Timestamp| now.since(*end) < KEPT_FOR;
+                loaded.contains(place)
+                    || (place + VERSIONS_MAX > ends.len() && ends.get(*place).is_none_or(is_recent))
+            };
+            entry.versions = versions.filter(is_kept).map(|(_, version)| version).collect();
+            let is_gone = entry.last() == 0 && entry.state(0).is_none();
+            !is_gone || entry.versions.iter().all(|it| it.since == Timestamp::default())
+        });
+    }
+
+    /// The hashes of the current versions, and those of the earlier ones from new to old.
+    pub fn hashes(&self) -> (BTreeSet<&str>, Vec<&str>) {
+        fn hash(version: &Version) -> Option<&str> {
+            let file = version.state.as_ref().filter(|state| state.kind == Kind::File);
+            file.map(|state| state.content.as_str())
+        }
+        let current = self.entries.values().filter_map(|entry| hash(entry.versions.last()?));
+        let pairs = self.entries.values().flat_map(|entry| entry.versions.windows(2));
+        let mut earlier: Vec<_> =
+            pairs.filter_map(|pair| Some((pair[1].since, hash(&pair[0])?))).collect();
+        earlier.sort_unstable();
+        (current.collect(), earlier.into_iter().rev().map(|(_, hash)| hash).collect())
+    }
+
+    /// Each single change since this time, newest first.
+    pub fn changes_since(&self, since: Timestamp, host: &dyn Host) -> Vec<Change> {
+        let mut all = Vec::new();
+        for (subject, entry) in &self.entries {
+            let places = (1..=entry.last()).filter(|place| entry.versions[*place].since >= since);
+            all.extend(places.map(|place| self.change(subject, entry, [place - 1, place], host)));
+        }
+        all.sort_by_key(|change| std::cmp::Reverse(change.at));
+        all
+    }
+
+    /// When it has last changed. `None` if it never has.
+    pub fn changed_at(&self, subject: &Subject) -> Option<Timestamp> {
+        Some(self.entries.get(subject)?.versions.get(1..)?.last()?.since)
+    }
+
+    /// The difference between that time and now.
+    pub(crate) fn change_since(
+        &self,
+        subject: &Subject,
+        at: Timestamp,
+        host: &dyn Host,
+    ) -> Option<Change> {
+        let entry = self.entries.get(subject)?;
+        let places = [entry.place_at(at), entry.last()];
+        let differs = !State::is_same(entry.state(places[0]), entry.state(places[1]));
+        differs.then(|| self.change(subject, entry, places, host))
+    }
+
+    /// The latest change, unless that has only brought back the version before.
+    pub(crate) fn latest_change(&self, subject: &Subject, host: &dyn Host) -> Option<Change> {
+        let entry = self.entries.get(subject).filter(|entry| entry.last() > 0)?;
+        let last = entry.last();
+        let is_undo = last > 1 && State::is_same(entry.state(last - 2), entry.state(last));
+        (!is_undo).then(|| self.change(subject, entry, [last - 1, last], host))
+    }
+
+    /// The paths of the links to this file.
+    pub(crate) fn links_to<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a str> {
+        self.entries.iter().filter_map(move |(subject, entry)| {
+            let (link, state) = (subject.path()?, entry.state(entry.last())?);
+            (state.kind == Kind::Link && target_of(link, &state.content) == path).then_some(link)
+        })
+    }
+
+    fn change(
+        &self,
+        subject: &Subject,
+        entry: &Entry,
+        places: [usize; 2],
+        host: &dyn Host,
+    ) -> Change {
+        let at = entry.versions[places[1]].since;
+        let [before, after] = places.map(|place| entry.state(place).cloned());
+        // An editor can replace a link with a copy of its target.
+        let file = |state: &Option<State>| match state.as_ref()? {
+            State { kind: Kind::Link, content, .. } => {
+                let target =
+                    self.entries.get(&Subject::File(target_of(subject.path()?, content)))?;
+                target.state(target.place_at(at)).cloned()
+            }
+            other => Some(other.clone()),
+        };
+        let files = [file(&before), file(&after)];
+        Change::new(subject.clone(), at, [before, after], &files, host)
+    }
+}
+
+/// Resolves the target of a link without following further links.
+fn target_of(link: &str, target: &str) -> String {
+    let mut parts: Vec<&str> = link.split('/').filter(|_| !target.starts_with('/')).collect();
+    parts.pop();
+    for part in target.split('/') {
+        match part {
+            ".." => drop(parts.pop()),
+            "." => {}
+            _ => parts.push(part),
+        }
+    }
+    parts.join("/")
+}

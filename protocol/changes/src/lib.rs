@@ -1,0 +1,32 @@
+//! What has changed on a host, and which change may explain a failure. Only Hearten's own crates use it.
+//!
+//! A host keeps the versions of its files, and the times at which each service has loaded them. The last good state
+//! of a service is what it had loaded when its check last passed. So an edit that is not loaded yet never counts as good.
+//!
+//! - `version` and `history` keep the versions. `service` says which files belong to whom.
+//! - `change` compares two versions, and `redaction` decides what people see of that.
+//! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
+//! - `ranking` turns all this into a `diagnosis`.
+
+#![doc(hidden)]
+
+mod change;
+mod diagnosis;
+mod history;
+pub mod log_lines;
+mod naming;
+mod ranking;
+mod redaction;
+mod service;
+mod statements;
+#[cfg(test)]
+mod tests;
+mod version;
+
+pub use change::{Change, Host};
+pub use diagnosis::{Diagnosis, Difference, Undo};
+pub use history::{History, Sighting};
+pub use ranking::{Failure, Findings, ServiceNow};
+pub use redaction::Passwords;
+pub use service::{Mentions, Role, Root, Scope, Service, Services};
+pub use version::{Kind, State, Subject};

@@ -1,0 +1,88 @@
+//! Finds the lines of a log that a service didn't write while it was well.
+
+use regex::Regex;
+use std::{collections::BTreeSet, sync::LazyLock};
+
+/// Any visitor can cause these. They only count if they name a file that has changed.
+const OF_VISITORS: [&str; 7] = [
+    "(2: No such file",
+    "directory index of",
+    "forbidden by rule",
+    "AH00128",
+    "AH01630",
+    "not found or unable to stat",
+    "SSL_do_handshake",
+];
+
+/// These follow the real error. nginx names its main file in the first one, whichever file is wrong.
+const CONSEQUENCES: [&str; 5] =
+    [" test failed", "Can't open PID file", "Failed at step ", "Aborting", "initialization failed"];
+
+/// These are no errors, whichever words they have.
+const NOTES: [&str; 3] = ["[Note]", "[NOTICE]", "[notice]"];
+
+/// Without times and process IDs, and without the fields that visitors choose.
+pub fn cleaned(line: &str) -> String {
+    static NOISE: LazyLock<Regex> = LazyLock::new(|| {
+        let time = r"[0-9]{4}[-/][0-9]{2}[-/][0-9]{2}[ T] ?[0-9]{1,2}:[0-9:.,]+(?:Z|[+-][0-9:]+| [A-Z]{3,4} )?";
+        let apache = r"\[[A-Z][a-z]{2} [A-Z][a-z]{2} [0-9: .]+\]|\[(?:pid|client) [^\]]*\]";
+        let php = r"\[[0-9]{2}-[A-Z][a-z]{2}-[0-9: ]+\]";
+        let redis = r"^[0-9]+:[A-Z] [0-9]{2} [A-Z][a-z]{2} [0-9: .]+[#*-]";
+        let nginx = r#"[0-9]+#[0-9]+:(?: \*[0-9]+)?|, (?:client|server): [^,]*|, (?:request|host|referrer): "[^"]*""#;
+        Regex::new(&format!(r"{time}|{php}|{apache}|{redis}|{nginx}|\[[0-9]+\]|^[^ ]+\.service: "))
+            .expect("the tests use it")
+    });
+    // A line in JSON can have a whole request, with its headers.
+    static FIELD: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#""(?:level|msg|message|error)": ?"((?:[^"\\]|\\.)*)""#)
+            .expect("the tests use it")
+    });
+    let fields = FIELD.captures_iter(line).filter_map(|found| Some(found.get(1)?.as_str()));
+    let fields = Vec::from_iter(fields).join(": ");
+    let line = if line.starts_with('{') { &fields } else { line };
+    NOISE.replace_all(line, " ").split_whitespace().collect::<Vec<_>>().join(" ").replace(" ,", ",")
+}
+
+/// The same line with other counters is no news. Ports are.
+fn shape(line: &str) -> String {
+    let words = line.split(' ').scan("", |before, word| {
+        let has_port = std::mem::replace(before, word) == "port" || word.contains(':');
+        Some(if has_port {
+            word.to_owned()
+        } else {
+            word.replace(|c: char| c.is_ascii_digit(), "")
+        })
+    });
+    words.collect()
+}
+
+/// The cleaned lines of `recent` that are not like one of `usual`. `summary` is that of the failing check.
+pub fn new_lines(recent: &str, usual: &str, summary: &str) -> Vec<String> {
+    let known: BTreeSet<String> = usual.lines().map(|line| shape(&cleaned(line))).collect();
+    // Sites can share a log, and nginx names the server.
+    let is_of_other_site = |line: &&str| {
+        let server = line.split_once(", server: ").and_then(|(_, rest)| rest.split(',').next());
+        summary.starts_with("http")
+            && server.is_some_and(|name| name.contains('.') && !summary.contains(name))
+    };
+    let own = recent.lines().filter(|line| !is_of_other_site(line)).map(cleaned);
+    own.filter(|line| {
+        !line.is_empty() && !CONSEQUENCES.iter().chain(&NOTES).any(|part| line.contains(part))
+    })
+    .filter(|line| !known.contains(&shape(line)))
+    .collect()
+}
+
+pub fn is_of_visitor(line: &str) -> bool {
+    let is_request = line.starts_with('[') && !line.contains("emerg") && !line.contains("upstream");
+    is_request && OF_VISITORS.iter().any(|part| line.contains(part))
+}
+
+/// The ports that an error is about.
+pub fn ports_in(line: &str) -> BTreeSet<u16> {
+    static PORT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?:[0-9]\.[0-9]+:|\]:|localhost:|[Pp]ort:? |', )([0-9]{2,5})(?:[^0-9.]|\.?$)")
+            .expect("the tests use it")
+    });
+    PORT.captures_iter(line).filter_map(|found| found[1].parse().ok()).collect()
+}

@@ -1,0 +1,152 @@
+//! What a host knows about a service that has run: its files, its ports, and when it has loaded them.
+
+use protocol_types::time::Timestamp;
+use regex::Regex;
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::LazyLock,
+    time::Duration,
+};
+
+const LOADS_MAX: usize = 6;
+
+/// A load is good if a check has passed this long after it.
+const PROVEN_AFTER: Duration = Duration::from_secs(10);
+
+/// Smaller numbers in a configuration are rarely ports.
+const UNPRIVILEGED: u16 = 1_024;
+
+/// By the name of the unit with its type, or by the name of the container.
+pub type Services = BTreeMap<String, Service>;
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Service {
+    pub is_container: bool,
+    pub roots: BTreeSet<Root>,
+    /// Where it accepts connections, and what its files may name of other services.
+    pub ports: BTreeSet<u16>,
+    pub sockets: BTreeSet<String>,
+    pub used_ports: BTreeSet<u16>,
+    pub used_sockets: BTreeSet<String>,
+    /// The files that it has had open for its errors.
+    pub logs: BTreeSet<String>,
+    /// Changes with each start and reload.
+    pub run: String,
+    pub seen_at: Timestamp,
+    /// Oldest first.
+    loads: Vec<Timestamp>,
+}
+
+/// A path from which a scan begins.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Root {
+    pub path: String,
+    pub scope: Scope,
+    pub role: Role,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Scope {
+    /// The file, or everything in the folder.
+    Tree,
+    /// The settings and scripts in a folder that may also have data.
+    Application,
+    /// Only the owners and modes in the folder.
+    Pages,
+    /// Only the owner and the mode of this path.
+    Access,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Role {
+    /// A reload is enough for it.
+    Configuration,
+    Environment,
+    Program,
+    Unit,
+}
+
+impl Root {
+    pub fn covers(&self, path: &str) -> bool {
+        path == self.path || (self.scope != Scope::Access && is_below(path, &self.path))
+    }
+}
+
+pub(crate) fn is_below(path: &str, folder: &str) -> bool {
+    path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'))
+}
+
+impl Service {
+    /// `None` if the file is not its own.
+    pub fn role_of(&self, path: &str) -> Option<Role> {
+        self.roots.iter().filter(|root| root.covers(path)).map(|root| root.role).max()
+    }
+
+    /// Whether it only uses this path, and doesn't load it.
+    pub fn only_accesses(&self, path: &str) -> bool {
+        let mut roots = self.roots.iter().filter(|root| root.covers(path));
+        roots.all(|root| matches!(root.scope, Scope::Access | Scope::Pages))
+    }
+
+    pub fn loads(&self) -> &[Timestamp] {
+        &self.loads
+    }
+
+    pub fn record_load(&mut self, at: Timestamp) {
+        // The same load is computed anew from two clocks.
+        self.loads.retain(|known| known.plus(Duration::from_secs(1)) < at);
+        self.loads.push(at);
+        self.loads.drain(..self.loads.len().saturating_sub(LOADS_MAX));
+    }
+
+    /// When it has loaded the state with which a check has last passed.
+    pub fn good_load(&self, passed_at: Timestamp) -> Option<Timestamp> {
+        let proven = self.loads.iter().rfind(|at| at.plus(PROVEN_AFTER) <= passed_at);
+        proven.or(self.loads.first().filter(|at| **at <= passed_at)).copied()
+    }
+
+    /// Whether its files name a port or a socket of the other one.
+    pub fn uses(&self, other: &Self) -> bool {
+        !self.used_ports.is_disjoint(&other.ports) || !self.used_sockets.is_disjoint(&other.sockets)
+    }
+}
+
+/// What the text of a configuration or a script refers to.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Mentions {
+    /// Each with what a scan should do with it.
+    pub paths: BTreeSet<(String, Scope)>,
+    pub ports: BTreeSet<u16>,
+}
+
+impl Mentions {
+    pub fn of(text: &str) -> Self {
+        static PATH: LazyLock<Regex> = LazyLock::new(|| {
+            Regex::new(r#"(?:^|[\s="'(,]|unix:)(/[A-Za-z0-9_.@+-]+/[A-Za-z0-9_./@+-]*)"#)
+                .expect("the tests use it")
+        });
+        let mut found = Self::default();
+        for line in text.lines().filter_map(crate::statements::statement) {
+            let before = |end: usize| line[..end].split_whitespace().last().map(str::to_lowercase);
+            for path in PATH.captures_iter(line).filter_map(|all| all.get(1)) {
+                let scope = match before(path.start()).as_deref() {
+                    Some("root" | "documentroot" | "alias") => Scope::Pages,
+                    Some("include" | "includeoptional" | "import" | "source") => Scope::Application,
+                    _ => Scope::Access,
+                };
+                if !path.as_str().contains("/..") {
+                    found.paths.insert((path.as_str().trim_end_matches('/').to_owned(), scope));
+                }
+            }
+            let words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+            let numbers = words.filter_map(|word| word.parse::<u16>().ok());
+            found.ports.extend(
+                numbers.filter(|port| *port >= UNPRIVILEGED || line.contains(&format!(":{port}"))),
+            );
+        }
+        found
+    }
+}

@@ -1,0 +1,101 @@
+//! The things whose versions are kept, and one version of them.
+
+use protocol_types::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// All but files are kept as a text with one fact in each line.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", from = "String")]
+pub enum Subject {
+    /// An absolute path.
+    File(String),
+    Firewall,
+    Mounts,
+    Packages,
+    Container(String),
+}
+
+impl Subject {
+    pub fn path(&self) -> Option<&str> {
+        if let Self::File(path) = self { Some(path) } else { None }
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::File(path) => f.write_str(path),
+            Self::Firewall => f.write_str("the firewall"),
+            Self::Mounts => f.write_str("the mounts"),
+            Self::Packages => f.write_str("the packages"),
+            Self::Container(name) => write!(f, "the container {name}"),
+        }
+    }
+}
+
+impl From<Subject> for String {
+    fn from(subject: Subject) -> Self {
+        match subject {
+            Subject::File(path) => path,
+            Subject::Firewall => "firewall".to_owned(),
+            Subject::Mounts => "mounts".to_owned(),
+            Subject::Packages => "packages".to_owned(),
+            Subject::Container(name) => format!("container:{name}"),
+        }
+    }
+}
+
+impl From<String> for Subject {
+    fn from(key: String) -> Self {
+        match (key.as_str(), key.strip_prefix("container:")) {
+            ("firewall", _) => Self::Firewall,
+            ("mounts", _) => Self::Mounts,
+            ("packages", _) => Self::Packages,
+            (_, Some(name)) => Self::Container(name.to_owned()),
+            (_, None) => Self::File(key),
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Kind {
+    #[default]
+    File,
+    Folder,
+    Link,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct State {
+    pub kind: Kind,
+    pub uid: u32,
+    pub gid: u32,
+    pub mode: u32,
+    /// The SHA-256 of a file, or the target of a link. Empty if it is not watched.
+    pub content: String,
+}
+
+impl State {
+    pub fn has_content_of(&self, other: &Self) -> bool {
+        let is_unknown = self.content.is_empty() || other.content.is_empty();
+        self.kind == other.kind && (is_unknown || self.content == other.content)
+    }
+
+    /// `None` stands for a path that doesn't exist.
+    pub fn is_same(one: Option<&Self>, other: Option<&Self>) -> bool {
+        match (one, other) {
+            (Some(a), Some(b)) => {
+                a.has_content_of(b) && (a.uid, a.gid, a.mode) == (b.uid, b.gid, b.mode)
+            }
+            _ => one.is_none() && other.is_none(),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Version {
+    /// The first version has been there at all times.
+    pub(crate) since: Timestamp,
+    pub(crate) state: Option<State>,
+}
