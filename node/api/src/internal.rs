@@ -3,7 +3,7 @@
 //! Add variants only at the end, each with one struct of numbered fields.
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
-use node_host::survey::Survey;
+use node_host::{changes::Diagnosis, survey::Survey};
 use protocol::{
     document::template::Facts,
     internal::{AnyEntry, Envelope},
@@ -31,6 +31,14 @@ pub enum NewRequest {
     Survey(SurveyRequest),
     /// Asks for the delivery of a message that the caller can't deliver.
     Deliver(Box<DeliverRequest>),
+    /// Asks for the cause of an incident of the host that is asked.
+    Diagnose(DiagnoseRequest),
+}
+
+numbered! {
+    pub struct DiagnoseRequest {
+        1 => incident: u64, since since::CHANGES;
+    }
 }
 
 numbered! {
@@ -80,6 +88,7 @@ pub enum NewResponse {
     Connect(ConnectResponse),
     Survey(Survey),
     Deliver(DeliverResponse),
+    Diagnose(Diagnosis),
 }
 
 /// Refuses a new request that some host of a mesh with this format could not read.
@@ -90,9 +99,12 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
             entry.check_format(format)
         }
         // These store nothing, so an older host can simply refuse them.
-        Envelope::New(NewRequest::Connect(_) | NewRequest::Survey(_) | NewRequest::Deliver(_)) => {
-            Ok(())
-        }
+        Envelope::New(
+            NewRequest::Connect(_)
+            | NewRequest::Survey(_)
+            | NewRequest::Deliver(_)
+            | NewRequest::Diagnose(_),
+        ) => Ok(()),
     }
 }
 

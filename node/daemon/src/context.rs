@@ -114,6 +114,7 @@ pub(crate) struct HostParts {
     /// The part of `secrets` that comes from the mesh.
     pub(crate) mesh_secrets: MeshSecrets,
     pub(crate) journal: Arc<Mutex<Journal>>,
+    pub(crate) changes: node_host::changes::Changes,
     pub(crate) spare_supervisor: Arc<SpareSupervisor>,
 }
 
@@ -123,6 +124,7 @@ pub(crate) struct CheckParts {
     pub(crate) models: SharedModels,
     /// Checks take turns to start their processes.
     pub(crate) starts: tokio::sync::Mutex<()>,
+    pub(crate) investigated: crate::changes::state::Investigated,
     pub(crate) discovery: Arc<crate::checks::discovery::State>,
 }
 

@@ -13,6 +13,7 @@
 //! - `test_hooks` lets a simulated host take the place of the real one.
 
 pub mod audit;
+mod changes;
 mod checks;
 mod cluster;
 mod context;

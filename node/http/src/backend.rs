@@ -111,6 +111,16 @@ pub trait Backend: Send + Sync {
         None
     }
 
+    /// What the host of an incident says about its cause. `None` without an answer in this time.
+    #[doc(hidden)]
+    async fn diagnosis(
+        &self,
+        _incident: IncidentId,
+        _within: Duration,
+    ) -> Option<node_host::changes::Diagnosis> {
+        None
+    }
+
     async fn give_order(&self, order: SignedOrder) -> Result<Value, Failure>;
 }
 

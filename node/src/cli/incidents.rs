@@ -62,10 +62,11 @@ pub(super) fn incident(IncidentView { row, evidence, timeline, .. }: &IncidentVi
 }
 
 pub(super) fn explanation(
-    ExplanationView { id, state, sentences, .. }: &ExplanationView,
+    ExplanationView { id, state, cause, sentences, .. }: &ExplanationView,
 ) -> String {
     let lines: String = sentences.iter().map(|one| line(one.at, "", &one.text)).collect();
-    format!("{id} is {state}\n\n{lines}")
+    let cause = cause.as_ref().map(|cause| super::changes::cause(*id, cause)).unwrap_or_default();
+    format!("{id} is {state}\n\n{cause}{lines}")
 }
 
 /// `hearten explain`

@@ -23,6 +23,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/notifications.md"
     "guides/services.md"
     "guides/applications.md"
+    "guides/changes.md"
     "guides/troubleshooting.md"
     "guides/migrating.md"
     "guides/checks.md"

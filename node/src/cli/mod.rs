@@ -17,6 +17,7 @@ mod alerts;
 mod audit;
 mod backup;
 mod browsers;
+mod changes;
 mod check_history;
 mod checks;
 mod connect;
@@ -154,11 +155,14 @@ pub fn main() -> ExitCode {
 
 fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<(), Failure> {
     let data_dir = matches.get_one::<std::path::PathBuf>("data_dir").cloned().unwrap_or_default();
-    let remote = connection::Remote::find(&data_dir)?;
-    let session = Session::new(data_dir).with(Later::of(matches), remote);
+    let session = || {
+        let remote = connection::Remote::find(&data_dir)?;
+        Ok::<_, Failure>(Session::new(data_dir.clone()).with(Later::of(matches), remote))
+    };
     match command {
-        LaterCommand::Watch(options) => watch::run(&session, options),
-        LaterCommand::Export(options) => export::run(&session, &options.folder),
+        LaterCommand::Watch(options) => watch::run(&session()?, options),
+        LaterCommand::Export(options) => export::run(&session()?, &options.folder),
+        LaterCommand::Changes(options) => changes::run(&data_dir, &options),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Commands that give orders to the mesh. The orders are signed here with the operator's key.
 
 use super::{
-    arguments::TokenOptions,
+    arguments::{TokenOptions, later::LaterApproveOptions},
     format::{self, table},
     session::Session,
     voters,
@@ -10,14 +10,14 @@ use crate::cli::arguments::common::KeyOption;
 use node_api::{
     Exit, Failure, Query,
     views::{
-        AttemptRow, FrozenView, IncidentRow, PeerRow, PeerState, Role, StatusView,
+        AttemptRow, ExplanationView, FrozenView, IncidentRow, PeerRow, PeerState, Role, StatusView,
         secrets::SecretRow,
     },
 };
 use node_net::identity::Token;
 use protocol::{
     record::{
-        operator_command::Action,
+        operator_command::{Action, with_change},
         token::{TokenGrant, TokenId},
     },
     types::{
@@ -176,6 +176,38 @@ pub(super) fn approval(row: &IncidentRow, reason: String) -> Result<(String, Act
     ))
 }
 
+/// Adds the change to the reason of an approval. An undo is only approved for the difference that the person has seen.
+fn naming_change(
+    session: &Session,
+    row: &IncidentRow,
+    given: Option<String>,
+    reason: String,
+) -> Result<String, Failure> {
+    let (id, asked) = (row.id, row.next.as_ref().filter(|next| next.approve_until.is_some()));
+    let refused =
+        |why: String| Err(Failure::new(Exit::Conflict, format!("nothing was approved: {why}")));
+    if !asked.is_some_and(|next| next.undoes) {
+        let other = format!("{id} does not ask for an undo; see `hearten incident explain {id}`");
+        return if given.is_some() { refused(other) } else { Ok(reason) };
+    }
+    let ExplanationView { cause, .. } = session.ask_for(Query::Explain { id })?;
+    match (cause.as_ref().and_then(|cause| Some((cause, cause.change.as_ref()?))), given) {
+        (Some((_, current)), Some(given)) if *current == given => Ok(with_change(&given, &reason)),
+        (Some((cause, _)), given) => {
+            let why = if given.is_some() {
+                "that is not the present difference"
+            } else {
+                "an undo needs --change"
+            };
+            refused(format!("{why}\n\n{}", super::changes::cause(id, cause)))
+        }
+        (None, _) => refused(format!(
+            "{} offers nothing to undo now; see `hearten incident explain {id}`",
+            row.host
+        )),
+    }
+}
+
 pub(super) fn approve(
     session: &Session,
     id: IncidentId,
@@ -184,7 +216,9 @@ pub(super) fn approve(
     key: KeyOption,
 ) -> Result<(), Failure> {
     let row: IncidentRow = session.ask_for(Query::Incident { id })?;
-    let (step, action) = approval(&row, reason.unwrap_or_default())?;
+    let given = session.later.options::<LaterApproveOptions>().change;
+    let (step, action) =
+        approval(&row, naming_change(session, &row, given, reason.unwrap_or_default())?)?;
     if let Some(other) =
         expected.filter(|name| row.next.as_ref().is_none_or(|next| next.step != *name))
     {

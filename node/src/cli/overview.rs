@@ -6,7 +6,7 @@ const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
     ("Set up hosts", "up init token join run leave host agentless"),
     ("Find services", "discover watch recipe import"),
-    ("See the state", "status top doctor stats audit debug"),
+    ("See the state", "status top changes doctor stats audit debug"),
     ("Write documents", "apply review document test drill simulate schema"),
     ("Watch services", "check job alert stream notifier"),
     ("Handle incidents", "incident explain runbook approve deny"),

@@ -58,6 +58,7 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::Connect(_)) => ("Connect", Member),
             Self::New(NewRequest::Survey(_)) => ("Survey", Member),
             Self::New(NewRequest::Deliver(_)) => ("Deliver", Voter),
+            Self::New(NewRequest::Diagnose(_)) => ("Diagnose", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -99,7 +100,7 @@ calls! {
         }
     ]
     NewPeer {
-        Member => Connect Survey,
+        Member => Connect Survey Diagnose,
         Voter => Deliver,
     }
     Remote {

@@ -101,6 +101,10 @@ pub struct ExplanationView {
     pub waiting_for: Option<String>,
     pub until: Option<Timestamp>,
     pub failed_notification: Option<String>,
+    /// What the affected host has found. Only a running agent adds it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<super::cause::CauseView>,
     #[serde(rename = "story")]
     pub sentences: Vec<Sentence>,
 }
@@ -207,6 +211,7 @@ pub(crate) fn explain(agent: &Agent, now: Now, incident: &Incident) -> Value {
         until: waiting.as_ref().and_then(|waiting| waiting.until),
         waiting_for: waiting.map(|waiting| waiting.text),
         failed_notification: failed,
+        cause: None,
         sentences
     })
 }

@@ -78,6 +78,9 @@ pub struct NextStep {
     /// If it waits for approval: when the request expires.
     #[schemars(with = "Option<super::envelope::Time>")]
     pub approve_until: Option<Timestamp>,
+    /// Whether it undoes a change, which its approval has to name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undoes: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -122,6 +125,7 @@ impl IncidentRow {
             NextStep {
                 step: plan.step,
                 does: plan.does,
+                undoes: step.is_undo(),
                 by: plan.by.to_owned(),
                 target,
                 index,

@@ -8,6 +8,8 @@
 mod agentless_hosts;
 pub mod alerts;
 pub mod audit;
+#[doc(hidden)]
+pub mod cause;
 pub mod check_history;
 pub mod checks;
 pub mod discovery;

@@ -40,6 +40,7 @@ pub(crate) async fn run_scheduled(
             let explained = daemon.checks.service_watch.explain_run(&check, &mut judged.run).await;
             judged.observation = explained.or(judged.observation);
         }
+        crate::changes::failures::annotate(daemon, &check, &mut judged).await;
         judged
     };
     let Judged { mut run, observation, details } =

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     audit,
+    changes::diagnoses,
     checks::{neighbors, surveys},
     context::Daemon,
     notifications::couriers,
@@ -21,7 +22,10 @@ use node_net::JoinBinding;
 use protocol::{
     agent::Input,
     internal::{AnyEntry, Envelope},
-    types::{health_report::SignedReport, id::PeerId},
+    types::{
+        health_report::SignedReport,
+        id::{IncidentId, PeerId},
+    },
 };
 
 /// Answers one request of a `Forward` stream. The leader also uses it for its own requests.
@@ -42,6 +46,10 @@ pub(crate) async fn answer_ask(
         Envelope::New(NewRequest::Deliver(request)) => Envelope::New(NewResponse::Deliver(
             Box::pin(couriers::deliver(daemon, *request)).await?,
         )),
+        Envelope::New(NewRequest::Diagnose(request)) => {
+            let diagnosis = Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?;
+            Envelope::New(NewResponse::Diagnose(diagnosis))
+        }
         Envelope::New(NewRequest::Survey(_)) => {
             Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
         }

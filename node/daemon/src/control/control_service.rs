@@ -30,7 +30,11 @@ use protocol::{
     document::bundle::{Bundle, SignedBundle},
     ledger::outcome::Effect,
     record::{Record, trust_document::SignedTrust},
-    types::{id::Name, member::MemberStatus as Running, refusal::Refusal},
+    types::{
+        id::{IncidentId, Name},
+        member::MemberStatus as Running,
+        refusal::Refusal,
+    },
 };
 use serde_json::{Value, json};
 use std::{
@@ -89,6 +93,7 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         daemon.cluster.health.refresh().await;
     }
     match request {
+        Request::Query(Query::Explain { id }) => explain(daemon, id).await,
         Request::Query(query) => answer(daemon, query).await,
         Request::Apply { bundle } => apply(daemon, bundle).await,
         Request::Order { order } => give_order(daemon, order).await,
@@ -227,6 +232,24 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
     });
     let failed = |error| format!("the agent could not look it up: {error}");
     looking.await.map_err(|error| Failure::new(Exit::Failed, failed(error)))?
+}
+
+/// Adds the cause that the affected host has found.
+async fn explain(daemon: &Arc<Daemon>, id: IncidentId) -> Result<Value, Failure> {
+    let mut explanation = answer(daemon, Query::Explain { id }).await?;
+    if daemon.agent.has_slice() && daemon.agent().ledger().incidents().get(&id).is_none() {
+        daemon.need_whole_ledger().await?;
+    }
+    let diagnosis = Box::pin(crate::changes::diagnoses::of_incident(daemon, id)).await;
+    let diagnosis =
+        diagnosis.inspect_err(|why| tracing::info!(incident = %id, %why, "the cause is not known"));
+    let incident = daemon.agent().ledger().incidents().get(&id).cloned();
+    if let Some(cause) =
+        incident.zip(diagnosis.ok()).and_then(|(one, it)| views::cause::CauseView::of(&one, it))
+    {
+        explanation["cause"] = json!(cause);
+    }
+    Ok(explanation)
 }
 
 /// For the status, the secrets that hosts lack now. For a preview, those that they would lack.

@@ -156,6 +156,20 @@ impl Backend for Daemon {
         answer.as_ref().as_ref().ok().cloned()
     }
 
+    async fn diagnosis(
+        &self,
+        incident: IncidentId,
+        within: Duration,
+    ) -> Option<node_host::changes::Diagnosis> {
+        let daemon = self.this.upgrade()?;
+        // The next update of the page finds the result of a slow investigation.
+        let asking =
+            tokio::spawn(
+                async move { crate::changes::diagnoses::of_incident(&daemon, incident).await },
+            );
+        tokio::time::timeout(within, asking).await.ok()?.ok()?.ok()
+    }
+
     async fn found_services(&self) -> Vec<FoundService> {
         self.discovery().services().await
     }

@@ -218,6 +218,7 @@ pub(crate) async fn assemble(
             secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
                 .with_mesh(mesh_secrets.clone()),
             mesh_secrets,
+            changes: node_host::changes::Changes::open(data, config.private_paths(data)),
             spare_supervisor: Arc::default(),
             journal: Arc::new(Mutex::new(journal)),
         },
@@ -225,6 +226,7 @@ pub(crate) async fn assemble(
             service_watch,
             models: anomaly_store::load(data),
             starts: tokio::sync::Mutex::default(),
+            investigated: Default::default(),
             discovery: Arc::default(),
         },
         history: HistoryParts {

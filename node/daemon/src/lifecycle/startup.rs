@@ -248,6 +248,7 @@ impl Running {
         // Until the socket was open, commands could only save their pause.
         crate::steps::local_pause::resume(daemon);
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
+        self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));
         if let Some(url) = node_http::web::traces::endpoint()? {
             self.parts.spawn(node_http::web::traces::export(

@@ -1,4 +1,4 @@
-//! Quotes the journal of a failed service, so that no one has to log in to read it.
+//! Adds the cause of a failure to its message, so that no one has to log in to find it.
 
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
@@ -22,12 +22,33 @@ const READ_WITHIN: Duration = Duration::from_secs(2);
 /// A check needs some runs to fail, so the cause is older than the incident.
 const BEFORE_INCIDENT: Duration = Duration::from_secs(180);
 
-/// Adds the cause to a message whose incident has no failed step that tells it.
+/// Adds what the affected host has found. Without that, it quotes the journal unless a failed step tells the cause.
 pub(crate) async fn add_to_message(
     daemon: &Daemon,
     notifier: &Notifier,
     message: &mut Notification,
 ) {
+    let incident = {
+        let agent = daemon.agent();
+        let is_wanted =
+            message.news.is_call() && agent.ledger().documents().quotes(&message.notifier);
+        agent.ledger().incidents().get(&message.incident).filter(|_| is_wanted).cloned()
+    };
+    if let Some(incident) = incident {
+        match Box::pin(crate::changes::diagnoses::of_incident(daemon, incident.id)).await {
+            Ok(found) if found.text().is_empty() => {}
+            Ok(found) => {
+                return message.add_diagnosis(
+                    notifier,
+                    &incident,
+                    [&found.cause, &found.hint, &found.change],
+                );
+            }
+            Err(why) => {
+                tracing::info!(incident = %incident.id, %why, "the notification is sent without a diagnosis")
+            }
+        }
+    }
     let Some(host) = daemon.agent().journal_host(message) else { return };
     let answer = if host == daemon.me {
         Ok(of_own_incident(daemon, message.incident).await)

@@ -1,7 +1,7 @@
 //! Carries out `hearten repair`, the step of recipes. It collects the facts about a service right before it
 //! acts, because the step may have waited.
 
-use crate::{checks::check_runner, context::Daemon, steps::supervised_steps};
+use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
 use node_host::{
     checks::address_of,
     environment::Environment,
@@ -12,7 +12,7 @@ use node_host::{
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::CheckSpec,
-    explain::cause,
+    explain::cause::{self, AT_FAILURE, DECLINED},
     ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
     service::{
@@ -68,11 +68,9 @@ pub(crate) async fn confirm_failure(daemon: &Daemon, order: &WorkOrder) -> Resul
     match check_runner::run(daemon, &check, variables).await.0.verdict {
         Verdict::Fail => Ok(()),
         Verdict::Pass | Verdict::Warn => {
-            Err(format!("left alone: check \"{}\" no longer fails", check.name))
+            Err(format!("{DECLINED}check \"{}\" no longer fails", check.name))
         }
-        Verdict::Unknown => {
-            Err(format!("left alone: check \"{}\" has no clear result", check.name))
-        }
+        Verdict::Unknown => Err(format!("{DECLINED}check \"{}\" has no clear result", check.name)),
     }
 }
 
@@ -87,8 +85,7 @@ fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(CheckSpec, Variables)
 
 impl Repair<'_> {
     async fn carry_out(&self, step: StepOrder) -> Result<Option<String>, Failure> {
-        let ServiceStep { action, target } =
-            ServiceStep::parse(&self.environment.expand(&step.command)?)?;
+        let words = self.environment.expand(&step.command)?;
         if step.privileges.is_restricted() {
             return Err(
                 "`hearten repair` runs in the agent: remove the user and the limits from its step"
@@ -96,6 +93,10 @@ impl Repair<'_> {
                     .into(),
             );
         }
+        if ServiceStep::is_undo(&words) {
+            return self.undo().await.map(Some);
+        }
+        let ServiceStep { action, target } = ServiceStep::parse(&words)?;
         let StepTarget::Unit { name, configuration } = target else {
             return self.in_time(Outcome::Unknown, self.start_container()).await.map(Some);
         };
@@ -109,7 +110,7 @@ impl Repair<'_> {
                 Ok(Some(self.announce(&name, &unit.facts, &around)))
             }
             Outcome::Succeeded | Outcome::Failed => {
-                let cause = self.excerpt(unit.last_lines().await);
+                let cause = self.excerpt(&name, unit.last_lines().await).await;
                 Err(cause
                     .unwrap_or_else(|| format!("{name} has failed at its start\n{}", report.output))
                     .into())
@@ -118,6 +119,13 @@ impl Repair<'_> {
                 Err(Failure(report.outcome, report.output))
             }
         }
+    }
+
+    async fn undo(&self) -> Result<String, Failure> {
+        let (daemon, order) = (self.daemon, self.order);
+        self.in_time(Outcome::Refused, confirm_failure(daemon, order)).await?;
+        let (check, approved) = (check_of(daemon, order)?, daemon.agent().approved_change(order));
+        self.in_time(Outcome::Unknown, undo::run(daemon, order.incident, approved, &check)).await
     }
 
     async fn in_time<T>(
@@ -210,12 +218,15 @@ impl Repair<'_> {
         log: impl Future<Output = Result<String, String>>,
     ) -> String {
         let quotes = matches!(objection, Objection::State(state) if state.has_cause_in_log());
-        let cause = if quotes { self.excerpt(log.await) } else { None };
-        let cause = cause.map(|cause| format!("\nat the failure: {cause}")).unwrap_or_default();
-        format!("left alone: {name} {objection}{cause}")
+        let cause = if quotes { self.excerpt(name, log.await).await } else { None };
+        let cause = cause.map(|cause| format!("{AT_FAILURE}{cause}")).unwrap_or_default();
+        format!("{DECLINED}{name} {objection}{cause}")
     }
 
-    fn excerpt(&self, log: Result<String, String>) -> Option<String> {
+    /// The output of a step reaches all hosts.
+    async fn excerpt(&self, name: &str, log: Result<String, String>) -> Option<String> {
+        let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
+        let log = async { Box::pin(changes.without_passwords(facts, name, log?)).await }.await;
         let log = log
             .inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
             .ok()?;

@@ -16,7 +16,7 @@ use protocol::{
     document::{Selector, signatures::OperatorSignature},
     record::{
         check_request::{CheckRequest, SignedCheckRequest},
-        operator_command::{Action, Order, SignedOrder},
+        operator_command::{Action, Order, SignedOrder, with_change},
     },
     types::{
         id::{IncidentId, Name, PeerId},
@@ -101,7 +101,10 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
                 host: ledger.roster().name(peer),
                 step: form.required("step", str::parse)?,
                 until: form.required("until", Timestamp::from_rfc3339)?,
-                reason: String::new(),
+                reason: match form.text("change") {
+                    "" => String::new(),
+                    digest => with_change(digest, ""),
+                },
             }
         }
         "deny" => Action::Deny { incident: incident()?, reason: reason()? },

@@ -36,6 +36,7 @@ pub struct FromHosts {
     /// For the first page of an empty mesh.
     pub(super) services: Vec<FoundService>,
     pub(super) output: Option<StepOutputView>,
+    pub(super) diagnosis: Option<node_host::changes::Diagnosis>,
     pub(super) drill: Option<Result<protocol::drill_report::DrillReport, node_api::Failure>>,
     /// A host is missing while it is being asked.
     pub(super) histories: BTreeMap<PeerId, Fetched>,
@@ -123,6 +124,7 @@ impl FromHosts {
                 .await
                 .ok()
                 .and_then(Result::ok);
+            found.diagnosis = backend.diagnosis(id, OUTPUT_WITHIN).await;
         }
         let (hosts, check) = questions(&backend.agent(), uri, &query).unwrap_or_default();
         let now = backend.log_now();

@@ -30,6 +30,13 @@ pub(crate) struct LaterReviewOptions {
     pub(crate) rehearse: Duration,
 }
 
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterApproveOptions {
+    /// The change to undo, as the message or `hearten incident explain` names it.
+    #[arg(long, value_name = "DIGEST")]
+    pub(crate) change: Option<String>,
+}
+
 /// Chooses several hosts.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ManyHosts {

@@ -1,6 +1,6 @@
 //! Commands that came after a release. Its enums of commands can't get variants.
 
-use super::{ChangeOptions, Cli};
+use super::{ChangeOptions, Cli, Since, common::Shown, values::parse_since};
 use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches};
 use std::path::PathBuf;
 
@@ -27,17 +27,36 @@ pub(crate) struct ExportOptions {
     pub(crate) folder: PathBuf,
 }
 
+/// List what has changed on this host, newest first.
+///
+/// It covers /etc, the files of the watched services, the packages, the mounts and the firewall. Passwords are left out.
+#[derive(Debug, Args)]
+pub(crate) struct ChangesOptions {
+    /// Only changes since this time (RFC 3339), or within this duration (2h).
+    #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since, default_value = "7d")]
+    pub(crate) since: Since,
+    /// Also print the changed lines.
+    #[arg(long)]
+    pub(crate) diff: bool,
+    #[command(flatten)]
+    pub(crate) shown: Shown,
+}
+
 #[derive(Debug)]
 pub(crate) enum LaterCommand {
     Watch(WatchOptions),
     Export(ExportOptions),
+    Changes(ChangesOptions),
 }
 
 /// All commands.
 pub(crate) fn root() -> Command {
     let watch = WatchOptions::augment_args(Command::new("watch"));
     let export = ExportOptions::augment_args(Command::new("export"));
-    Cli::command().subcommand(watch).mut_subcommand("document", |all| all.subcommand(export))
+    let changes = ChangesOptions::augment_args(Command::new("changes"));
+    Cli::command()
+        .subcommands([watch, changes])
+        .mut_subcommand("document", |all| all.subcommand(export))
 }
 
 impl LaterCommand {
@@ -46,6 +65,7 @@ impl LaterCommand {
         let (name, own) = matches.subcommand()?;
         let read = match (name, own.subcommand()) {
             ("watch", _) => WatchOptions::from_arg_matches(own).map(Self::Watch),
+            ("changes", _) => ChangesOptions::from_arg_matches(own).map(Self::Changes),
             ("document", Some(("export", own))) => {
                 ExportOptions::from_arg_matches(own).map(Self::Export)
             }

@@ -203,6 +203,7 @@ pub enum Command {
     /// Explain why a check on a host doesn't lead to a repair.
     Explain(ExplainOptions),
     /// Approve the step that an incident is waiting for.
+    #[command(args = later::declared::<later::LaterApproveOptions>())]
     Approve {
         #[arg(value_parser = parse_incident)]
         id: IncidentId,

@@ -219,6 +219,12 @@ impl Top<'_> {
             ('d', Some((incident, _))) => {
                 (format!("Deny the step of {incident}?"), Action::Deny { incident, reason })
             }
+            ('a', Some((id, place)))
+                if self.incidents[place].next.as_ref().is_some_and(|next| next.undoes) =>
+            {
+                let message = format!("see the difference first: `hearten incident explain {id}`");
+                return Err(Failure::new(Exit::Conflict, message));
+            }
             ('a', Some((_, place))) => {
                 let (step, action) =
                     super::operator_commands::approval(&self.incidents[place], String::new())?;

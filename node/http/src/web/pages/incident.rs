@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
-use node_api::views::IncidentRow;
+use node_api::views::{IncidentRow, cause::CauseView};
 use protocol::{
     document::Step,
     explain,
@@ -35,6 +35,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
         problem(view, incident),
         mark_of(incident),
     );
+    let cause = view.from_hosts.diagnosis.clone().and_then(|it| CauseView::of(incident, it));
     let head = view.live(html! {
         header id="head" {
             p.crumb {
@@ -42,7 +43,13 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                 ", " (view.age(row.opened_at)) " ago"
             }
             h1 { @if !problem.who.is_empty() { (problem.who) ": " } (problem.what) }
-            @if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
+            @if let Some(cause) = &cause {
+                pre.cause { (cause.text) }
+                @for difference in cause.differences.iter().filter(|it| cause.differences.len() > 1 || !it.lines.is_empty()) {
+                    p.soft { (difference.title) }
+                    pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')] { (line) "\n" } } }
+                }
+            } @else if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
                 pre.cause { (cause) }
             }
             p.out { (problem.details) }
@@ -70,7 +77,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
     });
     Ok(html! {
         article.incident {
-            (head) (view.live(actions(view, incident))) (scenario)
+            (head) (view.live(actions(view, incident, cause.as_ref().and_then(|it| it.change.as_deref())))) (scenario)
             div.about {
                 h2 { "About" }
                 dl.facts {
@@ -120,7 +127,8 @@ fn live_output(view: &View<'_>, attempt: &Attempt) -> Markup {
     html! { @if !live.output.is_empty() { pre { @if start > 0 { "…\n" } (live.output[start..]) } } }
 }
 
-fn actions(view: &View<'_>, incident: &Incident) -> Markup {
+/// `change` is the digest of the difference on the page.
+fn actions(view: &View<'_>, incident: &Incident, change: Option<&str>) -> Markup {
     let id = incident.id.to_string();
     let action = |name: &str, title: &str, effect: &str, fields: Markup| {
         html! {
@@ -136,7 +144,9 @@ fn actions(view: &View<'_>, incident: &Incident) -> Markup {
             @if !incident.state.is_over() {
                 h2.sr { "What you can do" }
                 @if let Some((request, step)) = open_request(incident).zip(incident.next_step()) {
-                    (approval(view, incident, request, step))
+                    @if step.is_undo() && change.is_none() {
+                        p.soft { "Its host has not said what it would undo, so this step can't be approved now." }
+                    } @else { (approval(view, incident, (request, step), change.unwrap_or_default())) }
                     (action("deny", "Deny", "no more steps run",
                         with_reason(&format!("The incident stays open until {resolves}."))))
                 }
@@ -151,12 +161,19 @@ fn actions(view: &View<'_>, incident: &Incident) -> Markup {
     }
 }
 
-fn approval(view: &View<'_>, incident: &Incident, request: ApprovalRequest, step: &Step) -> Markup {
+fn approval(
+    view: &View<'_>,
+    incident: &Incident,
+    (request, step): (ApprovalRequest, &Step),
+    change: &str,
+) -> Markup {
     let host = view.ledger.roster().name(incident.target_of(step));
     let [id, number, until] =
         [incident.id.to_string(), request.step.to_string(), request.until.to_string()];
     let effect = html! {
-        (describe_step(step))
+        @if step.is_undo() {
+            p { "It restores the files above, and reloads or restarts their service. If that doesn't help, it puts them back." }
+        }
         @if step.approve.as_ref().is_some_and(|rule| rule.command_line) {
             p { "A browser is not enough for this step. An operator must also run " code { "hearten approve " (id) } }
         } @else if step.approve.is_none() {
@@ -165,10 +182,11 @@ fn approval(view: &View<'_>, incident: &Incident, request: ApprovalRequest, step
     };
     html! {
         // A new request has a new id. So the browser replaces this form, and keeps the others.
-        details.approve id={ "approve-" (number) "-" (request.until.millis()) } open {
+        details.approve id={ "approve-" (number) "-" (request.until.millis()) (change) } open {
             summary { strong { "Approve" } " " span { "“" (step.name) "” for " (host) } }
-            (form("approve", &[("incident", &id), ("step", &number), ("until", &until)], &effect,
+            (form("approve", &[("incident", &id), ("step", &number), ("until", &until), ("change", change)], &effect,
                 &format!("Approve for {host}")))
+            @if !step.is_undo() { (describe_step(step)) }
         }
     }
 }
@@ -208,6 +226,14 @@ fn attempt(view: &View<'_>, incident: &Incident, attempt: &Attempt) -> (Mark, Ma
         None => (Mark::Running, "is running"),
         Some(_) if incident.was_helped_by(attempt) => (Mark::Good, "helped"),
         Some(Outcome::Succeeded) => (Mark::Off, "ran"),
+        Some(Outcome::Failed)
+            if attempt
+                .report
+                .as_ref()
+                .is_some_and(|it| explain::cause::why_declined(&it.output).is_some()) =>
+        {
+            (Mark::Off, "did nothing")
+        }
         Some(Outcome::Failed) => (Mark::Down, "failed"),
         Some(Outcome::TimedOut) => (Mark::Down, "timed out"),
         Some(Outcome::Refused) => (Mark::OnHold, "was refused"),

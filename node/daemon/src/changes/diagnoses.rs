@@ -1,0 +1,114 @@
+//! Asks the affected host for the cause of an incident. Only redacted texts leave that host.
+
+use super::failures;
+use crate::{cluster::peer_client, context::Daemon};
+use node_api::{
+    Failure,
+    internal::{DiagnoseRequest, NewRequest, NewResponse},
+};
+use node_host::changes::{Diagnosis, Difference, Explanation};
+use protocol::{
+    explain::cause,
+    internal::Envelope,
+    ledger::incident::Incident,
+    types::{id::IncidentId, refusal::Refusal, text::printable, verdict::Verdict},
+};
+use std::time::{Duration, Instant};
+
+const ANSWER_WITHIN: Duration = Duration::from_secs(6);
+
+/// An open page asks every few seconds.
+const FRESH_FOR: Duration = Duration::from_secs(20);
+
+/// Another host can send anything.
+const TEXT_BYTES_MAX: usize = 800;
+const DIFFERENCES_MAX: usize = 20;
+const LINES_MAX: usize = 50;
+
+/// It is empty if the incident is about neither a service nor a disk.
+pub(crate) async fn of_incident(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, Failure> {
+    let known = daemon.agent().ledger().incidents().get(&id).cloned();
+    let incident = known.ok_or(Refusal::UnknownIncident { incident: id })?;
+    if !daemon.agent().may_have_diagnosis(&incident) {
+        return Ok(Diagnosis::default());
+    }
+    if incident.peer == daemon.me {
+        let answer = tokio::time::timeout(ANSWER_WITHIN, Box::pin(own(daemon, id))).await;
+        return answer
+            .map_err(|elapsed| elapsed.to_string())
+            .flatten()
+            .map_err(Failure::unavailable);
+    }
+    let request = Envelope::New(NewRequest::Diagnose(DiagnoseRequest { incident: id.0 }));
+    let answer = peer_client::ask_any(daemon, incident.peer, &request, ANSWER_WITHIN).await?;
+    let Envelope::New(NewResponse::Diagnose(diagnosis)) = answer else {
+        return Err(peer_client::unexpected());
+    };
+    Ok(with_texts(diagnosis, |text| {
+        printable(&text[..text.floor_char_boundary(TEXT_BYTES_MAX)]).replace('\n', " ")
+    }))
+}
+
+fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis {
+    let Diagnosis { cause, hint, differences, change } = diagnosis;
+    let difference = |one: Difference| Difference {
+        title: map(one.title),
+        lines: one.lines.into_iter().take(LINES_MAX).map(&map).collect(),
+        is_undone: one.is_undone,
+    };
+    let is_digest =
+        |change: &String| change.len() <= 64 && change.chars().all(|c| c.is_ascii_hexdigit());
+    Diagnosis {
+        cause: map(cause),
+        hint: map(hint),
+        differences: differences.into_iter().take(DIFFERENCES_MAX).map(difference).collect(),
+        change: Some(change).filter(is_digest).unwrap_or_default(),
+    }
+}
+
+/// For an incident that is over, it returns what people were told last.
+pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, String> {
+    let mut investigated = daemon.checks.investigated.incidents.lock().await;
+    investigated.retain(|_, at| at.elapsed() < FRESH_FOR);
+    let (changes, known) = (&daemon.host.changes, daemon.host.changes.explanation(id));
+    // The question must stay the same until a file changes.
+    let has_offer = known.as_ref().is_some_and(|known| !known.undo.is_empty());
+    let is_current = match &known {
+        Some(known) if has_offer => changes.changed_again(&known.undo).await?.is_none(),
+        Some(_) | None => investigated.contains_key(&id),
+    };
+    let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
+        return Ok(known.map(|known| known.diagnosis).unwrap_or_default());
+    };
+    let found = changes.investigate(&daemon.host.facts, symptom, true).await?;
+    investigated.insert(id, Instant::now());
+    let mask = daemon.host.secrets.mask();
+    let diagnosis =
+        with_texts(found.diagnosis, |text| cause::redacted(&incident, &mask.apply(text)));
+    // The lines of a log that explain a long outage may be gone by now.
+    if let Some(known) =
+        known.filter(|_| !has_offer && diagnosis.cause.is_empty() && diagnosis.change.is_empty())
+    {
+        return Ok(known.diagnosis);
+    }
+    changes.remember(id, &Explanation { diagnosis: diagnosis.clone(), ..found });
+    Ok(diagnosis)
+}
+
+/// The open incident of this host, if its check fails and no step works on it. Only a signed check names its service.
+fn failing(daemon: &Daemon, id: IncidentId) -> Option<(Incident, node_host::changes::Symptom)> {
+    let agent = daemon.agent();
+    let incident = agent
+        .ledger()
+        .incidents()
+        .get(&id)
+        .filter(|it| it.peer == daemon.me && !it.state.is_over())?;
+    let name = incident.trigger.check().filter(|_| !incident.is_undoing())?;
+    let (state, details) =
+        (agent.view().check(daemon.me, name)?, agent.view().details(daemon.me, name));
+    let (check, _) = agent.signed_check(name).ok()?;
+    let symptom = failures::symptom(&check, &details, &state.summary)?;
+    let fails = state.verdict == Verdict::Fail
+        || (state.verdict == Verdict::Warn && symptom.disk.is_some());
+    fails.then(|| (incident.clone(), symptom))
+}

@@ -1,0 +1,89 @@
+//! Adds to the result of a failing check whether a change can be undone, and which cause it shares with others.
+
+use super::state::Known;
+use crate::context::Daemon;
+use node_host::{changes::Symptom, checks::Judged};
+use protocol::{
+    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    internal::{CheckDetails, ServiceStatus},
+    types::verdict::Verdict,
+};
+use std::time::{Duration, Instant};
+
+/// The result of a check waits this long at most.
+const INVESTIGATE_WITHIN: Duration = Duration::from_secs(4);
+
+/// An outage can last for days, so the pause between two investigations grows with it.
+const PAUSE_MIN: Duration = Duration::from_secs(4);
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+const FAILURES_MAX: usize = 1_024;
+
+/// `None` for a check that is about neither a service nor a disk.
+pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) -> Option<Symptom> {
+    let service = match check.watched_service() {
+        Some(ServiceName::Unit(name) | ServiceName::Container(name)) => Some(name),
+        None => Some(details.service.clone()).filter(|name| !name.is_empty()),
+    };
+    let disk =
+        if let ProbeSpec::Disk(disk) = &check.probe { Some(disk.path.clone()) } else { None };
+    let (check, summary) = (check.name.to_string(), summary.to_owned());
+    (service.is_some() || disk.is_some()).then_some(Symptom { check, summary, service, disk })
+}
+
+pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Judged) {
+    let (changes, known) = (&daemon.host.changes, &daemon.checks.investigated.checks);
+    let Judged { run, details, .. } = judged;
+    let Some(symptom) = symptom(check, details, &run.summary).filter(|_| check.items().is_none())
+    else {
+        return;
+    };
+    match run.verdict {
+        Verdict::Pass => {
+            changes.record_pass(&symptom.check);
+            return drop(known.lock().remove(&check.name));
+        }
+        Verdict::Warn | Verdict::Unknown => return,
+        Verdict::Fail => changes.record_failure(&symptom.check),
+    }
+    // The start after a crash must not wait.
+    if details.status == Some(ServiceStatus::Crashed)
+        && !details.has_failed_start
+        && !is_with_a_step(daemon, check)
+    {
+        return;
+    }
+    let earlier = known.lock().get(&check.name).cloned();
+    if let Some(Known { details: known, again_at, .. }) = &earlier
+        && Instant::now() < *again_at
+        && known.status == details.status
+    {
+        (details.can_undo, details.shared_cause) = (known.can_undo, known.shared_cause.clone());
+        return;
+    }
+    let investigation = Box::pin(changes.investigate(&daemon.host.facts, symptom, false));
+    let result = tokio::time::timeout(INVESTIGATE_WITHIN, investigation).await;
+    match result.map_err(|elapsed| elapsed.to_string()).flatten() {
+        Ok(found) => {
+            (details.can_undo, details.shared_cause) = (!found.undo.is_empty(), found.shared_cause)
+        }
+        Err(why) => tracing::info!(check = %check.name, why, "the cause of a failure is not known"),
+    }
+    let began = earlier.map_or_else(Instant::now, |known| known.began);
+    let again_at = Instant::now() + (began.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX);
+    let mut known = known.lock();
+    if known.len() >= FAILURES_MAX {
+        known.clear();
+    }
+    known.insert(check.name.clone(), Known { began, again_at, details: details.clone() });
+}
+
+/// Whether a step has already tried to repair this failure.
+fn is_with_a_step(daemon: &Daemon, check: &CheckSpec) -> bool {
+    let agent = daemon.agent();
+    let mut open = agent.ledger().open_incidents();
+    open.any(|one| {
+        one.peer == daemon.me
+            && one.trigger.check() == Some(&check.name)
+            && !one.attempts.is_empty()
+    })
+}

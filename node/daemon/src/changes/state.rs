@@ -1,0 +1,21 @@
+//! What the agent remembers in order not to investigate one failure again and again.
+
+use protocol::{
+    internal::CheckDetails,
+    types::id::{IncidentId, Name},
+};
+use std::{collections::BTreeMap, time::Instant};
+
+#[derive(Debug, Default)]
+pub(crate) struct Investigated {
+    pub(super) checks: parking_lot::Mutex<BTreeMap<Name, Known>>,
+    /// When each incident was last investigated. It stays locked during an investigation.
+    pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Known {
+    pub(super) began: Instant,
+    pub(super) again_at: Instant,
+    pub(super) details: CheckDetails,
+}
