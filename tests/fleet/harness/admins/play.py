@@ -8,6 +8,7 @@ from pathlib import Path
 from ..play import save_logs
 from ..system import Wrong, attempt
 from . import (
+    broken_servers,
     containers,
     crashes,
     databases,
@@ -24,7 +25,7 @@ from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, lone_hosts, twins, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, lone_hosts, twins, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
