@@ -75,7 +75,10 @@ fn text(listing: &Listing, with_lines: bool) -> String {
 pub(super) fn cause(id: IncidentId, cause: &CauseView) -> String {
     let mut shown = table::wrapped(&cause.text, "Cause: ", "  ");
     for difference in &cause.differences {
-        shown += &format!("\n{}", table::wrapped(&difference.title, "", "  "));
+        shown += "\n";
+        if !cause.is_about(difference) {
+            shown += &table::wrapped(&difference.title, "", "  ");
+        }
         shown += &table::indented(&difference.lines.join("\n"), "  ");
     }
     if let Some(change) = &cause.change {

@@ -23,6 +23,11 @@ pub struct DifferenceView {
 }
 
 impl CauseView {
+    /// Whether its text names this difference and no other, which then needs no title.
+    pub fn is_about(&self, difference: &DifferenceView) -> bool {
+        self.differences.len() == 1 && self.text.contains(&difference.title)
+    }
+
     /// `None` if the host has nothing to say.
     pub fn of(incident: &Incident, diagnosis: Diagnosis) -> Option<Self> {
         let text = Some(diagnosis.text()).filter(|text| !text.is_empty())?;

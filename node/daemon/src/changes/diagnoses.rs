@@ -9,13 +9,13 @@ use node_api::{
 use node_host::changes::{Diagnosis, Difference, Explanation};
 use protocol::{
     explain::cause,
-    internal::Envelope,
+    internal::{Envelope, SharedCause},
     ledger::incident::Incident,
     types::{id::IncidentId, refusal::Refusal, text::printable, verdict::Verdict},
 };
 use std::time::{Duration, Instant};
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(6);
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// An open page asks every few seconds.
 const FRESH_FOR: Duration = Duration::from_secs(20);
@@ -80,7 +80,10 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
         return Ok(known.map(|known| known.diagnosis).unwrap_or_default());
     };
-    let found = changes.investigate(&daemon.host.facts, symptom, true).await?;
+    let found = match of_check(daemon, &incident) {
+        Some(found) if changes.changed_again(&found.undo).await?.is_none() => found,
+        Some(_) | None => changes.investigate(&daemon.host.facts, symptom, true).await?,
+    };
     investigated.insert(id, Instant::now());
     let mask = daemon.host.secrets.mask();
     let diagnosis =
@@ -93,6 +96,13 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     }
     changes.remember(id, &Explanation { diagnosis: diagnosis.clone(), ..found });
     Ok(diagnosis)
+}
+
+/// What the latest run of the check has found, unless a disk still has to be searched.
+fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
+    let known = daemon.checks.investigated.checks.lock().get(incident.trigger.check()?).cloned()?;
+    let is_complete = !matches!(known.found.shared_cause, Some(SharedCause::Disk(_)));
+    (is_complete && known.found_at.elapsed() < FRESH_FOR).then_some(known.found)
 }
 
 /// The open incident of this host, if its check fails and no step works on it. Only a signed check names its service.

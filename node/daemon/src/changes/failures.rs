@@ -10,11 +10,11 @@ use protocol::{
 };
 use std::time::{Duration, Instant};
 
-/// The result of a check waits this long at most.
-const INVESTIGATE_WITHIN: Duration = Duration::from_secs(4);
+/// The result of a check waits this long at most. Only an overloaded host needs more than a second.
+const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
 
 /// An outage can last for days, so the pause between two investigations grows with it.
-const PAUSE_MIN: Duration = Duration::from_secs(4);
+const PAUSE_MIN: Duration = Duration::from_secs(8);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 const FAILURES_MAX: usize = 1_024;
 
@@ -53,28 +53,35 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
         return;
     }
     let earlier = known.lock().get(&check.name).cloned();
-    if let Some(Known { details: known, again_at, .. }) = &earlier
-        && Instant::now() < *again_at
-        && known.status == details.status
-    {
-        (details.can_undo, details.shared_cause) = (known.can_undo, known.shared_cause.clone());
-        return;
-    }
-    let investigation = Box::pin(changes.investigate(&daemon.host.facts, symptom, false));
-    let result = tokio::time::timeout(INVESTIGATE_WITHIN, investigation).await;
-    match result.map_err(|elapsed| elapsed.to_string()).flatten() {
-        Ok(found) => {
-            (details.can_undo, details.shared_cause) = (!found.undo.is_empty(), found.shared_cause)
+    let is_current = |it: &Known| Instant::now() < it.again_at && it.status == details.status;
+    if !earlier.as_ref().is_some_and(is_current) {
+        let investigation = Box::pin(changes.investigate(&daemon.host.facts, symptom, false));
+        let within = INVESTIGATE_WITHIN.min(check.stale_after / 2);
+        match tokio::time::timeout(within, investigation)
+            .await
+            .map_err(|it| it.to_string())
+            .flatten()
+        {
+            Ok(found) => {
+                let (found_at, status) = (Instant::now(), details.status);
+                let began = earlier.map_or(found_at, |known| known.began);
+                let again_at = found_at + (began.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX);
+                let mut known = known.lock();
+                if known.len() >= FAILURES_MAX {
+                    known.clear();
+                }
+                known
+                    .insert(check.name.clone(), Known { began, again_at, status, found_at, found });
+            }
+            Err(why) => {
+                tracing::info!(check = %check.name, why, "the cause of a failure is not known")
+            }
         }
-        Err(why) => tracing::info!(check = %check.name, why, "the cause of a failure is not known"),
     }
-    let began = earlier.map_or_else(Instant::now, |known| known.began);
-    let again_at = Instant::now() + (began.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX);
-    let mut known = known.lock();
-    if known.len() >= FAILURES_MAX {
-        known.clear();
+    if let Some(Known { found, .. }) = known.lock().get(&check.name) {
+        (details.can_undo, details.shared_cause) =
+            (!found.undo.is_empty(), found.shared_cause.clone());
     }
-    known.insert(check.name.clone(), Known { began, again_at, details: details.clone() });
 }
 
 /// Whether a step has already tried to repair this failure.

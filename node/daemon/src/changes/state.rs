@@ -1,7 +1,8 @@
 //! What the agent remembers in order not to investigate one failure again and again.
 
+use node_host::changes::Explanation;
 use protocol::{
-    internal::CheckDetails,
+    internal::ServiceStatus,
     types::id::{IncidentId, Name},
 };
 use std::{collections::BTreeMap, time::Instant};
@@ -17,5 +18,7 @@ pub(crate) struct Investigated {
 pub(super) struct Known {
     pub(super) began: Instant,
     pub(super) again_at: Instant,
-    pub(super) details: CheckDetails,
+    pub(super) status: Option<ServiceStatus>,
+    pub(super) found_at: Instant,
+    pub(super) found: Explanation,
 }

@@ -13,7 +13,7 @@ use node_agent::{clock::Clock, shared_agent::SharedAgent};
 use node_api::{Failure, Request, Service, server::Listener};
 use node_disk::durable_file;
 use node_setup::data_dir::{self, DataDir};
-use protocol::types::health_report::DISK_PROBLEM;
+use protocol::types::{health_report::DISK_PROBLEM, text::printable};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use serde_json::Value;
 use std::{
@@ -26,6 +26,9 @@ use tokio_util::sync::CancellationToken;
 
 /// A disk with less free space counts as full. This is enough to open the store and fill the reserve.
 const FREE_BYTES_MIN: u64 = 8 << 20;
+
+/// Of the sentence about the file that fills the disk, which is part of each health report.
+const FILLER_BYTES_MAX: usize = 200;
 
 /// How often the free space is measured.
 const EVERY: Duration = Duration::from_secs(2);
@@ -85,14 +88,22 @@ pub(crate) fn stopped_store(consensus: &Consensus, data: &Path) -> Option<String
 
 /// Reports a full disk. Returns when the agent has to restart, because its store can work again.
 pub(crate) async fn watch(task: DiskWatcher) {
-    let mut had_space = false;
+    let (mut had_space, mut filler) = (false, None);
     loop {
         let has_failed = task.consensus.status().borrow().fatal.is_some();
         let used_reserve = durable_file::reserve_is_used(&task.data);
         let is_doubtful = has_failed || used_reserve || !reports_space(&task.data);
         let shortage = if is_doubtful { shortage(&task.data) } else { None };
         let has_space = shortage.is_none();
-        task.problems.set(DISK_PROBLEM, shortage);
+        // It is searched once for each time that the disk is full.
+        filler = match filler {
+            None if !has_space => Some(node_host::changes::what_fills_disk(&task.data).await),
+            known => known.filter(|_| !has_space),
+        };
+        let named = filler.iter().flatten().map(|text: &String| {
+            format!("; {}", printable(&text[..text.floor_char_boundary(FILLER_BYTES_MAX)]))
+        });
+        task.problems.set(DISK_PROBLEM, shortage.map(|advice| advice + &named.collect::<String>()));
         if has_space
             && (used_reserve || !had_space)
             && let Err(error) = durable_file::fill_reserve(&task.data)

@@ -5,11 +5,13 @@ use crate::{
     services::members,
     system::{
         Facts,
-        filesystems::Filesystem,
+        filesystems::{self, Filesystem},
+        places::Places,
         processes::{self, Process},
         sockets,
     },
 };
+use node_disk::blocking::run_blocking;
 use std::{
     collections::{BTreeSet, VecDeque},
     fs,
@@ -41,7 +43,7 @@ pub(super) fn size(bytes: u64) -> String {
 
 /// Whether services can't write there.
 pub(super) fn is_full(filesystem: &Filesystem) -> bool {
-    let is_full = |it: crate::system::filesystems::Space| {
+    let is_full = |it: filesystems::Space| {
         (it.used_percent >= 99 && it.available_bytes < 8 << 20)
             || (it.inodes > 0 && it.inodes_used >= it.inodes)
     };
@@ -153,6 +155,16 @@ pub(super) fn of_space(proc: &Path, all: &[Filesystem], full: &Filesystem) -> Op
     let writer = writers.iter().find(|(open, _)| *open == path);
     let writer = writer.map(|(_, process)| format!(", and {} writes to it", holder(proc, process)));
     Some(format!("{} has {}{}", path.display(), size(bytes), writer.unwrap_or_default()))
+}
+
+/// What fills the file system with this path.
+pub async fn what_fills_disk(path: &Path) -> Option<String> {
+    let (path, proc) = (path.canonicalize().ok()?, Places::default().proc);
+    let search = run_blocking(move || {
+        let all = filesystems::read(&proc).ok()?;
+        of_space(&proc, &all, filesystem_of(&all, path.to_str()?)?)
+    });
+    search.await.ok().flatten()
 }
 
 /// Who listens on one of these ports, other than this unit. This call blocks.

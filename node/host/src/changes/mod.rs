@@ -25,6 +25,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+pub use holders::what_fills_disk;
 pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{Diagnosis, Difference, Undo};
 pub use store::Store;

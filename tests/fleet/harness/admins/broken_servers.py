@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from .containers import DOCKER, PODMAN, Container
 from .databases import AS_POSTGRES, mariadb
 from .scene import APPROVAL, STOP_GRACE, happens
 from .situation import FalseAlarm, Harm, Missed, Situation, Topic
@@ -270,7 +271,10 @@ def undo_after_another_edit(scene, host):
         if host.succeeds(command):
             raise Harm(f"`{command}` was accepted")
     explained = host.run(f"hearten incident explain {incident_of(message)}")
-    host.run(f"hearten freeze --reason test; {re.search('hearten approve .* --change .*', explained)[0]}")
+    command, digest = re.search("(hearten approve .* --change (.*))", explained).groups()
+    if not happens(lambda: f'name="change" value="{digest}"' in (host.page(f"/incidents/{incident_of(message)}") or ""), 30):
+        raise Missed("the button of the page doesn't name the change")
+    host.run(f"hearten freeze --reason test; {command}")
     host.run(f"sed -i s/7002/7003/ {SITE}; hearten unfreeze")
     scene.reports(Unit(host, "nginx", word="changed again"))
     if versions(host) != {"7003"}:
@@ -326,4 +330,22 @@ def invalid_edit(scene, host, other):
     time.sleep(25)
     if len(scene.messages()) > 1 or web.change() or "nginx (not loaded)" not in other.run("hearten changes"):
         raise FalseAlarm(f"{scene.messages()} {web.change()} {other.run('hearten changes')}")
+    return message
+
+
+@situation(**DOCKER, seconds=150)
+@situation(**PODMAN, seconds=150)
+def undo_in_a_container(scene, host):
+    """A container fails after an edit of the file that is mounted into it."""
+    put(host, "/srv/queue/queue.conf", "workers 4")
+    script = "grep -q '^workers' /queue.conf || { echo error: unknown setting $(cat /queue.conf); exit 1; }; trap exit TERM; sleep 9000 & wait"
+    queue = Container(host, "queue", script, "--restart always --volume /srv/queue/queue.conf:/queue.conf")
+    scene.protect()
+    wait_for_record(host)
+    host.attempt(f"echo worker_count 8 >/srv/queue/queue.conf; {host.engine} restart queue")
+    message = scene.reports(queue, "queue.conf changed.*worker_count", APPROVAL)
+    host.run(re.search(APPROVAL, message)[1])
+    scene.reports(queue, "^ops over: ", "after step")
+    if not queue.works() or host.run("cat /srv/queue/queue.conf") != "workers 4\n":
+        raise Missed(f"not restored: {scene.messages()}")
     return message

@@ -46,7 +46,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             @if let Some(cause) = &cause {
                 pre.cause { (cause.text) }
                 @for difference in cause.differences.iter().filter(|it| cause.differences.len() > 1 || !it.lines.is_empty()) {
-                    p.soft { (difference.title) }
+                    @if !cause.is_about(difference) { p.soft { (difference.title) } }
                     pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')] { (line) "\n" } } }
                 }
             } @else if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
