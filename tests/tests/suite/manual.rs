@@ -47,7 +47,8 @@ const ELSEWHERE: [&str; 21] = [
 
 /// Commands that do not succeed here, with a part of their output. The services and plugins of the
 /// examples are not installed, and one page shows errors on purpose.
-const OTHER_ENDS: [(&str, &str); 4] = [
+const OTHER_ENDS: [(&str, &str); 5] = [
+    ("changes", "has no record of changes"),
     ("check run mail-queue", "mail-queue (command) on web-1: "),
     ("check run spool", "spool (plugin) on app-1: "),
     ("check run web", "web (http) on web-1: fail"),
