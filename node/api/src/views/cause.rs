@@ -10,7 +10,7 @@ pub struct CauseView {
     pub text: String,
     /// While the incident asks for an undo, only those that it would take back.
     pub differences: Vec<DifferenceView>,
-    /// What `hearten approve --change` needs, while the incident asks for an undo.
+    /// The digest for `hearten approve --change`, while the incident asks for an undo.
     pub change: Option<String>,
 }
 

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 /// A disk with less free space counts as full. This is enough to open the store and fill the reserve.
 const FREE_BYTES_MIN: u64 = 8 << 20;
 
-/// Of the sentence about the file that fills the disk, which is part of each health report.
+/// Limits the sentence about the largest file, because each health report contains it.
 const FILLER_BYTES_MAX: usize = 200;
 
 /// How often the free space is measured.
