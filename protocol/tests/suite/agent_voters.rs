@@ -86,6 +86,20 @@ fn votes_can_only_be_taken_away_while_most_voters_stay_healthy() {
 }
 
 #[test]
+fn demotion_waits_while_the_seat_of_the_only_voter_moves() {
+    let mut driver = mesh();
+    let (now, agent) = (driver.clock(2), &mut driver.host(2).agent);
+    assert!(!agent.hand_over_seat(now, |peer| peer == id(1)), "three voters need no handover");
+    let mut joint = agent.raft_status().clone();
+    joint.voters.remove(&id(3));
+    driver.tell(2, Input::Standing(joint));
+    let agent = &mut driver.host(2).agent;
+    assert!(agent.keeps_quorum(|peer| peer == id(1)).is_err());
+    assert!(agent.hand_over_seat(now, |peer| peer == id(1)));
+    assert!(!agent.hand_over_seat(now, |_| true));
+}
+
+#[test]
 fn suspicion_does_not_make_a_healthy_voter_count_as_lost() {
     let mut driver = mesh();
     driver.pass(400_000);

@@ -57,6 +57,10 @@ impl Agent {
     pub fn hand_over_seat(&mut self, now: Now, loses_vote: impl Fn(PeerId) -> bool) -> bool {
         let (context, me) = (&self.context, self.context.info.id);
         let group = &context.raft_status;
+        // A group has two voters only while the seat moves from one to the other.
+        if group.voters.len() == 2 {
+            return !group.voters.keys().all(|peer| loses_vote(*peer));
+        }
         if !group.leads || !group.voters.keys().eq([&me]) || !loses_vote(me) {
             return false;
         }
