@@ -18,13 +18,13 @@ use serde_json::json;
 use std::{collections::BTreeMap, io::Write, path::Path};
 use what_if::{
     catalog::Catalog,
-    drill::{Drill, Loss, Stop},
+    drill::{Drill, Loss, Stop, Warning},
     mesh::Mesh,
 };
 
 const CHECKS_NAMED_MAX: usize = 5;
 
-/// Returns exit code 7 if there is a surprise.
+/// Returns exit code 7 if there is a surprise or a mistake.
 pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failure> {
     let DrillOptions { documents: paths, host, within, tests, shown } = options;
     if let Some(path) = tests.as_ref().filter(|path| path.exists()) {
@@ -58,6 +58,7 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         (Err(failure), _) => return Err(failure),
     };
     let drill = Drill { mesh: &mesh, catalog: &catalog, now, within };
+    let mut end = Exit::Done;
     let surprises = if let Some(host) = host {
         mesh.host(&host).ok_or_else(|| {
             Failure::not_found(format!(
@@ -72,8 +73,12 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         report.revision = live.map(|view| view.revision);
         let stops = drill.stops(&live_mesh::progress("stops are tried")).map_err(failed)?;
         let mut answer = with_schema(&report);
-        answer["stops"] = json!(stops);
-        format::show(shown, &answer, || text(&report) + &about_stops(&stops))?;
+        let warnings = drill.warnings().map_err(failed)?;
+        if warnings.iter().any(Warning::is_mistake) {
+            end = Exit::Degraded;
+        }
+        (answer["stops"], answer["warnings"]) = (json!(stops), json!(warnings));
+        format::show(shown, &answer, || text(&report, &warnings) + &about_stops(&stops))?;
         if report.revision.is_some()
             && let Err(failure) = session.ask(Request::KeepDrill { report: report.clone() })
         {
@@ -89,7 +94,7 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
                     path.display()
                 ))
             });
-            return Ok(Exit::Done.code());
+            return Ok(end.code());
         }
         Some(path) => write_tests(&path, &surprises)?,
         None => format::message(
@@ -173,14 +178,22 @@ fn surprise(one: &Surprise) -> String {
     )
 }
 
-fn text(report: &DrillReport) -> String {
+fn warning(one: &Warning) -> String {
+    let remedy = table::wrapped(&one.remedy, "    → ", "      ");
+    format!("\n{}{remedy}", table::wrapped(&one.effect, "", "  "))
+}
+
+fn text(report: &DrillReport, warnings: &[Warning]) -> String {
+    let count = (!warnings.is_empty()).then(|| format!(", {}", counted(warnings.len(), "warning")));
     let skipped: String =
         report.skipped.iter().map(|line| table::wrapped(line, "  ", "    ")).collect();
     let title = if skipped.is_empty() { "" } else { "\nnot tried:\n" };
     format!(
-        "{}\n{}{title}{skipped}",
+        "{}{}\n{}{}{title}{skipped}",
         report.summary(),
-        report.surprises.iter().map(surprise).collect::<String>()
+        count.unwrap_or_default(),
+        report.surprises.iter().map(surprise).collect::<String>(),
+        warnings.iter().map(warning).collect::<String>()
     )
 }
 
@@ -237,10 +250,11 @@ mod tests {
             within: what_if::drill::WITHIN,
         };
         let report = drill.run(&|_, _| {}).unwrap();
+        assert_eq!(drill.warnings().unwrap(), []);
         assert!(
             report.surprises.is_empty() && report.repaired > 20 && report.notified > 20,
             "{}",
-            text(&report)
+            text(&report, &[])
         );
     }
 }

@@ -9,7 +9,7 @@ use protocol::{
         By, Document, Jobs, Runbook,
         bundle::{Bundle, Source},
         source_text::{Written, written},
-        spec::{CheckSpec, JobSpec, OnSpec, ProbeSpec, Spec, Specs},
+        spec::{CheckSpec, JobSpec, NotifierSpec, OnSpec, ProbeSpec, Spec, Specs},
         validate::read_bundle,
     },
     types::{
@@ -81,6 +81,10 @@ impl Catalog {
 
     pub(crate) fn checks(&self) -> impl Iterator<Item = &CheckSpec> {
         self.specs.values().filter_map(Spec::as_check)
+    }
+
+    pub(crate) fn notifiers(&self) -> impl Iterator<Item = &NotifierSpec> {
+        self.specs.values().filter_map(Spec::as_notifier)
     }
 
     pub(crate) fn runbooks(&self) -> impl Iterator<Item = &Runbook> {

@@ -29,7 +29,9 @@ pub(super) struct Choice {
 impl Choice {
     pub(super) fn of(stage: &Stage<'_>) -> Self {
         let mut choice = Self::default();
-        choice.add_losses(stage);
+        if stage.mesh.hosts.len() > 1 {
+            choice.add_losses(stage);
+        }
         let mut shapes: BTreeMap<String, (&Name, usize)> = BTreeMap::new();
         for check in stage.catalog.checks() {
             let (Some(name), hosts) = (failing_name(check), hosts_of(stage, check)) else {

@@ -211,7 +211,7 @@ pub(crate) fn job_of(check: &CheckSpec) -> Option<&str> {
 }
 
 /// An item needs one more run, which finds it.
-fn time_to_notice(check: &CheckSpec, hurries: bool) -> Duration {
+pub(super) fn time_to_notice(check: &CheckSpec, hurries: bool) -> Duration {
     if let ProbeSpec::Job(probe) = &check.probe {
         return probe.failing_for;
     }

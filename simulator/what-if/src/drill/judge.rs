@@ -173,7 +173,10 @@ impl Watcher<'_> {
             {
                 return Ending::Postponed;
             } else {
-                let unsolved = incidents.into_iter().find(|one| !one.state.is_over());
+                let unsolved = incidents.into_iter().filter(|one| !one.state.is_over());
+                // During a storm, the incident of the storm notifies people.
+                let unsolved =
+                    unsolved.min_by_key(|one| one.plan.is_none() && one.notices.is_empty());
                 return Ending::Surprise(remedy::for_silence(
                     self.stage, self.fault, part, unsolved,
                 ));

@@ -1,7 +1,8 @@
 //! `hearten drill`: tries faults on a copy of the mesh, and reports those that end badly.
 //!
 //! `choice` and `pairs` list the faults, `judge` plays each, and `remedy` explains a surprise. `fights` finds runbooks
-//! that undo each other, and `stops` those that undo an admin's stop.
+//! that undo each other, and `stops` those that undo an admin's stop. `warnings` finds harm, and rules without
+//! an effect.
 
 mod choice;
 pub(crate) mod fault;
@@ -13,6 +14,7 @@ mod start_time;
 mod stops;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use crate::{
     Progress,
@@ -42,6 +44,8 @@ use std::{
 
 #[doc(hidden)]
 pub use stops::Stop;
+#[doc(hidden)]
+pub use warnings::Warning;
 
 /// The stops of further checks are not played.
 const STOPS_MAX: usize = 100;
@@ -120,7 +124,7 @@ impl Drill<'_> {
         Stage {
             mesh,
             catalog: self.catalog,
-            starts: start_time::outside_maintenance(self.catalog, self.now),
+            starts: start_time::worst_hour(self.catalog, self.now),
             within: self.within,
             is_frozen: false,
         }
@@ -144,6 +148,16 @@ impl Drill<'_> {
             |(check, host)| stops::play(&stage, check, host),
         );
         played.into_iter().filter_map(Result::transpose).collect()
+    }
+
+    /// The mistakes that a notification doesn't make up for.
+    ///
+    /// # Errors
+    /// If a fault can't be played.
+    #[doc(hidden)]
+    pub fn warnings(&self) -> Result<Vec<Warning>, String> {
+        let mesh = self.mesh.around(&[], HOSTS_MAX);
+        warnings::of(self, &self.stage(&mesh))
     }
 
     /// # Errors
@@ -220,12 +234,15 @@ impl Drill<'_> {
                 "beyond the request for approval",
             ),
             (stage.starts != start_time::at_night(self.now))
-                .then(|| format!("times of maintenance: the faults happen at {}", stage.starts)),
+                .then(|| format!("other times: the faults happen at {}", stage.starts)),
             number(
                 stops::candidates(stage).len().saturating_sub(STOPS_MAX),
                 "stop",
                 &format!("beyond a sample of {STOPS_MAX}"),
             ),
+            (self.mesh.hosts.len() == 1).then(|| {
+                "the loss of the only host: only `check_in` in `[mesh]` can report it".to_owned()
+            }),
             number(pairs, "pair", "of faults beyond the sample"),
             number(postponed, "fault", "outside the service hours"),
             number(

@@ -2,7 +2,7 @@
 
 use crate::catalog::Catalog;
 use protocol::{
-    document::Document,
+    document::{Document, Severity, spec::NotifierSpec},
     types::{format::Format, time::Timestamp},
 };
 use std::time::Duration;
@@ -19,8 +19,14 @@ pub(super) fn at_night(now: Timestamp) -> Timestamp {
     )
 }
 
-/// The first hour from that night on with the least maintenance. Maintenance is a surprise only if it leaves no such gap.
-pub(super) fn outside_maintenance(catalog: &Catalog, now: Timestamp) -> Timestamp {
+/// The hours of the week from that night on.
+pub(super) fn week(now: Timestamp) -> impl Iterator<Item = Timestamp> {
+    (0..7 * 24).map(move |hours| at_night(now).plus(HOUR * hours))
+}
+
+/// The first hour with the least maintenance in which most notifiers are quiet. Maintenance is a surprise only if
+/// it leaves no gap.
+pub(super) fn worst_hour(catalog: &Catalog, now: Timestamp) -> Timestamp {
     let windows = |start: &Timestamp| {
         let is_active = |document: &&Document| {
             let Document::Maintenance(window) = document else { return false };
@@ -30,5 +36,12 @@ pub(super) fn outside_maintenance(catalog: &Catalog, now: Timestamp) -> Timestam
         };
         catalog.documents().filter(is_active).count()
     };
-    (0..7 * 24).map(|hours| at_night(now).plus(HOUR * hours)).min_by_key(windows).unwrap_or(now)
+    let awake = |start: &Timestamp| {
+        let is_awake = |notifier: &&NotifierSpec| {
+            let quiet = notifier.policy.quiet_until(Severity::Critical, *start);
+            quiet.is_none_or(|until| until.since(*start) < HOUR / 2)
+        };
+        catalog.notifiers().filter(is_awake).count()
+    };
+    week(now).min_by_key(|start| (windows(start), awake(start))).unwrap_or(now)
 }

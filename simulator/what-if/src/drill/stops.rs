@@ -20,7 +20,7 @@ use std::time::Duration;
 const REPORTED_AFTER: Duration = Duration::from_secs(600);
 
 /// Other kinds, such as `memory`, still pass after a stop.
-const ASK_A_SERVICE: [&str; 8] =
+pub(super) const ASK_A_SERVICE: [&str; 8] =
     ["unit", "container", "process", "tcp", "http", "dns", "command", "plugin"];
 
 /// The result of a stop of one service on one host.

@@ -239,3 +239,50 @@ fn stop_is_undone_unless_the_check_knows_its_service() {
         ("warn", Some("stopped"), &None, true)
     );
 }
+
+fn warnings(text: &str) -> Vec<String> {
+    let all = with_drill(&mesh(), text, |drill| drill.warnings().unwrap());
+    all.into_iter().map(|warning| warning.effect).collect()
+}
+
+#[test]
+fn harm_and_rules_without_an_effect_are_reported_but_not_what_looks_like_them() {
+    let reboot =
+        "[[runbook.step]]\nname = 'reboot'\nrun = 'reboot'\nreboot = true\nsettle = '5m'\n";
+    let all_at_once = format!("{reboot}[limits]\nat_once = 9\nshare_percent = 100");
+    let maintenance = "[[maintenance]]\nname = 'patch'\ncron = '0 2 * * *'\nlasts = '20h'";
+    let (web, unit) = ("where = { role = \"web\" }", "unit  = \"nginx\"");
+    let slow = |every: &str| format!("{unit}\nevery = '{every}'");
+    for (place, mistake, effect, harmless) in [
+        (web, "where = { role = 'www' }", "check \"web\" runs nowhere", "where = { zone = 'c' }"),
+        ("#runbook", "where = { role = 'db' }", "no host of its check", "where = { zone = 'a' }"),
+        ("#runbook", "mode = 'shadow'", "shadow mode", "mode = 'ask'"),
+        (unit, &slow("30m"), "can take 1h to notice", &slow("5m")),
+        ("#step", "by = 'leader'", "on another host", "by = 'neighbor'\nwhere = { role = 'db' }"),
+        ("#step", &all_at_once, "of 3 hosts at once", reboot),
+        ("#end", maintenance, "140 hours", &maintenance.replace("20h", "20m")),
+    ] {
+        let found = warnings(&GOOD.replace(place, mistake));
+        assert!(found.len() == 1 && found[0].contains(effect), "{mistake}: {found:?}");
+        assert_eq!(warnings(&GOOD.replace(place, harmless)), [""; 0], "{harmless}");
+    }
+}
+
+#[test]
+fn quiet_time_is_found_at_any_hour_of_the_week() {
+    for when in ["cron = '0 20 * * 1-5'", "cron = '0 0 * * *', time_zone = 'America/New_York'"] {
+        let quiet = format!("quiet = {{ {when}, lasts = '7h' }}");
+        let text = GOOD.replace("#pager", &quiet).replace("#mail", &quiet);
+        finds(&mesh(), &text, SurpriseKind::Unreported, "`quiet`");
+        assert!(drill(&mesh(), &text).surprises.iter().all(|it| !it.remedy.contains("\"\"")));
+    }
+}
+
+#[test]
+fn single_host_is_no_surprise() {
+    let mut mesh = with_votes([Vote::Leader, Vote::None, Vote::None, Vote::None, Vote::None]);
+    mesh.hosts.truncate(1);
+    let report = drill(&mesh, GOOD);
+    assert!(report.surprises.is_empty() && report.repaired > 0, "{report:?}");
+    assert!(report.skipped.concat().contains("the loss of the only host"), "{report:?}");
+}
