@@ -111,7 +111,7 @@ pub trait Backend: Send + Sync {
         None
     }
 
-    /// What the host of an incident says about its cause. `None` without an answer in this time.
+    /// The cause of an incident, according to its host. `None` without an answer in this time.
     #[doc(hidden)]
     async fn diagnosis(
         &self,

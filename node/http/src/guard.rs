@@ -60,7 +60,7 @@ pub(crate) fn wants_page(headers: &HeaderMap) -> bool {
 }
 
 /// Two routes serve two calls each, because other products have defined their paths.
-fn name_in_table(route: &str, request: &Request) -> String {
+pub(crate) fn name_in_table(route: &str, request: &Request) -> String {
     let method = if request.method() == Method::HEAD { "GET" } else { request.method().as_str() };
     if let Some(rest) = request.uri().path().strip_prefix("/ping/") {
         let has_uuid =

@@ -33,11 +33,8 @@ use axum::{Json, Router, extract::State, middleware, routing::get};
 use node_events::json_mapping::Mapping;
 
 use auth::Authenticator;
-use commit_batcher::CommitBatcher;
-use parking_lot::Mutex;
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use tls::Tls;
-use tokio::sync::Semaphore;
 
 pub use tls::Files;
 
@@ -56,9 +53,6 @@ pub struct Address {
     /// Mappings for the JSON of other systems.
     pub mappings: Vec<Mapping>,
 }
-
-/// How many surgeons can wait for an operation.
-const SURGEONS_MAX: usize = 64;
 
 /// How long to wait before the address is tried again.
 const BIND_AGAIN: Duration = Duration::from_secs(10);
@@ -101,21 +95,9 @@ pub async fn serve(
     for complaint in authenticator.complaints() {
         tracing::warn!(%complaint, "some HTTP clients will be rejected because of a mistake");
     }
-    let gatherer = Arc::new(CommitBatcher::default());
-    drop(tokio::spawn(Arc::clone(&gatherer).carry(Arc::clone(&backend))));
-    let jobs = Arc::new(CommitBatcher::default());
-    drop(tokio::spawn(Arc::clone(&jobs).carry(Arc::clone(&backend))));
-    let shared = Arc::new(Shared {
-        backend,
-        authenticator,
-        gatherer,
-        jobs,
-        fresh: tokio::sync::Mutex::default(),
-        surgeons: Semaphore::new(SURGEONS_MAX),
-        bodies: body_limit::Bodies::default(),
-        alert_quota: Mutex::default(),
-        mappings: address.mappings,
-    });
+    let shared = Arc::new(Shared::new(Arc::clone(&backend), authenticator, address.mappings));
+    drop(tokio::spawn(Arc::clone(&shared.gatherer).carry(Arc::clone(&backend))));
+    drop(tokio::spawn(Arc::clone(&shared.jobs).carry(backend)));
     let router = routes
         .route("/counters", get(counters))
         .route_layer(middleware::from_fn_with_state(

@@ -10,6 +10,9 @@ use protocol::types::{alert::AlertEvent, job::JobEvent};
 use std::{sync::Arc, time::Instant};
 use tokio::sync::Semaphore;
 
+/// How many surgeons can wait for an operation.
+const SURGEONS_MAX: usize = 64;
+
 pub struct Shared {
     pub(crate) backend: Arc<dyn Backend>,
     pub(crate) authenticator: Authenticator,
@@ -24,4 +27,24 @@ pub struct Shared {
     pub(crate) bodies: Bodies,
     pub(crate) alert_quota: Mutex<AlertQuota>,
     pub(crate) mappings: Vec<Mapping>,
+}
+
+impl Shared {
+    pub(crate) fn new(
+        backend: Arc<dyn Backend>,
+        authenticator: Authenticator,
+        mappings: Vec<Mapping>,
+    ) -> Self {
+        Self {
+            backend,
+            authenticator,
+            gatherer: Arc::default(),
+            jobs: Arc::default(),
+            fresh: tokio::sync::Mutex::default(),
+            surgeons: Semaphore::new(SURGEONS_MAX),
+            bodies: Bodies::default(),
+            alert_quota: Mutex::default(),
+            mappings,
+        }
+    }
 }

@@ -3,6 +3,7 @@
 //! - [`data_dir`]: the data directory, its format, its lock and the names of its files.
 //! - [`config`]: the local configuration file `hearten.toml`, with its [`backup_schedule`].
 //! - [`address`]: where a host listens, and where other hosts reach it.
+//! - `phone_address`: where it serves invited browsers.
 //! - [`peer_info`]: how a host describes itself to the others.
 //! - [`pinned_trust`]: the operators whose documents this host executes, and the voters.
 //! - [`known_hosts`]: the addresses and keys of the other hosts.
@@ -26,6 +27,8 @@ pub mod known_hosts;
 pub mod operator_key;
 pub mod own_address;
 pub mod peer_info;
+#[doc(hidden)]
+pub mod phone_address;
 pub mod pinned_trust;
 pub mod release;
 pub mod renaming;

@@ -1,12 +1,17 @@
 //! Commands for the web interface: invite browsers, and create a certificate.
 
-use super::{arguments::common::KeyOption, format, session::Session};
+use super::{
+    arguments::{common::KeyOption, later::LaterInviteOptions},
+    format, phones,
+    session::Session,
+};
 use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure, Query, Request, requests::Acceptance, views::FullMeshView};
 use node_disk::durable_file::{PRIVATE, write_durably};
 use node_setup::config::{Config, Http};
 use protocol::types::{id::Name, time::format_span};
 use qrcode::{QrCode, render::unicode::Dense1x2};
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 use sha2::{Digest, Sha256};
 use std::time::{Duration, Instant};
 
@@ -15,7 +20,7 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 
 const KEYS_MAX: usize = 8;
 
-fn failed(error: impl ToString) -> Failure {
+pub(super) fn failed(error: impl ToString) -> Failure {
     Failure::new(Exit::Failed, error.to_string())
 }
 
@@ -32,15 +37,30 @@ pub(super) fn invite(
             format!("{name} is an operator: give the browser its own name, such as {name}-phone");
         return Err(Failure::new(Exit::Conflict, message));
     }
-    let addresses = session.ask_for::<FullMeshView>(Query::Mesh)?.web_urls;
-    let url = url
-        .or_else(|| first_up(&addresses))
-        .or(admin.mesh.web_url.clone())
-        .map_or_else(|| own_url(session), Ok)?;
+    let mut addresses = session.ask_for::<FullMeshView>(Query::Mesh)?.web_urls;
     // Any host can pass the answer of the browser on to the one in the code.
     let mut code = format!("{:032x}-{}", rand::random::<u128>(), admin.mesh.host);
     let ask = |code: &str| {
         session.ask_for::<Option<Acceptance>>(Request::InviteEverywhere { code: code.to_owned() })
+    };
+    let is_phone = session.later.options::<LaterInviteOptions>().phone;
+    let (url, advice) = if is_phone {
+        let (url, fingerprint) = phones::open(session, url.as_deref(), || ask(&code).map(drop))?;
+        if !addresses.contains(&url) {
+            addresses.push(url.clone());
+            phones::link_notifications(session, &url, &addresses, key.clone());
+        }
+        let advice = format!(
+            "the phone must reach {url}\nif it warns of the certificate, compare this SHA-256 fingerprint:\n{fingerprint}"
+        );
+        (url, advice)
+    } else {
+        let known = url.or_else(|| first_up(&addresses)).or(admin.mesh.web_url.clone());
+        let advice = match known {
+            Some(_) => "if the browser asks for a password, use a `read` token",
+            None => "if the browser can't reach this address, run this again with --phone",
+        };
+        (known.map_or_else(|| own_url(session), Ok)?, advice.to_owned())
     };
     ask(&code)?;
     let link = format!("{}/sign-in#{code}", url.trim_end_matches('/'));
@@ -51,7 +71,7 @@ pub(super) fn invite(
     );
     format::data(&link)?;
     format::message(&format!(
-        "if the browser asks for a password, use a `read` token\nwaiting up to {} for {name} to open it; Ctrl-C cancels it",
+        "{advice}\nwaiting up to {} for {name} to open it; Ctrl-C cancels it",
         format_span(ttl)
     ));
     let (began, mut keys) = (Instant::now(), 0);
@@ -77,7 +97,7 @@ pub(super) fn invite(
         code = next_code;
     }
     Err(failed(if keys == 0 {
-        "the link has expired, and nothing was changed: run this command again".to_owned()
+        "the link has expired, and no browser was added: run this command again".to_owned()
     } else {
         format!(
             "{name} can take actions at {keys} of the addresses, but has not reached the next: run this command again"
@@ -140,24 +160,36 @@ fn own_url(session: &Session) -> Result<String, Failure> {
     }
     if config.http_certificate.is_none() && !address.ip().is_loopback() {
         return Err(failed(
-            "browsers need HTTPS to sign actions: run `hearten certificate`, or pass the address of your proxy with --url",
+            "browsers need HTTPS to sign actions: add --phone, or pass the address of your proxy with --url",
         ));
     }
     let scheme = if config.http_certificate.is_some() { "https" } else { "http" };
     Ok(format!("{scheme}://{address}"))
 }
 
-pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {
-    Config::load(session.data())?;
-    let data = std::path::absolute(session.data()).map_err(failed)?;
+/// The key and the certificate, as PEM.
+pub(super) fn self_signed(names: Vec<String>) -> Result<(String, String), Failure> {
     let key = rcgen::KeyPair::generate().map_err(failed)?;
     let mut request = rcgen::CertificateParams::new(names).map_err(failed)?;
     request.distinguished_name.push(rcgen::DnType::CommonName, "Hearten");
     request.extended_key_usages.push(rcgen::ExtendedKeyUsagePurpose::ServerAuth);
-    let certificate = request.self_signed(&key).map_err(failed)?;
+    Ok((key.serialize_pem(), request.self_signed(&key).map_err(failed)?.pem()))
+}
+
+pub(super) fn fingerprint(pem: &[u8]) -> Result<String, Failure> {
+    let certificate = CertificateDer::from_pem_slice(pem)
+        .map_err(|error| failed(format!("the certificate can't be read: {error}")))?;
+    Ok(HEXLOWER.encode(&Sha256::digest(certificate)))
+}
+
+pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {
+    Config::load(session.data())?;
+    let data = std::path::absolute(session.data()).map_err(failed)?;
+    let (key, certificate) = self_signed(names)?;
+    let fingerprint = fingerprint(certificate.as_bytes())?;
     let files = [
-        ("http_key", data.join("http.key"), key.serialize_pem()),
-        ("http_certificate", data.join("http.crt"), certificate.pem()),
+        ("http_key", data.join("http.key"), key),
+        ("http_certificate", data.join("http.crt"), certificate),
     ];
     if let Some((_, path, _)) = files.iter().find(|(_, path, _)| path.exists()) {
         return Err(Failure::new(
@@ -171,7 +203,6 @@ pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), F
             .map_err(|error| failed(format!("{}: {error}", path.display())))?;
         settings += &format!("{setting} = {path:?}\n");
     }
-    let fingerprint = HEXLOWER.encode(&Sha256::digest(certificate.der()));
     format::message(&format!(
         "SHA-256: {fingerprint}\nadd these lines at the top of hearten.toml, and restart the agent:"
     ));

@@ -52,6 +52,7 @@ mod operator_commands;
 mod operator_keys;
 mod operators;
 mod pause;
+mod phones;
 mod prompt;
 mod proposal_text;
 mod recipes;
@@ -81,7 +82,7 @@ mod voters;
 mod watch;
 mod waves;
 
-pub(crate) use format::table::wrapped;
+pub(crate) use format::{data as print, table::wrapped};
 
 use arguments::{
     AgentlessCommand, AlertCommand, CheckCommand, Cli, Command, DebugCommand, DocumentCommand,
@@ -201,11 +202,6 @@ fn run_agent(data: &Path, log_format: LogFormat) -> anyhow::Result<()> {
     logging::start(log_format)?;
     watchdog::enable();
     node_daemon::run(data)
-}
-
-/// Prints data to standard output.
-pub(crate) fn print(text: &str) -> Result<(), Failure> {
-    format::data(text)
 }
 
 fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {

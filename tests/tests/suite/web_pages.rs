@@ -279,3 +279,68 @@ run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; don
     }
     Ok(())
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn one_command_lets_a_phone_in_and_no_one_else() -> Result<()> {
+    let mut shop = Shop::start(3)?;
+    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    shop.open()?;
+    shop.mesh.apply("[mesh]\nstorm_calm = '7m'")?;
+    let port = tests::parts::free_port()?;
+    let site = format!("https://127.0.0.1:{port}");
+    let mut invite =
+        shop.mesh[0].command(&["operator", "invite", "anna", "--phone", "--url", &site]);
+    let mut invite = invite.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    let mut printed = BufReader::new(invite.stdout.take().context("its output")?).lines();
+    let link = printed.find_map(|line| line.ok().filter(|it| it.starts_with(&site)));
+    let link = link.context("a link")?;
+
+    // Not even root gets in without the key of a browser.
+    let ask = |path: &str, more: &[&str]| {
+        let usual = ["-sk", "--noproxy", "*", "-w", " %{http_code}", "-H", "Accept: text/html"];
+        tests::web::pipe("curl", &[&usual, more, &[&format!("{site}{path}")]].concat(), "")
+    };
+    let guess = format!("code=1&key={}", "0".repeat(64));
+    for (path, more, status) in [
+        ("/", &[][..], "403"),
+        ("/v1/hosts", &[], "403"),
+        ("/metrics", &["-b", "__Host-hearten=99999.00.00"], "403"),
+        ("/actions/prepare", &["-d", "do=unfreeze"], "403"),
+        ("/actions/sign-in", &["-d", &guess], "410"),
+        ("/v1/passive", &["-d", "x"], "404"),
+        ("/sign-in", &[], "200"),
+    ] {
+        let answer = ask(path, more)?;
+        ensure!(answer.ends_with(status) && !answer.contains("web-1"), "{path}: {answer}");
+    }
+    browser.open(&site)?;
+    browser.sees("this browser is not signed in")?;
+    browser.inspect("locked")?;
+    browser.open(&link)?;
+    browser.enter("main > form button", "")?;
+    browser.sees("You are signed in as anna")?;
+    ensure!(invite.wait()?.success());
+    ensure!(shop.mesh[0].ok(&["document", "show", "mesh/mesh"])?.contains("storm_calm"));
+
+    let id = shop.fail("db-1", "replica", "lag", "waiting")?;
+    let page = format!("{site}/incidents/{id}");
+    until("the notification has a link", || {
+        json!(shop.hook.taken()).to_string().contains(&page).then_some(())
+    })?;
+    browser.open(&page)?;
+    browser.sees("Approve")?;
+    // A restart makes the proof invalid, as a new network of the phone does.
+    shop.mesh.hosts[0].stop()?;
+    shop.mesh.hosts[0].start()?;
+    shop.mesh.settled()?;
+    until("the address is open", || ask("/livez", &[]).ok())?;
+    browser.enter(".approve button", "")?;
+    until("the approval", || {
+        shop.mesh[0].ok(&["incident", "explain", &id]).ok().filter(|text| text.contains("anna"))
+    })?;
+    ensure!(tests::web::get(shop.port(0), "/v1/hosts", "")?.status == 200, "it needs no token");
+
+    shop.mesh[0].ok(&["operator", "remove", "anna"])?;
+    until("the address is closed", || ask("/livez", &[]).is_err().then_some(()))
+}

@@ -17,24 +17,32 @@ struct Invitation {
     acceptance: Option<Acceptance>,
 }
 
-/// By the hash of their code, so that the duration of a lookup reveals nothing.
 #[derive(Debug, Default)]
-pub(crate) struct Invitations(Mutex<BTreeMap<[u8; 32], Invitation>>);
+pub(crate) struct Invitations {
+    /// By the hash of their code, so that the duration of a lookup reveals nothing.
+    open: Mutex<BTreeMap<[u8; 32], Invitation>>,
+    pub(crate) renewed: tokio::sync::Notify,
+}
 
 impl Invitations {
     /// Opens an invitation, or keeps it open. Returns the answer of a browser.
     pub(crate) fn renew(&self, code: &str, now: Duration) -> Option<Acceptance> {
-        let mut open = self.0.lock();
+        let mut open = self.open.lock();
         let invitation = open.entry(Sha256::digest(code).into()).or_default();
         invitation.until = now + LASTS;
         let acceptance = invitation.acceptance.clone();
         open.retain(|_, other| other.until > now);
+        self.renewed.notify_one();
         acceptance
+    }
+
+    pub(crate) fn is_any_open(&self, now: Duration) -> bool {
+        self.open.lock().values().any(|it| it.until > now)
     }
 
     /// Whether the invitation is open, and no other browser has used it.
     pub(crate) fn accept(&self, code: &str, acceptance: &Acceptance, now: Duration) -> bool {
-        let mut open = self.0.lock();
+        let mut open = self.open.lock();
         let invitation = open.get_mut(&<[u8; 32]>::from(Sha256::digest(code)));
         invitation.is_some_and(|it| {
             it.until > now && it.acceptance.get_or_insert_with(|| acceptance.clone()) == acceptance

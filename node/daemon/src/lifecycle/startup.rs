@@ -249,6 +249,7 @@ impl Running {
         crate::steps::local_pause::resume(daemon);
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
         self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
+        self.parts.spawn(crate::control::phone_address::keep(Arc::clone(daemon)));
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));
         if let Some(url) = node_http::web::traces::endpoint()? {
             self.parts.spawn(node_http::web::traces::export(

@@ -169,6 +169,12 @@ impl Authenticator {
         }
     }
 
+    /// Applies the rate limit to a client that is only known by its address.
+    pub(crate) fn limit_rate(&self, caller: &Caller) -> Result<(), ApiError> {
+        let client = AuthenticatedClient { jobs: Namespace::ALL, sender: caller.sender() };
+        self.check_rate_limit(client).map(drop)
+    }
+
     /// Counts a request. Returns `false` if its client has sent too many.
     fn counts(&self, client: &Sender, now: Instant) -> bool {
         let mut recent = self.recent.lock();
@@ -190,11 +196,7 @@ impl Authenticator {
 
     /// Authenticates a request for the web interface, the API or the metrics.
     pub(super) fn open_to_reader(&self, caller: &Caller) -> Result<(), ApiError> {
-        // A link on another site, such as a chat, may lead here. Unlike a form, it sends no origin.
-        let is_link = caller.headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate");
-        if !is_link || caller.headers.contains_key(header::ORIGIN) {
-            is_from_no_other_site(&caller.headers)?;
-        }
+        is_link_or_own_page(&caller.headers)?;
         let (access, sender) = self.identify(caller, token(&caller.headers).as_deref())?;
         if self.tokens.is_some() && matches!(access, Access::Send(_)) {
             // With this status, a browser asks for another token.
@@ -274,6 +276,16 @@ impl Authenticator {
 
 fn from_page() -> ApiError {
     ApiError::new(StatusCode::FORBIDDEN, "requests from web pages are not accepted")
+}
+
+/// A link on another site, such as a chat, may lead here. Unlike a form, it sends no origin.
+pub(crate) fn is_link_or_own_page(headers: &HeaderMap) -> Result<(), ApiError> {
+    let is_link = headers.get("sec-fetch-mode").is_some_and(|mode| mode == "navigate");
+    if is_link && !headers.contains_key(header::ORIGIN) {
+        Ok(())
+    } else {
+        is_from_no_other_site(headers)
+    }
 }
 
 fn is_from_no_other_site(headers: &HeaderMap) -> Result<(), ApiError> {

@@ -51,7 +51,7 @@ fn key(form: &Parameters) -> Result<[u8; 32], ApiError> {
 }
 
 /// The name of the browser with this key, if an operator has signed it.
-fn name_of(shared: &Shared, key: [u8; 32]) -> Option<String> {
+pub(super) fn name_of(shared: &Shared, key: [u8; 32]) -> Option<String> {
     let signer = shared.backend.agent().ledger().mesh()?.signer(key);
     signer.is_browser.then_some(signer.name)
 }
@@ -154,7 +154,7 @@ fn action(agent: &Agent, at: Timestamp, form: &Parameters) -> Result<Action, Api
     })
 }
 
-fn not_invited() -> ApiError {
+pub(super) fn not_invited() -> ApiError {
     let why =
         "this browser may not take actions: ask an operator to run `hearten operator invite NAME`";
     ApiError::new(StatusCode::FORBIDDEN, why)

@@ -6,14 +6,18 @@
 //! - `actions` passes on the orders that browsers have signed.
 //! - `metrics` and `check_metrics` are for Prometheus, and `traces` for OpenTelemetry.
 //! - `routes` lists the paths.
+//! - `phones` serves them at a second address, to browsers that pass `browser_proof`.
 
 mod actions;
 mod api;
+mod browser_proof;
 mod check_metrics;
 pub mod from_hosts;
 mod live;
 mod metrics;
 pub mod pages;
+#[doc(hidden)]
+pub mod phones;
 mod resource;
 pub mod routes;
 pub mod traces;

@@ -37,6 +37,13 @@ pub(crate) struct LaterApproveOptions {
     pub(crate) change: Option<String>,
 }
 
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterInviteOptions {
+    /// Let this host serve invited browsers over HTTPS on port 4329, or on that of --url, and link notifications to it.
+    #[arg(long)]
+    pub(crate) phone: bool,
+}
+
 /// Chooses several hosts.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct ManyHosts {

@@ -221,7 +221,7 @@ pub enum Command {
         #[arg(value_parser = parse_incident)]
         id: IncidentId,
         /// The reason, which is stored in the incident log.
-        #[arg(long)]
+        #[arg(long, default_value = "no reason given")]
         reason: String,
         #[command(flatten)]
         key: KeyOption,

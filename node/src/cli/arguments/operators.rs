@@ -36,6 +36,7 @@ pub enum OperatorCommand {
     /// Set how many operators must sign a change.
     Require(ThresholdOptions),
     /// Print a link and a QR code that let one browser take actions, and wait until it is used.
+    #[command(args = super::later::declared::<super::later::LaterInviteOptions>())]
     Invite {
         /// The name of the person or the device. An earlier browser with this name is replaced.
         #[arg(value_parser = Name::parse)]

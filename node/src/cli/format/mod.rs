@@ -80,7 +80,7 @@ const fn reorders_text(character: char) -> bool {
 ///
 /// # Errors
 /// When writing fails. It is not an error if the reader closes the pipe early.
-pub(super) fn data(text: &str) -> Result<(), Failure> {
+pub(crate) fn data(text: &str) -> Result<(), Failure> {
     write(&Text::from(text.to_owned()))
 }
 

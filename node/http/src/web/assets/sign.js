@@ -16,9 +16,27 @@ async function keyStore(use) {
   return result(use(database.transaction('keys', 'readwrite').objectStore('keys')));
 }
 
+async function ownKeys() {
+  const keys = await keyStore(store => store.get('own'));
+  if (!keys) throw new Error('this browser is not signed in: ask an operator to run `hearten operator invite NAME`');
+  return keys;
+}
+
+// The address for phones answers with a challenge until the browser has proven that it has its key.
+async function fetchWithProof(url, request) {
+  const response = await fetch(url, request);
+  const challenge = response.headers.get('hearten-challenge');
+  if (!challenge) return response;
+  const keys = await ownKeys();
+  const text = new TextEncoder().encode(`hearten: read pages ${challenge}`);
+  const proof = [parseInt(challenge, 10), await publicKey(keys), hex(await crypto.subtle.sign('Ed25519', keys.privateKey, text))];
+  document.cookie = `__Host-hearten${location.port}=${proof.join('.')}; Path=/; Secure; SameSite=Lax; Max-Age=43200`;
+  return fetch(url, request);
+}
+
 async function post(path, fields) {
   const request = { method: 'POST', body: new URLSearchParams(fields) };
-  const response = await fetch(`${location.origin}/actions/${path}`, request).catch(() => {
+  const response = await fetchWithProof(`${location.origin}/actions/${path}`, request).catch(() => {
     throw new Error('this host does not answer: check on another host whether the action took effect');
   });
   const answer = await response.json();
@@ -46,8 +64,7 @@ async function signIn(form) {
 }
 
 async function act(form) {
-  const keys = await keyStore(store => store.get('own'));
-  if (!keys) throw new Error('this browser is not signed in: ask an operator to run `hearten operator invite NAME`');
+  const keys = await ownKeys();
   const { order, sign } = await post('prepare', new FormData(form));
   const signature = hex(await crypto.subtle.sign('Ed25519', keys.privateKey, bytes(sign)));
   const answer = await post('submit', { do: form.elements.do.value, order, signature, key: await publicKey(keys) });
@@ -79,3 +96,14 @@ document.addEventListener('submit', async event => {
 
 // One tap signs in at all addresses.
 if (location.pathname.endsWith('/sign-in') && earlier.length) document.querySelector('form').requestSubmit();
+
+async function unlock(note) {
+  try {
+    const response = await fetchWithProof('/v1/jobs');
+    if (!response.ok) throw new Error((await response.json()).error);
+    location.reload();
+  } catch (error) {
+    note.textContent = `Error: ${error.message}`;
+  }
+}
+document.querySelectorAll('#locked').forEach(unlock);

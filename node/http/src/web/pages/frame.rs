@@ -7,6 +7,7 @@ use super::{
     widgets::{Mark, clock, date, sentence},
 };
 use crate::{error::ApiError, web::resource::Resource};
+use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use node_api::views::{PeerState, Role, full_status::PauseRow};
 
@@ -91,19 +92,22 @@ pub(super) fn page(view: View<'_>, section: &str, title: &str, main: &Markup) ->
 }
 
 /// An error page. It shows nothing of the mesh, because the reader may have no token.
+/// A page that says nothing about the mesh.
+pub(super) fn plain(status: StatusCode, title: &str, main: &Markup) -> Resource {
+    let body = html! { header.top { a.brand href="/" { "Hearten" } } main { (main) } };
+    let mut page = document(title, &icon(false), &body, Vec::new());
+    page.status = status;
+    page
+}
+
 pub(in crate::web) fn error(error: &ApiError) -> Resource {
     let title = error.status.canonical_reason().unwrap_or("Error");
-    let body = html! {
-        header.top { a.brand href="/" { "Hearten" } }
-        main {
-            h1 { (title) }
-            p.lead { (sentence(&error.message)) "." }
-            p.lead { a href="/" { "Go to the overview" } }
-        }
+    let main = html! {
+        h1 { (title) }
+        p.lead { (sentence(&error.message)) "." }
+        p.lead { a href="/" { "Go to the overview" } }
     };
-    let mut page = document(title, &icon(false), &body, Vec::new());
-    page.status = error.status;
-    page
+    plain(error.status, title, &main)
 }
 
 fn banner(mark: Mark, title: &str, text: &Markup, action: Option<Markup>) -> Markup {

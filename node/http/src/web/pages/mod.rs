@@ -29,7 +29,7 @@ use super::{
     resource::{Resource, not_found},
 };
 use crate::error::ApiError;
-use axum::http::Uri;
+use axum::http::{StatusCode, Uri};
 
 use protocol::types::document_key::DocumentKind;
 use protocol::{agent::Agent, types::time::Now};
@@ -39,6 +39,14 @@ use view::View;
 pub(super) fn is_empty(agent: &Agent) -> bool {
     let mut kinds = agent.ledger().documents().documents().keys().map(|key| key.kind);
     kinds.all(|kind| matches!(kind, DocumentKind::Notifier | DocumentKind::Secret))
+}
+
+pub(super) fn plain_sign_in() -> Resource {
+    frame::plain(StatusCode::OK, "Sign in", &start::sign_in())
+}
+
+pub(super) fn locked() -> Resource {
+    frame::plain(StatusCode::FORBIDDEN, "Hearten", &start::locked())
 }
 
 pub(super) fn render(

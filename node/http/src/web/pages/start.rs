@@ -69,3 +69,11 @@ pub(super) fn sign_in() -> Markup {
         (form("sign-in", &[], &html! {}, "Sign in with this browser"))
     }
 }
+
+/// `sign.js` proves that the browser has its key, and loads the page again.
+pub(super) fn locked() -> Markup {
+    html! {
+        h1 { "Only for invited browsers" }
+        p.lead id="locked" { "Checking the key of this browser… That needs JavaScript and cookies." }
+    }
+}
