@@ -16,7 +16,7 @@ const QUOTE_CHARACTERS_MAX: usize = 80;
 const LINE_CHARACTERS_MAX: usize = 200;
 const LINES_MAX: usize = 20;
 
-/// What only the host can look up.
+/// The facts that only the host can look up.
 pub trait Host {
     /// The copy with this hash, if it is a text.
     fn text(&self, hash: &str) -> Option<String>;

@@ -1,4 +1,4 @@
-//! What a host says about a failure, and how the change that it names can be undone.
+//! The cause of a failure, and the way to undo the change that it names.
 
 use crate::version::State;
 use protocol_types::{codec, internal::since, numbered};

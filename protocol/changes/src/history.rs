@@ -36,7 +36,7 @@ struct Entry {
     versions: Vec<Version>,
 }
 
-/// What a scan has found.
+/// The result of a scan.
 #[derive(Debug, Clone, Default)]
 pub struct Sighting {
     pub state: Option<State>,

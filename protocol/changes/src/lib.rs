@@ -1,4 +1,4 @@
-//! What has changed on a host, and which change may explain a failure. Only Hearten's own crates use it.
+//! Lists the changes on a host, and finds the one that may explain a failure. Only Hearten's own crates use it.
 //!
 //! A host keeps the versions of its files, and the times at which each service has loaded them. The last good state
 //! of a service is what it had loaded when its check last passed. So an edit that is not loaded yet never counts as good.

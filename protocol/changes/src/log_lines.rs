@@ -86,3 +86,15 @@ pub fn ports_in(line: &str) -> BTreeSet<u16> {
     });
     PORT.captures_iter(line).filter_map(|found| found[1].parse().ok()).collect()
 }
+
+/// The other host, and the port there, that a service could not use.
+pub fn server_in(line: &str) -> Option<(String, u16)> {
+    static SERVER: LazyLock<Regex> = LazyLock::new(|| {
+        let host = r"[0-9]{1,3}(?:\.[0-9]{1,3}){3}|[A-Za-z][A-Za-z0-9.-]{0,99}";
+        Regex::new(&format!(r#"({host})(?::|["')]*,? port[ =]|', )([0-9]{{2,5}})(?:[^0-9]|$)"#))
+            .expect("the tests use it")
+    });
+    let found = SERVER.captures_iter(line).last().filter(|_| line.contains("onnect"))?;
+    let is_own = found[1].starts_with("127.") || found[1] == *"localhost";
+    Some((found[1].to_owned(), found[2].parse().ok()?)).filter(|_| !is_own)
+}

@@ -80,6 +80,7 @@ impl Change {
         };
         let closes = |line: &&String| {
             line.contains("policy drop")
+                || line.split_once(" redirect ").is_some_and(|(condition, _)| has_port(condition))
                 || (has_port(line) && ["drop", "reject"].iter().any(|it| line.contains(it)))
         };
         let opened = |line: &&String| has_port(line) && line.contains("accept");

@@ -34,7 +34,7 @@ const RESOLVERS: [&str; 3] = ["/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.c
 const NOT_RESOLVED: [&str; 5] =
     ["name resolution", "service not known", "resolve", "host not found", "no such host"];
 
-/// What a service does at the time of the failure.
+/// The state of a service at the time of the failure.
 #[derive(Debug, Clone, Default)]
 pub struct ServiceNow {
     pub name: String,
@@ -79,7 +79,7 @@ struct Ranked {
     word: Option<String>,
 }
 
-/// What connects a change with the failure, weakest first.
+/// The connection between a change and the failure, weakest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Link {
     /// The service has it, but has not loaded it, or has worked with it.

@@ -69,7 +69,7 @@ fn without_random_words(line: &str) -> String {
 }
 
 /// The passwords in the files of some services. A service can print one, also one that was just replaced.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Passwords(Vec<String>);
 
 impl Passwords {
@@ -90,6 +90,10 @@ impl Passwords {
         let mut all = Vec::from_iter(all);
         all.sort_by_key(|password| std::cmp::Reverse(password.len()));
         Self(all)
+    }
+
+    pub fn values(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
     }
 
     pub fn hide(&self, text: String) -> String {

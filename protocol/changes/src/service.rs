@@ -1,4 +1,4 @@
-//! What a host knows about a service that has run: its files, its ports, and when it has loaded them.
+//! A service that has run: its files, its ports, and when it has loaded them.
 
 use protocol_types::time::Timestamp;
 use regex::Regex;
@@ -31,6 +31,9 @@ pub struct Service {
     pub sockets: BTreeSet<String>,
     pub used_ports: BTreeSet<u16>,
     pub used_sockets: BTreeSet<String>,
+    /// The ports and sockets that it has given up last. Its clients may still use them.
+    pub former_ports: BTreeSet<u16>,
+    pub former_sockets: BTreeSet<String>,
     /// The files that it has had open for its errors.
     pub logs: BTreeSet<String>,
     /// Changes with each start and reload.
@@ -108,13 +111,32 @@ impl Service {
         proven.or(self.loads.first().filter(|at| **at <= passed_at)).copied()
     }
 
+    pub fn record_listeners(&mut self, ports: BTreeSet<u16>, sockets: BTreeSet<String>) {
+        if !self.ports.is_subset(&ports) || !self.sockets.is_subset(&sockets) {
+            (self.former_ports, self.former_sockets) =
+                (&self.ports - &ports, &self.sockets - &sockets);
+        }
+        (self.ports, self.sockets) = (ports, sockets);
+    }
+
+    /// Whether it listens on one of these ports, or on a socket in this error.
+    pub fn is_named(&self, ports: &BTreeSet<u16>, error: &str) -> bool {
+        !self.ports.is_disjoint(ports) || self.sockets.iter().any(|path| error.contains(path))
+    }
+
+    /// Like [`Self::is_named`], for where it has listened before.
+    pub fn was_named(&self, ports: &BTreeSet<u16>, error: &str) -> bool {
+        !self.former_ports.is_disjoint(ports)
+            || self.former_sockets.iter().any(|path| error.contains(path))
+    }
+
     /// Whether its files name a port or a socket of the other one.
     pub fn uses(&self, other: &Self) -> bool {
         !self.used_ports.is_disjoint(&other.ports) || !self.used_sockets.is_disjoint(&other.sockets)
     }
 }
 
-/// What the text of a configuration or a script refers to.
+/// The paths and ports in a configuration or a script.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Mentions {
     /// Each with what a scan should do with it.

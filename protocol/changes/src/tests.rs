@@ -190,6 +190,8 @@ fn undone_change_is_not_offered_again() {
 fn files_of_the_host_count_if_the_service_uses_what_has_changed() {
     for (path, text, lead, is_undone) in [
         ("/etc/hosts", "127.0.0.9 cache.internal", "/etc/hosts changed", true),
+        ("firewall", "policy accept;\ntcp dport 80 redirect to :81", "the firewall changed", false),
+        ("firewall", "tcp dport 80 accept\ntcp dport 81 redirect to :80", "shop", false),
         (
             "firewall",
             "policy accept;\ntcp dport { 80, 443 } drop",
@@ -345,4 +347,33 @@ fn change_of_a_client_counts_if_its_server_only_complains() {
         server.logs(1, "error: bad request");
         assert_eq!(server.undone(), undone);
     }
+}
+
+#[test]
+fn server_is_the_other_host_in_a_failed_connection() {
+    for (line, expected) in [
+        (r#"connection to server at "db" (10.0.0.5), port 5432 failed"#, Some(("10.0.0.5", 5432))),
+        ("Error 111 connecting to db-1.lan:6379. Connection refused", Some(("db-1.lan", 6379))),
+        ("HTTPConnectionPool(host='api', port=80): Max retries exceeded", Some(("api", 80))),
+        (
+            r#"connect() failed (111: refused), upstream: "http://10.0.0.7:81/""#,
+            Some(("10.0.0.7", 81)),
+        ),
+        (r#"connect() failed (111: refused), upstream: "http://127.0.0.1:81/""#, None),
+        ("bad request from 10.0.0.9:40000", None),
+    ] {
+        let found = server_in(line);
+        assert_eq!(found.as_ref().map(|(host, port)| (host.as_str(), *port)), expected, "{line}");
+    }
+}
+
+#[test]
+fn service_remembers_where_it_has_listened_before() {
+    let mut service = Service::default();
+    for socket in ["/run/old.sock", "/run/new.sock", "/run/new.sock"] {
+        service.record_listeners([80].into(), [socket.to_owned()].into());
+    }
+    let error = "connect() to unix:/run/old.sock failed";
+    assert!(service.was_named(&[].into(), error) && !service.is_named(&[].into(), error));
+    assert!(service.is_named(&[80].into(), "") && !service.was_named(&[80].into(), ""));
 }

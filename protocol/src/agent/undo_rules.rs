@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
 
 impl AgentContext {
-    /// Skips an undo for which the host has nothing to offer, so that no one is asked in vain.
+    /// Skips an undo for which the host has nothing to offer, so that no one gets a useless question.
     pub(super) fn skip_undo(
         &self,
         incident: &Incident,

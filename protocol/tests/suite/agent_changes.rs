@@ -250,3 +250,34 @@ fn repairs_of_different_items_do_not_recur_together() {
         assert_eq!(messages(&driver).len(), warnings, "{}", driver.history());
     }
 }
+
+#[test]
+fn service_on_another_host_leads_if_an_error_names_its_port() {
+    for (server, expected) in [(("web-3.lan", 5432), 1), (("web-3", 80), 2), (("web-1", 5432), 2)] {
+        let mut driver = mesh();
+        let (ports, service) = ([5432].into(), "postgresql".to_owned());
+        let details = CheckDetails { ports, service, ..CheckDetails::default() };
+        driver.host(3).details.insert("disk".to_owned(), details);
+        driver.host(3).findings.insert("disk".to_owned(), Verdict::Fail);
+        driver.pass(15_000);
+        fails(&mut driver, "shop", false, None);
+        driver.host(2).details.get_mut("shop").expect("set above").server =
+            Some((server.0.to_owned(), server.1));
+        driver.pass(300_000);
+        assert_eq!(calls(&driver).len(), expected, "{server:?}: {}", driver.history());
+        driver.pass(450_000);
+        let names_it = calls(&driver)[1].text.contains("It needs postgresql on web-3, which fails");
+        assert_eq!(names_it, expected == 1, "{:?}", calls(&driver));
+    }
+}
+
+#[test]
+fn freeze_does_not_delay_the_message_about_a_site() {
+    for can_undo in [true, false] {
+        let mut driver = mesh();
+        crate::common::calls::order(&mut driver, Action::Freeze { reason: "audit".to_owned() });
+        fails(&mut driver, "site", can_undo, None);
+        driver.pass(30_000);
+        assert_eq!(calls(&driver).len(), 1, "{}", driver.history());
+    }
+}

@@ -101,7 +101,7 @@ pub struct ExplanationView {
     pub waiting_for: Option<String>,
     pub until: Option<Timestamp>,
     pub failed_notification: Option<String>,
-    /// What the affected host has found. Only a running agent adds it.
+    /// The findings of the affected host. Only a running agent adds it.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<super::cause::CauseView>,

@@ -98,7 +98,7 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     Ok(diagnosis)
 }
 
-/// What the latest run of the check has found, unless a disk still has to be searched.
+/// The findings of the latest run of the check, unless a disk still has to be searched.
 fn of_check(daemon: &Daemon, incident: &Incident) -> Option<Explanation> {
     let known = daemon.checks.investigated.checks.lock().get(incident.trigger.check()?).cloned()?;
     let is_complete = !matches!(known.found.shared_cause, Some(SharedCause::Disk(_)));

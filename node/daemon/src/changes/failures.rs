@@ -16,6 +16,7 @@ const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
 /// An outage can last for days, so the pause between two investigations grows with it.
 const PAUSE_MIN: Duration = Duration::from_secs(8);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
+const PORTS_MAX: usize = 8;
 const FAILURES_MAX: usize = 1_024;
 
 /// `None` for a check that is about neither a service nor a disk.
@@ -42,6 +43,7 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
             changes.record_pass(&symptom.check);
             return drop(known.lock().remove(&check.name));
         }
+        Verdict::Warn if details.is_stopped() => return add_ports(daemon, &symptom, details).await,
         Verdict::Warn | Verdict::Unknown => return,
         Verdict::Fail => changes.record_failure(&symptom.check),
     }
@@ -52,6 +54,7 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
     {
         return;
     }
+    add_ports(daemon, &symptom, details).await;
     let earlier = known.lock().get(&check.name).cloned();
     let is_current = |it: &Known| Instant::now() < it.again_at && it.status == details.status;
     if !earlier.as_ref().is_some_and(is_current) {
@@ -81,7 +84,15 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
     if let Some(Known { found, .. }) = known.lock().get(&check.name) {
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
+        details.server.clone_from(&found.server);
     }
+}
+
+/// With these, the leader can connect the failures of other hosts with this one.
+async fn add_ports(daemon: &Daemon, symptom: &Symptom, details: &mut CheckDetails) {
+    let Some(service) = &symptom.service else { return };
+    details.ports =
+        daemon.host.changes.ports_of(service).await.into_iter().take(PORTS_MAX).collect();
 }
 
 /// Whether a step has already tried to repair this failure.

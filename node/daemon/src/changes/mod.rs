@@ -2,9 +2,11 @@
 //!
 //! - `failures` adds what is known about a failure to the result of its check.
 //! - `diagnoses` answers the question for the cause of an incident, on any host.
+//! - `evidence` masks the passwords of services in evidence.
 //! - `undo` carries out `hearten repair undo`.
 
 pub(crate) mod diagnoses;
+pub(crate) mod evidence;
 pub(crate) mod failures;
 pub(crate) mod state;
 pub(crate) mod undo;
@@ -30,7 +32,11 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
 
 async fn scan(daemon: &Daemon) -> Result<(), String> {
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
+    let before = tracing::enabled!(tracing::Level::DEBUG).then(processor_ticks).flatten();
     changes.record(facts).await?;
+    if let Some(ticks) = before.and_then(|before| processor_ticks()?.checked_sub(before)) {
+        tracing::debug!(ticks, "looked for changes");
+    }
     let now = daemon.now();
     if daemon.agent().may_test_edits(now) {
         for warning in changes.invalid_edits(facts).await? {
@@ -40,4 +46,10 @@ async fn scan(daemon: &Daemon) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// The processor time of the whole agent, and of its children that have ended.
+fn processor_ticks() -> Option<u64> {
+    let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
+    stat.rsplit_once(") ")?.1.split(' ').skip(11).take(4).map(|it| it.parse::<u64>().ok()).sum()
 }

@@ -1,4 +1,4 @@
-//! What the agent remembers in order not to investigate one failure again and again.
+//! Remembers findings, so that one failure is not investigated again and again.
 
 use node_host::changes::Explanation;
 use protocol::{

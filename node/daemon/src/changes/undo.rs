@@ -12,7 +12,7 @@ use protocol::{
     explain::cause::DECLINED,
     types::{id::IncidentId, verdict::Verdict},
 };
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
 /// How long a service has to recover, and how long its check must then pass.
@@ -41,11 +41,12 @@ pub(crate) async fn run(
     let kept = changes.keep_versions(incident, &undo).await;
     let kept = kept.map_err(|why| format!("{DECLINED}the present files can't be saved: {why}"))?;
     let kept = format!("Both versions are in {}", kept.display());
+    let edited_at = changes.edited_at(&undo).await;
     let (restored, error) = changes.restore(&undo).await;
     let paths = Vec::from_iter(restored.iter().map(|one| one.path.as_str())).join(", ");
     let why = match error {
         Some(error) => error,
-        None => match recover(daemon, &involved, &restored, check).await {
+        None => match recover(daemon, &involved, &restored, edited_at, check).await {
             Ok(done) => return Ok(format!("restored {paths}{done}. {kept}")),
             Err(why) => why,
         },
@@ -56,7 +57,7 @@ pub(crate) async fn run(
     let reversed: Vec<Undo> = restored.iter().rev().map(Undo::reversed).collect();
     let (put_back, error) = changes.restore(&reversed).await;
     // A service that couldn't start before fails here again.
-    if let Err(why) = changes.load(facts, &involved, &put_back).await {
+    if let Err(why) = changes.load(facts, &involved, &put_back, edited_at).await {
         tracing::info!(%incident, why, "a service has not loaded the files that were put back");
     }
     let end = error.map_or("the replaced version is back".to_owned(), |why| {
@@ -70,10 +71,11 @@ async fn recover(
     daemon: &Daemon,
     involved: &[String],
     restored: &[Undo],
+    edited_at: Option<SystemTime>,
     (check, variables): &(CheckSpec, Variables),
 ) -> Result<String, String> {
     let facts = &daemon.host.facts;
-    let done = daemon.host.changes.load(facts, involved, restored).await?;
+    let done = daemon.host.changes.load(facts, involved, restored, edited_at).await?;
     forget_page_errors(facts, check).await;
     let (deadline, mut passes_since) = (Instant::now() + RECOVERS_WITHIN, None);
     loop {

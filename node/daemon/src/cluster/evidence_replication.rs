@@ -84,10 +84,10 @@ async fn take_and_store(
     candidates: &[PeerId],
 ) -> Result<EvidenceSummary, EvidenceError> {
     let taken_by = daemon.agent().info().name.to_string();
-    let private = Private {
-        paths: daemon.evidence.private_paths.clone(),
-        secrets: daemon.host.secrets.mask(),
-    };
+    let secrets = Box::pin(crate::changes::evidence::mask(daemon, incident, items)).await;
+    let secrets =
+        secrets.map_err(|source| EvidenceError::Io { path: daemon.data.clone(), source })?;
+    let private = Private { paths: daemon.evidence.private_paths.clone(), secrets };
     let taking = Taking {
         incident,
         taken_by,

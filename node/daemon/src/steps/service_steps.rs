@@ -226,7 +226,8 @@ impl Repair<'_> {
     /// The output of a step reaches all hosts.
     async fn excerpt(&self, name: &str, log: Result<String, String>) -> Option<String> {
         let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
-        let log = async { Box::pin(changes.without_passwords(facts, name, log?)).await }.await;
+        let passwords = Box::pin(changes.passwords(facts, vec![name.to_owned()])).await;
+        let log = passwords.and_then(|passwords| Ok(passwords.hide(log?)));
         let log = log
             .inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
             .ok()?;

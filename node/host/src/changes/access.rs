@@ -1,4 +1,4 @@
-//! Reads and writes a path with the rights of whoever can change the folders above it.
+//! Reads and writes a path with the rights of the user who can change the folders above it.
 //!
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
@@ -17,7 +17,7 @@ use std::{
 const NOBODY: u32 = 65_534;
 const STICKY: u32 = 0o1000;
 
-/// Who can change a path.
+/// The user who can change a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Writer {
     Agent,
@@ -49,22 +49,48 @@ impl Writer {
         found
     }
 
-    /// Whether no other user can change what this file says.
-    pub(super) fn is_trusted(path: &Path) -> bool {
-        let is_own = |file: fs::Metadata| {
-            [0, geteuid().as_raw()].contains(&file.uid())
-                && (file.is_symlink() || file.mode() & 0o022 == 0)
+    /// The user who can change the content of this file.
+    pub(super) fn of(path: &Path) -> Self {
+        let own = match path.symlink_metadata() {
+            Ok(file) if !file.is_symlink() && file.mode() & 0o022 != 0 => Self::Unclear,
+            Ok(file) if [0, geteuid().as_raw()].contains(&file.uid()) => Self::Agent,
+            Ok(file) => Self::User(file.uid()),
+            Err(_) => Self::Unclear,
         };
-        Self::above(path) == Self::Agent && path.symlink_metadata().is_ok_and(is_own)
+        Self::above(path).and(own)
+    }
+
+    pub(super) fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Agent, one) | (one, Self::Agent) => one,
+            _ if self == other => self,
+            _ => Self::Unclear,
+        }
+    }
+
+    pub(super) fn is_trusted(path: &Path) -> bool {
+        Self::of(path) == Self::Agent
+    }
+
+    /// The beginning of a command that runs with these rights.
+    pub(super) fn command(self) -> Vec<String> {
+        let Some(uid) = self.other_user() else { return Vec::new() };
+        let groups = Vec::from_iter(groups_of(uid).iter().map(u32::to_string));
+        let ids = format!("--reuid={uid} --regid={} --groups={}", groups[0], groups.join(","));
+        format!("setpriv --no-new-privs {ids} --").split(' ').map(str::to_owned).collect()
+    }
+
+    fn other_user(self) -> Option<u32> {
+        match self {
+            Self::User(uid) if geteuid().is_root() => Some(uid),
+            Self::Unclear if geteuid().is_root() => Some(NOBODY),
+            Self::Agent | Self::User(_) | Self::Unclear => None,
+        }
     }
 
     /// Runs the work in a thread with these rights. Linux keeps them for each thread.
     pub(super) fn run<T: Send>(self, work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
-        let uid = match self {
-            Self::User(uid) if geteuid().is_root() => uid,
-            Self::Unclear if geteuid().is_root() => NOBODY,
-            Self::Agent | Self::User(_) | Self::Unclear => return work(),
-        };
+        let Some(uid) = self.other_user() else { return work() };
         let groups: Vec<Gid> = groups_of(uid).into_iter().map(Gid::from_raw).collect();
         let restricted = move || {
             let (uid, gid) = (Uid::from_raw(uid), groups[0]);

@@ -116,7 +116,7 @@ impl Search {
     }
 }
 
-/// What fills a file system. This call blocks.
+/// Names the file that fills a file system. This call blocks.
 pub(super) fn of_space(proc: &Path, all: &[Filesystem], full: &Filesystem) -> Option<String> {
     let (space, mount) = (full.space?, Path::new(&full.mount));
     let others = all
@@ -157,7 +157,7 @@ pub(super) fn of_space(proc: &Path, all: &[Filesystem], full: &Filesystem) -> Op
     Some(format!("{} has {}{}", path.display(), size(bytes), writer.unwrap_or_default()))
 }
 
-/// What fills the file system with this path.
+/// Names the file that fills the file system with this path.
 pub async fn what_fills_disk(path: &Path) -> Option<String> {
     let (path, proc) = (path.canonicalize().ok()?, Places::default().proc);
     let search = run_blocking(move || {
@@ -167,7 +167,7 @@ pub async fn what_fills_disk(path: &Path) -> Option<String> {
     search.await.ok().flatten()
 }
 
-/// Who listens on one of these ports, other than this unit. This call blocks.
+/// Names another process than this unit that listens on one of these ports. This call blocks.
 pub(super) fn of_port(proc: &Path, unit: &str, ports: &BTreeSet<u16>) -> Option<String> {
     let mut taken = sockets::listeners(proc);
     taken.retain(|(socket, _)| ports.contains(&socket.local.port()));
@@ -210,6 +210,26 @@ mod tests {
         old.set_modified(SystemTime::UNIX_EPOCH).unwrap();
         let (.., path) = Search::of(top, &[top.join("mounted")].into()).file.unwrap();
         assert_eq!(path, top.join("debug.log"));
+    }
+
+    #[tokio::test]
+    async fn largest_process_is_only_named_if_memory_is_short() {
+        for (available, is_named) in [(50, true), (500, false)] {
+            let (proc, pid) = (tempfile::tempdir().unwrap(), std::process::id().to_string());
+            let text = format!("MemTotal: 1000 kB\nMemAvailable: {available} kB\n");
+            fs::write(proc.path().join("meminfo"), text).unwrap();
+            for name in [&pid, "self", "uptime", "stat"] {
+                std::os::unix::fs::symlink(Path::new("/proc").join(name), proc.path().join(name))
+                    .unwrap();
+            }
+            let facts = Facts::of(Places { proc: proc.path().into(), ..Places::default() });
+            let found = of_memory(&facts).await;
+            assert_eq!(found.is_some(), is_named, "{found:?}");
+            assert!(
+                found
+                    .is_none_or(|it| it.starts_with("memory is short, and ") && it.ends_with("iB"))
+            );
+        }
     }
 
     #[test]

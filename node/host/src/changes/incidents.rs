@@ -1,4 +1,4 @@
-//! What this host remembers about its failures: when each check has last passed, and what people were told.
+//! Remembers the failures of this host: when each check has last passed, and the reported causes.
 
 use super::investigation::Explanation;
 use protocol::types::time::Timestamp;

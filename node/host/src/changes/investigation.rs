@@ -14,7 +14,8 @@ use crate::{
 use node_disk::blocking::run_blocking;
 use protocol::{internal::SharedCause, types::time::Timestamp};
 use protocol_changes::{
-    Diagnosis, Failure, History, Service, ServiceNow, Services, Undo, log_lines::ports_in,
+    Diagnosis, Failure, History, Service, ServiceNow, Services, Undo,
+    log_lines::{ports_in, server_in},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -42,6 +43,9 @@ pub struct Explanation {
     pub involved: Vec<String>,
     #[serde(skip)]
     pub shared_cause: Option<SharedCause>,
+    /// The other host, and the port there, that an error names.
+    #[serde(skip)]
+    pub server: Option<(String, u16)>,
 }
 
 pub(super) struct Investigation {
@@ -100,7 +104,9 @@ impl Investigation {
             };
             let findings = failure.findings();
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
+            let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
             Explanation {
+                server: quotes.find_map(server_in),
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,
                 involved: involved.iter().map(|one| one.name.clone()).collect(),
@@ -159,11 +165,11 @@ impl Investigation {
             let (own, quote) = (self.services.get(&user.name), user.quote.unwrap_or_default());
             let is_foreign = |port: &u16| own.is_none_or(|own| !own.ports.contains(port));
             let ports: BTreeSet<u16> = ports_in(&quote).into_iter().filter(is_foreign).collect();
+            let has_moved = !self.services.values().any(|it| it.is_named(&ports, &quote));
             let is_named = |other: &Service| {
-                !other.ports.is_disjoint(&ports)
-                    || other.sockets.iter().any(|path| quote.contains(path))
+                other.is_named(&ports, &quote) || (has_moved && other.was_named(&ports, &quote))
             };
-            // A service that can't start for a reason of its own needs no other explanation.
+            // If a service can't start and its error is about no connection, other services don't matter.
             let may_need_others =
                 user.down_since.is_none() || quote.is_empty() || quote.contains("onnect");
             let has_lead = !ports.is_empty() || self.services.values().any(is_named);

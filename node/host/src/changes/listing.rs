@@ -24,7 +24,7 @@ pub struct ChangeRow {
     pub summary: String,
     pub lines: Vec<String>,
     pub services: Vec<String>,
-    /// Those of them that have not started or reloaded since.
+    /// The services that have not started or reloaded since.
     pub not_loaded_by: Vec<String>,
 }
 

@@ -15,7 +15,7 @@ use std::{
 const SIZES_MAX: usize = 32;
 const READ_BYTES_MAX: u64 = 32 << 10;
 
-/// What a service logs in this time before the failure, or right after a good start, is usual.
+/// Lines from this time before the failure, or from right after a good start, are usual.
 const USUAL_WITHIN: Duration = Duration::from_secs(600);
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
 

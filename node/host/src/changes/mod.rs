@@ -7,8 +7,10 @@
 //! - `investigation` explains a failure, with `logs` and `holders`. `incidents` remembers the result.
 //! - `restore` writes earlier versions, and `reload` makes the services use them.
 //! - `access` keeps other users from directing any of this.
+//! - `folder` does the same for a program without a service manager, in the demo.
 
 mod access;
+mod folder;
 mod holders;
 mod host_texts;
 mod incidents;
@@ -25,6 +27,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 
+pub use folder::WatchedFolder;
 pub use holders::what_fills_disk;
 pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{Diagnosis, Difference, Undo};
@@ -40,10 +43,10 @@ use protocol::types::{id::IncidentId, time::Timestamp};
 use protocol_changes::{History, Passwords, Services};
 use recorder::Recorder;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::Arc,
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 use store::{HISTORY, INCIDENTS, Lookup};
 
@@ -153,24 +156,26 @@ impl Changes {
         investigation.explain(facts).await
     }
 
-    /// Hides the passwords of a service's files in a part of its log.
-    pub async fn without_passwords(
-        &self,
-        facts: &Facts,
-        service: &str,
-        log: String,
-    ) -> Result<String, String> {
-        let Some(history) = self.scan(facts, true).await? else { return Ok(log) };
-        let (services, store, name) =
-            (self.services().await, self.store.clone(), service.to_owned());
-        let hide = run_blocking(move || {
-            let own = services.get(&name).or_else(|| services.get(&format!("{name}.service")));
-            Passwords::of(&history, own.as_slice(), &Lookup(&store, &services)).hide(log)
+    /// The passwords in the files of these services. Their logs may have them.
+    pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> Result<Passwords, String> {
+        let Some(history) = self.scan(facts, true).await? else { return Ok(Passwords::default()) };
+        let (services, store) = (self.services().await, self.store.clone());
+        let find = run_blocking(move || {
+            let own = names.iter().filter_map(|name| {
+                services.get(name).or_else(|| services.get(&format!("{name}.service")))
+            });
+            Passwords::of(&history, &Vec::from_iter(own), &Lookup(&store, &services))
         });
-        hide.await.map_err(|error| error.to_string())
+        find.await.map_err(|error| error.to_string())
     }
 
-    /// What people were last told about this incident.
+    /// Where a service has listened while it worked.
+    pub async fn ports_of(&self, service: &str) -> BTreeSet<u16> {
+        let recorder = self.recorder.lock().await;
+        recorder.services.get(service).map(|it| it.ports.clone()).unwrap_or_default()
+    }
+
+    /// The cause that was last reported for this incident.
     pub fn explanation(&self, incident: IncidentId) -> Option<Explanation> {
         self.incidents.lock().explanation(incident.0)
     }
@@ -184,6 +189,16 @@ impl Changes {
         let all = all.to_vec();
         let found = run_blocking(move || all.into_iter().find(|undo| !restore::is_unchanged(undo)));
         Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
+    }
+
+    /// When the last of these paths was edited. `None` if all were removed.
+    pub async fn edited_at(&self, all: &[Undo]) -> Option<SystemTime> {
+        let mut latest = None;
+        for undo in all {
+            let file = tokio::fs::symlink_metadata(&undo.path).await.ok();
+            latest = latest.max(file.map(|file| crate::services::configuration::changed_at(&file)));
+        }
+        latest
     }
 
     /// Saves both versions of each path, and returns the folder that has them.
@@ -212,11 +227,12 @@ impl Changes {
         facts: &Facts,
         involved: &[String],
         all: &[Undo],
+        edited_at: Option<SystemTime>,
     ) -> Result<Vec<String>, String> {
         let (services, mut done) = (self.services().await, Vec::new());
         for (name, service) in involved.iter().rev().filter_map(|name| services.get_key_value(name))
         {
-            done.extend(reload::load(facts, name, service, all).await?);
+            done.extend(reload::load(facts, name, service, all, edited_at).await?);
         }
         facts.forget();
         Ok(done)

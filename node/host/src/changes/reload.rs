@@ -15,7 +15,10 @@ use protocol::{
     service::{Circumstances, ServiceHistory, ServiceState, may_start},
 };
 use protocol_changes::{Role, Service, Undo, log_lines};
-use std::{path::Path, time::Duration};
+use std::{
+    path::Path,
+    time::{Duration, SystemTime},
+};
 use tokio_util::sync::CancellationToken;
 
 const TEST_WITHIN: Duration = Duration::from_secs(20);
@@ -85,7 +88,7 @@ fn test_command(state: &UnitState, unit_file: &str) -> Option<Vec<String>> {
     })
 }
 
-/// Returns the error if the unit has a test, and that fails. It never runs one on files that a user can write.
+/// Returns the error if the unit has a test, and that fails. If a user can write its files, it runs as that user.
 pub(super) async fn test(
     facts: &Facts,
     unit: &str,
@@ -95,17 +98,25 @@ pub(super) async fn test(
     let command =
         test_command(&state, &systemctl(facts, &["cat", "--no-pager", "--", unit]).await?);
     let Some(command) = command.filter(|_| state.text("User").is_empty()) else { return Ok(None) };
-    let is_trusted = run_blocking(move || {
+    let writers = run_blocking(move || {
         let walk = Walk::of(&roots, &[]);
-        let mut files =
+        let files =
             walk.paths.iter().filter(|(_, found)| found.has_content && found.file.is_some());
-        files.all(|(path, _)| Writer::is_trusted(Path::new(path)))
+        let all = files.map(|(path, _)| (path.clone(), Writer::of(Path::new(path))));
+        Vec::from_iter(all.filter(|(_, writer)| *writer != Writer::Agent))
     });
-    if !is_trusted.await.map_err(|error| error.to_string())? {
+    let writers = writers.await.map_err(|error| error.to_string())?;
+    let writer = writers.iter().fold(Writer::Agent, |all, (_, one)| all.and(*one));
+    let ran = run([writer.command(), command].concat(), TEST_WITHIN).await;
+    let lines = log_lines::new_lines(&ran.output, "", "");
+    // A user can't open keys and logs. So only an error in a file of that user counts.
+    let is_about_edit = |line: &String| {
+        !line.contains("denied") && writers.iter().any(|(path, _)| line.contains(path))
+    };
+    if writer != Writer::Agent && !lines.iter().any(is_about_edit) {
         return Ok(None);
     }
-    let ran = run(command, TEST_WITHIN).await;
-    let lines = log_lines::new_lines(&ran.output, "", "").join("\n");
+    let lines = lines.join("\n");
     let has_failed = matches!(ran.end, process::ExitReason::Exited(code) if code != 0);
     Ok(has_failed.then(|| cause::excerpt(&lines).unwrap_or_else(|| ran.end.to_string())))
 }
@@ -118,6 +129,7 @@ pub(super) async fn load(
     name: &str,
     service: &Service,
     restored: &[Undo],
+    edited_at: Option<SystemTime>,
 ) -> Result<Option<String>, String> {
     let loaded =
         restored.iter().filter(|it| !it.keeps_content() && !service.only_accesses(&it.path));
@@ -158,8 +170,14 @@ pub(super) async fn load(
     if runs && let Some(error) = test(facts, name, service).await? {
         return Err(format!("the configuration of {name} fails its test: {error}"));
     }
-    let reloads =
-        runs && role == Some(Role::Configuration) && unit.state.text("CanReload") == "yes";
+    // A reload doesn't take back all that a start has loaded, such as the port of a database.
+    let runs_for = uptime().saturating_sub(unit.state.started());
+    let has_started_since =
+        edited_at.and_then(|at| at.elapsed().ok()).is_some_and(|age| runs_for <= age);
+    let reloads = runs
+        && !has_started_since
+        && role == Some(Role::Configuration)
+        && unit.state.text("CanReload") == "yes";
     if !reloads {
         // The limit for starts would refuse a unit that systemd has given up.
         systemctl(facts, &["reset-failed", "--", name]).await?;

@@ -194,8 +194,11 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
     (service.used_ports, service.used_sockets) = Default::default();
     roots.follow_mentions(service, private);
     let sockets = UnitSockets::of(proc, &pids, true);
-    service.ports = sockets.tcp.keys().map(std::net::SocketAddr::port).collect();
-    (service.roots, service.sockets, service.logs) = (roots.0, sockets.unix, logs_of(proc, &pids));
+    service.record_listeners(
+        sockets.tcp.keys().map(std::net::SocketAddr::port).collect(),
+        sockets.unix,
+    );
+    (service.roots, service.logs) = (roots.0, logs_of(proc, &pids));
 }
 
 /// Like [`of_unit`]. Its files are the settings and scripts among its bind mounts.
@@ -212,7 +215,8 @@ pub(super) fn of_container(service: &mut Service, container: &Container, private
     // Its paths are not those of the host.
     let mut unused = Roots(roots.0.clone());
     unused.follow_mentions(service, private);
-    (service.roots, service.ports) = (roots.0, container.details.published_ports());
+    service.roots = roots.0;
+    service.record_listeners(container.details.published_ports(), BTreeSet::new());
 }
 
 fn logs_of(proc: &Path, pids: &[i32]) -> BTreeSet<String> {

@@ -29,7 +29,7 @@ const BYTES_MAX: u64 = 52 << 20;
 /// Beyond this, the copies of earlier versions make room.
 const EARLIER_UP_TO: u64 = 40 << 20;
 
-/// Of all versions that one undo saves.
+/// The limit for all versions that one undo saves.
 const UNDO_BYTES_MAX: u64 = 6 << 20;
 const UNDONE_KEPT: usize = 3;
 

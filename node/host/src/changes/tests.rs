@@ -128,6 +128,66 @@ fn file_that_was_edited_again_is_left_alone_and_both_versions_are_kept() {
     assert_eq!(folder.shell("cat main; ls -A"), "port 3\nlink\nmain\nother\n");
 }
 
+/// The test runs itself under `strace`, which kills it at the first, second and each further use of a system call.
+#[test]
+#[ignore = "needs strace"]
+fn kill_at_any_point_of_an_undo_loses_no_version() {
+    const PLACE: &str = "HEARTEN_TEST_UNDO_IN";
+    if let Some(top) = std::env::var_os(PLACE).map(PathBuf::from) {
+        let all: Vec<Undo> = serde_json::from_slice(&fs::read(top.join("undo")).unwrap()).unwrap();
+        let (store, back) = (Store::of(&top), Vec::from_iter(all.iter().rev().map(Undo::reversed)));
+        store.keep_versions("INC-1", &all).unwrap();
+        assert_eq!(
+            [restore::all(&store, &all), restore::all(&store, &back)],
+            [(3, None), (3, None)]
+        );
+        return;
+    }
+    let versions =
+        [("main", "port 1\n", "port 2\n"), ("other", "port 1\n", ""), ("new", "", "on\n")];
+    let (mut kills, mut half_way) = (0, 0);
+    for calls in ["?mkdir,mkdirat", "write", "fchown", "fchmod", "fsync", "/^rename", "/^unlink"] {
+        for when in 1.. {
+            let mut folder = Folder::new(FILES);
+            let all =
+                [("main", "echo 'port 2' >main"), ("other", "rm other"), ("new", "echo on >new")]
+                    .map(|(name, edit)| folder.undo_of(name, edit));
+            fs::write(folder.top.join("undo"), serde_json::to_vec(&all).unwrap()).unwrap();
+            let ran = Command::new("strace")
+                .args(["-fqq", "-o/dev/null", "--inject=syncfs:retval=0"])
+                .arg(format!("--inject={calls}:signal=KILL:when={when}"))
+                .arg(std::env::current_exe().unwrap())
+                .args(["--ignored", "kill_at_any_point_of_an_undo"])
+                .env(PLACE, &folder.top)
+                .output()
+                .expect("install Debian's package strace");
+            let read = |path: String| fs::read_to_string(path).unwrap_or_default();
+            let is_untouched =
+                versions.iter().all(|(name, _, bad)| read(folder.path(name)) == *bad);
+            for (name, good, bad) in versions {
+                let kept = |side: &str| {
+                    read(format!(
+                        "{}/changes/undone/INC-1/{side}{}",
+                        folder.top.display(),
+                        folder.path(name)
+                    ))
+                };
+                assert!([good, bad].contains(&&*read(folder.path(name))), "{calls} {when}: {name}");
+                assert!(
+                    is_untouched || [kept("good"), kept("replaced")] == [good, bad],
+                    "{calls} {when}"
+                );
+            }
+            if ran.status.success() {
+                break;
+            }
+            assert_eq!(ran.status.code(), None, "{ran:?}");
+            (kills, half_way) = (kills + 1, half_way + usize::from(!is_untouched));
+        }
+    }
+    assert!(kills > 30 && half_way > 10, "{kills} {half_way}");
+}
+
 #[test]
 fn setuid_bit_never_returns() {
     let mut folder = Folder::new("echo a >tool; chmod 4755 tool");

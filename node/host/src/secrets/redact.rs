@@ -63,6 +63,15 @@ impl Mask {
         Self { forms, unknown: None }
     }
 
+    /// Also masks these values.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn and<'a>(&self, values: impl Iterator<Item = &'a str>) -> Self {
+        let mut forms = [self.forms.clone(), Self::of(values).forms].concat();
+        forms.sort_by_key(|form| std::cmp::Reverse(form.len()));
+        Self { forms, unknown: self.unknown.clone() }
+    }
+
     /// Replaces each secret with `***`.
     pub fn apply(&self, text: String) -> String {
         if let Some(reason) = &self.unknown

@@ -11,7 +11,10 @@ use crate::{
     repair_rules,
 };
 use protocol_types::{id::Name, incident_state::IncidentState, refusal::Refusal, time::Timestamp};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
+
+/// It must not be zero, or a notification would seem to be older than its hold.
+const QUESTION_WAITS: Duration = Duration::from_secs(5);
 
 /// The notifiers that have to report now that this repair is on hold. Each one reports it once,
 /// until the next attempt.
@@ -25,7 +28,9 @@ pub(crate) fn recipients_of_hold(
     let since = incident.on_hold_since(false);
     let since = since.or_else(|| incident.on_hold_since(true).filter(|_| is_for_others()));
     let Some(since) = since else { return BTreeSet::new() };
-    if at < since.plus(ledger.settings().notify_on_hold)
+    let usual = ledger.settings().notify_on_hold;
+    let wait = if only_asks(ledger, incident) { usual.min(QUESTION_WAITS) } else { usual };
+    if at < since.plus(wait)
         || incident.awaits_approval(at)
         || is_covered_by_silence(ledger, incident)
     {
@@ -41,6 +46,13 @@ pub(crate) fn recipients_of_hold(
         return BTreeSet::new();
     }
     notifiers
+}
+
+/// Whether a pause or a freeze holds back nothing but the question about an undo. No repair is to be waited for.
+fn only_asks(ledger: &Ledger, incident: &Incident) -> bool {
+    ledger.format >= protocol_types::internal::since::CHANGES
+        && matches!(incident.held, Some(Refusal::Paused { .. } | Refusal::Frozen { .. }))
+        && incident.plan.as_ref().is_some_and(|plan| plan.steps.iter().all(|step| step.is_undo()))
 }
 
 /// Whether the host of this incident is silent. Then the incident about its silence notifies

@@ -1,13 +1,14 @@
-//! Sends one message for the checks of a host that fail for the same cause, and says how far the failure reaches.
+//! Sends one message for the checks that fail for the same cause, and says how far the failure reaches.
 //!
 //! The other notifications only wait. So a problem that outlasts its cause, or that message, is still reported.
 
 use crate::{
     agent::context::AgentContext,
-    internal::SharedCause,
+    internal::{CheckDetails, SharedCause},
     ledger::incident::{Incident, Notice, NotificationKind},
+    record::Trigger,
     trigger::description::shortened,
-    types::{time::Timestamp, verdict::Verdict},
+    types::{id::PeerId, silence::Silence, time::Timestamp, verdict::Verdict},
 };
 use std::time::Duration;
 
@@ -25,8 +26,8 @@ impl AgentContext {
                 one.notices.iter().filter(|it| it.notifier == notice.notifier && it.news.is_call());
             calls.next().is_some_and(|first| first.number == notice.number)
         };
-        let cause = self.details_of(incident).shared_cause;
-        if cause.is_none() || !is_first(incident, notice) {
+        let CheckDetails { shared_cause: cause, server, .. } = self.details_of(incident);
+        if (cause.is_none() && server.is_none()) || !is_first(incident, notice) {
             return false;
         }
         // A question must not hide behind a message that offers nothing. On a full disk, no step can help.
@@ -38,26 +39,73 @@ impl AgentContext {
                 && (earlier.due_at, other.id) < (notice.due_at, incident.id)
                 && at.since(earlier.due_at) < COVERS_FOR
                 && earlier.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
-                && (earlier.news == NotificationKind::Asked || !needs_question)
+                && (earlier.news == NotificationKind::Asked
+                    || !needs_question
+                    || other.peer != incident.peer)
                 && (other.asks_for_undo() || other.is_undoing() || !incident.asks_for_undo())
         };
         let same = self.ledger.open_incidents().filter(|other| {
-            (other.peer, other.severity, &other.owner)
-                == (incident.peer, incident.severity, &incident.owner)
-                && self.details_of(other).shared_cause == cause
+            let has_cause = if other.peer == incident.peer {
+                cause.is_some() && self.details_of(other).shared_cause == cause
+            } else {
+                server.as_ref().is_some_and(|server| self.is_about(other, server))
+            };
+            has_cause && (other.severity, &other.owner) == (incident.severity, &incident.owner)
         });
         same.into_iter().any(|other| other.notices.iter().any(|earlier| covers(other, earlier)))
     }
 
-    /// What else fails for the same cause, and whether other hosts still serve. Each sentence begins with a space.
+    /// Whether this name or address stands for the host.
+    fn is_host(&self, peer: PeerId, name: &str) -> bool {
+        self.ledger.roster().member(peer).map(|member| member.info()).is_some_and(|info| {
+            [Some(name), name.split('.').next()].contains(&Some(info.name.as_str()))
+                || name.parse() == Ok(info.address.ip())
+        })
+    }
+
+    /// Whether this incident explains why a server is of no use.
+    fn is_about(&self, incident: &Incident, (host, port): &(String, u16)) -> bool {
+        let is_gone =
+            matches!(incident.trigger, Trigger::Silent { kind: Silence::Unreachable, .. });
+        self.is_host(incident.peer, host)
+            && (is_gone || self.details_of(incident).ports.contains(port))
+    }
+
+    /// The failures on other hosts that this incident explains.
+    fn dependents_of(&self, incident: &Incident) -> Vec<String> {
+        let others = self.ledger.open_incidents().filter(|other| other.peer != incident.peer);
+        let named = others.filter_map(|other| {
+            self.details_of(other).server.filter(|server| self.is_about(incident, server))?;
+            let (check, host) = (other.trigger.check()?, self.ledger.roster().name(other.peer));
+            Some(format!("{} on {host}", check.item().unwrap_or(check.as_str())))
+        });
+        named.collect()
+    }
+
+    /// A sentence about a server on another host, if it has a problem.
+    fn state_of_server(&self, own: PeerId, (host, port): &(String, u16)) -> Option<String> {
+        let mut others = self.ledger.roster().running().map(|(peer, _)| peer);
+        let peer = others.find(|peer| *peer != own && self.is_host(*peer, host))?;
+        let name = self.ledger.roster().name(peer);
+        if self.ledger.incidents.is_silent(peer) {
+            return Some(format!(" It needs {name}, which is silent."));
+        }
+        let mut checks =
+            self.view.report(peer)?.checks.keys().map(|check| self.view.details(peer, check));
+        let found = checks.find(|details| details.ports.contains(port))?;
+        let state = if found.is_stopped() { "was stopped" } else { "fails too" };
+        Some(format!(" It needs {} on {name}, which {state}.", found.service))
+    }
+
+    /// Names the other failures with this cause, and says whether other hosts still serve. Each sentence begins with a space.
     pub(super) fn reach_of(&self, incident: &Incident) -> String {
-        let (details, mut text) = (self.details_of(incident), String::new());
-        let Some((own, report)) = incident.trigger.check().zip(self.view.report(incident.peer))
-        else {
-            return text;
-        };
-        let same = report.checks.iter().filter(|(check, state)| {
-            *check != own
+        let (details, own) = (self.details_of(incident), incident.trigger.check());
+        let server = details.server.as_ref();
+        let mut text =
+            server.and_then(|it| self.state_of_server(incident.peer, it)).unwrap_or_default();
+        let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
+        let same = checks.filter(|(check, state)| {
+            Some(*check) != own
                 && state.verdict == Verdict::Fail
                 && details.shared_cause.is_some()
                 && self.view.details(incident.peer, check).shared_cause == details.shared_cause
@@ -65,15 +113,12 @@ impl AgentContext {
         let mut names = Vec::from_iter(
             same.map(|(check, _)| check.item().unwrap_or(check.as_str()).to_owned()),
         );
-        names.retain(|name| Some(name.as_str()) != own.item());
-        names.sort();
-        names.dedup();
+        names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));
+        names.extend(self.dependents_of(incident));
         if !names.is_empty() {
             text += &format!(" This also affects {}.", shortened(names.into_iter()));
         }
-        if details.service.is_empty() {
-            return text;
-        }
+        let Some(own) = own.filter(|_| !details.service.is_empty()) else { return text };
         let others = self.ledger.roster().running().filter(|(peer, _)| *peer != incident.peer);
         let verdicts = others.filter_map(|(peer, member)| {
             let state = self.view.check(peer, own)?;

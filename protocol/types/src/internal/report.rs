@@ -13,7 +13,10 @@ use crate::{
 };
 use data_encoding::BASE64_NOPAD;
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 const FACT: &str = "#";
 
@@ -32,6 +35,10 @@ numbered! {
         /// The host has found a change that `hearten repair undo` could take back.
         6 => can_undo: bool, since since::CHANGES;
         7 => shared_cause: Option<SharedCause>, since since::CHANGES;
+        /// The ports on which the service has listened while it worked.
+        8 => ports: BTreeSet<u16>, since since::CHANGES;
+        /// The name or address of another host, and the port there, that an error names.
+        9 => server: Option<(String, u16)>, since since::CHANGES;
     }
 }
 

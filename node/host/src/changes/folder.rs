@@ -1,0 +1,71 @@
+//! Records one folder for a program that no service manager runs. Its caller says when it starts, and what it prints.
+
+use super::{
+    investigation::Explanation,
+    recorder::Recorder,
+    restore,
+    store::{HISTORY, Lookup, Store},
+};
+use crate::system::service_memory::wall_clock;
+use protocol_changes::{Failure, History, Service, ServiceNow, Undo};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+};
+
+const NAME: &str = "program";
+
+/// All its calls block.
+#[derive(Debug)]
+pub struct WatchedFolder {
+    store: Store,
+    recorder: Recorder,
+}
+
+impl WatchedFolder {
+    /// The program loads the present files.
+    pub fn open(data: &Path, folder: &str) -> Self {
+        let store = Store::of(data);
+        let (mut recorder, mut service) = (Recorder::open(&store, folder), Service::default());
+        recorder.scan(&store, BTreeMap::new(), &[], wall_clock());
+        service.roots.clone_from(&recorder.roots);
+        service.record_load(wall_clock());
+        recorder.services.insert(NAME.to_owned(), service);
+        Self { store, recorder }
+    }
+
+    /// The program has just ended with this error.
+    pub fn explain(&mut self, error: &str) -> Explanation {
+        let (store, now) = (&self.store, wall_clock());
+        let history = self.recorder.scan(store, BTreeMap::new(), &[], now);
+        let history: History = history.unwrap_or_else(|| store.load(HISTORY));
+        let (lines, quote) = (vec![error.to_owned()], Some(error.to_owned()));
+        let program = ServiceNow {
+            name: NAME.to_owned(),
+            down_since: Some(now),
+            loaded_at: now,
+            lines,
+            quote,
+        };
+        let services = &self.recorder.services;
+        let failure = Failure {
+            history: &history,
+            services,
+            host: &Lookup(store, services),
+            summary: "",
+            passed_at: now,
+            failed_at: now,
+            involved: &[program],
+            shortages: &[],
+            closed_ports: &BTreeSet::new(),
+        };
+        let found = failure.findings();
+        Explanation { diagnosis: found.diagnosis, undo: found.undo, ..Explanation::default() }
+    }
+
+    pub fn undo(&self, all: &[Undo]) -> io::Result<()> {
+        self.store.keep_versions(NAME, all)?;
+        restore::all(&self.store, all).1.map_or(Ok(()), |why| Err(io::Error::other(why)))
+    }
+}
