@@ -33,6 +33,7 @@ pub(super) struct Stage {
     pub(super) program: PathBuf,
     pub(super) hosts: Vec<Host>,
     pub(super) service: SocketAddr,
+    pub(super) shop: SocketAddr,
     pub(super) curtain: Arc<ProcessCleanup>,
     folder: PathBuf,
 }
@@ -48,7 +49,7 @@ impl Stage {
             .map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
             .filter(|at| TcpListener::bind(at).is_ok() && UdpSocket::bind(at).is_ok());
         let mut free_address = || free.next().context("no port below 32000 is free on loopback");
-        let service = free_address()?;
+        let (service, shop) = (free_address()?, free_address()?);
         let mut hosts = Vec::new();
         for number in 1..=peers {
             let address = free_address()?;
@@ -57,7 +58,7 @@ impl Stage {
                 format!("{role}-{}", if role == "app" && number > 2 { number - 1 } else { number });
             hosts.push(Host { name, role, address, http: free_address()?, daemon: None });
         }
-        Ok(Self { program, hosts, service, curtain: Arc::default(), folder })
+        Ok(Self { program, hosts, service, shop, curtain: Arc::default(), folder })
     }
 
     pub(super) fn folder(&self) -> &Path {

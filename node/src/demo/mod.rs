@@ -5,37 +5,19 @@
 //! each event with its time, and succeeds only if all of them happened. It needs neither root nor a
 //! configuration.
 
+mod bad_edit;
 mod cleanup;
 mod cluster;
 mod documents;
+mod narrator;
 mod script;
 pub mod service;
 
 use anyhow::{Context, anyhow};
 use cluster::Stage;
-use std::{sync::Arc, time::Instant};
+use narrator::Narrator;
+use std::sync::Arc;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-pub(crate) struct Narrator {
-    began: Instant,
-}
-
-impl Narrator {
-    /// Prints a line with the time since the start of the demo.
-    pub(crate) fn say(&self, text: &str) -> anyhow::Result<()> {
-        let seconds = self.began.elapsed().as_secs_f64();
-        self.indented(&format!("[{seconds:5.1} s]"), text)
-    }
-
-    /// Prints a text to the right of a short label.
-    pub(crate) fn indented(&self, label: &str, text: &str) -> anyhow::Result<()> {
-        self.line(crate::cli::wrapped(text, &format!("{label:>9}  "), &" ".repeat(11)).trim_end())
-    }
-
-    pub(crate) fn line(&self, text: &str) -> anyhow::Result<()> {
-        Ok(crate::cli::print(&format!("{text}\n"))?)
-    }
-}
 
 /// Runs the demo with `peers` agents. With `keep`, the agents run until Ctrl-C, and their data and
 /// logs remain. All processes of the demo end with it.
@@ -54,7 +36,7 @@ async fn show(peers: usize, keep: bool) -> anyhow::Result<()> {
         signal(SignalKind::terminate())?,
         signal(SignalKind::hangup())?,
     ];
-    let teller = Narrator { began: Instant::now() };
+    let teller = Narrator::new();
     let mut stage = Stage::new(peers)?;
     let (folder, curtain) = (stage.folder().to_owned(), Arc::clone(&stage.curtain));
     let (place, data) = (folder.display(), stage.data(0));

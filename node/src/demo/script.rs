@@ -1,7 +1,7 @@
-//! The script of the demo: a service is repaired, a neighbor restarts a dead agent, and a repair
-//! survives the death of the leader.
+//! The script of the demo: a service is repaired, an edit is undone, a neighbor restarts a dead agent,
+//! and a repair survives the death of the leader.
 
-use super::{Narrator, cluster::Stage, documents};
+use super::{bad_edit, cluster::Stage, documents, narrator::Narrator};
 use anyhow::{Context, ensure};
 use node_api::{
     Query,
@@ -14,6 +14,7 @@ use std::time::Instant;
 pub(super) fn tell(stage: &mut Stage, teller: &Narrator) -> anyhow::Result<()> {
     gather(stage, teller)?;
     heal_a_service(stage, teller)?;
+    bad_edit::tell(stage, teller)?;
     help_a_neighbor(stage, teller)?;
     outlive_the_leader(stage, teller)?;
     teller.line("\nThe incident log:\n")?;

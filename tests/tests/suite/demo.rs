@@ -110,6 +110,10 @@ fn demo_with_keep_ends_all_processes_but_keeps_its_data() -> Result<()> {
     let mut demo = Demo::start(&["--hosts", "3", "--keep"])?;
     let scenario = demo.answer("Ctrl-C ends it")?;
     assert!(scenario.contains("was brought back by a neighbor"), "{scenario}");
+    assert!(
+        scenario.contains("+ listen 127.0.0.1.") && scenario.contains("is restored"),
+        "{scenario}"
+    );
     // Three agents and the service. Steps have started most of them.
     until("all of them run", || (running(demo.folder.path()).len() >= 4).then_some(()))?;
     demo.signal(Signal::TERM)?;

@@ -1,0 +1,56 @@
+//! The scene in which an edit breaks a service, and is found and undone.
+
+use super::{cluster::Stage, narrator::Narrator};
+use anyhow::{Context, ensure};
+use node_host::changes::WatchedFolder;
+use std::{
+    fs,
+    net::TcpStream,
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+
+pub(super) fn tell(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
+    teller.line("\nAn edit breaks a service, so no restart can help.")?;
+    teller.say(
+        "an agent needs systemd or containers for this, so the demo calls its code directly",
+    )?;
+    let folder = stage.folder().canonicalize()?.join("etc");
+    let (file, good) = (folder.join("shop.conf"), format!("listen {}\n", stage.shop));
+    fs::create_dir(&folder)?;
+    fs::write(&file, &good)?;
+    let mut watched = WatchedFolder::open(stage.folder(), &folder.to_string_lossy());
+    serve(stage, &file)?;
+    teller.say("the shop answers, and its settings are recorded")?;
+
+    fs::write(&file, good.replace(':', "."))?;
+    teller.say("someone edits shop.conf, and restarts the shop")?;
+    let errors = start(stage, &file)?.wait_with_output()?.stderr;
+    let errors = String::from_utf8_lossy(&errors);
+    let found = watched.explain(errors.lines().next().context("the shop prints an error")?);
+    ensure!(!found.undo.is_empty(), "the edit was found: {}", found.diagnosis.text());
+    teller.indented("cause:", &found.diagnosis.text())?;
+    for line in found.diagnosis.differences.iter().flat_map(|one| &one.lines) {
+        teller.indented("", line)?;
+    }
+    teller
+        .say(&format!("a person would now be asked to undo change {}", found.diagnosis.change))?;
+    watched.undo(&found.undo)?;
+    serve(stage, &file)?;
+    teller.say("the file is restored, the edit is kept, and the shop answers again")
+}
+
+fn start(stage: &Stage, file: &Path) -> anyhow::Result<Child> {
+    let (text, mut shop) = (fs::read_to_string(file)?, Command::new(&stage.program));
+    shop.args(["demo-service", "--listen", text.trim_start_matches("listen ").trim()]);
+    shop.arg("--pid-file").arg(stage.folder().join("shop.pid")).stderr(Stdio::piped());
+    stage.curtain.start(&mut shop).context("starting the shop")
+}
+
+/// Runs the shop until it has answered.
+fn serve(stage: &Stage, file: &Path) -> anyhow::Result<()> {
+    let mut shop = start(stage, file)?;
+    stage.until("the shop answers", || TcpStream::connect(stage.shop).ok())?;
+    shop.kill()?;
+    Ok(shop.wait().map(drop)?)
+}
