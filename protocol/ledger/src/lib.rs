@@ -64,6 +64,7 @@ pub mod recent_repairs;
 pub mod record_limits;
 mod released;
 pub mod renames;
+mod repair_credit;
 pub mod repair_results;
 pub mod repair_rules;
 pub mod replacements;

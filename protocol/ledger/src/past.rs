@@ -44,6 +44,10 @@ pub struct PastIncident {
     pub steps: Vec<PastStep>,
     pub actions: Vec<(Timestamp, HumanAction)>,
     pub handling: Handling,
+    /// An earlier step may have helped, and not the last one.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub has_unknown_credit: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -221,6 +225,7 @@ impl PastIncident {
             steps: runs(incident).map(step).collect(),
             actions: human_actions(ledger, incident),
             handling: Handling::of(incident),
+            has_unknown_credit: incident.has_unknown_credit(),
         })
     }
 }

@@ -100,6 +100,7 @@ impl Incident {
     /// Whether this attempt solved the problem. In a workflow or a ladder, all steps do that together.
     pub fn was_helped_by(&self, attempt: &Attempt) -> bool {
         let is_last = self.repaired_by().is_some_and(|last| last.number == attempt.number);
+        let is_last = is_last && !self.has_unknown_credit();
         self.was_repaired() && (is_last || (self.is_staged() && self.succeeded(attempt)))
     }
 

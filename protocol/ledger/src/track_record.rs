@@ -19,6 +19,10 @@ pub const CASES_MIN: u32 = 10;
 /// A problem that ends later has probably been solved by a person.
 pub const BY_ITSELF_WITHIN: Duration = Duration::from_secs(600);
 
+/// Within these times after a repair, its problem counts as a relapse, and another one as its effect.
+const COMES_BACK_WITHIN: Duration = Duration::from_secs(600);
+const BREAKS_WITHIN: Duration = Duration::from_secs(60);
+
 /// So many of so many.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Count {
@@ -51,7 +55,7 @@ impl fmt::Display for Count {
 #[non_exhaustive]
 pub struct StepRecord {
     pub name: String,
-    /// Of the incidents in which it ran with its present command.
+    /// Of the incidents in which it ran with its present command, if it is known which step helped.
     pub helped: Count,
 }
 
@@ -74,6 +78,49 @@ pub struct TrackRecord {
     pub useless_steps: Vec<String>,
     /// The recommendations, or why there are none, as sentences.
     pub advice: Vec<String>,
+}
+
+/// The reasons to distrust repairs that seem to have worked.
+#[derive(Debug, Clone, Copy, Default)]
+struct Objections {
+    broke_another: Count,
+    came_back: Count,
+    unproven: Count,
+    unknown_credit: Count,
+}
+
+impl Objections {
+    fn count(&mut self, ledger: &Ledger, incident: &Incident) {
+        let Some((first, end)) = incident.attempts.first().zip(incident.closed_at) else { return };
+        let later = ledger.incidents().range(incident.id..).map(|(_, other)| other).skip(1);
+        let later = later
+            .take_while(|other| other.opened_at.since(end) <= COMES_BACK_WITHIN)
+            .filter(|other| other.peer == incident.peer && other.trigger.check().is_some())
+            .filter(|other| !matches!(other.trigger, Trigger::Operator { .. }));
+        let (same, others): (Vec<_>, Vec<_>) =
+            later.partition(|other| other.trigger.check() == incident.trigger.check());
+        let is_effect = |other: &&Incident| {
+            (first.assigned_at..=end.plus(BREAKS_WITHIN)).contains(&other.trigger.since())
+        };
+        self.broke_another.add(others.iter().any(is_effect));
+        self.came_back.add(!same.is_empty());
+        self.unproven.add(!incident.proves_repair());
+        self.unknown_credit.add(incident.has_unknown_credit());
+    }
+
+    fn strongest(self) -> Option<String> {
+        let Self { broke_another, came_back, unproven, .. } = self;
+        let holds = |count: Count, percent| count.times > 0 && count.reaches(percent);
+        if holds(broke_another, 20) {
+            Some(format!("another check of the host failed after {broke_another} repairs"))
+        } else if holds(came_back, 20) {
+            Some(format!("the problem came back within ten minutes after {came_back} repairs"))
+        } else {
+            holds(unproven, 50).then(|| {
+                format!("in {unproven} repairs, the problem may have ended by itself: wait longer before you approve to find out")
+            })
+        }
+    }
 }
 
 impl TrackRecord {
@@ -103,12 +150,18 @@ impl TrackRecord {
             advice: Vec::new(),
         };
         let prints: Vec<String> = acting().map(fingerprint).collect();
-        own.for_each(|incident| record.count(incident, &prints, now));
-        record.advise(runbook);
+        let mut objections = Objections::default();
+        for incident in own {
+            if record.count(incident, &prints, now) {
+                objections.count(ledger, incident);
+            }
+        }
+        record.advise(runbook, objections);
         record
     }
 
-    fn count(&mut self, incident: &Incident, prints: &[String], now: Timestamp) {
+    /// Returns whether the present steps have repaired it.
+    fn count(&mut self, incident: &Incident, prints: &[String], now: Timestamp) -> bool {
         let facts = || incident.timeline.iter().map(|line| &line.fact);
         for fact in facts().filter(|fact| matches!(fact, Fact::Approved(..) | Fact::Denied(..))) {
             self.denied.add(matches!(fact, Fact::Denied(..)));
@@ -122,24 +175,28 @@ impl TrackRecord {
             self.ended_by_itself.add(waited <= BY_ITSELF_WITHIN);
         }
         if !incident.state.is_over() && incident.state != IncidentState::HandedOver {
-            return;
+            return false;
         }
         let ran: Vec<(String, bool)> = runs(incident)
             .map(|(attempt, step)| (fingerprint(step), has_helped(incident, attempt)))
             .collect();
-        if !ran.is_empty() && ran.iter().all(|(print, _)| prints.contains(print)) {
+        let is_present = !ran.is_empty() && ran.iter().all(|(print, _)| prints.contains(print));
+        if is_present {
             self.repaired.add(incident.was_repaired());
         }
-        for (step, print) in self.steps.iter_mut().zip(prints) {
+        let is_known = !(incident.was_repaired() && incident.has_unknown_credit());
+        for (step, print) in self.steps.iter_mut().zip(prints).filter(|_| is_known) {
             let own = ran.iter().filter(|(other, _)| other == print);
             own.map(|(_, helped)| *helped)
                 .max()
                 .into_iter()
                 .for_each(|helped| step.helped.add(helped));
         }
+        is_present && incident.was_repaired()
     }
 
-    fn advise(&mut self, runbook: &Runbook) {
+    fn advise(&mut self, runbook: &Runbook, objections: Objections) {
+        let objection = objections.strongest();
         let Self { repaired, ended_by_itself: itself, denied, .. } = *self;
         let too_few = |what: &str, count: Count| {
             format!("too few cases to judge: {} of the {CASES_MIN} {what}", count.of)
@@ -167,19 +224,31 @@ impl TrackRecord {
             Mode::Ask if !repaired.reaches(90) => {
                 (None, format!("keep `ask`: only {repaired} repairs worked"))
             }
-            Mode::Ask => {
-                (Some(Mode::Auto), format!("{repaired} repairs worked, and no one denied any"))
-            }
+            Mode::Ask => match objection {
+                Some(objection) => (None, format!("keep `ask`: {objection}")),
+                None => {
+                    (Some(Mode::Auto), format!("{repaired} repairs worked, and no one denied any"))
+                }
+            },
             Mode::Auto if !repaired.is_enough() => {
                 (None, too_few("repairs that a recommendation needs", repaired))
             }
-            Mode::Auto => (None, format!("{repaired} repairs worked")),
+            Mode::Auto => {
+                let but = objection.map(|objection| format!(", but {objection}"));
+                (None, format!("{repaired} repairs worked{}", but.unwrap_or_default()))
+            }
         };
         self.recommended_mode = mode.map(|mode| mode.as_str().to_owned());
         self.advice.push(match mode {
             Some(mode) => format!("promote it to `{}`: {why}", mode.as_str()),
             None => why,
         });
+        if objections.unknown_credit.times > 0 {
+            self.advice.push(format!(
+                "in {} repairs, either of two steps may have helped: raise `settle` of the earlier one to find out",
+                objections.unknown_credit
+            ));
+        }
         // In a sequence, only the last step can count as the one that helped.
         let is_needed = |name: &String| {
             runbook.sequence || runbook.steps.iter().any(|step| step.needs.as_ref() == Some(name))

@@ -153,10 +153,13 @@ fn rehearsal_uses_what_steps_achieved_and_guesses_nothing() -> Result<()> {
 }
 
 #[test]
-fn runbook_earns_its_promotion_and_an_operator_signs_it() -> Result<()> {
+fn record_counts_real_repairs_and_an_operator_signs_the_promotion() -> Result<()> {
     let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
-    mesh.apply(&documents(&mesh, &hook, "shadow"))?;
+    // After a step that fails, the credit doesn't depend on how soon the check passes.
+    mesh.apply(&documents(&mesh, &hook, "shadow").replace("\"true\"", "\"false\""))?;
     let (host, record) = (&mesh[0], || mesh[0].json(&["runbook", "record", "web"]));
+    // Messages suggest this command without a reason.
+    host.refused(&["deny", "INC-9999"], 3, &["INC-9999"])?;
     ensure!(host.ok(&["runbook", "record", "web"])?.contains("too few to judge"));
     host.refused(&["runbook", "promote", "web", "--yes"], 4, &["too few cases", "--force"])?;
     host.refused(&["runbook", "promote", "web", "--force"], 1, &["nothing was signed"])?;
@@ -190,10 +193,11 @@ fn runbook_earns_its_promotion_and_an_operator_signs_it() -> Result<()> {
     );
     assert_eq!(
         (&earned["recommended_mode"], &earned["useless_steps"]),
-        (&json!("auto"), &json!(["reload"]))
+        (&Value::Null, &json!(["reload"]))
     );
     assert_eq!(earned["mode"], "ask", "nothing promotes itself");
-    host.ok(&["runbook", "promote", "web", "--yes"])?;
+    host.refused(&["runbook", "promote", "web", "--yes"], 4, &["the problem came back"])?;
+    host.ok(&["runbook", "promote", "web", "--force", "--yes"])?;
     assert_eq!(record()?["mode"], "auto");
     host.refused(&["runbook", "promote", "web"], 5, &["already"])?;
     Ok(())

@@ -15,6 +15,7 @@ use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
     incident_state::IncidentState,
+    internal::since,
     time::Timestamp,
 };
 use std::collections::BTreeSet;
@@ -33,6 +34,7 @@ pub(crate) fn resolve(
 ) -> Outcome {
     storm_brake::apply::calmed(ledger, id, context.at)?;
     let credits_success = ledger.has(Feature::TimeToStart);
+    let is_exact = ledger.format >= since::CHANGES;
     let incident = ledger.incidents.still_open(id)?;
     incident.is_idle()?;
     incident.note(context.at, context.by, Fact::Resolved(trigger.to_owned()));
@@ -43,6 +45,9 @@ pub(crate) fn resolve(
     // A slow service can recover after the last step. That step must run again next time.
     let has_helped = if credits_success { succeeded } else { in_time };
     let helped = step_on_peer(incident).filter(|_| has_helped);
+    let rival = incident.rival_step(context.at).filter(|_| is_exact);
+    let rival = rival.zip(helped.clone());
+    let rival = rival.map(|(step, (runbook, _, peer))| (runbook, step.name.clone(), peer));
     let is_back = matches!(incident.trigger, Trigger::Operator { .. })
         && incident.last_attempt().is_some_and(|last| matches!(last.reboot, Reboot::Seen(_)));
     let peer = incident.peer;
@@ -60,6 +65,9 @@ pub(crate) fn resolve(
         if let Some(incident) = ledger.incidents.all.get_mut(&id) {
             incident.give_notice(context.at, notifier, NotificationKind::Repaired);
         }
+    }
+    if let Some(key) = rival {
+        ledger.incidents.memory.helped(&key, id);
     }
     if let Some(key) = helped {
         ledger.incidents.memory.helped(&key, id);

@@ -1,6 +1,7 @@
 //! Decides whether the latest state of a check ends its incident, and says why.
 
 use crate::{
+    explain::cause::why_declined,
     ledger::incident::Incident,
     trigger::check::says,
     types::{
@@ -82,10 +83,15 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
         attempts.find(|one| one.part == Part::Act && one.outcome() != Some(Outcome::Refused));
     let Some((last, step)) = last.and_then(|last| Some((last, &incident.step(last.step)?.name)))
     else {
-        return " by itself".to_owned();
+        // A person who knows of the problem may have solved it.
+        return if incident.has_notified() { "" } else { " by itself" }.to_owned();
     };
     if !incident.succeeded(last) {
+        let output = last.report.as_ref().map_or("", |report| &report.output);
         return match last.outcome() {
+            _ if why_declined(output).is_some() => {
+                format!(", but not because of step \"{step}\", which did nothing")
+            }
             Some(Outcome::Unknown) => format!("; the outcome of step \"{step}\" is unknown"),
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };
@@ -99,6 +105,11 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
             let later = format_span(Duration::from_secs(at.since(ended).as_secs()));
             format!(", {later} after step \"{step}\"")
         }
-        None => format!(" after step \"{step}\""),
+        None => match incident.rival_step(at).map(|rival| &rival.name) {
+            Some(rival) => {
+                format!(" after steps \"{rival}\" and \"{step}\"; either may have helped")
+            }
+            None => format!(" after step \"{step}\""),
+        },
     }
 }

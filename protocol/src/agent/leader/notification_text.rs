@@ -26,7 +26,10 @@ use crate::{
         verdict::Verdict,
     },
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Notifications within this time belong to the same alarm.
 const A_WHILE: Duration = Duration::from_secs(30);
@@ -71,8 +74,15 @@ impl AgentContext {
             let with_items = all().any(|other| other.trigger.check() != incident.trigger.check());
             let (_, example) = self.place_of(incident);
             let list = self.by_zone(all(), with_items);
-            words.who = format!("{example} and {} more", others.len());
-            words.rest = format!(". The others: {list}. {example}{}", words.rest);
+            let hosts: BTreeSet<String> = all().map(|other| self.place_of(other).1).collect();
+            let more = hosts.iter().filter(|host| **host != example).count();
+            if with_items && more == 0 {
+                words.rest += &format!(" The same goes for {list}.");
+            } else {
+                let more = if with_items { more } else { others.len() };
+                words.who = format!("{example} and {more} more");
+                words.rest = format!(". The others: {list}. {example}{}", words.rest);
+            }
             // The story of the first host says nothing about those that a rule holds back.
             let mut held = others.iter().filter(|(other, _)| other.is_on_hold());
             if let Some((other, notice)) = held.next().filter(|_| !incident.is_on_hold()) {

@@ -141,5 +141,8 @@ fn result(case: &Case<'_>, incident: Option<&Incident>) -> Replayed {
             return Err(format!("step \"{}\" never had that much time", step.name));
         }
     }
+    if case.past.has_unknown_credit && (1..case.past.steps.len()).contains(&known.len()) {
+        return Err("several steps ran then, and any of them may have helped".to_owned());
+    }
     Ok(Handling::of(incident))
 }
