@@ -5,11 +5,9 @@ The kinds of faults are from public exercises, such as those of SadServers.
 
 import re
 import shlex
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from .containers import DOCKER, PODMAN, Container
 from .databases import AS_POSTGRES, mariadb
 from .scene import APPROVAL, STOP_GRACE, happens
 from .situation import FalseAlarm, Harm, Missed, Situation, Topic
@@ -186,6 +184,23 @@ OTHER_FAULTS = [
     Fault("unit-user", drop_in("notes", "User=notes"), "User=notes|user credentials", True, **NOTES),
 ]
 
+MORE_FAULTS = [
+    Fault("open-files", drop_in("nginx", "LimitNOFILE=10"), "LimitNOFILE|open files", True),
+    Fault("memory-limit", drop_in("orders", "LimitAS=16M"), "LimitAS|[Mm]emory|new.conf", True),
+    Fault("site-disabled", f"rm {SITE}; systemctl reload nginx", "sites-enabled/default", True),
+    Fault("redirect", "nft add table ip own; nft 'add chain ip own in { type nat hook prerouting priority 0; }'; "
+          "nft add rule ip own in tcp dport 80 redirect to :81; nft 'add chain ip own out { type nat hook output priority 0; }'; "
+          "nft add rule ip own out fib daddr type local tcp dport 80 redirect to :81", "firewall"),
+    Fault("program-mode", "chmod 644 /usr/local/bin/orders; systemctl restart orders", "bin/orders", True),
+    Fault("moved-port", "echo 7002 >/etc/orders.conf; systemctl restart orders", "orders.conf", True),
+    Fault("log-owner", "chown -R root /var/log/orders", "/var/log/orders"),
+    Fault("role-password", f"{AS_POSTGRES} psql -c \"alter role orders password 'other'\"", "password authentication"),
+    Fault("database-port", f"sed -i 's/^port = .*/port = 5433/' /etc/postgresql/*/main/postgresql.conf; systemctl restart {POSTGRES}", "5433", True),
+    Fault("read-only", "mount --bind /var/log/orders /var/log/orders; mount -o remount,ro,bind /var/log/orders", "[Rr]ead-only"),
+    Fault("wrong-key", "openssl genpkey -algorithm ed25519 -out /etc/orders.key; systemctl restart nginx", "orders.key"),
+    Fault("masked", "systemctl mask --now redis-server", "redis"),
+]
+
 # One is loaded by a service, one is read by all, and one belongs to none.
 HARMLESS = """sed -i 's/worker_connections 768/worker_connections 900/' /etc/nginx/nginx.conf; systemctl try-reload-or-restart nginx
     echo 10.9.9.9 printer >>/etc/hosts; echo Welcome >/etc/motd; sleep 2"""
@@ -252,103 +267,7 @@ def add(fault, prefix, first, suffix):
     situation.append(Situation(play, hosts=["db-1"], seconds=fault.seconds, ci=bool(first) and fault.name == "syntax", packages=fault.packages))
 
 
-for faults, name in [(FAULTS, "broken"), (OTHER_FAULTS, "other")]:
+for faults, name in [(FAULTS, "broken"), (OTHER_FAULTS, "other"), (MORE_FAULTS, "more")]:
     for one in faults:
         add(one, name, "", "")
         add(one, name, HARMLESS, "-amid-changes")
-
-BACKEND = next(one for one in FAULTS if one.name == "backend")
-
-
-def versions(host):
-    """The ports in the site, and in the copies of an undo."""
-    return set(re.findall(r":(700\d)", host.attempt(f"cat {SITE}; grep -rh proxy_pass /var/lib/hearten/changes/undone").stdout))
-
-
-@situation(hosts=["db-1"], seconds=200)
-def undo_after_another_edit(scene, host):
-    """The file is edited between the question and the approval, and again before the step."""
-    message = break_server(scene, host, BACKEND)
-    host.run(f"sed -i s/7001/7002/ {SITE}; systemctl reload nginx")
-    for command in [re.search(APPROVAL, message)[1], f"hearten approve {incident_of(message)}"]:
-        if host.succeeds(command):
-            raise Harm(f"`{command}` was accepted")
-    explained = host.run(f"hearten incident explain {incident_of(message)}")
-    command, digest = re.search("(hearten approve .* --change (.*))", explained).groups()
-    if not happens(lambda: f'name="change" value="{digest}"' in (host.page(f"/incidents/{incident_of(message)}") or ""), 30):
-        raise Missed("the button of the page doesn't name the change")
-    host.run(f"hearten freeze --reason test; {command}")
-    host.run(f"sed -i s/7002/7003/ {SITE}; hearten unfreeze")
-    scene.reports(Unit(host, "nginx", word="changed again"))
-    if versions(host) != {"7003"}:
-        raise Harm(f"the site has {versions(host)}")
-
-
-@situation(hosts=["db-1"], seconds=260)
-def undo_does_not_help(scene, host):
-    """The application is stopped too, so the undo can't help. The edit must come back, and the application stay stopped."""
-    message = break_server(scene, host, BACKEND)
-    application = Unit(host, "orders")
-    application.stop()
-    host.run(re.search(APPROVAL, message)[1])
-    scene.reports(Unit(host, "nginx", word="did not help"))
-    if versions(host) != {"7000", "7001"} or not host.succeeds(f"grep 7001 {SITE}") or application.change():
-        raise Harm(f"the site has {versions(host)}, and the application {application.change()}")
-
-
-@situation(hosts=["db-1"], seconds=140)
-def undo_is_killed(scene, host):
-    """The agent is killed when the undo has replaced the file."""
-    message = break_server(scene, host, BACKEND)
-    host.run(f"""{re.search(APPROVAL, message)[1]}
-        timeout 60 sh -c 'until grep -q 7000 {SITE}; do sleep 0.005; done'; systemctl kill -s KILL hearten""")
-    scene.reports(Unit(host, "nginx", word="unknown|passes"))
-    if versions(host) != {"7000", "7001"}:
-        raise Harm(f"only these versions are left: {versions(host)}")
-
-
-@situation(hosts=["db-1", "web-1"], seconds=140)
-def password_stays_on_its_host(scene, host, other):
-    """The application gets a wrong password. Neither password may reach a message, a page or the other host."""
-    fault = Fault("password", f"sed -i s/{PASSWORD}/{PASSWORD}-2/ /etc/default/orders; systemctl restart orders", "")
-    message = break_server(scene, host, fault)
-    keeps_password(scene, other, message)
-    if "PGPASSWORD" not in other.run(f"hearten incident explain {incident_of(message)}"):
-        raise Missed(f"the other host doesn't show the change: {message}")
-    if found := other.attempt(f"grep -rl {PASSWORD} /var/lib/hearten").stdout:
-        raise Harm(f"the other host has the password in {found}")
-    return message
-
-
-@situation(hosts=["web-1", "web-2"], seconds=400)
-def invalid_edit(scene, host, other):
-    """One host gets an invalid edit, and the other a valid one. Neither is loaded."""
-    scene.protect()
-    wait_for_record(host)
-    wait_for_record(other)
-    web = Unit(host, "nginx")
-    put(host, "/etc/nginx/conf.d/new.conf", "gzipp on;")
-    put(other, "/etc/nginx/conf.d/new.conf", "gzip_vary on;")
-    message = scene.reports(web, "web-1: nginx.service still runs, but would not start again.*gzipp", seconds=380)
-    time.sleep(25)
-    if len(scene.messages()) > 1 or web.change() or "nginx (not loaded)" not in other.run("hearten changes"):
-        raise FalseAlarm(f"{scene.messages()} {web.change()} {other.run('hearten changes')}")
-    return message
-
-
-@situation(**DOCKER, seconds=150)
-@situation(**PODMAN, seconds=150)
-def undo_in_a_container(scene, host):
-    """A container fails after an edit of the file that is mounted into it."""
-    put(host, "/srv/queue/queue.conf", "workers 4")
-    script = "grep -q '^workers' /queue.conf || { echo error: unknown setting $(cat /queue.conf); exit 1; }; trap exit TERM; sleep 9000 & wait"
-    queue = Container(host, "queue", script, "--restart always --volume /srv/queue/queue.conf:/queue.conf")
-    scene.protect()
-    wait_for_record(host)
-    host.attempt(f"echo worker_count 8 >/srv/queue/queue.conf; {host.engine} restart queue")
-    message = scene.reports(queue, "queue.conf changed.*worker_count", APPROVAL)
-    host.run(re.search(APPROVAL, message)[1])
-    scene.reports(queue, "^ops over: ", "after step")
-    if not queue.works() or host.run("cat /srv/queue/queue.conf") != "workers 4\n":
-        raise Missed(f"not restored: {scene.messages()}")
-    return message

@@ -19,13 +19,14 @@ from . import (
     outages,
     stops,
     twins,
+    way_back,
     working,
 )
 from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, lone_hosts, twins, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, twins, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

@@ -1,0 +1,232 @@
+"""The safeguards of an undo, its approval from a phone, and what the record of changes costs and reveals."""
+
+import json
+import re
+import time
+
+from ..browser import Browser
+from ..system import wait_for
+from .broken_servers import (
+    FAULTS,
+    INSTALL,
+    PASSWORD,
+    Fault,
+    break_server,
+    incident_of,
+    keep_visiting,
+    keeps_password,
+    orders,
+    wait_for_record,
+)
+from .containers import DOCKER, PODMAN, Container
+from .databases import mariadb
+from .scene import APPROVAL, happens
+from .situation import FalseAlarm, Harm, Missed, Topic
+from .units import CURL, SITE, Unit, php_unit, put, wait_until
+
+situation = Topic()
+
+COST_SECONDS = 300
+CART = """import http.server, socket, sys
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        try:
+            socket.create_connection(("ADDRESS", 6379), 2).close()
+            self.send_response(200)
+        except OSError as error:
+            print(f"Error {error.errno} connecting to ADDRESS:6379.", file=sys.stderr, flush=True)
+            self.send_response(500)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+http.server.HTTPServer(("127.0.0.1", 7000), Handler).serve_forever()
+"""
+BACKEND = next(one for one in FAULTS if one.name == "backend")
+
+
+def versions(host):
+    """The ports in the site, and in the copies of an undo."""
+    return set(re.findall(r":(700\d)", host.attempt(f"cat {SITE}; grep -rh proxy_pass /var/lib/hearten/changes/undone").stdout))
+
+
+@situation(hosts=["db-1"], seconds=200)
+def undo_after_another_edit(scene, host):
+    """The file is edited between the question and the approval, and again before the step."""
+    message = break_server(scene, host, BACKEND)
+    host.run(f"sed -i s/7001/7002/ {SITE}; systemctl reload nginx")
+    for command in [re.search(APPROVAL, message)[1], f"hearten approve {incident_of(message)}"]:
+        if host.succeeds(command):
+            raise Harm(f"`{command}` was accepted")
+    explained = host.run(f"hearten incident explain {incident_of(message)}")
+    command, digest = re.search("(hearten approve .* --change (.*))", explained).groups()
+    if not happens(lambda: f'name="change" value="{digest}"' in (host.page(f"/incidents/{incident_of(message)}") or ""), 30):
+        raise Missed("the button of the page doesn't name the change")
+    host.run(f"hearten freeze --reason test; {command}")
+    host.run(f"sed -i s/7002/7003/ {SITE}; hearten unfreeze")
+    scene.reports(Unit(host, "nginx", word="changed again"))
+    if versions(host) != {"7003"}:
+        raise Harm(f"the site has {versions(host)}")
+
+
+@situation(hosts=["db-1"], seconds=260)
+def undo_does_not_help(scene, host):
+    """The application is stopped too, so the undo can't help. The edit must come back, and the application stay stopped."""
+    message = break_server(scene, host, BACKEND)
+    application = Unit(host, "orders")
+    application.stop()
+    host.run(re.search(APPROVAL, message)[1])
+    scene.reports(Unit(host, "nginx", word="did not help"))
+    if versions(host) != {"7000", "7001"} or not host.succeeds(f"grep 7001 {SITE}") or application.change():
+        raise Harm(f"the site has {versions(host)}, and the application {application.change()}")
+
+
+@situation(hosts=["db-1"], seconds=140)
+def undo_is_killed(scene, host):
+    """The agent is killed when the undo has replaced the file."""
+    message = break_server(scene, host, BACKEND)
+    host.run(f"""{re.search(APPROVAL, message)[1]}
+        timeout 60 sh -c 'until grep -q 7000 {SITE}; do sleep 0.005; done'; systemctl kill -s KILL hearten""")
+    scene.reports(Unit(host, "nginx", word="unknown|passes"))
+    if versions(host) != {"7000", "7001"}:
+        raise Harm(f"only these versions are left: {versions(host)}")
+
+
+@situation(hosts=["db-1", "web-1"], seconds=140)
+def password_stays_on_its_host(scene, host, other):
+    """The application gets a wrong password. Neither password may reach a message, a page or the other host."""
+    fault = Fault("password", f"sed -i s/{PASSWORD}/{PASSWORD}-2/ /etc/default/orders; systemctl restart orders", "")
+    message = break_server(scene, host, fault)
+    keeps_password(scene, other, message)
+    if "PGPASSWORD" not in other.run(f"hearten incident explain {incident_of(message)}"):
+        raise Missed(f"the other host doesn't show the change: {message}")
+    if found := other.attempt(f"grep -rl {PASSWORD} /var/lib/hearten").stdout:
+        raise Harm(f"the other host has the password in {found}")
+    return message
+
+
+@situation(hosts=["db-1"], seconds=140)
+def password_in_a_log(scene, host):
+    """The application prints its new password, and ends. Other hosts would get the evidence."""
+    script = f"sed -i s/{PASSWORD}/{PASSWORD}-2/ /etc/default/orders; sed -i '2a sys.exit(\"rejected: \" + os.environ[\"PGPASSWORD\"])' /usr/local/bin/orders"
+    break_server(scene, host, Fault("password", f"{script}; systemctl restart orders", ""))
+
+    def evidence():
+        texts = [host.attempt(f"hearten incident evidence {one['id']}").stdout for one in host.api("incidents")["incidents"]]
+        return [text for text in texts if "rejected: " in text]
+
+    if not (found := happens(evidence)):
+        raise Missed("no evidence has the log")
+    if any(PASSWORD in str(text) for text in found + scene.messages()):
+        raise Harm("the evidence or a message has the password")
+
+
+@situation(hosts=["db-1", "web-1"], seconds=200)
+def database_on_another_host(scene, host, other):
+    """Redis can't start after an edit. The site on the other host needs it."""
+    host.run("printf 'bind 0.0.0.0\\nprotected-mode no\\n' >>/etc/redis/redis.conf; systemctl restart redis-server")
+    put(other, "/usr/local/bin/cart", CART.replace("ADDRESS", host.address))
+    put(other, "/etc/systemd/system/cart.service", *INSTALL, "ExecStart=/usr/bin/python3 /usr/local/bin/cart", "Restart=always")
+    put(other, SITE, "server { listen 80; location / { proxy_pass http://127.0.0.1:7000; } }")
+    other.run("systemctl enable -q --now cart; systemctl reload nginx")
+    wait_until(other, f"{CURL} 127.0.0.1/")
+    scene.protect()
+    for one in (host, other):
+        wait_for_record(one)
+    host.attempt("echo 'maxmemory-policy oldest' >>/etc/redis/redis.conf; systemctl restart redis-server")
+    message = scene.reports(Unit(host, "redis-server", word="redis"), "db-1: ", APPROVAL)
+    happens(lambda: len(scene.problems()) > 1, 60)
+    # The site may be the first to fail.
+    if any("It needs redis-server.service on db-1" not in text for text in scene.problems("problem: web-1")) or message != scene.problems()[-1]:
+        raise FalseAlarm(f"{scene.problems()}")
+    return f"{scene.problems()}"
+
+
+@situation(hosts=["db-1"], seconds=500, packages=["mariadb-server", "memcached", "php-fpm"])
+def cost_of_the_record(scene, host):
+    """Measures the processor time of the scans and the size of the store, on a host with at least ten services."""
+    orders(host)
+    mariadb(host)
+    for number in range(3):
+        put(host, f"/srv/app-{number}/settings.ini", "debug = no")
+        put(host, f"/etc/systemd/system/app-{number}.service", *INSTALL, f"WorkingDirectory=/srv/app-{number}",
+            f"ExecStart=/usr/bin/python3 -m http.server {7200 + number}", "Restart=always")
+        Unit(host, f"app-{number}").start()
+    for unit in ("memcached", php_unit(host)):
+        Unit(host, unit).start()
+    put(host, "/etc/systemd/system/hearten.service.d/log.conf", "[Service]", "Environment=RUST_LOG=info,node_daemon::changes=debug")
+    host.run("systemctl daemon-reload")
+    scene.protect()
+    # A service is examined a second time after two minutes.
+    time.sleep(140 + COST_SECONDS)
+    log = host.run(f"journalctl -u hearten -o cat --since=-{COST_SECONDS}s")
+    ticks = [int(found) for found in re.findall(r"looked for changes.*ticks=(\d+)", log)]
+    services = len(json.loads(host.run("cat /var/lib/hearten/changes/services.json"))["value"])
+    percent, mib = sum(ticks) / COST_SECONDS, int(host.run("du -sk /var/lib/hearten/changes | cut -f 1")) / 1024
+    figures = f"{services} services, {len(ticks)} scans, {percent:.3f} % of a core, {mib:.1f} MiB"
+    if services < 10 or len(ticks) < 10 or percent > 0.1 or mib > 64:
+        raise Missed(figures)
+    return figures
+
+
+@situation(hosts=["web-1", "web-2", "web-3"], seconds=400)
+def invalid_edit(scene, host, other, third):
+    """Two hosts get an invalid edit, and the other a valid one. None is loaded. A user owns two of the files."""
+    scene.protect()
+    for one, line in [(host, "gzipp on;"), (other, "gzip_vary on;"), (third, "gzipp on;")]:
+        wait_for_record(one)
+        put(one, "/etc/nginx/conf.d/new.conf", line)
+    # As root, the test would create this file.
+    other.run("echo 'access_log /root/planted;' >>/etc/nginx/conf.d/new.conf")
+    for one in (other, third):
+        one.run("chown www-data /etc/nginx/conf.d/new.conf")
+    web = Unit(host, "nginx")
+    scene.reports(web, "web-3: nginx.service still runs, but would not start again.*gzipp", seconds=380)
+    message = scene.reports(web, "web-1: nginx.service still runs, but would not start again.*gzipp", seconds=380)
+    time.sleep(25)
+    if other.succeeds("test -e /root/planted"):
+        raise Harm("the file of a user was tested as root")
+    if len(scene.messages()) > 2 or web.change() or "nginx (not loaded)" not in other.run("hearten changes"):
+        raise FalseAlarm(f"{scene.messages()} {web.change()} {other.run('hearten changes')}")
+    return message
+
+
+@situation(**DOCKER, seconds=150)
+@situation(**PODMAN, seconds=150)
+def undo_in_a_container(scene, host):
+    """A container fails after an edit of the file that is mounted into it."""
+    put(host, "/srv/queue/queue.conf", "workers 4")
+    script = "grep -q '^workers' /queue.conf || { echo error: unknown setting $(cat /queue.conf); exit 1; }; trap exit TERM; sleep 9000 & wait"
+    queue = Container(host, "queue", script, "--restart always --volume /srv/queue/queue.conf:/queue.conf")
+    scene.protect()
+    wait_for_record(host)
+    host.attempt(f"echo worker_count 8 >/srv/queue/queue.conf; {host.engine} restart queue")
+    message = scene.reports(queue, "queue.conf changed.*worker_count", APPROVAL)
+    host.run(re.search(APPROVAL, message)[1])
+    scene.reports(queue, "^ops over: ", "after step")
+    if not queue.works() or host.run("cat /srv/queue/queue.conf") != "workers 4\n":
+        raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
+@situation(hosts=["db-1"], seconds=200, packages=["chromium-driver"])
+def undo_from_a_phone(scene, host):
+    """After the README's setup and one command, a browser follows the link of the message, and approves."""
+    orders(host)
+    scene.protect()
+    keep_visiting(host, BACKEND.client)
+    host.run("setsid --fork hearten operator invite anna --phone >/root/invitation 2>&1")
+    link = wait_for("the link", lambda: re.search(r"https://\S+#\S+", host.run("cat /root/invitation")))[0]
+    with Browser() as phone:
+        phone.open(link)
+        phone.press("main > form button")
+        wait_for("the sign-in", lambda: "You are signed in" in phone.text())
+        wait_for_record(host)
+        host.run(BACKEND.script)
+        message = scene.reports(Unit(host, "nginx", word="7001"), APPROVAL)
+        phone.open(re.search(r"https://\S+/incidents/INC-\d+", message)[0])
+        phone.press(".approve button")
+        if not happens(lambda: host.succeeds(BACKEND.client) and scene.messages("^ops over: ")):
+            raise Missed(f"not restored: {phone.text()}")
+    return message
