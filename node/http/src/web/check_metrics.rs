@@ -14,7 +14,7 @@ use std::sync::atomic::AtomicU64;
 type Values = Family<Vec<(&'static str, String)>, Gauge<f64, AtomicU64>>;
 
 /// Items and plugins choose these texts, and the encoder doesn't escape them.
-fn label(name: &'static str, text: &str) -> (&'static str, String) {
+pub(super) fn label(name: &'static str, text: &str) -> (&'static str, String) {
     (name, text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
 }
 

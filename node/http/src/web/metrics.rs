@@ -28,10 +28,10 @@ use std::{
 
 type Labels = Vec<(&'static str, String)>;
 
-/// The labels of a series. The values are names and fixed words, so they need no escaping.
+/// The labels of a series.
 macro_rules! labels {
     ($($name:ident = $value:expr),+) => {
-        vec![$((stringify!($name), json!($value).as_str().unwrap_or_default().to_owned())),+]
+        vec![$(crate::web::check_metrics::label(stringify!($name), json!($value).as_str().unwrap_or_default())),+]
     };
 }
 
@@ -280,5 +280,18 @@ fn gauges(registry: &mut Registry, agent: &Agent, at: Timestamp) {
                 ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX)),
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn quote_in_an_item_is_escaped() {
+        assert_eq!(
+            labels!(check = "disks:/2.5\" disk"),
+            [("check", "disks:/2.5\\\" disk".to_owned())]
+        );
     }
 }
