@@ -108,18 +108,25 @@ impl Objections {
         self.unknown_credit.add(incident.has_unknown_credit());
     }
 
-    fn strongest(self) -> Option<String> {
+    fn text(self) -> Option<String> {
         let Self { broke_another, came_back, unproven, .. } = self;
-        let holds = |count: Count, percent| count.times > 0 && count.reaches(percent);
-        if holds(broke_another, 20) {
-            Some(format!("another check of the host failed after {broke_another} repairs"))
-        } else if holds(came_back, 20) {
-            Some(format!("the problem came back within ten minutes after {came_back} repairs"))
-        } else {
-            holds(unproven, 50).then(|| {
-                format!("in {unproven} repairs, the problem may have ended by itself: wait longer before you approve to find out")
-            })
-        }
+        let all = [
+            (
+                broke_another,
+                20,
+                format!("another check of the host failed after {broke_another} repairs"),
+            ),
+            (
+                came_back,
+                20,
+                format!("the problem came back within ten minutes after {came_back} repairs"),
+            ),
+            (unproven, 50, format!("in {unproven} repairs, the problem may have ended by itself")),
+        ];
+        let holding = all
+            .into_iter()
+            .filter(|(count, percent, _)| count.times > 0 && count.reaches(*percent));
+        holding.map(|(.., text)| text).reduce(|all, next| format!("{all}; {next}"))
     }
 }
 
@@ -196,7 +203,7 @@ impl TrackRecord {
     }
 
     fn advise(&mut self, runbook: &Runbook, objections: Objections) {
-        let objection = objections.strongest();
+        let objection = objections.text();
         let Self { repaired, ended_by_itself: itself, denied, .. } = *self;
         let too_few = |what: &str, count: Count| {
             format!("too few cases to judge: {} of the {CASES_MIN} {what}", count.of)
@@ -206,7 +213,7 @@ impl TrackRecord {
             _ if is_self_healing => (
                 None,
                 format!(
-                    "the problem ended by itself {itself} times: raise `fail_after` of its check first"
+                    "the problem ended without a step {itself} times: unless a person repaired it, raise `fail_after` of its check first"
                 ),
             ),
             Mode::Shadow if !itself.is_enough() => {

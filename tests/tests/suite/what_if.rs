@@ -236,3 +236,34 @@ fn rehearsal_keeps_a_freeze_that_still_lasts() -> Result<()> {
     ensure!(result["agreeing"] == 1 && result["present"]["held_back"] == 1, "{result:#}");
     Ok(())
 }
+
+#[test]
+fn rehearsal_does_not_know_which_of_two_steps_has_helped_a_slow_service() -> Result<()> {
+    let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
+    let broken = mesh.folder().join("broken");
+    let text = documents(&mesh, &hook, "auto")
+        .replace("run = \"rm ", "run = \"ls ")
+        .replace("\"1s\"", "\"1m\"");
+    mesh.apply(&text)?;
+    for count in 1..=2 {
+        fs::write(&broken, "")?;
+        mesh.incident(0, "both steps", |one| {
+            one["state"] == "verifying" && one["attempts"][1]["outcome"] == "succeeded"
+        })?;
+        // The service needs this time to start.
+        std::thread::sleep(std::time::Duration::from_secs(3));
+        fs::remove_file(&broken)?;
+        until("the end", || {
+            let all = mesh.incidents(0).ok()?;
+            (all.iter().filter(|one| one["state"] == "resolved").count() == count).then_some(())
+        })?;
+    }
+    for dropped in ["\"reload\"", "\"restart\""] {
+        let new =
+            text.lines().filter(|line| !line.contains(dropped)).collect::<Vec<_>>().join("\n");
+        let result =
+            mesh[0].json(&["apply", "--rehearse", "1d", &write(&mesh, "new.toml", &new)?])?;
+        ensure!(result["new"]["unknown"] == 2 && result["present"]["unknown"] == 0, "{result:#}");
+    }
+    Ok(())
+}

@@ -82,9 +82,23 @@ pub(super) fn replay(
         trial.time() > last_cause && (0..episode.0.len()).all(is_settled)
     };
     let read = |trial: &Trial<'_>| {
-        (0..episode.0.len())
-            .map(|index| result(&episode.0[index], counterpart(episode, index, trial)))
-            .collect()
+        let mut results: Vec<Replayed> = Vec::new();
+        for (index, case) in episode.0.iter().enumerate() {
+            let incident = counterpart(episode, index, trial);
+            let is_unknown = |(earlier, result): (&Case<'_>, &Replayed)| {
+                result.is_err()
+                    && (&earlier.past.cause, &earlier.past.host)
+                        == (&case.past.cause, &case.past.host)
+            };
+            // In the replay, the earlier problem may never have ended.
+            let next = if incident.is_none() && episode.0.iter().zip(&results).any(is_unknown) {
+                Err("it follows an incident with an unknown result".to_owned())
+            } else {
+                result(case, incident)
+            };
+            results.push(next);
+        }
+        results
     };
     Ok(slice.player(&script.mesh, false)?.play(&test, &effects, is_over, read))
 }
