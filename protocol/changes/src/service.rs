@@ -5,6 +5,7 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
     sync::LazyLock,
     time::Duration,
 };
@@ -31,6 +32,7 @@ pub struct Service {
     pub sockets: BTreeSet<String>,
     pub used_ports: BTreeSet<u16>,
     pub used_sockets: BTreeSet<String>,
+    pub used_addresses: BTreeSet<Ipv4Addr>,
     /// The ports and sockets that it has given up last. Its clients may still use them.
     pub former_ports: BTreeSet<u16>,
     pub former_sockets: BTreeSet<String>,
@@ -130,6 +132,12 @@ impl Service {
             || self.former_sockets.iter().any(|path| error.contains(path))
     }
 
+    /// The only address in its files. Port 0 stands for any port.
+    pub fn only_server(&self) -> Option<(String, u16)> {
+        let address = self.used_addresses.first().filter(|_| self.used_addresses.len() == 1)?;
+        Some((address.to_string(), 0))
+    }
+
     /// Whether its files name a port or a socket of the other one.
     pub fn uses(&self, other: &Self) -> bool {
         !self.used_ports.is_disjoint(&other.ports) || !self.used_sockets.is_disjoint(&other.sockets)
@@ -141,6 +149,8 @@ impl Service {
 pub struct Mentions {
     /// Each with what a scan should do with it.
     pub paths: BTreeSet<(String, Scope)>,
+    /// Without those of the loopback interface.
+    pub addresses: BTreeSet<Ipv4Addr>,
     pub ports: BTreeSet<u16>,
 }
 
@@ -164,6 +174,10 @@ impl Mentions {
                 }
             }
             let words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+            let addresses = words.clone().filter_map(|word| word.parse::<Ipv4Addr>().ok());
+            found
+                .addresses
+                .extend(addresses.filter(|it| !it.is_loopback() && !it.is_unspecified()));
             let numbers = words.filter_map(|word| word.parse::<u16>().ok());
             found.ports.extend(
                 numbers.filter(|port| *port >= UNPRIVILEGED || line.contains(&format!(":{port}"))),

@@ -303,7 +303,7 @@ fn configuration_names_paths_and_ports_outside_of_comments() {
     let text = "root /var/www/html/; # /old/place\nproxy_pass http://127.0.0.1:9000;\nworkers 80;\nopen('/etc/app.conf')";
     let paths = [("/etc/app.conf", Scope::Access), ("/var/www/html", Scope::Pages)];
     let paths = paths.map(|(path, scope)| (path.to_owned(), scope)).into();
-    assert_eq!(Mentions::of(text), Mentions { paths, ports: [9000].into() });
+    assert_eq!(Mentions::of(text), Mentions { paths, ports: [9000].into(), ..Mentions::default() });
 }
 
 #[test]
@@ -376,4 +376,17 @@ fn service_remembers_where_it_has_listened_before() {
     let error = "connect() to unix:/run/old.sock failed";
     assert!(service.was_named(&[].into(), error) && !service.is_named(&[].into(), error));
     assert!(service.is_named(&[80].into(), "") && !service.was_named(&[80].into(), ""));
+}
+
+#[test]
+fn only_a_single_address_in_its_files_is_the_server_of_a_service() {
+    for (text, expected) in [
+        ("bind 0.0.0.0\ncache 127.0.0.1\npg_isready -h 10.0.0.5", Some("10.0.0.5")),
+        ("db = 10.0.0.5\nmail = 10.0.0.6", None),
+        ("# db = 10.0.0.5", None),
+    ] {
+        let mut service = Service::default();
+        service.used_addresses = Mentions::of(text).addresses;
+        assert_eq!(service.only_server(), expected.map(|host| (host.to_owned(), 0)), "{text}");
+    }
 }

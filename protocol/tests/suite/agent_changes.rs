@@ -253,7 +253,9 @@ fn repairs_of_different_items_do_not_recur_together() {
 
 #[test]
 fn service_on_another_host_leads_if_an_error_names_its_port() {
-    for (server, expected) in [(("web-3.lan", 5432), 1), (("web-3", 80), 2), (("web-1", 5432), 2)] {
+    for (server, expected) in
+        [(("web-3.lan", 5432), 1), (("web-3", 0), 1), (("web-3", 80), 2), (("web-1", 5432), 2)]
+    {
         let mut driver = mesh();
         let (ports, service) = ([5432].into(), "postgresql".to_owned());
         let details = CheckDetails { ports, service, ..CheckDetails::default() };

@@ -105,8 +105,13 @@ impl Investigation {
             let findings = failure.findings();
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
+            // Without a change of its own, a service that has ended may have lost its server.
+            let ended = involved.iter().rfind(|one| one.down_since.is_some());
+            let ended =
+                ended.filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
+            let mentioned = || self.services.get(&ended?.name)?.only_server();
             Explanation {
-                server: quotes.find_map(server_in),
+                server: quotes.find_map(server_in).or_else(mentioned),
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,
                 involved: involved.iter().map(|one| one.name.clone()).collect(),

@@ -133,9 +133,10 @@ impl Roots {
                 }
                 let bytes =
                     scan::read(Path::new(path), file, true).1.filter(|bytes| !bytes.contains(&0));
-                let Mentions { paths, ports } =
+                let Mentions { paths, addresses, ports } =
                     Mentions::of(&String::from_utf8_lossy(&bytes.unwrap_or_default()));
                 service.used_ports.extend(ports);
+                service.used_addresses.extend(addresses);
                 let is_trusted = Writer::is_trusted(Path::new(path));
                 for (mentioned, scope) in paths {
                     if mentioned.ends_with(".sock") {
@@ -191,7 +192,7 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
     if let Some(Ok(folder)) = pids.first().map(|pid| proc.join(format!("{pid}/cwd")).read_link()) {
         roots.add(&folder.to_string_lossy(), Scope::Access, Role::Configuration);
     }
-    (service.used_ports, service.used_sockets) = Default::default();
+    (service.used_ports, service.used_sockets, service.used_addresses) = Default::default();
     roots.follow_mentions(service, private);
     let sockets = UnitSockets::of(proc, &pids, true);
     service.record_listeners(

@@ -18,6 +18,11 @@ const COVERS_FOR: Duration = Duration::from_secs(600);
 /// They get this long to recover after the first incident has ended.
 pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
 
+/// Port 0 stands for any port.
+fn has_port(details: &CheckDetails, port: u16) -> bool {
+    details.ports.iter().any(|own| port == 0 || *own == port)
+}
+
 impl AgentContext {
     /// Whether an earlier notification for the same people has the same cause.
     pub(super) fn is_covered(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> bool {
@@ -68,7 +73,7 @@ impl AgentContext {
         let is_gone =
             matches!(incident.trigger, Trigger::Silent { kind: Silence::Unreachable, .. });
         self.is_host(incident.peer, host)
-            && (is_gone || self.details_of(incident).ports.contains(port))
+            && (is_gone || has_port(&self.details_of(incident), *port))
     }
 
     /// The failures on other hosts that this incident explains.
@@ -92,7 +97,7 @@ impl AgentContext {
         }
         let mut checks =
             self.view.report(peer)?.checks.keys().map(|check| self.view.details(peer, check));
-        let found = checks.find(|details| details.ports.contains(port))?;
+        let found = checks.find(|details| has_port(details, *port))?;
         let state = if found.is_stopped() { "was stopped" } else { "fails too" };
         Some(format!(" It needs {} on {name}, which {state}.", found.service))
     }
