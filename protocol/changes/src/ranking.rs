@@ -114,6 +114,9 @@ impl Failure<'_> {
             Some(_) if leads || !self.shortages.is_empty() => String::new(),
             Some(sentence) => sentence,
             None if !self.shortages.is_empty() || self.involved.is_empty() => String::new(),
+            None if self.known().next().is_none() => {
+                "No working state of this service is recorded".to_owned()
+            }
             None => "No change of this service was found".to_owned(),
         };
         let known = Vec::from_iter(self.known().map(|(_, service)| service));

@@ -390,3 +390,11 @@ fn only_a_single_address_in_its_files_is_the_server_of_a_service() {
         assert_eq!(service.only_server(), expected.map(|host| (host.to_owned(), 0)), "{text}");
     }
 }
+
+#[test]
+fn service_without_a_record_is_not_called_unchanged() {
+    let mut server = Server::new();
+    assert_eq!(server.findings().diagnosis.hint, "No change of this service was found");
+    server.services.clear();
+    assert_eq!(server.findings().diagnosis.hint, "No working state of this service is recorded");
+}

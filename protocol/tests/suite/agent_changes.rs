@@ -283,3 +283,24 @@ fn freeze_does_not_delay_the_message_about_a_site() {
         assert_eq!(calls(&driver).len(), 1, "{}", driver.history());
     }
 }
+
+#[test]
+fn user_of_a_server_waits_for_its_message_but_not_for_ever() {
+    for (effect, expected) in [(Effect::InVain, "web-3"), (Effect::Hangs, "web-2")] {
+        let patient = DOCUMENTS.replace("name = \"start\",", "name = \"start\", timeout = \"1h\",");
+        let mut driver = Driver::newest(3, &(patient + &notifier("ops", "")));
+        driver.effects.insert("start".to_owned(), effect);
+        driver.pass(15_000);
+        let details = CheckDetails { ports: [5432].into(), ..CheckDetails::default() };
+        driver.host(3).details.insert("shop".to_owned(), details);
+        driver.host(3).findings.insert("shop".to_owned(), Verdict::Fail);
+        driver.until("the start", |driver| !driver.executed().is_empty());
+        let details =
+            CheckDetails { server: Some(("web-3".to_owned(), 5432)), ..CheckDetails::default() };
+        driver.host(2).details.insert("disk".to_owned(), details);
+        driver.host(2).findings.insert("disk".to_owned(), Verdict::Fail);
+        driver.pass(150_000);
+        let [message] = &calls(&driver)[..] else { panic!("{:?}", calls(&driver)) };
+        assert_eq!(message.peer, expected);
+    }
+}

@@ -89,7 +89,7 @@ fn auto_is_only_advised_for_a_step_that_helps_for_good_and_does_no_harm() {
             let action = Action::ApproveRequest { incident, runbook, host, step: 0, until, reason };
             let order = ordered(round, at(driver.now), action);
             driver.write(Record::Ordered { order }).expect("signed");
-            driver.until("the step", |driver| driver.executed().len() as u64 == round);
+            driver.until("the step", |driver| u64::try_from(driver.executed().len()) == Ok(round));
             driver.pass(takes * 1_000);
             driver.host(2).verdict = Verdict::Pass;
             until_over(&mut driver);

@@ -15,7 +15,10 @@ use std::time::Duration;
 /// How long a message covers the other failures with its cause.
 const COVERS_FOR: Duration = Duration::from_secs(600);
 
-/// They get this long to recover after the first incident has ended.
+/// The steps for a server may take this long before its users are reported.
+const CALLS_WITHIN: Duration = Duration::from_secs(60);
+
+/// The other failures get this long to recover after the first incident has ended.
 pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
 
 /// Port 0 stands for any port.
@@ -38,10 +41,20 @@ impl AgentContext {
         // A question must not hide behind a message that offers nothing. On a full disk, no step can help.
         let needs_question =
             notice.news == NotificationKind::Asked && !matches!(cause, Some(SharedCause::Disk(_)));
+        // A server leads, even if its users have failed first. Two servers must not wait for each other.
+        let leads = |other: &Incident| {
+            other.peer != incident.peer && self.details_of(other).server.is_none()
+        };
+        let is_about_to_call = |other: &Incident| {
+            leads(other)
+                && other.notices.is_empty()
+                && at.since(other.opened_at) < CALLS_WITHIN
+                && !incident.asks_for_undo()
+        };
         let covers = |other: &Incident, earlier: &Notice| {
             earlier.notifier == notice.notifier
                 && is_first(other, earlier)
-                && (earlier.due_at, other.id) < (notice.due_at, incident.id)
+                && (leads(other) || (earlier.due_at, other.id) < (notice.due_at, incident.id))
                 && at.since(earlier.due_at) < COVERS_FOR
                 && earlier.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
                 && (earlier.news == NotificationKind::Asked
@@ -57,7 +70,9 @@ impl AgentContext {
             };
             has_cause && (other.severity, &other.owner) == (incident.severity, &incident.owner)
         });
-        same.into_iter().any(|other| other.notices.iter().any(|earlier| covers(other, earlier)))
+        same.into_iter().any(|other| {
+            is_about_to_call(other) || other.notices.iter().any(|earlier| covers(other, earlier))
+        })
     }
 
     /// Whether this name or address stands for the host.
