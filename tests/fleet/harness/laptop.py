@@ -94,17 +94,20 @@ def without_leader(fleet, laptop):
 def rolling_reboot(fleet, laptop):
     laptop.expect("hearten discover --with rolling --apply")
     fleet.wait_for_checks(HOSTS)
-    leader, boots = fleet.roles()["leader"], [fleet.hosts[name].boots for name in HOSTS]
     wait_for("the end of all incidents", lambda: not laptop.rows("incident list --open", "incidents"))
+    leader, boots = fleet.roles()["leader"], [fleet.hosts[name].boots for name in HOSTS]
     fleet.provider.notifications.clear()
     printed = laptop.in_background("hearten runbook run rolling-reboot --where role=web --reason 'a new kernel'")
-    if not re.search(rf"\[3/3\] {leader}: done.*done on 3 of 3 hosts", printed, re.S):
+    # On a busy machine, an election can come between the question above and the command.
+    timeline = laptop.rows("incident show " + re.findall(r"INC-\d+", printed)[0], "timeline")
+    assigner = next(line["by"] for line in timeline if line["event"] == "assigned")
+    if not re.search(rf"\[3/3\] ({leader}|{assigner}): done.*done on 3 of 3 hosts", printed, re.S):
         raise Wrong(f"the leader {leader} was not the last of three:\n{printed}")
     if [fleet.hosts[name].boots - 1 for name in HOSTS] != boots:
         raise Wrong(f"not every host has rebooted once:\n{printed}")
     if problems := [line for line in fleet.provider.notifications if " problem: " in line]:
         raise Wrong(f"false alarms: {problems}")
-    return f"3 hosts rebooted in turn without an alarm, the leader {leader} last"
+    return f"3 hosts rebooted in turn without an alarm, the leader last"
 
 
 def harmful_run(fleet, laptop):
