@@ -110,3 +110,33 @@ fn suspicion_does_not_make_a_healthy_voter_count_as_lost() {
     }
     assert!(about_vote(&driver).is_none(), "{}", driver.history());
 }
+
+#[test]
+fn demotion_of_the_only_voter_waits_at_every_stage_unless_the_spare_is_gone() {
+    for (asked, voter) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
+        let mut driver = Driver::of(2);
+        driver.pass(10_000);
+        let mut stage = driver.host(asked).agent.raft_status().clone();
+        (stage.voters, stage.leads) = ([(id(voter), RaftId(voter))].into(), false);
+        driver.tell(asked, Input::Standing(stage));
+        let now = driver.clock(asked);
+        assert!(
+            driver.host(asked).agent.hand_over_seat(now, |peer| peer == id(1)),
+            "{asked} {voter}"
+        );
+    }
+    let mut driver = Driver::of(2);
+    driver.effects.insert("power".to_owned(), Effect::Fails);
+    driver.pass(10_000);
+    driver.kill(2);
+    let waits = |driver: &mut Driver| {
+        let now = driver.clock(1);
+        driver.host(1).agent.hand_over_seat(now, |peer| peer == id(1))
+    };
+    driver.until("it is unheard", |driver| {
+        driver.hosts[&1].agent.view().is_alive(id(2)) == Some(false)
+    });
+    assert!(waits(&mut driver), "it may only be busy");
+    driver.pass(10_000);
+    assert!(!waits(&mut driver));
+}

@@ -50,29 +50,38 @@ impl Agent {
         self.context.keeps_quorum(loses_vote)
     }
 
-    /// Gives the seat of the only voter to a healthy spare that keeps its vote. Returns whether there is one.
+    /// Gives the seat of the only voter to a healthy spare that keeps its vote. Returns whether the demotion should wait
+    /// for that.
     ///
-    /// That has to come before its demotion, because the others would refuse its calls afterward.
+    /// The move has to come first, because the others would refuse the calls of a demoted voter.
     #[doc(hidden)]
     pub fn hand_over_seat(&mut self, now: Now, loses_vote: impl Fn(PeerId) -> bool) -> bool {
         let (context, me) = (&self.context, self.context.info.id);
-        let group = &context.raft_status;
-        // A group has two voters only while the seat moves from one to the other.
-        if group.voters.len() == 2 {
-            return !group.voters.keys().all(|peer| loses_vote(*peer));
-        }
-        if !group.leads || !group.voters.keys().eq([&me]) || !loses_vote(me) {
+        let (group, at) = (&context.raft_status, context.clock.now(now));
+        // A group has two voters while the seat moves. Any host may be asked then, and each knows another stage.
+        if group.voters.len() > 2 {
             return false;
         }
         let allowed = context.ledger.mesh().map(|mesh| mesh.trust.voters()).unwrap_or_default();
         let spares = allowed.into_keys().filter(|peer| !loses_vote(*peer));
-        let mut spares =
-            spares.filter_map(|peer| candidate(&self.leader.suspicions, context, now, peer));
-        let successor = spares
-            .find(|spare| spare.healthy)
-            .map(|spare| (spare.peer, now.mono + HANDOVER_WITHIN));
-        self.leader.voter_changes.successor = successor;
-        successor.is_some()
+        let spares = Vec::from_iter(
+            spares.filter_map(|peer| candidate(&self.leader.suspicions, context, now, peer)),
+        );
+        if group.leads && group.voters.keys().eq([&me]) && loses_vote(me) {
+            let successor = spares.iter().find(|spare| spare.healthy);
+            self.leader.voter_changes.successor =
+                successor.map(|spare| (spare.peer, now.mono + HANDOVER_WITHIN));
+        }
+        // A busy host is often unheard for a moment.
+        let is_gone = |peer: PeerId| {
+            context.view.is_alive(peer) == Some(false)
+                && context.view.since(peer).is_some_and(|since| at.since(since) > HEARD_WITHIN)
+        };
+        spares.iter().any(|spare| {
+            context.ledger.roster().is_running(spare.peer)
+                && !context.ledger.has_bad_store(spare.peer)
+                && !is_gone(spare.peer)
+        })
     }
 }
 
