@@ -7,7 +7,7 @@ pub use crate::{
     },
     types::internal::{
         envelope::Envelope,
-        report::{CheckDetails, SharedCause},
+        report::{CheckDetails, Server, SharedCause},
         service_status::ServiceStatus,
     },
 };

@@ -1,5 +1,6 @@
 //! Finds the lines of a log that a service didn't write while it was well.
 
+use protocol_types::internal::report::Server;
 use regex::Regex;
 use std::{collections::BTreeSet, sync::LazyLock};
 
@@ -88,7 +89,7 @@ pub fn ports_in(line: &str) -> BTreeSet<u16> {
 }
 
 /// The other host, and the port there, that a service could not use.
-pub fn server_in(line: &str) -> Option<(String, u16)> {
+pub fn server_in(line: &str) -> Option<Server> {
     static SERVER: LazyLock<Regex> = LazyLock::new(|| {
         let host = r"[0-9]{1,3}(?:\.[0-9]{1,3}){3}|[A-Za-z][A-Za-z0-9.-]{0,99}";
         Regex::new(&format!(r#"({host})(?::|["')]*,? port[ =]|', )([0-9]{{2,5}})(?:[^0-9]|$)"#))
@@ -96,5 +97,6 @@ pub fn server_in(line: &str) -> Option<(String, u16)> {
     });
     let found = SERVER.captures_iter(line).last().filter(|_| line.contains("onnect"))?;
     let is_own = found[1].starts_with("127.") || found[1] == *"localhost";
-    Some((found[1].to_owned(), found[2].parse().ok()?)).filter(|_| !is_own)
+    Some(Server { host: found[1].to_owned(), port: Some(found[2].parse().ok()?) })
+        .filter(|_| !is_own)
 }

@@ -1,16 +1,19 @@
 //! A service that has run: its files, its ports, and when it has loaded them.
 
-use protocol_types::time::Timestamp;
+use protocol_types::{internal::report::Server, time::Timestamp};
 use regex::Regex;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{Ipv4Addr, SocketAddr},
     sync::LazyLock,
     time::Duration,
 };
 
 const LOADS_MAX: usize = 6;
+
+/// Each health report has them. A service with more connections than this is a proxy or a crawler.
+const SERVERS_MAX: usize = 4;
 
 /// A load is good if a check has passed this long after it.
 const PROVEN_AFTER: Duration = Duration::from_secs(10);
@@ -33,6 +36,8 @@ pub struct Service {
     pub used_ports: BTreeSet<u16>,
     pub used_sockets: BTreeSet<String>,
     pub used_addresses: BTreeSet<Ipv4Addr>,
+    /// The other ends of the connections that it had opened when it was examined.
+    pub connections: BTreeSet<SocketAddr>,
     /// The ports and sockets that it has given up last. Its clients may still use them.
     pub former_ports: BTreeSet<u16>,
     pub former_sockets: BTreeSet<String>,
@@ -132,10 +137,29 @@ impl Service {
             || self.former_sockets.iter().any(|path| error.contains(path))
     }
 
-    /// The only address in its files. Port 0 stands for any port.
-    pub fn only_server(&self) -> Option<(String, u16)> {
-        let address = self.used_addresses.first().filter(|_| self.used_addresses.len() == 1)?;
-        Some((address.to_string(), 0))
+    /// The servers that it was connected to, and the other addresses in its files.
+    pub fn servers(&self) -> BTreeSet<Server> {
+        let connected = self.connections.iter().map(|it| (it.ip(), Some(it.port())));
+        let named = self
+            .used_addresses
+            .iter()
+            .filter(|address| self.connections.iter().all(|it| it.ip() != **address));
+        let all = connected.chain(named.map(|address| ((*address).into(), None)));
+        all.take(SERVERS_MAX).map(|(host, port)| Server { host: host.to_string(), port }).collect()
+    }
+
+    pub fn only_server(&self) -> Option<Server> {
+        let mut servers = self.servers();
+        servers.pop_first().filter(|_| servers.is_empty())
+    }
+
+    /// Keeps the earlier ones if there is none, because an idle service closes them.
+    pub fn record_connections(&mut self, remotes: BTreeSet<SocketAddr>) {
+        if remotes.len() > SERVERS_MAX {
+            self.connections.clear();
+        } else if !remotes.is_empty() {
+            self.connections = remotes;
+        }
     }
 
     /// Whether its files name a port or a socket of the other one.

@@ -363,7 +363,11 @@ fn server_is_the_other_host_in_a_failed_connection() {
         ("bad request from 10.0.0.9:40000", None),
     ] {
         let found = server_in(line);
-        assert_eq!(found.as_ref().map(|(host, port)| (host.as_str(), *port)), expected, "{line}");
+        assert_eq!(
+            found.as_ref().and_then(|it| Some((it.host.as_str(), it.port?))),
+            expected,
+            "{line}"
+        );
     }
 }
 
@@ -387,8 +391,20 @@ fn only_a_single_address_in_its_files_is_the_server_of_a_service() {
     ] {
         let mut service = Service::default();
         service.used_addresses = Mentions::of(text).addresses;
-        assert_eq!(service.only_server(), expected.map(|host| (host.to_owned(), 0)), "{text}");
+        assert_eq!(service.only_server().map(|it| it.host).as_deref(), expected, "{text}");
     }
+}
+
+#[test]
+fn connection_tells_the_port_of_a_server_and_outlasts_an_idle_time() {
+    let mut service = Service::default();
+    service.used_addresses = Mentions::of("db = 10.0.0.5\nmail = 10.0.0.6").addresses;
+    let ports = |service: &Service| Vec::from_iter(service.servers().iter().map(|it| it.port));
+    service.record_connections(["10.0.0.5:5432".parse().unwrap()].into());
+    service.record_connections([].into());
+    assert_eq!(ports(&service), [Some(5432), None]);
+    service.record_connections((1..9).map(|last| ([10, 1, 0, last], 443).into()).collect());
+    assert_eq!(ports(&service), [None, None]);
 }
 
 #[test]

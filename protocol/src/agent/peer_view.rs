@@ -174,6 +174,10 @@ impl View {
         details.cloned().unwrap_or_default()
     }
 
+    pub(crate) fn all_details(&self, peer: PeerId) -> impl Iterator<Item = (&Name, &CheckDetails)> {
+        self.peers.get(&peer).into_iter().flat_map(|seen| &seen.details.checks)
+    }
+
     /// The worst known verdict of a host as a number, from 0 (all checks pass) to 3 (a check
     /// fails).
     pub fn worst_severity(&self, peer: PeerId) -> u8 {

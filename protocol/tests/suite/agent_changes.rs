@@ -8,7 +8,7 @@ use crate::common::{
 };
 use protocol::{
     agent::{Notification, Output},
-    internal::{CheckDetails, ServiceStatus, SharedCause},
+    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     record::{
         Record,
         operator_command::{Action, with_change},
@@ -251,11 +251,41 @@ fn repairs_of_different_items_do_not_recur_together() {
     }
 }
 
+fn server(host: &str, port: Option<u16>) -> Server {
+    Server { host: host.to_owned(), port }
+}
+
+#[test]
+fn message_of_a_server_lists_its_users_before_they_fail() {
+    for (used, status, is_listed) in [
+        (server("web-3", Some(5432)), None, true),
+        (server("web-3", None), None, true),
+        (server("web-3", Some(6379)), None, false),
+        (server("web-1", None), None, false),
+        (server("web-3", None), Some(ServiceStatus::Stopped), false),
+    ] {
+        let mut driver = mesh();
+        let user =
+            CheckDetails { used_servers: [used.clone()].into(), status, ..CheckDetails::default() };
+        driver.host(2).details.insert("shop".to_owned(), user);
+        driver.pass(15_000);
+        let details = CheckDetails { ports: [5432].into(), ..CheckDetails::default() };
+        driver.host(3).details.insert("disk".to_owned(), details);
+        driver.host(3).findings.insert("disk".to_owned(), Verdict::Fail);
+        driver.pass(30_000);
+        let text = &calls(&driver)[0].text;
+        assert_eq!(text.contains("It may affect shop on web-2."), is_listed, "{used:?}: {text}");
+    }
+}
+
 #[test]
 fn service_on_another_host_leads_if_an_error_names_its_port() {
-    for (server, expected) in
-        [(("web-3.lan", 5432), 1), (("web-3", 0), 1), (("web-3", 80), 2), (("web-1", 5432), 2)]
-    {
+    for (server, expected) in [
+        (server("web-3.lan", Some(5432)), 1),
+        (server("web-3", None), 1),
+        (server("web-3", Some(80)), 2),
+        (server("web-1", Some(5432)), 2),
+    ] {
         let mut driver = mesh();
         let (ports, service) = ([5432].into(), "postgresql".to_owned());
         let details = CheckDetails { ports, service, ..CheckDetails::default() };
@@ -263,8 +293,7 @@ fn service_on_another_host_leads_if_an_error_names_its_port() {
         driver.host(3).findings.insert("disk".to_owned(), Verdict::Fail);
         driver.pass(15_000);
         fails(&mut driver, "shop", false, None);
-        driver.host(2).details.get_mut("shop").expect("set above").server =
-            Some((server.0.to_owned(), server.1));
+        driver.host(2).details.get_mut("shop").expect("set above").server = Some(server.clone());
         driver.pass(300_000);
         assert_eq!(calls(&driver).len(), expected, "{server:?}: {}", driver.history());
         driver.pass(450_000);
@@ -296,7 +325,7 @@ fn user_of_a_server_waits_for_its_message_but_not_for_ever() {
         driver.host(3).findings.insert("shop".to_owned(), Verdict::Fail);
         driver.until("the start", |driver| !driver.executed().is_empty());
         let details =
-            CheckDetails { server: Some(("web-3".to_owned(), 5432)), ..CheckDetails::default() };
+            CheckDetails { server: Some(server("web-3", Some(5432))), ..CheckDetails::default() };
         driver.host(2).details.insert("disk".to_owned(), details);
         driver.host(2).findings.insert("disk".to_owned(), Verdict::Fail);
         driver.pass(150_000);

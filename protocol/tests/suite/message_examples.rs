@@ -8,7 +8,7 @@ use crate::common::{
 };
 use protocol::{
     agent::{DeliveryError, Observation, RetryAfter, alarms::Alarm},
-    internal::{CheckDetails, ServiceStatus, SharedCause},
+    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     ledger::incident::NotificationKind,
     record::operator_command::Action,
     types::{id::IncidentId, job::Signal, verdict::Verdict},
@@ -180,7 +180,12 @@ fn of_checks(all: &mut Examples) {
         let details = CheckDetails { service, ports, shared_cause, ..Default::default() };
         driver.host(3).details.insert("database".to_owned(), details);
         says(driver, 3, "database", Verdict::Fail, "postgresql.service has failed");
-        let server = Some(("web-3".to_owned(), 5432));
+        let server = Some(Server { host: "web-3".to_owned(), port: Some(5432) });
+        let used_servers = server.iter().cloned().collect();
+        driver
+            .host(1)
+            .details
+            .insert("web".to_owned(), CheckDetails { used_servers, ..Default::default() });
         driver
             .host(2)
             .details

@@ -38,6 +38,8 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
     else {
         return;
     };
+    details.used_servers =
+        symptom.service.as_ref().map(|it| changes.servers_of(it)).unwrap_or_default();
     match run.verdict {
         Verdict::Pass => {
             changes.record_pass(&symptom.check);

@@ -12,7 +12,10 @@ use crate::{
     system::{Facts, filesystems::Filesystem, service_memory::wall_clock, sockets},
 };
 use node_disk::blocking::run_blocking;
-use protocol::{internal::SharedCause, types::time::Timestamp};
+use protocol::{
+    internal::{Server, SharedCause},
+    types::time::Timestamp,
+};
 use protocol_changes::{
     Diagnosis, Failure, History, Service, ServiceNow, Services, Undo,
     log_lines::{ports_in, server_in},
@@ -45,7 +48,7 @@ pub struct Explanation {
     pub shared_cause: Option<SharedCause>,
     /// The other host, and the port there, that an error names.
     #[serde(skip)]
-    pub server: Option<(String, u16)>,
+    pub server: Option<Server>,
 }
 
 pub(super) struct Investigation {

@@ -39,7 +39,10 @@ use incidents::Incidents;
 use investigation::Investigation;
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
-use protocol::types::{id::IncidentId, time::Timestamp};
+use protocol::{
+    internal::Server,
+    types::{id::IncidentId, time::Timestamp},
+};
 use protocol_changes::{History, Passwords, Services};
 use recorder::Recorder;
 use std::{
@@ -60,6 +63,8 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
+    /// What each service uses. This is a copy, because a check must not wait for a scan.
+    servers: Mutex<BTreeMap<String, BTreeSet<Server>>>,
     /// The time of the latest edit that was tested, for each service.
     tested: Mutex<BTreeMap<String, Timestamp>>,
 }
@@ -75,6 +80,7 @@ impl Changes {
             store,
             private,
             texts: tokio::sync::Mutex::default(),
+            servers: Mutex::default(),
             tested: Mutex::default(),
         }
     }
@@ -99,6 +105,8 @@ impl Changes {
         let (mut services, mut texts) = (self.services().await, BTreeMap::new());
         if !is_failure && !facts.services().is_empty() {
             texts = loads::update(&mut services, facts, &self.private).await?;
+            *self.servers.lock() =
+                services.iter().map(|(name, one)| (name.clone(), one.servers())).collect();
         }
         if services.is_empty() {
             return Ok(None);
@@ -173,6 +181,10 @@ impl Changes {
     pub async fn ports_of(&self, service: &str) -> BTreeSet<u16> {
         let recorder = self.recorder.lock().await;
         recorder.services.get(service).map(|it| it.ports.clone()).unwrap_or_default()
+    }
+
+    pub fn servers_of(&self, service: &str) -> BTreeSet<Server> {
+        self.servers.lock().get(service).cloned().unwrap_or_default()
     }
 
     /// The cause that was last reported for this incident.

@@ -199,6 +199,7 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
         sockets.tcp.keys().map(std::net::SocketAddr::port).collect(),
         sockets.unix,
     );
+    service.record_connections(crate::system::sockets::servers_of(proc, &pids));
     (service.roots, service.logs) = (roots.0, logs_of(proc, &pids));
 }
 

@@ -8,7 +8,7 @@ use procfs_core::{
 };
 use serde::Serialize;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, BufRead, Read},
     net::SocketAddr,
@@ -94,6 +94,24 @@ pub(crate) fn listeners(proc: &Path) -> Vec<(Socket, u32)> {
         sockets.take_while(|(one, _)| one.state == "listen")
     };
     ["tcp", "tcp6"].into_iter().flat_map(listening).collect()
+}
+
+/// The addresses on other hosts to which these processes have opened a TCP connection.
+pub(crate) fn servers_of(proc: &Path, pids: &[i32]) -> BTreeSet<SocketAddr> {
+    let held = BTreeSet::from_iter(pids.iter().flat_map(|pid| held_by(proc, *pid)));
+    if held.is_empty() {
+        return BTreeSet::new();
+    }
+    let accepting = BTreeSet::from_iter(listeners(proc).iter().map(|(one, _)| one.local.port()));
+    let opened = read(proc).unwrap_or_default().into_iter().filter(|one| {
+        one.state == "established"
+            && held.contains(&one.inode)
+            && !accepting.contains(&one.local.port())
+            && one.remote.ip() != one.local.ip()
+    });
+    let remotes =
+        opened.map(|one| SocketAddr::new(one.remote.ip().to_canonical(), one.remote.port()));
+    remotes.filter(|remote| !remote.ip().is_loopback()).collect()
 }
 
 /// The inodes of the Unix sockets with this path.

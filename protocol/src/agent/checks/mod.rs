@@ -431,7 +431,15 @@ impl ScheduledCheck {
         let CheckDetails { is_starting, status, has_failed_start, can_undo, .. } = self.details;
         let service =
             (is_starting, status, has_failed_start, can_undo, self.details.shared_cause.clone());
-        Some((verdict, since, verified, flapping, unstable_since, service))
+        Some((
+            verdict,
+            since,
+            verified,
+            flapping,
+            unstable_since,
+            service,
+            self.details.used_servers.clone(),
+        ))
     }
 
     fn stale_at(&self) -> Duration {

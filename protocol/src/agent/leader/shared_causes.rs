@@ -4,13 +4,18 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::{CheckDetails, SharedCause},
+    internal::{CheckDetails, Server, SharedCause},
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
     trigger::description::shortened,
-    types::{id::PeerId, silence::Silence, time::Timestamp, verdict::Verdict},
+    types::{
+        id::{Name, PeerId},
+        silence::Silence,
+        time::Timestamp,
+        verdict::Verdict,
+    },
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, fmt::Display, time::Duration};
 
 /// How long a message covers the other failures with its cause.
 const COVERS_FOR: Duration = Duration::from_secs(600);
@@ -21,9 +26,12 @@ const CALLS_WITHIN: Duration = Duration::from_secs(60);
 /// The other failures get this long to recover after the first incident has ended.
 pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
 
-/// Port 0 stands for any port.
-fn has_port(details: &CheckDetails, port: u16) -> bool {
-    details.ports.iter().any(|own| port == 0 || *own == port)
+fn has_port(details: &CheckDetails, port: Option<u16>) -> bool {
+    details.ports.iter().any(|own| port.is_none_or(|port| *own == port))
+}
+
+fn name_on(check: &Name, host: &dyn Display) -> String {
+    format!("{} on {host}", check.item().unwrap_or(check.as_str()))
 }
 
 impl AgentContext {
@@ -84,7 +92,7 @@ impl AgentContext {
     }
 
     /// Whether this incident explains why a server is of no use.
-    fn is_about(&self, incident: &Incident, (host, port): &(String, u16)) -> bool {
+    fn is_about(&self, incident: &Incident, Server { host, port }: &Server) -> bool {
         let is_gone =
             matches!(incident.trigger, Trigger::Silent { kind: Silence::Unreachable, .. });
         self.is_host(incident.peer, host)
@@ -97,13 +105,26 @@ impl AgentContext {
         let named = others.filter_map(|other| {
             self.details_of(other).server.filter(|server| self.is_about(incident, server))?;
             let (check, host) = (other.trigger.check()?, self.ledger.roster().name(other.peer));
-            Some(format!("{} on {host}", check.item().unwrap_or(check.as_str())))
+            Some(name_on(check, &host))
+        });
+        named.collect()
+    }
+
+    /// The services on other hosts that use the one of this incident, and are not known to fail for it yet.
+    fn users_of(&self, incident: &Incident) -> BTreeSet<String> {
+        let others = self.ledger.roster().running().filter(|(peer, _)| *peer != incident.peer);
+        let is_used = |server: &Server| self.is_about(incident, server);
+        let named = others.flat_map(|(peer, member)| {
+            let users = self.view.all_details(peer).filter(move |(_, details)| {
+                !details.is_stopped() && details.used_servers.iter().any(is_used)
+            });
+            users.map(move |(check, _)| name_on(check, &member.info().name))
         });
         named.collect()
     }
 
     /// A sentence about a server on another host, if it has a problem.
-    fn state_of_server(&self, own: PeerId, (host, port): &(String, u16)) -> Option<String> {
+    fn state_of_server(&self, own: PeerId, Server { host, port }: &Server) -> Option<String> {
         let mut others = self.ledger.roster().running().map(|(peer, _)| peer);
         let peer = others.find(|peer| *peer != own && self.is_host(*peer, host))?;
         let name = self.ledger.roster().name(peer);
@@ -135,8 +156,13 @@ impl AgentContext {
         );
         names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));
         names.extend(self.dependents_of(incident));
+        let mut users = self.users_of(incident);
+        users.retain(|user| !names.contains(user));
         if !names.is_empty() {
             text += &format!(" This also affects {}.", shortened(names.into_iter()));
+        }
+        if !users.is_empty() {
+            text += &format!(" It may affect {}.", shortened(users.into_iter()));
         }
         let Some(own) = own.filter(|_| !details.service.is_empty()) else { return text };
         let others = self.ledger.roster().running().filter(|(peer, _)| *peer != incident.peer);

@@ -37,9 +37,20 @@ numbered! {
         7 => shared_cause: Option<SharedCause>, since since::CHANGES;
         /// The ports on which the service has listened while it worked.
         8 => ports: BTreeSet<u16>, since since::CHANGES;
-        /// The name or address of another host, and the port there, that an error names.
-        9 => server: Option<(String, u16)>, since since::CHANGES;
+        /// The server that the service has probably lost.
+        9 => server: Option<Server>, since since::CHANGES;
+        /// The servers that the service uses, also while it works.
+        10 => used_servers: BTreeSet<Server>, since since::CHANGES;
     }
+}
+
+/// A service on another host. Sent in health reports.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Server {
+    /// A name or an address.
+    pub host: String,
+    /// `None` if only the host is known.
+    pub port: Option<u16>,
 }
 
 /// What several checks of one host can fail for. Sent in health reports: add variants only at the end.
