@@ -150,6 +150,17 @@ impl Roots {
     }
 }
 
+/// Whether an interpreter gets this path as its script. Such a file often has no extension.
+fn is_script_in(command: &str, path: &str) -> bool {
+    let before = command.split(&format!(" {path}")).next().unwrap_or_default();
+    let program = before.rsplit(' ').find(|word| !word.starts_with('-')).unwrap_or_default();
+    let program = program.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+    before.len() < command.len()
+        && ["sh", "python", "perl", "ruby", "node", "php"]
+            .iter()
+            .any(|name| program.ends_with(name))
+}
+
 /// The path with the links above it resolved.
 fn real_parent(path: &Path) -> Option<PathBuf> {
     Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
@@ -179,8 +190,7 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
         program.into_iter().for_each(|(path, _)| roots.add(path, Scope::Tree, Role::Program));
         let words = line.split([' ', '=', '"']).filter(|word| word.starts_with('/'));
         for path in words.filter(|word| program.is_none_or(|(path, _)| path != *word)) {
-            // An interpreter gets its script as an argument.
-            let is_run = Path::new(path).is_file() && line.contains(&format!("sh {path}"));
+            let is_run = Path::new(path).is_file() && is_script_in(line, path);
             roots.add_named(path, if is_run { Scope::Application } else { Scope::Access });
         }
     }
