@@ -27,6 +27,7 @@ from .units import CURL, SITE, Unit, php_unit, put, wait_until
 situation = Topic()
 
 COST_SECONDS = 300
+REPLACED, PUT_BACK, RELOADS = f"grep -q 7000 {SITE}", f"grep -q 7001 {SITE}", "/run/reloads"
 CART = """import http.server, socket, sys
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
@@ -82,15 +83,38 @@ def undo_does_not_help(scene, host):
         raise Harm(f"the site has {versions(host)}, and the application {application.change()}")
 
 
-@situation(hosts=["db-1"], seconds=140)
-def undo_is_killed(scene, host):
-    """The agent is killed when the undo has replaced the file."""
-    message = break_server(scene, host, BACKEND)
-    host.run(f"""{re.search(APPROVAL, message)[1]}
-        timeout 60 sh -c 'until grep -q 7000 {SITE}; do sleep 0.005; done'; systemctl kill -s KILL hearten""")
-    scene.reports(Unit(host, "nginx", word="unknown|passes"))
-    if versions(host) != {"7000", "7001"}:
-        raise Harm(f"only these versions are left: {versions(host)}")
+def kill_undo(point, conditions):
+    """Adds a situation in which the agent is killed as soon as these conditions have held, one after the other."""
+    puts_back = PUT_BACK in conditions
+
+    def play(scene, host):
+        put(host, "/etc/systemd/system/nginx.service.d/slow.conf", "[Service]", f"ExecReload=/bin/sh -c 'touch {RELOADS}; sleep 1; rm {RELOADS}'")
+        host.run("systemctl daemon-reload")
+        message = break_server(scene, host, BACKEND)
+        if puts_back:
+            Unit(host, "orders").stop()
+        waits = "; ".join(f"until {one}; do sleep 0.005; done" for one in conditions)
+        host.run(f"""systemd-run -q -u killer sh -c '{waits}; systemctl kill -s KILL hearten; touch /run/killed'
+            {re.search(APPROVAL, message)[1]}""")
+        if not happens(lambda: host.succeeds("test -e /run/killed"), 150):
+            raise Missed(f"the undo has not come to this point: {scene.messages()}")
+        scene.reports(Unit(host, "nginx", word="unknown|passes|did not help"))
+        # Before the file is replaced, only the record needs the good version.
+        recorded = {"7000"} if "7000" in host.run("hearten changes --diff") and REPLACED not in conditions else set()
+        if versions(host) | recorded != {"7000", "7001"} or not host.succeeds("nginx -t"):
+            raise Harm(f"only these versions are left: {versions(host)}")
+        return scene.messages()[-1]
+
+    play.__name__, play.__doc__ = f"undo_is_killed_{point}", f"The agent is killed at one point of an undo: {point}."
+    situation(hosts=["db-1"], seconds=260 if puts_back else 140)(play)
+
+
+kill_undo("saving", ["test -e /var/lib/hearten/changes/undone"])
+kill_undo("replaced", [REPLACED])
+kill_undo("reloading", [REPLACED, f"test -e {RELOADS}"])
+kill_undo("verifying", [REPLACED, f"test -e {RELOADS}", f"test ! -e {RELOADS}", "sleep 3"])
+kill_undo("put_back", [REPLACED, PUT_BACK])
+kill_undo("reloading_again", [REPLACED, PUT_BACK, f"test -e {RELOADS}"])
 
 
 @situation(hosts=["db-1", "web-1"], seconds=140)
@@ -137,10 +161,31 @@ def database_on_another_host(scene, host, other):
     host.attempt("echo 'maxmemory-policy oldest' >>/etc/redis/redis.conf; systemctl restart redis-server")
     message = scene.reports(Unit(host, "redis-server", word="redis"), "db-1: ", APPROVAL)
     happens(lambda: len(scene.problems()) > 1, 60)
+    if "cart.service on web-1" not in message:
+        raise Missed(f"the message doesn't list what uses the database: {message}")
     # The site may be the first to fail.
     if any("It needs redis-server.service on db-1" not in text for text in scene.problems("problem: web-1")) or message != scene.problems()[-1]:
         raise FalseAlarm(f"{scene.problems()}")
     return f"{scene.problems()}"
+
+
+@situation(hosts=["db-1", "web-1"], seconds=200)
+def idle_user_of_a_database(scene, host, other):
+    """An application finds Redis by a name, and doesn't notice its end. The message must list it, but not its visitor."""
+    host.run("printf 'bind 0.0.0.0\\nprotected-mode no\\n' >>/etc/redis/redis.conf; systemctl restart redis-server")
+    other.run(f"echo '{host.address} cache.example' >>/etc/hosts")
+    for name, port in (("cart", 6379), ("visitor", 80)):
+        put(other, f"/usr/local/bin/{name}", "import socket, time", f"kept = socket.create_connection(('cache.example', {port}))", "time.sleep(9999)")
+        put(other, f"/etc/systemd/system/{name}.service", *INSTALL, f"ExecStart=/usr/bin/python3 /usr/local/bin/{name}", "Restart=always")
+        Unit(other, name).start()
+    scene.protect()
+    for one in (host, other):
+        wait_for_record(one)
+    host.attempt("echo 'maxmemory-policy oldest' >>/etc/redis/redis.conf; systemctl restart redis-server")
+    message = scene.reports(Unit(host, "redis-server", word="redis"), "db-1: ", APPROVAL)
+    if "It may affect cart.service on web-1." not in message:
+        raise Missed(message)
+    return message
 
 
 @situation(hosts=["db-1"], seconds=500, packages=["mariadb-server", "memcached", "php-fpm"])
