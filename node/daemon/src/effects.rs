@@ -253,6 +253,15 @@ async fn check_in(daemon: &Daemon, called: &CheckIn) -> Result<(), String> {
         CheckInMethod::Post => reqwest::Method::POST,
     };
     let within = webhook::TIMEOUT.min(called.every);
-    let answered = webhook::call(&daemon.host.http, method, &called.url, within).await;
+    let (spec, host) = {
+        let agent = daemon.agent();
+        (agent.context().check_in_client(), agent.info().name.to_string())
+    };
+    let http = daemon
+        .host
+        .http
+        .with(&spec, |name| daemon.host.secrets.of_proxy(&host, name), within)
+        .await?;
+    let answered = webhook::call(&http, method, &called.url, within).await;
     answered.map(|_status| ()).map_err(|error| error.why)
 }

@@ -2,13 +2,17 @@
 //!
 //! - It follows no redirects. A check tests exactly this URL, and a message must not go anywhere
 //!   else.
-//! - It ignores the proxy settings in the agent's environment.
+//! - It ignores the proxy settings in the agent's environment. Only a document can name a proxy.
 //! - It does not reuse connections, because a check must test whether a new one can be opened.
 //! - It reads only a limited part of each body.
 //!
 //! Certificates are verified against the root certificates of the host.
 
-use crate::checks::certificates::{Identity, Trust};
+use crate::{
+    checks::certificates::{Identity, Trust},
+    connection::Proxy,
+};
+use protocol::document::spec::ClientSpec;
 use std::{
     error::Error,
     sync::Arc,
@@ -80,6 +84,30 @@ impl HttpClient {
         Ok(Self { client, trust: Arc::default() })
     }
 
+    /// A client for one notification or step. It finds and trusts servers as a check does.
+    ///
+    /// `secret` looks up the secrets of the proxy, and `timeout` is the time for the whole request.
+    #[doc(hidden)]
+    pub async fn with(
+        &self,
+        spec: &ClientSpec,
+        secret: impl Fn(&str) -> Result<String, String>,
+        timeout: Duration,
+    ) -> Result<Self, String> {
+        let proxy = Proxy::of(spec.proxy.as_deref(), secret)?;
+        let builder = Self::for_check(self.trust_of(spec.ca.as_deref()).await?, None);
+        let builder = routed(builder.map_err(|error| error.to_string())?, proxy.as_ref(), timeout)?;
+        let client = builder.build().map_err(|error| root_cause(&error))?;
+        Ok(Self { client, trust: Arc::clone(&self.trust) })
+    }
+
+    /// The certificates in the value of `ca`, or else those of the host.
+    pub(super) async fn trust_of(&self, ca: Option<&str>) -> Result<Arc<Trust>, String> {
+        let Some(ca) = ca.map(str::to_owned) else { return self.trust_of_checks().await };
+        let read = node_disk::blocking::run_blocking(move || Trust::of_key(&ca)).await;
+        Ok(Arc::new(read.map_err(|error| error.to_string()).flatten()?))
+    }
+
     pub(super) async fn trust_of_checks(&self) -> Result<Arc<Trust>, String> {
         let mut kept = self.trust.lock().await;
         if let Some((trust, until)) = &*kept
@@ -102,10 +130,20 @@ impl HttpClient {
         Ok(Self::builder().tls_backend_preconfigured(trust.client_config(identity)?))
     }
 
+    pub(super) fn for_http2(
+        trust: Arc<Trust>,
+        identity: Option<Identity>,
+    ) -> Result<reqwest::ClientBuilder, HttpError> {
+        let mut config = trust.client_config(identity)?;
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Ok(Self::builder().tls_backend_preconfigured(config).http2_prior_knowledge())
+    }
+
     fn builder() -> reqwest::ClientBuilder {
         reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
+            .http1_only()
             .pool_max_idle_per_host(0)
             .tls_info(true)
             // curl accepts these too.
@@ -119,6 +157,18 @@ impl HttpClient {
     pub fn request(&self, method: reqwest::Method, url: reqwest::Url) -> reqwest::RequestBuilder {
         self.client.request(method, url)
     }
+}
+
+/// Adds the proxy, and gives each address of a name its share of the time for the request.
+pub(super) fn routed(
+    builder: reqwest::ClientBuilder,
+    proxy: Option<&Proxy>,
+    timeout: Duration,
+) -> Result<reqwest::ClientBuilder, String> {
+    // With a single address, the limit of the caller comes first.
+    let builder = builder.connect_timeout(timeout + timeout / 10);
+    let Some(proxy) = proxy else { return Ok(builder) };
+    Ok(builder.proxy(proxy.for_http().map_err(|error| root_cause(&error))?))
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -165,6 +215,8 @@ pub(super) fn root_cause(error: &dyn Error) -> String {
     // The answer of a server without TLS is not a valid TLS record.
     if said.contains("InvalidContentType") {
         return format!("{said}: that port seems to speak no TLS; is it http:// instead?");
+    } else if said.contains("UnknownIssuer") {
+        return format!("{said}: set \"ca\", or let the server send its chain");
     }
     said
 }

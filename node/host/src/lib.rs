@@ -12,6 +12,7 @@
 //! - `changes`: the last good state of each service, the cause of a failure, and the way back.
 //! - `sites`: the sites in the configuration of web servers.
 //! - `survey`: how busy the host is, and what no check sees.
+//! - `connection` and [`http_client`]: how checks, steps and notifiers reach a server.
 //! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
@@ -21,6 +22,7 @@ pub mod attempt_journal;
 #[doc(hidden)]
 pub mod changes;
 pub mod checks;
+mod connection;
 pub mod containers;
 pub mod environment;
 mod escaping;

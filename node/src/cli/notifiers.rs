@@ -18,11 +18,12 @@ use node_host::{
 };
 use protocol::{
     document::{
-        Document, Notifier, Selector,
+        Selector,
         bundle::Source,
         parse::{ALL_TABLES, parse},
         problem::did_you_mean,
         schema::{Key, Value},
+        spec::NotifierSpec,
     },
     types::id::Name,
 };
@@ -110,12 +111,12 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     new_secrets.keys().try_for_each(|name| refuse_existing("secret", name))?;
     let mut sources = vec![Source { file: format!("notifier {name}"), text }];
     let parsed = parse(&sources[0]).map_err(usage)?;
-    let Some(notifier) = parsed.first().map(|one| &one.document).and_then(Document::as_notifier)
-    else {
+    let Some(notifier) = parsed.first().and_then(|one| one.spec().as_notifier()) else {
         unreachable!("the text has one notifier")
     };
     // Only an agent can read the secrets that exist already.
-    let can_send = of_notifier(notifier).iter().all(|name| new_secrets.contains_key(name));
+    let can_send = of_notifier(notifier).iter().all(|name| new_secrets.contains_key(name))
+        && !notifier.client.proxy.as_ref().is_some_and(|proxy| proxy.contains("${secret:"));
     let sends = operator.is_some();
     if sends && can_send {
         try_out(session, notifier, &new_secrets)?;
@@ -221,7 +222,7 @@ fn document(name: &Name, kind: &str, values: Values) -> Result<(String, Texts), 
 }
 
 /// Sends a test message from this process, so that a wrong notifier is never applied.
-fn try_out(session: &Session, notifier: &Notifier, values: &Texts) -> Result<(), Failure> {
+fn try_out(session: &Session, notifier: &NotifierSpec, values: &Texts) -> Result<(), Failure> {
     let failed = |error: &dyn Display| Failure::new(Exit::Failed, error.to_string());
     let mesh: MeshView = session.ask_for(Query::Mesh)?;
     let host = &session.own_name()?;
@@ -235,7 +236,7 @@ fn try_out(session: &Session, notifier: &Notifier, values: &Texts) -> Result<(),
     let http = HttpClient::new().map_err(|error| failed(&error))?;
     format::message("sending a test message …");
     let cancel = Default::default();
-    let sending = notifiers::send(&http, &secrets, notifier, &message, &cancel);
+    let sending = notifiers::send_spec(&http, &secrets, notifier, &message, &cancel);
     match runtime.map_err(|error| failed(&error))?.block_on(sending) {
         Ok(answer) => {
             let status = answer.split(':').next().unwrap_or_default();

@@ -10,7 +10,7 @@ use crate::{
         Document, Notifier, Step,
         parse::{parse, part::Parsed},
         signatures::Endorsed,
-        spec::{CheckSpec, NotifierSpec, Spec, StepSpec},
+        spec::{CheckSpec, ClientSpec, NotifierSpec, Spec, StepSpec},
     },
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
@@ -53,6 +53,14 @@ impl AgentContext {
         let signed = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
         let signed = signed.and_then(Spec::as_notifier).filter(|spec| spec.notifier == *stored);
         signed.cloned().unwrap_or_else(|| stored.to_spec())
+    }
+
+    /// The signed proxy and certificates for an [`Output::CheckIn`](super::Output::CheckIn).
+    #[doc(hidden)]
+    pub fn check_in_client(&self) -> ClientSpec {
+        let signed = self.authorised.get(&self.ledger.revision_for(self.info.id));
+        let mesh = signed.and_then(|signed| signed.specs.values().find_map(Spec::as_mesh));
+        mesh.map(|mesh| mesh.check_in_client.clone()).unwrap_or_default()
     }
 
     /// Verifies the newest revision, and those of open incidents. It uses the operator keys that this

@@ -1,14 +1,30 @@
 //! Turns an attempt into everything that its worker needs to run it.
 
-use super::{Work, WorkOrder, context::AgentContext, environment};
+use super::{Agent, Work, WorkOrder, context::AgentContext, environment};
 use crate::{
-    document::{Document, Step, spec::ActionSpec},
+    document::{
+        Document, Step,
+        spec::{ActionSpec, ClientSpec},
+    },
     ledger::{
         incident::{Attempt, Incident},
         step_facts::check_step,
     },
     types::{id::IncidentId, outcome::Part, refusal::Refusal},
 };
+
+impl Agent {
+    /// The proxy and the certificates for the request of a step.
+    #[doc(hidden)]
+    pub fn client_of(&self, order: &WorkOrder) -> ClientSpec {
+        let signed = || {
+            let incident = self.incident_of_step(order.incident)?;
+            let attempt = incident.attempts.iter().find(|one| one.number == order.attempt)?;
+            Some(self.context.step_spec(incident, incident.step(attempt.step)?).client)
+        };
+        signed().unwrap_or_default()
+    }
+}
 
 impl AgentContext {
     /// The work order of an attempt. `None` if the attempt is over.

@@ -113,6 +113,32 @@ fn mail_is_not_sent_without_required_tls_and_errors_are_reported() -> Result<()>
     Ok(())
 }
 
+#[test]
+#[ignore = "needs python3-aiosmtpd"]
+fn check_and_notifier_reach_a_mail_server_through_a_proxy() -> Result<()> {
+    let Some(office) = SmtpMock::open(Manner::StartTls)? else { return Ok(()) };
+    let (mesh, proxy) = (Mesh::of(&[""])?, test_support::MockProxy::listen(None)?);
+    let (ca, server) = (mesh.folder().join("ca.pem"), format!("localhost:{}", office.port));
+    fs::write(&ca, &office.ca)?;
+    let (ca, through, key) = (ca.display(), format!("http://{}", proxy.address), mesh.key());
+    mesh.apply(&format!("[[check]]\nname = 'mail'\ntcp = '{server}'\nstarttls = 'smtp'\nca = '{ca}'\nproxy = '{through}'"))?;
+    ensure!(mesh[0].ok(&["check", "run", "mail"])?.contains("through"));
+    let (user, password) = LOGIN;
+    let keys = format!(
+        "server={server} from=a@example.com to=b@example.com user={user} password={password} ca={ca}"
+    );
+    let add = |more: &str| {
+        mesh[0]
+            .ok(&Vec::from_iter(format!("notifier add smtp {keys} {more} --key {key}").split(' ')))
+    };
+    ensure!(
+        add("proxy=http://127.0.0.1:1")
+            .is_err_and(|error| format!("{error:#}").contains("the proxy can't be reached"))
+    );
+    add(&format!("proxy={through}"))?;
+    until("it is taken", || office.taken().first().cloned()).map(drop)
+}
+
 const DOCUMENTS: &str = r#"
 [[check]]
 name       = "flag"

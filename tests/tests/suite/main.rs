@@ -72,6 +72,7 @@ mod pace;
 mod plugins;
 mod port_in_use;
 mod prometheus;
+mod proxies;
 mod prune;
 mod recovery;
 mod released;

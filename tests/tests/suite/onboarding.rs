@@ -186,6 +186,25 @@ fn wrapped_line_of_a_crontab_reports_its_exit_code_and_output_and_runs_without_a
 }
 
 #[test]
+fn harmless_exit_code_of_a_job_is_a_success() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    mesh.apply("[[check]]\nname = 'a'\njob = 'rsync'\nharmless_exit_codes = [24]\n[[check]]\nname = 'b'\njob = 'other'")?;
+    for (job, code, is_failure) in [("rsync", 24, false), ("other", 24, true), ("rsync", 23, true)]
+    {
+        ensure!(
+            mesh[0].fails(&["job", "run", job, "--", "sh", "-c", &format!("exit {code}")])?.0
+                == code
+        );
+        let word = if is_failure { "fail" } else { "success" };
+        let shown = tests::until(word, || {
+            mesh[0].ok(&["job", "show", job]).ok().filter(|shown| shown.contains(word))
+        })?;
+        ensure!(is_failure || !shown.contains("code 24"), "{shown}");
+    }
+    Ok(())
+}
+
+#[test]
 #[ignore = "needs root"]
 fn user_can_report_only_the_jobs_that_name_it_and_its_host() -> Result<()> {
     const NOBODY: u32 = 65_534;

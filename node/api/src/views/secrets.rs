@@ -160,17 +160,23 @@ fn needs<'a>(
                     By::Leader => voters(),
                 }
             };
-            runbook.steps.iter().map(|step| (of_step(step), workers(step))).collect()
+            let needs = runbook.steps.iter().zip(&runbook.step_specs).map(|(step, spec)| {
+                (&of_step(step) | &secrets_in_texts(spec.client.proxy.iter()), workers(step))
+            });
+            needs.collect()
         }
         Spec::Notifier(notifier) => {
-            vec![(of_notifier(notifier), voters())]
+            vec![
+                (of_notifier(notifier), voters()),
+                (secrets_in_texts(notifier.client.proxy.iter()), voters()),
+            ]
         }
         Spec::Stream(stream) => {
             let names = stream.login.iter().map(|(_, login)| login.password.to_string());
             vec![(names.collect(), voters())]
         }
+        Spec::Mesh(mesh) => vec![(secrets_in_texts(mesh.check_in_client.proxy.iter()), voters())],
         Spec::Limits(_)
-        | Spec::Mesh(_)
         | Spec::Remove(_)
         | Spec::Ladder(_)
         | Spec::Maintenance(_)

@@ -48,9 +48,9 @@ async fn examine(daemon: &Daemon, name: &Name) -> Result<(), Finding> {
             problem("lacks a valid secret on this host", &command).because(error.why)
         })?;
     match destination {
-        Destination::Server(address) => delivery::connect(&address).await.map_err(|error| {
-            problem("cannot reach its server", &test).because(format!("{address}: {error}"))
-        }),
+        Destination::Server(address) => delivery::connect(daemon, &notifier, &message, &address)
+            .await
+            .map_err(|why| problem("cannot reach its server", &test).because(why)),
         Destination::Command(Command::Argv(words)) => {
             let missing = words
                 .first()

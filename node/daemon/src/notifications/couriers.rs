@@ -55,7 +55,9 @@ pub(crate) async fn send(
 
 async fn has_no_way(daemon: &Daemon, notifier: &Notifier, message: &Notification) -> bool {
     match destination(&daemon.host.secrets, notifier, message) {
-        Ok(Destination::Server(address)) => delivery::connect(&address).await.is_err(),
+        Ok(Destination::Server(address)) => {
+            delivery::connect(daemon, notifier, message, &address).await.is_err()
+        }
         Ok(Destination::Command(_)) => false,
         Err(_lacks_a_secret) => true,
     }

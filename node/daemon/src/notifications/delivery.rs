@@ -6,8 +6,7 @@ use protocol::{
     agent::{DeliveryError, Notification},
     document::Notifier,
 };
-use std::{io, time::Duration};
-use tokio::net::TcpStream;
+use std::time::Duration;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
@@ -29,6 +28,18 @@ pub(crate) async fn notify(
 }
 
 /// Tries a connection to the server of a notifier, and sends nothing.
-pub(crate) async fn connect(address: &str) -> io::Result<()> {
-    tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(address)).await?.map(drop)
+pub(crate) async fn connect(
+    daemon: &Daemon,
+    notifier: &Notifier,
+    message: &Notification,
+    server: &str,
+) -> Result<(), String> {
+    let notifier = daemon.agent().context().notifier_spec(notifier);
+    let connecting =
+        notify::try_connection(&daemon.host.secrets, (&notifier, message), server, CONNECT_WITHIN);
+    // The resolver has no limit of its own.
+    let late = |_elapsed| Err(format!("{server}: no answer"));
+    tokio::time::timeout(CONNECT_WITHIN + CONNECT_WITHIN / 10, connecting)
+        .await
+        .unwrap_or_else(late)
 }

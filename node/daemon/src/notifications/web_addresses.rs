@@ -10,7 +10,8 @@ pub async fn first_up(urls: Vec<String>) -> Option<String> {
     // An error means that the provider is installed already.
     drop(rustls::crypto::ring::default_provider().install_default());
     // The request has no secret, and most of these certificates are self-signed.
-    let client = reqwest::Client::builder().no_proxy().tls_danger_accept_invalid_certs(true);
+    let client =
+        reqwest::Client::builder().no_proxy().http1_only().tls_danger_accept_invalid_certs(true);
     let client = client.redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_WITHIN).build();
     let client = client
         .inspect_err(|error| tracing::warn!(%error, "the addresses in web_url can't be tried"))

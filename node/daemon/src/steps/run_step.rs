@@ -85,7 +85,7 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
         }
         Work::Http(request) => {
             let environment = secrets_in(daemon, request, environment)?;
-            request_within(daemon, request, &environment, timeout).await
+            Box::pin(request_within(daemon, order, request, &environment)).await
         }
         Work::Heal(stored) => {
             // A host that doesn't run the check has only its stored form.
@@ -137,13 +137,21 @@ fn step_order(daemon: &Daemon, order: &WorkOrder, command: Command) -> StepOrder
 
 async fn request_within(
     daemon: &Daemon,
+    order: &WorkOrder,
     request: &HttpCall,
     environment: &Environment,
-    timeout: Duration,
 ) -> Ended {
+    let (spec, timeout) = (daemon.agent().client_of(order), order.timeout);
+    let secret = |name: &str| {
+        daemon.host.secrets.of_proxy(environment.get("HEARTEN_HOST").unwrap_or_default(), name)
+    };
+    let http = match daemon.host.http.with(&spec, secret, timeout).await {
+        Ok(http) => http,
+        Err(why) => return (Outcome::Failed, None, format!("the request cannot be made: {why}")),
+    };
     let stopped = "it is unknown whether the request was executed: the agent stopped";
     let called = tokio::select! {
-        called = http_request::call(&daemon.host.http, request, environment, timeout) => called,
+        called = http_request::call(&http, request, environment, timeout) => called,
         () = daemon.shutdown.cancel_commands.cancelled() => Err((Outcome::Unknown, stopped.to_owned())),
     };
     match called {

@@ -77,13 +77,14 @@ pub(crate) fn cpu_ticks(facts: &Facts, of: CpuTime) -> Result<(u64, u64), String
     let ticks: Vec<u64> =
         text.split_ascii_whitespace().skip(1).map_while(|word| word.parse().ok()).collect();
     // The time of guests is part of the user time.
-    let Some(all @ [user, nice, system, _idle, iowait, irq, softirq, steal]) =
+    let Some(all @ [user, _nice, system, _idle, iowait, irq, softirq, steal]) =
         ticks.first_chunk().copied()
     else {
         return Err(format!("{} cannot be read", path.display()));
     };
     let part = match of {
-        CpuTime::Busy => user + nice + system + irq + softirq + steal,
+        // Work with a low priority gives way to all other work.
+        CpuTime::Busy => user + system + irq + softirq + steal,
         CpuTime::User => user,
         CpuTime::System => system,
         CpuTime::Iowait => iowait,

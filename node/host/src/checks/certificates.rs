@@ -1,9 +1,9 @@
-//! Decides which servers an `http` check trusts, by the rules of curl with OpenSSL.
+//! Decides which servers checks, steps and notifiers trust, by the rules of curl with OpenSSL.
 //!
 //! The rules for browsers refuse certificates that are common on private servers. A check that
 //! refuses them would restart a healthy server. So a certificate is also accepted if it is in the
 //! store itself, if it has version 1 or the flag of an authority, or if only its subject has its
-//! name. Notifiers and steps send secrets, so they keep the strict rules.
+//! name.
 
 use rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,

@@ -30,7 +30,9 @@ pub(super) async fn probe(probe: &DnsSpec, timeout: Duration) -> CheckRun {
     let (id, began) = (rand::random(), Instant::now());
     let mut query = Packet::new_query(id);
     query.set_flags(PacketFlag::RECURSION_DESIRED);
-    let name = Name::new_unchecked(probe.name.trim_end_matches('.'));
+    let address = probe.name.parse().ok().filter(|_| probe.record_type == RecordType::Ptr);
+    let name = address.map_or_else(|| probe.name.clone(), reversed);
+    let name = Name::new_unchecked(name.trim_end_matches('.'));
     query.questions.push(Question::new(
         name,
         type_of(probe.record_type).into(),
@@ -58,6 +60,20 @@ pub(super) async fn probe(probe: &DnsSpec, timeout: Duration) -> CheckRun {
         }
     }
     CheckRun::new(Verdict::Fail, reasons.join("; "))
+}
+
+/// The name under which the DNS has an address.
+fn reversed(address: IpAddr) -> String {
+    let (parts, zone): (String, _) = match address {
+        IpAddr::V4(address) => {
+            (address.octets().iter().rev().map(|byte| format!("{byte}.")).collect(), "in-addr.arpa")
+        }
+        IpAddr::V6(address) => {
+            let digits = |byte: &u8| format!("{:x}.{:x}.", byte & 15, byte >> 4);
+            (address.octets().iter().rev().map(digits).collect(), "ip6.arpa")
+        }
+    };
+    parts + zone
 }
 
 async fn servers(written: Option<&str>) -> Result<Vec<SocketAddr>, String> {
@@ -195,6 +211,28 @@ fn text_of(record: &RData<'_>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn question_for_the_name_of_an_address_goes_to_the_reverse_zone() {
+        let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let long = format!("b.a.{}8.b.d.0.1.0.0.2.ip6.arpa", "0.".repeat(22));
+        for (address, expected) in
+            [("192.0.2.10", "10.2.0.192.in-addr.arpa"), ("2001:db8::ab", &long)]
+        {
+            let lines = format!(
+                "dns = {{ name = '{address}', type = 'PTR', server = '{}' }}",
+                server.local_addr().unwrap()
+            );
+            let mut query = [0; 512];
+            tokio::select! {
+                run = crate::checks::tests::run(&lines) => panic!("{run:?}"),
+                length = server.recv(&mut query) => {
+                    let query = Packet::parse(&query[..length.unwrap()]).unwrap();
+                    assert_eq!(query.questions[0].qname.to_string(), expected);
+                }
+            }
+        }
+    }
 
     #[test]
     fn unusable_line_hides_no_name_server() {

@@ -1,6 +1,6 @@
 //! The `file` check: age, size, owner and content. A summary never quotes the content.
 
-use super::http::describe;
+use super::file_content::Searches;
 use crate::{
     checks::result::CheckRun,
     steps::account,
@@ -10,19 +10,15 @@ use protocol::{
     document::spec::{CheckSpec, FileSpec},
     types::{time::format_span, verdict::Verdict},
 };
-use sha2::{Digest, Sha256};
 use std::{
-    fs::{self, File, Metadata},
-    io::{self, Read},
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
+    fs::{self, Metadata},
+    io,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-/// How much of a file is searched.
-const SEARCHED_BYTES_MAX: u64 = 16 << 20;
-
-type Fault = (Verdict, String);
+pub(super) type Fault = (Verdict, String);
 
 pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &FileSpec) -> CheckRun {
     let examined = async {
@@ -34,28 +30,38 @@ pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &FileSpec) ->
                 *id = Some(account::id_of(name, is_group).await?);
             }
         }
-        let probe = probe.clone();
-        facts.run_memory().blocking(check, move |(): &mut ()| Ok(examine(&probe, ids))).await
+        let (probe, until) = (probe.clone(), Instant::now() + check.timeout / 2);
+        let examine = move |searches: &mut Searches| Ok(examine(&probe, ids, searches, until));
+        facts.run_memory().blocking(check, examine).await
     };
     examined.await.unwrap_or_else(|why| CheckRun::new(Verdict::Unknown, why))
 }
 
-fn examine(probe: &FileSpec, ids: [Option<u32>; 2]) -> CheckRun {
+fn examine(
+    probe: &FileSpec,
+    ids: [Option<u32>; 2],
+    searches: &mut Searches,
+    until: Instant,
+) -> CheckRun {
+    if probe.absent {
+        return judge_absence(probe);
+    }
     let files = match matching(&probe.path) {
         Ok(files) => files,
         // A file that cannot be examined fails the check, just like a missing one.
         Err(reason) => return CheckRun::new(Verdict::Fail, reason),
     };
-    let dated = files.iter().filter_map(|(path, found)| {
-        Some((path, FileFacts { written: found.modified().ok()?, bytes: found.len() }))
-    });
-    let Some((path, newest)) = dated.max_by_key(|(_, found)| found.written) else {
+    searches.keep_only(&files);
+    let dated =
+        files.iter().filter_map(|(path, found)| Some((found.modified().ok()?, path, found)));
+    let Some((written, path, newest)) = dated.max_by_key(|(written, ..)| *written) else {
         return CheckRun::new(Verdict::Fail, format!("no file matches {}", probe.path));
     };
-    let run = judge_newest(probe, path, newest);
+    let bytes = if probe.min_bytes > 0 { size(path, newest, probe.min_bytes.into()) } else { 0 };
+    let run = judge_newest(probe, path, FileFacts { written, bytes });
     let fault = files.iter().find_map(|(path, found)| {
-        let (verdict, what) =
-            metadata_fault(probe, ids, found).or_else(|| content_fault(probe, path, found))?;
+        let (verdict, what) = metadata_fault(probe, ids, path, found)
+            .or_else(|| searches.fault(probe, path, found, until))?;
         Some((verdict, format!("{} {what}", path.display())))
     });
     match fault {
@@ -67,7 +73,7 @@ fn examine(probe: &FileSpec, ids: [Option<u32>; 2]) -> CheckRun {
 }
 
 /// A file whose name contains a wildcard stands for itself.
-fn matching(pattern: &str) -> Result<Vec<(PathBuf, Metadata)>, String> {
+pub(super) fn matching(pattern: &str) -> Result<Vec<(PathBuf, Metadata)>, String> {
     let error = match fs::metadata(pattern) {
         Ok(found) => return Ok(vec![(pattern.into(), found)]),
         Err(error) => error,
@@ -117,62 +123,61 @@ fn judge_newest(probe: &FileSpec, path: &Path, found: FileFacts) -> CheckRun {
 fn metadata_fault(
     probe: &FileSpec,
     [uid, gid]: [Option<u32>; 2],
+    path: &Path,
     found: &Metadata,
 ) -> Option<Fault> {
     let mode = found.mode() & 0o7777;
-    let what =
-        if let Some(most) = probe.max_size.map(|size| size.0).filter(|most| found.len() > *most) {
-            format!("holds {} bytes; the limit is {most}", found.len())
-        } else if let Some(owner) = probe.owner.as_ref().filter(|_| uid != Some(found.uid())) {
-            format!("belongs to user {}, not to {owner}", found.uid())
-        } else if let Some(group) = probe.group.as_ref().filter(|_| gid != Some(found.gid())) {
-            format!("has the group {}, not {group}", found.gid())
-        } else {
-            format!(
-                "has the mode {mode:04o}, not {:04o}",
-                probe.mode.map(|mode| mode.0).filter(|wanted| *wanted != mode)?
-            )
-        };
+    let sizes = probe.max_size.map(|most| (size(path, found, most.0), most.0));
+    let what = if let Some((bytes, most)) = sizes.filter(|(bytes, most)| bytes > most) {
+        let at_least = if found.is_dir() { "at least " } else { "" };
+        format!("holds {at_least}{bytes} bytes; the limit is {most}")
+    } else if let Some(owner) = probe.owner.as_ref().filter(|_| uid != Some(found.uid())) {
+        format!("belongs to user {}, not to {owner}", found.uid())
+    } else if let Some(group) = probe.group.as_ref().filter(|_| gid != Some(found.gid())) {
+        format!("has the group {}, not {group}", found.gid())
+    } else {
+        format!(
+            "has the mode {mode:04o}, not {:04o}",
+            probe.mode.map(|mode| mode.0).filter(|wanted| *wanted != mode)?
+        )
+    };
     Some((Verdict::Fail, what))
 }
 
-fn content_fault(probe: &FileSpec, path: &Path, found: &Metadata) -> Option<Fault> {
-    if probe.contains.is_none() && probe.not_contains.is_none() && probe.sha256.is_none() {
-        return None;
-    } else if !found.is_file() {
-        return Some((Verdict::Unknown, "is not a regular file".to_owned()));
+/// The size of a file, or of all files in a folder. The count ends as soon as it is above `enough`.
+fn size(path: &Path, found: &Metadata, enough: u64) -> u64 {
+    let (mut bytes, mut folders) = (0, vec![path.to_owned()]);
+    if !found.is_dir() {
+        return found.len();
     }
-    read_content(probe, path)
-        .unwrap_or_else(|error| Some((Verdict::Unknown, format!("cannot be read: {error}"))))
+    while let Some(folder) = folders.pop().filter(|_| bytes <= enough) {
+        // A file can disappear meanwhile.
+        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+            match entry.metadata() {
+                Ok(found) if found.is_dir() => folders.push(entry.path()),
+                Ok(found) => bytes += found.len(),
+                Err(_) => {}
+            }
+        }
+    }
+    bytes
 }
 
-fn read_content(probe: &FileSpec, path: &Path) -> io::Result<Option<Fault>> {
-    let mut file = File::options()
-        .read(true)
-        .custom_flags(rustix::fs::OFlags::NONBLOCK.bits().cast_signed())
-        .open(path)?;
-    let mut bytes = Vec::new();
-    file.by_ref().take(SEARCHED_BYTES_MAX).read_to_end(&mut bytes)?;
-    let mut hash = Sha256::new_with_prefix(&bytes);
-    let is_cut =
-        io::copy(&mut file.take(if probe.sha256.is_some() { u64::MAX } else { 1 }), &mut hash)? > 0;
-    let fail = |what: String| Ok(Some((Verdict::Fail, what)));
-    if probe.sha256.is_some_and(|wanted| wanted != <[u8; 32]>::from(hash.finalize())) {
-        return fail("has changed: its SHA-256 differs".to_owned());
-    }
-    let text = protocol::text::decode_output(&bytes);
-    if let Some(unwanted) = &probe.not_contains
-        && let Some(place) = text.lines().position(|line| unwanted.fits(line))
-    {
-        return fail(format!("must not {}, but line {} does", describe(unwanted), place + 1));
-    }
-    let missing =
-        probe.contains.as_ref().filter(|wanted| !text.lines().any(|line| wanted.fits(line)));
-    if is_cut && (missing.is_some() || probe.not_contains.is_some()) {
-        return Ok(Some((
-            Verdict::Unknown,
-            "is too large to search: use a `log` check".to_owned(),
-        )));
-    }
-    missing.map_or(Ok(None), |wanted| fail(format!("does not {}", describe(wanted))))
+fn judge_absence(probe: &FileSpec) -> CheckRun {
+    let files = match (matching(&probe.path), fs::symlink_metadata(&probe.path)) {
+        (Ok(files), _) => files,
+        (Err(_), Ok(link)) => vec![(probe.path.clone().into(), link)],
+        (Err(_), Err(error)) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        (Err(why), Err(_)) => return CheckRun::new(Verdict::Unknown, why),
+    };
+    let ages = files.iter().filter_map(|(path, found)| {
+        Some((found.modified().ok()?.elapsed().unwrap_or_default(), path))
+    });
+    let Some((age, path)) = ages.max() else {
+        return CheckRun::new(Verdict::Pass, format!("there is no {}", probe.path));
+    };
+    let verdict =
+        if probe.max_age.is_some_and(|most| age <= most) { Verdict::Pass } else { Verdict::Fail };
+    let shown = format_span(Duration::from_secs(age.as_secs()));
+    CheckRun::new(verdict, format!("{} exists, and was written {shown} ago", path.display()))
 }

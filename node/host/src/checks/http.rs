@@ -6,37 +6,31 @@
 use super::{
     certificates::Trust,
     http_body::{self, Body},
+    http_json,
     http_redirects::{Fetched, Redirects},
     masking::UNMASKED_BYTES_MAX,
     tls,
 };
 use crate::{
     checks::result::{CheckRun, Unanswered},
+    connection::{self, Obstacle, Proxy},
     environment::Environment,
     escaping::Escaping,
-    http_client::{HttpClient, parse_url, root_cause},
+    http_client::{HttpClient, parse_url, root_cause, routed},
     http_request::{filled, secrets_in_texts, with_content},
     process::bounded_output::beginning,
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{
-        Expiry, TextMatch,
-        network_probes::{JsonTest, UNIX},
-        spec::HttpSpec,
-    },
+    document::{Expiry, TextMatch, network_probes::UNIX, spec::HttpSpec},
     types::verdict::Verdict,
 };
-use reqwest::{Method, RequestBuilder, Url};
-use serde_json::Value;
+use reqwest::{Method, RequestBuilder, StatusCode, Url};
 use std::{
     net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
-
-/// A longer JSON value goes to the end of the summary, where it may be cut.
-const SHORT_VALUE_BYTES: usize = 60;
 
 pub(super) async fn probe(
     http: &HttpClient,
@@ -44,13 +38,58 @@ pub(super) async fn probe(
     environment: &Environment,
     timeout: Duration,
 ) -> Result<CheckRun, Unanswered> {
-    let (request, redirects) = request(http, &probe.url, probe, environment).await?;
-    let began = Instant::now();
-    let fetched = redirects.fetch(request).await.map_err(|error| {
+    let proxy =
+        tls::proxy(&probe.connection, environment).map_err(|why| (Verdict::Unknown, why))?;
+    let (request, redirects) = request(http, probe, environment, (proxy.as_ref(), timeout)).await?;
+    let (began, fetch) = (Instant::now(), redirects.fetch(request));
+    let fetched = match &proxy {
+        Some(proxy) => Box::pin(through(proxy, &probe.url, fetch, timeout)).await,
+        None => fetch.await,
+    };
+    let fetched = fetched.map_err(|error| {
         let socket = unix_socket(&probe.url).map(|(socket, _)| format!("{socket}: "));
         Unanswered { why: socket.unwrap_or_default() + &error.why, ..error }
     })?;
     Ok(judge(probe, fetched, began, timeout).await)
+}
+
+/// The HTTP client doesn't say who has failed. A failure of the proxy must not restart the service.
+async fn through(
+    proxy: &Proxy,
+    url: &str,
+    fetch: impl Future<Output = Result<Fetched, Unanswered>>,
+    timeout: Duration,
+) -> Result<Fetched, Unanswered> {
+    let test_proxy = async || {
+        // Most proxies make tunnels only for TLS.
+        let server =
+            parse_url(url).ok().filter(|url| url.scheme() == "https").map(|url| server_of(&url));
+        let tried = match server {
+            Some(server) => connection::connect(&server, Some(proxy), timeout / 2).await,
+            None => proxy.reach(timeout / 4).await,
+        };
+        tried.err().filter(|error| error.kind == Obstacle::OwnSide)
+    };
+    let while_waiting = async {
+        tokio::time::sleep(timeout / 2).await;
+        test_proxy().await
+    };
+    let fetched = tokio::select! {
+        fetched = fetch => fetched,
+        Some(error) = while_waiting => return Err(error.into()),
+    };
+    match fetched {
+        Ok(fetched) if fetched.response.status() == StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
+            Err((Verdict::Unknown, format!("the proxy {} needs a valid login", proxy.address()))
+                .into())
+        }
+        Ok(fetched) => Ok(fetched),
+        Err(error) => Err(test_proxy().await.map_or(error, Unanswered::from)),
+    }
+}
+
+fn server_of(url: &Url) -> String {
+    format!("{}:{}", url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or(0))
 }
 
 /// The socket and the path in `unix:///run/app.sock:/health`.
@@ -61,12 +100,12 @@ pub(crate) fn unix_socket(url: &str) -> Option<(&str, &str)> {
 
 async fn request(
     http: &HttpClient,
-    url: &str,
     probe: &HttpSpec,
     environment: &Environment,
+    (proxy, timeout): (Option<&Proxy>, Duration),
 ) -> Result<(RequestBuilder, Redirects), (Verdict, String)> {
     let unknown = |why: String| (Verdict::Unknown, why);
-    let socket = unix_socket(url);
+    let (url, socket) = (probe.url.as_str(), unix_socket(&probe.url));
     let url = socket.map_or_else(|| url.to_owned(), |(_, path)| format!("http://localhost/{path}"));
     let mut url = parse_url(&url).map_err(|error| unknown(error.to_string()))?;
     let trust = if url.scheme() == "http" && !probe.follow_redirects {
@@ -75,14 +114,16 @@ async fn request(
         tls::trust(http, &probe.connection.tls).await.map_err(unknown)?
     };
     let identity = tls::identity(probe.connection.identity.as_ref()).await.map_err(unknown)?;
-    let mut client =
-        HttpClient::for_check(trust, identity).map_err(|error| unknown(error.to_string()))?;
+    let builder = if probe.http2 { HttpClient::for_http2 } else { HttpClient::for_check };
+    let builder = builder(trust, identity).map_err(|error| unknown(error.to_string()))?;
+    let mut client = routed(builder, proxy, timeout).map_err(unknown)?;
     if let Some((socket, _)) = socket {
         client = client.unix_socket(socket);
     }
     let mut alias = None;
     if let Some(host) = probe.headers.get("host")
         && probe.follow_redirects
+        && proxy.is_none()
     {
         let host = filled(host, environment, Escaping::None).map_err(unknown)?;
         // Only a name can be the target of a redirect and have another address.
@@ -123,11 +164,7 @@ async fn request(
 
 /// They have no port, so that they also serve a redirect to another one.
 async fn addresses_of(url: &Url) -> Result<Vec<SocketAddr>, (Verdict, String)> {
-    let server = format!(
-        "{}:{}",
-        url.host_str().unwrap_or_default(),
-        url.port_or_known_default().unwrap_or(0)
-    );
+    let server = server_of(url);
     let addresses = tokio::net::lookup_host(&server).await;
     let addresses = addresses.map_err(|error| (Verdict::Fail, format!("{server}: {error}")))?;
     Ok(addresses
@@ -154,23 +191,22 @@ fn worst_lifetime(
 }
 
 /// The beginning of the body, and what is wrong with it.
-fn search(
-    body: Body,
-    wanted: Option<&TextMatch>,
-    json: Option<&JsonTest>,
-) -> (String, Option<(Verdict, String)>) {
+fn search(body: Body, probe: &HttpSpec) -> (String, Option<(Verdict, String)>) {
     let (text, is_whole) = body.into_text();
     // As for grep, `ok$` matches a body that ends with a line end.
-    let missing = wanted
-        .filter(|wanted| !wanted.fits(&text) && !wanted.fits(text.trim_end_matches(['\r', '\n'])));
+    let is_found =
+        |one: &&TextMatch| one.fits(&text) || one.fits(text.trim_end_matches(['\r', '\n']));
+    let missing = probe.body.as_ref().filter(|wanted| !is_found(wanted));
     let fault = missing.map(|wanted| format!("the body does not {}", describe(wanted)));
-    let fault = fault.or_else(|| json_fault(json?, &text)).map(|fault| match is_whole {
-        true => (Verdict::Fail, fault),
-        false => (
-            Verdict::Unknown,
-            "the body is too long to search, or has an unknown compression".to_owned(),
-        ),
-    });
+    let fault = fault.or_else(|| http_json::fault(probe.json.as_ref()?, &text));
+    let fault = if let Some(unwanted) = probe.not_contains.as_ref().filter(is_found) {
+        Some((Verdict::Fail, format!("the body must not {}", describe(unwanted))))
+    } else if !is_whole && (fault.is_some() || probe.not_contains.is_some()) {
+        let why = "the body is too long to search, or has an unknown compression";
+        Some((Verdict::Unknown, why.to_owned()))
+    } else {
+        fault.map(|fault| (Verdict::Fail, fault))
+    };
     (beginning(&text, UNMASKED_BYTES_MAX).to_owned(), fault)
 }
 
@@ -180,36 +216,6 @@ pub(super) fn describe(wanted: &TextMatch) -> String {
         TextMatch::Contains(text) => format!("contain {text:?}"),
         TextMatch::Matches(pattern) => format!("match {pattern}"),
     }
-}
-
-fn json_fault(test: &JsonTest, text: &str) -> Option<String> {
-    let document: Value = match serde_json::from_str(text) {
-        Ok(document) => document,
-        Err(error) => return Some(format!("the body is no JSON: {error}")),
-    };
-    let at = &test.at;
-    let Some(value) = document.pointer(at) else { return Some(format!("the body has no {at}")) };
-    let found = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let number = found.parse::<f64>().ok();
-    let is_equal =
-        |wanted: &String| *wanted == found || (value.is_number() && wanted.parse().ok() == number);
-    let wanted = if !test.is.is_empty() && !test.is.iter().any(is_equal) {
-        test.is.join(" or ")
-    } else if let Some(min) =
-        test.min.filter(|min| !number.is_some_and(|number| number >= f64::from(*min)))
-    {
-        format!("at least {min}")
-    } else {
-        format!(
-            "at most {}",
-            test.max.filter(|max| !number.is_some_and(|number| number <= f64::from(*max)))?
-        )
-    };
-    Some(if found.len() <= SHORT_VALUE_BYTES {
-        format!("{at} is {found}, not {wanted}")
-    } else {
-        format!("{at} is not {wanted}, but {found}")
-    })
 }
 
 async fn judge(
@@ -225,18 +231,18 @@ async fn judge(
         .tls_expires_within
         .map(|expiry| worst_lifetime(&certificates, expiry, has_several));
     let moved = moved_to.map(|origin| (Verdict::Pass, format!("after a redirect to {origin}")));
-    let is_searched = probe.body.is_some() || probe.json.is_some();
+    let is_searched = probe.body.is_some() || probe.json.is_some() || probe.not_contains.is_some();
     let bytes = if is_searched { http_body::BYTES_MAX } else { UNMASKED_BYTES_MAX };
     let body = match Body::read(response, bytes, began + timeout / 2).await {
         Ok(body) => body,
         Err(why) => return CheckRun::new(Verdict::Fail, format!("answered {answered}, but {why}")),
     };
     let took = began.elapsed();
-    let (wanted, json) = (probe.body.clone(), probe.json.clone());
     let searched = if body.is_quick_to_decode() {
-        Ok(search(body, wanted.as_ref(), json.as_ref()))
+        Ok(search(body, probe))
     } else {
-        run_blocking(move || search(body, wanted.as_ref(), json.as_ref())).await
+        let probe = probe.clone();
+        run_blocking(move || search(body, &probe)).await
     };
     let (output, fault) = match searched {
         Ok(searched) => searched,

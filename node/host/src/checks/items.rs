@@ -11,7 +11,7 @@ use crate::{
 };
 use protocol::{
     document::spec::{ItemsSpec, ProbeSpec},
-    types::verdict::Verdict,
+    types::{id::Name, verdict::Verdict},
 };
 
 /// The check itself never fails, because a repair needs an item.
@@ -51,6 +51,13 @@ pub(super) async fn list(
             format!(
                 "{count} {noun} match, but only {max} are checked: raise \"max_items\", or add \"except\""
             ),
+        )
+    } else if let Some(name) =
+        names.iter().find(|name| Name::LEAST.with_item(name).is_none() && name.starts_with('/'))
+    {
+        CheckRun::new(
+            Verdict::Unknown,
+            format!("a path is too long for an item, so it needs its own check: {name}"),
         )
     } else {
         CheckRun::new(Verdict::Pass, format!("{noun} that it covers: {count}{problems}"))

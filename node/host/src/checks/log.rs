@@ -5,6 +5,7 @@ use crate::{
     checks::result::CheckRun,
     environment::Environment,
     process::{self, RunOptions, bounded_output::beginning},
+    services::unit::state_of,
     system::{Facts, places::why},
 };
 use node_net::identity::token;
@@ -37,6 +38,10 @@ struct Followed {
     /// When lines have matched, and how many.
     matches: VecDeque<(Instant, u32)>,
     last_line: String,
+    /// The latest lines, for a pattern with line ends.
+    recent: VecDeque<String>,
+    /// Whether the unit is known to exist.
+    has_unit: bool,
     last_repair: Option<String>,
 }
 
@@ -50,26 +55,36 @@ pub(super) async fn probe(
     if let LogSource::Journal(unit) = &probe.source {
         let mut followed = facts.run_memory().lock::<Followed>(check).await;
         journal = read_journal(&mut followed.cursor, unit.as_deref(), check).await?;
+        if let Some(unit) = unit.as_ref().filter(|_| !followed.has_unit) {
+            if is_unknown(facts, unit, check).await {
+                return Err(format!(
+                    "there is no unit {unit}, and the journal has no line of it: correct its name"
+                ));
+            }
+            followed.has_unit = true;
+        }
     }
     let (probe, repair) = (probe.clone(), environment.get(LAST_REPAIR).map(str::to_owned));
     let judged = facts.run_memory().blocking(check, move |followed: &mut Followed| {
-        let (mut count, last_line) = (0_u32, &mut followed.last_line);
+        let (mut count, last_line, recent) = (0_u32, &mut followed.last_line, &mut followed.recent);
         let mut take = |line: &str| {
-            if probe.matches.fits(line)
-                && !probe.ignore.as_ref().is_some_and(|ignore| ignore.fits(line))
-            {
+            let found = counted(&probe, recent, line);
+            if let Some(text) = &found {
                 count = count.saturating_add(1);
-                beginning(line, UNMASKED_BYTES_MAX).clone_into(last_line);
+                beginning(text, UNMASKED_BYTES_MAX).clone_into(last_line);
             }
+            found.is_some()
         };
-        let (lines, mut has_skipped) = journal;
-        lines.iter().for_each(|line| take(line));
-        if let LogSource::File(path) = &probe.source {
-            has_skipped = followed
-                .file
-                .read(Path::new(path), &mut take)
-                .map_err(|error| why(Path::new(path), &error))?;
+        let (lines, has_skipped) = journal;
+        for line in &lines {
+            take(line);
         }
+        let has_skipped = match &probe.source {
+            LogSource::File(path) => {
+                followed.file.read(path, &mut take).map_err(|error| why(Path::new(path), &error))
+            }
+            LogSource::Journal(_) => Ok(has_skipped),
+        };
         followed.matches.extend((count > 0).then(|| (Instant::now(), count)));
         // Lines from before a repair don't say whether it has helped.
         if repair.is_some() && repair != followed.last_repair {
@@ -77,12 +92,44 @@ pub(super) async fn probe(
             followed.last_repair = repair;
         }
         followed.matches.retain(|(at, _)| at.elapsed() <= probe.within);
-        let skipped = has_skipped
-            .then(|| (Verdict::Pass, "and the log grows too fast to read all lines".to_owned()));
+        let skipped = has_skipped?.then(|| {
+            (Verdict::Pass, "and the log grows or rotates too fast to read all lines".to_owned())
+        });
         let deleted = followed.file.deleted_for().map(|span| judge_deletion(span, probe.within));
         Ok(judge(&probe, followed).and(skipped).and(deleted))
     });
     judged.await
+}
+
+/// The text that counts, if this line matches alone, or ends a match of several lines.
+fn counted(probe: &LogSpec, recent: &mut VecDeque<String>, line: &str) -> Option<String> {
+    let pattern = probe.matches.as_str();
+    let line_ends = pattern.matches("\\n").count() + pattern.matches('\n').count();
+    let mut found = probe.matches.fits(line).then(|| line.to_owned());
+    if line_ends > 0 {
+        recent.push_back(format!("{line}\n"));
+        recent.drain(..recent.len().saturating_sub(line_ends + 1));
+        let mut texts =
+            (0..recent.len()).rev().map(|first| String::from_iter(recent.range(first..).cloned()));
+        found = found.or_else(|| texts.find(|text| probe.matches.fits(text)));
+        if found.is_some() {
+            recent.clear();
+        }
+    }
+    let found = found.filter(|text| !probe.ignore.as_ref().is_some_and(|ignore| ignore.fits(text)));
+    found.map(|text| text.trim_end_matches('\n').replace('\n', " "))
+}
+
+/// `journalctl` accepts any name. A transient unit is unknown to systemd between its runs, but has lines.
+async fn is_unknown(facts: &Facts, unit: &str, check: &CheckSpec) -> bool {
+    let argv = ["journalctl", "--no-pager", "--quiet", "--lines=1", &format!("--unit={unit}")];
+    let (command, options) =
+        (Command::Argv(argv.map(str::to_owned).into()), RunOptions::new(check.timeout));
+    state_of(facts, unit).await.is_ok_and(|state| state.unit.load == "not-found")
+        && process::run(&command, &Environment::default(), options, &CancellationToken::new())
+            .await
+            .output
+            .is_empty()
 }
 
 fn judge_deletion(deleted_for: Duration, within: Duration) -> (Verdict, String) {

@@ -1,34 +1,56 @@
-//! Follows a log file through rotations, as `tail -F` does.
+//! Follows the files of a log through rotations, so that each new line is seen once.
+//!
+//! Open files keep their place when they are renamed. A copy, and a file that was written anew, are recognized by
+//! their content.
 
-use crate::evidence::safe_open;
+use super::{
+    file::matching,
+    log_copies::{self, is_compressed, is_rotated_name},
+    log_position::{Bookmark, MARK_BYTES, Position, Sink},
+};
+use crate::evidence::safe_open::open_through_links;
 use std::{
-    fs::File,
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, VecDeque},
     io,
-    os::unix::fs::{FileExt, MetadataExt},
-    path::Path,
-    time::{Duration, Instant},
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    time::{Duration, Instant, SystemTime},
 };
 
-/// If more was written between two runs, only the newest part is read.
-const BYTES_MAX: u64 = 16 << 20;
+/// So many files of a wildcard are open. Of the older ones, only the size is kept.
+const FILES_MAX: usize = 32;
 
-/// So many bytes before the offset tell whether a file was emptied and filled again.
-const MARK_BYTES: u64 = 64;
+/// A program writes to its old file until it opens the new one, so the latest ones stay open.
+const RENAMED_MAX: usize = 4;
+
+const PAST_MAX: usize = 8;
+
+/// The times of files come from a coarse clock.
+const CLOCK_TICK: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
 pub(super) struct LogFile {
-    current: Option<Position>,
-    /// A program writes to its old file until it opens the new one.
-    rotated: Option<Position>,
-    has_started: bool,
+    open: Vec<Position>,
+    /// The inode and the size of each file that is not open.
+    sizes: BTreeMap<PathBuf, (u64, u64)>,
+    /// What was read of files that are gone. The latest comes first.
+    past: VecDeque<Bookmark>,
+    /// When the first and the latest run began.
+    runs: Option<(SystemTime, SystemTime)>,
+    has_existed: bool,
     /// When the file was found deleted, as long as there is no new one.
     deleted_at: Option<Instant>,
 }
 
-struct Position {
-    file: File,
-    offset: u64,
-    mark: Vec<u8>,
+/// What one run has found out about the open files.
+#[derive(Default)]
+struct Changes {
+    has_skipped: bool,
+    /// The logs of which there may be a copy with unread lines.
+    rotated: BTreeSet<PathBuf>,
+    rewritten: Vec<Position>,
+    deleted: Vec<Position>,
 }
 
 impl LogFile {
@@ -36,89 +58,128 @@ impl LogFile {
         self.deleted_at.map(|at| at.elapsed())
     }
 
-    /// Passes each complete line since the last call. Returns whether some were skipped.
-    pub(super) fn read(&mut self, path: &Path, line: &mut dyn FnMut(&str)) -> io::Result<bool> {
-        let is_first = !std::mem::replace(&mut self.has_started, true);
-        let mut has_skipped = false;
-        if let Some(mut rotated) = self.rotated.take() {
-            let before = rotated.offset;
-            has_skipped |= rotated.read(line)?;
-            self.rotated = (rotated.offset > before && !rotated.is_deleted()?).then_some(rotated);
-        }
-        if let Some(current) = &mut self.current {
-            if !current.is_intact()? {
-                // logrotate's `copytruncate` has moved the unread lines to this copy.
-                if let Ok(file) = open(&path.with_added_extension("1")) {
-                    let mut copy =
-                        Position { file, offset: current.offset, mark: current.mark.clone() };
-                    has_skipped |= copy.is_intact()? && copy.read(line)?;
+    /// Passes each line since the last call. Returns whether some were skipped.
+    pub(super) fn read(&mut self, pattern: &str, sink: Sink<'_>) -> io::Result<bool> {
+        let now = SystemTime::now() - CLOCK_TICK;
+        let mut changes = self.read_open_files(sink)?;
+        let (paths, sizes) = newest(pattern);
+        let (mut current, mut new, mut failure) = (Vec::new(), Vec::<Position>::new(), None);
+        for path in &paths {
+            match open_through_links(path).and_then(|(file, real)| Position::of(file, real)) {
+                Ok(found) => {
+                    current.push(found.inode);
+                    let mut known = self.open.iter().chain(&changes.rewritten).chain(&new);
+                    if known.all(|one| one.inode != found.inode) {
+                        changes.rotated.insert(found.path.clone());
+                        new.push(found);
+                    }
                 }
-                current.move_to(0)?;
-            }
-            has_skipped |= current.read(line)?;
-            if current.is_deleted()? {
-                // An open file keeps its space on the disk.
-                self.current = None;
-                self.deleted_at = Some(Instant::now());
+                // In the middle of a rotation, there is no file.
+                Err(error) if error.kind() == io::ErrorKind::NotFound && self.has_existed => {}
+                Err(error) => failure = Some(error),
             }
         }
-        let has_existed = self.current.is_some() || self.deleted_at.is_some();
-        let file = match open(path) {
-            // In the middle of a rotation, there is no file.
-            Err(error) if error.kind() == io::ErrorKind::NotFound && has_existed => {
-                return Ok(has_skipped);
+        self.read_copies(&mut changes, &current, sink);
+        for mut position in new.into_iter().rev() {
+            position.move_to(self.start_of(&position, &changes)?)?;
+            changes.has_skipped |= position.read(sink)?;
+            self.open.push(position);
+        }
+        for mut position in changes.rewritten {
+            position.move_to(position.find(&position.bookmark)?.unwrap_or(0))?;
+            changes.has_skipped |= position.read(sink)?;
+            self.open.push(position);
+        }
+        let has_lost =
+            current.is_empty() && (!changes.deleted.is_empty() || self.deleted_at.is_some());
+        self.deleted_at = has_lost.then(|| self.deleted_at.unwrap_or_else(Instant::now));
+        // This closes them. An open file keeps its space on the disk.
+        changes.deleted.into_iter().for_each(|one| self.past.push_front(one.bookmark));
+        self.past.truncate(PAST_MAX);
+        self.open.sort_by_key(|one| (!current.contains(&one.inode), Reverse(one.modified())));
+        self.open.truncate(current.len() + RENAMED_MAX);
+        self.has_existed |= !current.is_empty();
+        (self.sizes, self.runs) = (sizes, Some((self.runs.map_or(now, |(first, _)| first), now)));
+        failure.map_or(Ok(changes.has_skipped), Err)
+    }
+
+    fn read_open_files(&mut self, sink: Sink<'_>) -> io::Result<Changes> {
+        let mut changes = Changes::default();
+        // The oldest file has the oldest lines.
+        for mut position in std::mem::take(&mut self.open).into_iter().rev() {
+            let is_intact = position.is_intact()?;
+            if !is_intact || position.may_have_been_emptied()? {
+                changes.rotated.insert(position.path.clone());
             }
-            opened => opened?,
+            if !is_intact {
+                self.past.push_front(position.bookmark.clone());
+                changes.rewritten.push(position);
+                continue;
+            }
+            changes.has_skipped |= position.read(sink)?;
+            if position.is_deleted()? {
+                changes.deleted.push(position);
+            } else {
+                self.open.push(position);
+            }
+        }
+        Ok(changes)
+    }
+
+    fn read_copies(&mut self, changes: &mut Changes, current: &[(u64, u64)], sink: Sink<'_>) {
+        let Some((_, since)) = self.runs else { return };
+        let except =
+            Vec::from_iter(self.open.iter().map(|one| one.inode).chain(current.iter().copied()));
+        let copies =
+            changes.rotated.iter().flat_map(|log| log_copies::made_since(log, since, &except));
+        for copy in copies {
+            let open = self.open.iter().chain(&changes.deleted).map(|one| &one.bookmark);
+            match log_copies::read(&copy, open.chain(&self.past), sink) {
+                Ok(bookmark) => self.past.push_front(bookmark),
+                Err(error) => {
+                    tracing::info!(copy = %copy.display(), %error, "a rotated log can't be read");
+                    changes.has_skipped = true;
+                }
+            }
+        }
+    }
+
+    /// Where the new lines begin in a file that was not open.
+    fn start_of(&self, new: &Position, changes: &Changes) -> io::Result<u64> {
+        if self.runs.is_none_or(|(first, _)| new.modified() < first) {
+            return Ok(u64::MAX);
+        } else if let Some((_, size)) =
+            self.sizes.get(&new.path).filter(|(inode, _)| *inode == new.inode.1)
+        {
+            return Ok(*size);
+        }
+        let head = new.bytes(0, MARK_BYTES)?;
+        let is_original = |one: &&Position| {
+            is_rotated_name(&new.path, &one.path) && one.bookmark.begins_like(&head)
         };
-        let (found, known) = (
-            file.metadata()?,
-            self.current.as_ref().map(|current| current.file.metadata()).transpose()?,
-        );
-        if known.is_none_or(|known| (known.dev(), known.ino()) != (found.dev(), found.ino())) {
-            let mut new = Position { file, offset: 0, mark: Vec::new() };
-            new.move_to(if is_first { found.len() } else { 0 })?;
-            has_skipped |= new.read(line)?;
-            self.rotated = self.current.replace(new);
-            self.deleted_at = None;
+        if let Some(original) =
+            changes.rewritten.iter().chain(&changes.deleted).chain(&self.open).find(is_original)
+        {
+            return Ok(original.bookmark.offset);
         }
-        Ok(has_skipped)
+        let mut edited =
+            changes.deleted.iter().filter_map(|deleted| new.find(&deleted.bookmark).transpose());
+        Ok(edited.next().transpose()?.unwrap_or(0))
     }
 }
 
-/// The user of a service must not be able to make the check quote another file.
-fn open(path: &Path) -> io::Result<File> {
-    safe_open::open(path, &[])
-}
-
-impl Position {
-    fn bytes(&self, from: u64, to: u64) -> io::Result<Vec<u8>> {
-        let mut bytes =
-            vec![0; usize::try_from(to.saturating_sub(from)).map_err(io::Error::other)?];
-        let length = self.file.read_at(&mut bytes, from)?;
-        bytes.truncate(length);
-        Ok(bytes)
+/// The files to follow with the newest first, and the inodes and sizes of the others.
+fn newest(pattern: &str) -> (Vec<PathBuf>, BTreeMap<PathBuf, (u64, u64)>) {
+    // Opening the path itself says what is wrong.
+    let mut found = matching(pattern).unwrap_or_default();
+    found.retain(|(path, file)| {
+        file.is_file() && (path == Path::new(pattern) || !is_compressed(path))
+    });
+    if found.is_empty() {
+        return (vec![pattern.into()], BTreeMap::new());
     }
-
-    fn move_to(&mut self, offset: u64) -> io::Result<()> {
-        (self.offset, self.mark) = (offset, self.bytes(offset.saturating_sub(MARK_BYTES), offset)?);
-        Ok(())
-    }
-
-    fn is_deleted(&self) -> io::Result<bool> {
-        Ok(self.file.metadata()?.nlink() == 0)
-    }
-
-    fn is_intact(&self) -> io::Result<bool> {
-        Ok(self.bytes(self.offset.saturating_sub(MARK_BYTES), self.offset)? == self.mark)
-    }
-
-    fn read(&mut self, line: &mut dyn FnMut(&str)) -> io::Result<bool> {
-        let end = self.file.metadata()?.len();
-        let from = self.offset.max(end.saturating_sub(BYTES_MAX));
-        let (has_skipped, bytes) = (from > self.offset, self.bytes(from, end)?);
-        let whole = memchr::memrchr(b'\n', &bytes).map_or(0, |last| last + 1);
-        String::from_utf8_lossy(&bytes[..whole]).lines().for_each(line);
-        self.move_to(from + u64::try_from(whole).map_err(io::Error::other)?)?;
-        Ok(has_skipped)
-    }
+    found.sort_by_key(|(_, file)| Reverse(file.modified().ok()));
+    let older = found.split_off(found.len().min(FILES_MAX));
+    let sizes = older.into_iter().map(|(path, file)| (path, (file.ino(), file.len()))).collect();
+    (found.into_iter().map(|(path, _)| path).collect(), sizes)
 }

@@ -112,6 +112,10 @@ pub(crate) async fn find(facts: &Facts, probe: &ProcessSpec) -> Result<Vec<Proce
         };
         let candidates = named.as_ref().map_or(all.as_slice(), Option::as_slice);
         let mut found: Vec<Process> = candidates.iter().filter(wanted).cloned().collect();
+        if probe.oldest {
+            found.sort_by_key(|one| (one.started_after_seconds, one.pid));
+            found.truncate(1);
+        }
         if probe.children {
             add_descendants(&mut found, all);
         }

@@ -1,5 +1,6 @@
 //! The result of a check.
 
+use crate::connection::{ConnectError, Obstacle};
 use crate::{plugins::output::Finding, process::ExitReason};
 use protocol::document::Thresholds;
 use protocol::types::{
@@ -101,6 +102,13 @@ pub(super) struct Unanswered {
 impl From<(Verdict, String)> for Unanswered {
     fn from((verdict, why): (Verdict, String)) -> Self {
         Self { verdict, why, is_refused: false }
+    }
+}
+
+impl From<ConnectError> for Unanswered {
+    fn from(ConnectError { kind, why }: ConnectError) -> Self {
+        let verdict = if kind == Obstacle::OwnSide { Verdict::Unknown } else { Verdict::Fail };
+        Self { verdict, why, is_refused: kind == Obstacle::Refused }
     }
 }
 

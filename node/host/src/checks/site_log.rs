@@ -32,10 +32,9 @@ impl SiteLog {
     /// Returns the latest error while pages are broken.
     pub(super) fn read(&mut self, path: &Path, site: Option<&str>) -> io::Result<Option<String>> {
         let mut count = 0;
-        self.file.read(path, &mut |line| {
-            if let Some(error) = error_in(line, site).filter(|error| *error != self.accepted) {
-                (self.latest, count) = (error.to_owned(), count + 1);
-            }
+        self.file.read(&path.to_string_lossy(), &mut |line| {
+            let found = error_in(line, site).filter(|error| *error != self.accepted);
+            found.map(|error| (self.latest, count) = (error.to_owned(), count + 1)).is_some()
         })?;
         Ok(self.errors.record(count, uptime()).then(|| self.latest.clone()))
     }

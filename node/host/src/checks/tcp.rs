@@ -2,7 +2,8 @@
 
 use super::{http::describe, tls};
 use crate::{
-    checks::result::{CheckRun, OUTPUT_MAX_BYTES, Unanswered, is_refusal, timed_out},
+    checks::result::{CheckRun, OUTPUT_MAX_BYTES, Unanswered},
+    connection::{self, Connection, Stream, starttls},
     environment::Environment,
     escaping::Escaping,
     http_client::HttpClient,
@@ -15,16 +16,12 @@ use protocol::{
 use rustls_pki_types::ServerName;
 use std::{sync::Arc, time::Duration};
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::{TcpStream, UnixStream, lookup_host},
+    io::{AsyncReadExt, AsyncWriteExt},
     time::{self, Instant},
 };
 
 /// How much of an answer is searched.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
-
-trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 pub(super) async fn exchange(
     http: &HttpClient,
@@ -42,7 +39,7 @@ pub(super) async fn exchange(
         .transpose()
         .map_err(unknown)?;
     let mut handshake = None;
-    if probe.tls {
+    if probe.has_tls() {
         let options = &probe.connection.tls;
         let trust = tls::trust(http, options).await.map_err(unknown)?;
         let identity = tls::identity(probe.connection.identity.as_ref()).await.map_err(unknown)?;
@@ -58,7 +55,13 @@ pub(super) async fn exchange(
         handshake = Some((tokio_rustls::TlsConnector::from(Arc::new(config)), name));
     }
     let began = Instant::now();
-    let (mut stream, peer) = connect(&probe.address, timeout).await?;
+    let proxy = tls::proxy(&probe.connection, environment).map_err(unknown)?;
+    let Connection { mut stream, peer } =
+        connection::connect(&probe.address, proxy.as_ref(), timeout).await?;
+    if let Some(protocol) = probe.starttls {
+        let asked = starttls::ask(&mut *stream, protocol, "[127.0.0.1]").await;
+        asked.map_err(|error| (Verdict::Fail, format!("connected to {peer}, but {error}")))?;
+    }
     let mut run = CheckRun::new(Verdict::Pass, format!("connected to {peer}"));
     let mut lifetime = None;
     if let Some((connector, name)) = handshake {
@@ -116,44 +119,4 @@ async fn read_until(
             return (text, first.or(Some(end)));
         }
     }
-}
-
-/// Tries each address of the name. Each gets an equal share of the timeout, so that an address that
-/// never answers does not use it up.
-async fn connect(
-    address: &str,
-    timeout: Duration,
-) -> Result<(Box<dyn Stream>, String), Unanswered> {
-    if let Some(path) = address.strip_prefix(UNIX) {
-        return match UnixStream::connect(path).await {
-            Ok(stream) => Ok((Box::new(stream), path.to_owned())),
-            Err(error) => {
-                let is_forbidden = error.kind() == std::io::ErrorKind::PermissionDenied;
-                Err(Unanswered {
-                    verdict: if is_forbidden { Verdict::Unknown } else { Verdict::Fail },
-                    why: format!("{path}: {error}"),
-                    is_refused: is_refusal(&error),
-                })
-            }
-        };
-    }
-    // The resolver knows the interface in `fe80::1%eth0`, but no brackets.
-    let addresses = lookup_host(address.replace(['[', ']'], "")).await;
-    let addresses: Vec<_> =
-        addresses.map_err(|error| (Verdict::Fail, format!("{address}: {error}")))?.collect();
-    let share = timeout / u32::try_from(addresses.len()).unwrap_or(u32::MAX).max(1);
-    let (mut reasons, mut is_refused) = (Vec::new(), false);
-    for candidate in addresses {
-        let connected = time::timeout(share, TcpStream::connect(candidate)).await;
-        is_refused = matches!(&connected, Ok(Err(error)) if is_refusal(error));
-        match connected {
-            Ok(Ok(stream)) => return Ok((Box::new(stream), candidate.to_string())),
-            Ok(Err(error)) => reasons.push(format!("{candidate}: {error}")),
-            Err(_elapsed) => reasons.push(format!("{candidate}: {}", timed_out(share))),
-        }
-    }
-    if reasons.is_empty() {
-        reasons.push(format!("{address} does not resolve to an IP address"));
-    }
-    Err(Unanswered { verdict: Verdict::Fail, why: reasons.join("; "), is_refused })
 }

@@ -1,10 +1,14 @@
-//! TLS for `http` and `tcp` checks: trusted certificates, errors and expiry dates.
+//! TLS for `http` and `tcp` checks: the proxy, trusted certificates, errors and expiry dates.
 
 use super::certificates::{Identity, Trust};
-use crate::http_client::{HttpClient, root_cause};
+use crate::{
+    connection::Proxy,
+    environment::Environment,
+    http_client::{HttpClient, root_cause},
+};
 use node_disk::blocking::run_blocking;
 use protocol::{
-    document::{Expiry, TlsOptions, network_probes::ClientIdentity},
+    document::{Expiry, TlsOptions, network_probes::ClientIdentity, spec::ConnectionSpec},
     types::{time::format_span, verdict::Verdict},
 };
 use rustls::{AlertDescription as Alert, CertificateError as Certificate};
@@ -17,14 +21,22 @@ use std::{
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub(super) async fn trust(http: &HttpClient, options: &TlsOptions) -> Result<Arc<Trust>, String> {
-    match options.ca.clone() {
-        Some(ca) => {
-            let read = run_blocking(move || Trust::of_key(&ca)).await;
-            Ok(Arc::new(read.map_err(|error| error.to_string()).flatten()?))
-        }
-        None if options.insecure => Ok(Arc::new(Trust::anyone())),
-        None => http.trust_of_checks().await,
+    if options.insecure {
+        Ok(Arc::new(Trust::anyone()))
+    } else {
+        http.trust_of(options.ca.as_deref()).await
     }
+}
+
+/// The secrets of a check are among its variables.
+pub(super) fn proxy(
+    connection: &ConnectionSpec,
+    environment: &Environment,
+) -> Result<Option<Proxy>, String> {
+    Proxy::of(connection.proxy.as_deref(), |name| {
+        let value = environment.get(&format!("secret:{name}"));
+        value.map(str::to_owned).ok_or_else(|| "it is not set here".to_owned())
+    })
 }
 
 /// Reads the files for each run, because certificates are renewed.

@@ -11,10 +11,12 @@
 mod services;
 mod slack;
 pub mod smtp;
+mod smtp_connection;
 mod urgency;
 pub mod webhook;
 
 use crate::{
+    connection::{self, Proxy},
     environment::Environment,
     escaping::Escaping,
     http_client::HttpClient,
@@ -62,12 +64,22 @@ pub async fn send_spec(
     message: &Notification,
     cancel: &CancellationToken,
 ) -> Result<String, DeliveryError> {
+    let proxy = proxy_of(secrets, notifier, message)?;
     match way(notifier, message, |name| read_secret(secrets, message, name))? {
         Way::Post(request) => {
             let mask = mask_for(&notifier.channel, &request.post.url);
-            let sent = webhook::send_request(http, request, webhook::TIMEOUT).await;
-            let accepted =
-                sent.map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })?;
+            let http = http.with(
+                &notifier.client,
+                |name| secrets.of_proxy(&message.peer, name),
+                webhook::TIMEOUT,
+            );
+            let http = http.await.map_err(DeliveryError::this_time)?;
+            let sent = webhook::send_request(&http, request, webhook::TIMEOUT).await;
+            let through = proxy.map(|proxy| format!("through the proxy {}: ", proxy.address()));
+            let accepted = sent.map_err(|error| DeliveryError {
+                why: through.unwrap_or_default() + &mask.apply(error.why),
+                ..error
+            })?;
             let answer = mask.apply(accepted.to_string());
             // Only a webhook of the operator's own may answer with a page.
             let is_own = notifier.channel.kind() == "webhook";
@@ -79,9 +91,37 @@ pub async fn send_spec(
             }
             Ok(answer)
         }
-        Way::Mail(mail, password) => smtp::send(mail, password, message).await,
+        Way::Mail(mail, password) => {
+            Box::pin(smtp::send_through(mail, (password, proxy.as_ref()), message)).await
+        }
         Way::Run(command, timeout) => run(command, timeout, message, cancel).await,
     }
+}
+
+fn proxy_of(
+    secrets: &Secrets,
+    notifier: &NotifierSpec,
+    message: &Notification,
+) -> Result<Option<Proxy>, DeliveryError> {
+    let proxy =
+        Proxy::of(notifier.client.proxy.as_deref(), |name| secrets.of_proxy(&message.peer, name));
+    proxy.map_err(DeliveryError::this_time)
+}
+
+/// Tries a connection to the server of a notifier, or to its proxy, and sends nothing.
+#[doc(hidden)]
+pub async fn try_connection(
+    secrets: &Secrets,
+    (notifier, message): (&NotifierSpec, &Notification),
+    server: &str,
+    within: Duration,
+) -> Result<(), String> {
+    let proxy = proxy_of(secrets, notifier, message).map_err(|error| error.why)?;
+    let connected = match proxy {
+        Some(proxy) => proxy.reach(within).await,
+        None => connection::connect(server, None, within).await,
+    };
+    connected.map(drop).map_err(|error| error.why)
 }
 
 /// Servers repeat the path of a request, but the mask of the secrets only knows a whole address.

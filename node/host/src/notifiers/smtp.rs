@@ -9,7 +9,11 @@
 //! The recipients that a job has named get their copies afterwards, each in its own session. So a
 //! bad address cannot keep the mail from the operators. A failed copy is reported, but not retried.
 
-use super::urgency::Urgency;
+use super::{
+    smtp_connection::{self, in_words},
+    urgency::Urgency,
+};
+use crate::connection::Proxy;
 use lettre::{
     Address, Message as Mime,
     message::{
@@ -19,21 +23,17 @@ use lettre::{
     transport::smtp::{
         Error as SmtpError,
         authentication::{Credentials, Mechanism},
-        client::{AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters},
         commands::{Data, Mail as MailFrom, Rcpt},
-        extension::ClientId,
     },
 };
 use parking_lot::{Mutex, MutexGuard};
 use protocol::{
     agent::{DeliveryError, Notification, RetryAfter},
-    document::{Mail, Security, smtp::JobRecipients, template::MESH_ID},
+    document::{Mail, smtp::JobRecipients, template::MESH_ID},
 };
-use rustls_pki_types::{CertificateDer, pem::PemObject};
 use std::{
     collections::{BTreeMap, BTreeSet},
     error::Error,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
     time::Duration,
 };
 use tokio::time::{Instant, timeout_at};
@@ -73,16 +73,27 @@ pub async fn send(
     password: Option<String>,
     message: &Notification,
 ) -> Result<String, DeliveryError> {
+    send_through(mail, (password, None), message).await
+}
+
+/// The password for the server, and the proxy.
+type Access<'a> = (Option<String>, Option<&'a Proxy>);
+
+pub(super) async fn send_through(
+    mail: &Mail,
+    access: Access<'_>,
+    message: &Notification,
+) -> Result<String, DeliveryError> {
     let deadline = Instant::now() + WITHIN;
     let key = format!("{}/{}", message.notifier, id_of(message, true));
     let mut served = unfinished().get(&key).cloned().unwrap_or_default();
     let is_first = served.is_empty();
     let Sent { mut answer, postponed } =
-        send_by(deadline, mail, password.clone(), message, &mut served).await?;
+        send_by(deadline, mail, access.clone(), message, &mut served).await?;
     let JobRecipients { allowed, mut refused } = mail.job_recipients(&message.job_addresses);
     for address in allowed.into_iter().filter(|_| is_first) {
         let copy = Mail { to: vec![address.clone()], ..mail.clone() };
-        match send_by(deadline, &copy, password.clone(), message, &mut BTreeSet::new()).await {
+        match send_by(deadline, &copy, access.clone(), message, &mut BTreeSet::new()).await {
             Ok(_) => answer += &format!("; copy to {address}"),
             Err(error) => refused.push(format!("{address:?}: {}", error.why)),
         }
@@ -108,12 +119,12 @@ pub async fn send(
 async fn send_by(
     deadline: Instant,
     mail: &Mail,
-    password: Option<String>,
+    access: Access<'_>,
     message: &Notification,
     served: &mut BTreeSet<String>,
 ) -> Result<Sent, DeliveryError> {
     let server = format!("{}:{}", mail.host, mail.port);
-    let talk = talk(mail, password, message, &server, served);
+    let talk = talk(mail, access, message, &server, served);
     let late = |_elapsed| {
         let why = format!("{server} did not accept the mail within {WITHIN:?}");
         Err(DeliveryError { perhaps: true, ..DeliveryError::this_time(why) })
@@ -123,7 +134,7 @@ async fn send_by(
 
 async fn talk(
     mail: &Mail,
-    password: Option<String>,
+    (password, proxy): Access<'_>,
     message: &Notification,
     server: &str,
     served: &mut BTreeSet<String>,
@@ -140,30 +151,9 @@ async fn talk(
             }
         }
     };
-    let tls = || -> Result<TlsParameters, DeliveryError> {
-        let mut tls = TlsParameters::builder(mail.host.clone());
-        if let Some(ca) = &mail.ca {
-            tls = tls.certificate_store(CertificateStore::None);
-            for root in roots(ca)? {
-                tls = tls.add_root_certificate(root);
-            }
-        }
-        tls.build().map_err(failed("TLS"))
-    };
-    let hello = hello(mail).await;
-    let at_once = if mail.security == Security::Tls { Some(tls()?) } else { None };
-    let place = (mail.host.as_str(), mail.port);
-    let mut talk = AsyncSmtpConnection::connect_tokio1(place, Some(WITHIN), &hello, at_once, None)
+    let mut talk = smtp_connection::open(mail, proxy, WITHIN * 3 / 4)
         .await
-        .map_err(failed("connecting"))?;
-    if mail.security == Security::StartTls {
-        if !talk.can_starttls() {
-            return Err(DeliveryError::this_time(format!(
-                "{server} does not offer STARTTLS, and the mail is not sent unencrypted: write tls = \"tls\" if the server expects TLS from the start"
-            )));
-        }
-        talk.starttls(tls()?, &hello).await.map_err(failed("STARTTLS"))?;
-    }
+        .map_err(DeliveryError::this_time)?;
     if let (Some(login), Some(password)) = (&mail.login, password) {
         let known = Credentials::new(login.user.clone(), password);
         talk.auth(&[Mechanism::Plain, Mechanism::Login], &known)
@@ -296,68 +286,11 @@ fn one_line(text: &str) -> String {
         .join(" ")
 }
 
-fn roots(ca: &str) -> Result<Vec<Certificate>, DeliveryError> {
-    let wrong = |error: &dyn std::fmt::Display| {
-        DeliveryError::this_time(format!("\"ca\" is no certificate in PEM: {error}"))
-    };
-    let found: Vec<Certificate> = CertificateDer::pem_slice_iter(ca.as_bytes())
-        .map(|der| {
-            let der = der.map_err(|error| wrong(&error))?;
-            Certificate::from_der(der.to_vec()).map_err(|error| wrong(&error))
-        })
-        .collect::<Result<_, DeliveryError>>()?;
-    if found.is_empty() {
-        return Err(wrong(&"it holds none"));
-    }
-    Ok(found)
-}
-
-/// Servers refuse a name without a domain. RFC 5321 allows the address of the host instead.
-async fn hello(mail: &Mail) -> ClientId {
-    let name =
-        rustix::system::uname().nodename().to_string_lossy().trim_end_matches('.').to_owned();
-    let is_full = name.rsplit_once('.').is_some_and(|(_, last)| last.contains(char::is_alphabetic))
-        && name.split('.').all(|part| {
-            !part.is_empty()
-                && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-        });
-    if is_full {
-        return ClientId::Domain(name);
-    }
-    // If the server can't be reached, connecting says why.
-    match own_address(mail).await.unwrap_or(Ipv4Addr::LOCALHOST.into()) {
-        IpAddr::V4(address) => ClientId::Ipv4(address),
-        IpAddr::V6(address) => ClientId::Ipv6(address),
-    }
-}
-
-/// The address from which this host reaches the server. No packet is sent.
-async fn own_address(mail: &Mail) -> Option<IpAddr> {
-    let server = tokio::net::lookup_host((mail.host.as_str(), mail.port)).await.ok()?.next()?;
-    let any: IpAddr =
-        if server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = std::net::UdpSocket::bind((any, 0)).ok()?;
-    socket.connect(server).and_then(|()| socket.local_addr()).ok().map(|own| own.ip())
-}
-
-/// Formats an error with all its causes.
-fn in_words(error: &SmtpError) -> String {
-    let mut words = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !words.contains(&more) {
-            words = format!("{words}: {more}");
-        }
-        cause = error.source();
-    }
-    words
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use protocol::{
+        document::Security,
         ledger::incident::NotificationKind,
         types::id::{IncidentId, Name},
     };
@@ -405,14 +338,5 @@ mod tests {
         assert!(head.contains("To: anna@example.com, ben@example.com"), "{head}");
         assert!(head.contains("Auto-Submitted: auto-generated"), "{head}");
         assert!(body.contains("hearten incident explain INC-42"), "{body}");
-    }
-
-    #[test]
-    fn ca_text_without_a_certificate_is_rejected() {
-        assert!(roots("x").unwrap_err().why.contains("it holds none"));
-        let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        let known = roots(broken).map(|roots| roots.len());
-        // The content of a certificate is checked only when it is used, so reading it may succeed.
-        assert!(known.is_err() || known.is_ok_and(|count| count == 1));
     }
 }

@@ -78,6 +78,14 @@ pub struct Opened {
 }
 
 impl Secrets {
+    /// The value of `${secret:NAME}` in the address of a proxy.
+    #[doc(hidden)]
+    pub fn of_proxy(&self, host: &str, name: &str) -> Result<String, String> {
+        let name = Name::parse(name).map_err(|error| error.to_string())?;
+        let value = self.load().and_then(|all| Ok(all.value(host, &name)?.to_owned()));
+        value.map_err(|error| error.to_string())
+    }
+
     /// The file need not exist.
     pub const fn at(path: PathBuf) -> Self {
         Self { path, of_mesh: None }

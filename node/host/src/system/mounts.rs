@@ -103,10 +103,9 @@ pub(crate) fn mount_points(
         let is_storage = !NO_STORAGE.contains(&mount.kind.as_str())
             && !is_foreign
             && mount.point != Path::new("/dev");
-        if let Some(point) = mount.point.to_str().filter(|point| is_storage && is_wanted(point))
-            && !devices.contains(&mount.device)
-        {
-            points.push(point.to_owned());
+        let point = escaped(&mount.point);
+        if is_storage && is_wanted(&point) && !devices.contains(&mount.device) {
+            points.push(point);
             devices.push(mount.device);
         }
     }
@@ -115,7 +114,27 @@ pub(crate) fn mount_points(
     Ok(points)
 }
 
+/// Writes control characters, and bytes that are no text, as the kernel does. The name of an item can't have them.
+fn escaped(path: &Path) -> String {
+    let octal = |bytes: &[u8]| String::from_iter(bytes.iter().map(|byte| format!("\\{byte:03o}")));
+    let mut text = String::new();
+    for chunk in path.as_os_str().as_encoded_bytes().utf8_chunks() {
+        for one in chunk.valid().chars().map(String::from) {
+            text += &if one.contains(char::is_control) { octal(one.as_bytes()) } else { one };
+        }
+        text += &octal(chunk.invalid());
+    }
+    text
+}
+
+/// The path that an [`escaped`] one stands for.
+fn meant(path: &Path) -> PathBuf {
+    let bytes = path.as_os_str().as_encoded_bytes();
+    if bytes.contains(&b'\\') && !path.exists() { unescaped(bytes) } else { path.to_owned() }
+}
+
 pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
+    let path = &meant(path);
     // Some broken file systems still report their size, so both calls must work.
     let measured = fs::metadata(path).and_then(|found| {
         if !found.file_type().is_block_device() {
@@ -142,6 +161,7 @@ pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
 
 /// A folder on the file system of a path or a device.
 pub(crate) fn folder_of(proc: &Path, path: &Path) -> io::Result<PathBuf> {
+    let path = &meant(path);
     let found = fs::metadata(path)?;
     if found.file_type().is_block_device() {
         return mount_point(proc, path, found.rdev())?

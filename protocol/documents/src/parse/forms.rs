@@ -184,12 +184,20 @@ pub(crate) const DOMAIN: Value = Value::Text(&Form::new("a domain name", |text| 
 
 pub(crate) const CERTIFICATE: Value =
     Value::Text(&Form::secret("a certificate in PEM format", |text| {
-        let fits = text.contains("-----BEGIN CERTIFICATE-----")
-            && text.contains("-----END CERTIFICATE-----")
-            && !text.contains("PRIVATE KEY")
-            && text.len() <= CERTIFICATE_BYTES_MAX;
-        no_reason(fits)
+        no_reason(is_certificate(text))
     }));
+
+pub(crate) const CERTIFICATE_OR_PATH: Value =
+    Value::Text(&Form::secret("a certificate in PEM format, or an absolute path", |text| {
+        no_reason(is_certificate(text) || (is_path(text) && !text.contains("-----BEGIN")))
+    }));
+
+fn is_certificate(text: &str) -> bool {
+    text.contains("-----BEGIN CERTIFICATE-----")
+        && text.contains("-----END CERTIFICATE-----")
+        && !text.contains("PRIVATE KEY")
+        && text.len() <= CERTIFICATE_BYTES_MAX
+}
 
 /// The empty pointer is the whole document.
 pub(crate) const JSON_POINTER: Value = Value::Text(&Form::new("a JSON pointer", |text| {

@@ -7,6 +7,7 @@ use super::{
 use crate::{
     CheckIn, CheckInMethod, MeshSettings, SilencePolicy,
     schema::{DURATION_MAX, DURATION_OR_ZERO, Value, table, words},
+    spec::connection::{CERTIFICATES, ClientSpec, PROXY},
 };
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
@@ -37,6 +38,7 @@ table! {
     /// Settings of the mesh itself.
     MESH = "[mesh]" => SettingsSpec {
         settings: MeshSettings = mesh,
+        check_in_client: ClientSpec = |mesh| Some(ClientSpec::below(mesh, "check_in")),
         web_urls: Vec<String> = |mesh| Some(web_urls(mesh).collect()),
     };
     /// The highest number of voters in the Raft group: 1, 3, 5 or 7.
@@ -95,6 +97,10 @@ table! {
     method: Value::Choice(&words(&CheckInMethod::WORDS)), default = "GET";
     /// The time between two calls.
     every: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "1m";
+    /// An HTTP proxy, as in a check.
+    proxy: PROXY, example = "http://proxy:3128";
+    /// The only certificates to trust, as in a check.
+    ca: CERTIFICATES, example = "/etc/ssl/private-ca.pem";
 }
 
 table! {

@@ -2,7 +2,7 @@
 
 use super::{
     forms::{
-        CERTIFICATE, DOMAIN, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, TEXT,
+        CERTIFICATE_OR_PATH, DOMAIN, MAILBOX, NAME, SECRET, SERVER, SHORT_TEXT, TEMPLATE, TEXT,
         URL_OR_SECRET,
     },
     notification_policy::{ESCALATE, QUIET, ROUTE, policy, routes},
@@ -14,6 +14,7 @@ use crate::{
     Channel, Notifier, Security, Template, Where,
     notifier::{Service, ServiceChannel, WebhookRequest},
     schema::{DURATION_MAX, Value, table, words},
+    spec::connection::{ClientSpec, PROXY},
     table_macro::extends,
 };
 use std::time::Duration;
@@ -56,6 +57,7 @@ table! {
     /// A notifier sends notifications through one channel, or selects other notifiers by routes.
     NOTIFIER = "[[notifier]]" => NotifierSpec {
         notifier: Notifier = notifier,
+        client: ClientSpec = |reader| Some(client(reader)),
     };
     /// The name of the notifier.
     name: NAME, required = true, example = "ops";
@@ -101,8 +103,10 @@ table! {
     user: SHORT_TEXT, needs = "kind=smtp", example = "hearten";
     /// Its password.
     password: SECRET, needs = "kind=smtp", example = "secret:smtp";
-    /// The certificate of a private authority. Default: the authorities that the host trusts.
-    ca: CERTIFICATE, needs = "kind=smtp", example = "'''-----BEGIN CERTIFICATE----- …'''";
+    /// The only certificates to trust: the path of a PEM file, or its text. Default: those of the host.
+    ca: CERTIFICATE_OR_PATH, needs = WITH_SERVER, example = "/etc/ssl/private-ca.pem";
+    /// An HTTP proxy, as in a check.
+    proxy: PROXY, needs = WITH_SERVER, example = "http://proxy:3128";
     /// Allows `tls = "none"` to another host.
     unencrypted: Value::Boolean, default = "false", needs = "kind=smtp";
     /// A program on the leader's host. It receives the notification as JSON on its standard input.
@@ -129,6 +133,9 @@ table! {
     /// Also sends a notification when a step repaired something and no one had been notified.
     repairs: Value::Boolean, default = "false";
 }
+
+const WITH_SERVER: &str =
+    "kind=smtp|webhook|slack|ntfy|pagerduty|telegram|discord|teams|matrix|pushover|gotify";
 
 /// Keys that describe a channel, which a route has not.
 const NOT_FOR_ROUTES: [&str; 7] =
@@ -183,6 +190,20 @@ fn notifier(reader: &mut Reader<'_, '_>) -> Option<Notifier> {
     let (title, text, body) = (template("title"), template("text"), template("body"));
     let name = reader.name("name")?;
     Some(Notifier { name, channel: channel(reader, kind)?, title, text, body, policy })
+}
+
+/// The `ca` of a mail server is in its channel.
+fn client(reader: &mut Reader<'_, '_>) -> ClientSpec {
+    if reader.text("kind") != Some("smtp") {
+        return ClientSpec::read(reader);
+    }
+    if reader.has("proxy") {
+        reader.needs_format(7, "proxy");
+    }
+    if reader.text("ca").is_some_and(|ca| !ca.contains("-----BEGIN")) {
+        reader.needs_format(7, "ca");
+    }
+    ClientSpec { proxy: reader.string("proxy"), ca: None }
 }
 
 fn channel(reader: &mut Reader<'_, '_>, kind: Kind) -> Option<Channel> {

@@ -9,7 +9,10 @@ use super::{
 use crate::{
     Action, Approve, By, Effect, HttpCall, OnUnknown, Retry, Step,
     schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
-    spec::field::Octal,
+    spec::{
+        connection::{CERTIFICATES, ClientSpec, PROXY},
+        field::Octal,
+    },
 };
 use protocol_types::format::{Feature, Format};
 use std::{collections::BTreeMap, time::Duration};
@@ -31,7 +34,9 @@ const STEP_NAME: Value = Value::Text(&Form::new("1 to 64 printable characters", 
 
 table! {
     /// Steps are tried in order, from gentle to drastic. After each step, the trigger is checked again.
-    STEP = "[[runbook.step]]", one_of = &ACTIONS => StepSpec {};
+    STEP = "[[runbook.step]]", one_of = &ACTIONS => StepSpec {
+        client: ClientSpec = |step| Some(ClientSpec::below(step, "http")),
+    };
     /// The name of the step, which the incident shows.
     name: STEP_NAME, required = true, example = "restart nginx";
     /// A script for `/bin/sh`, or a list with a program and its arguments.
@@ -145,6 +150,10 @@ table! {
     status: Value::Either(&STATUS, &Value::List(&STATUS, 2)), example = "[200, 204]";
     /// A text that the answer must contain.
     answer_contains: TEXT, example = "done";
+    /// An HTTP proxy, as in a check.
+    proxy: PROXY, example = "http://proxy:3128";
+    /// The only certificates to trust, as in a check.
+    ca: CERTIFICATES, example = "/etc/ssl/private-ca.pem";
 }
 
 pub(crate) const BODY: Value = Value::Text(&Form::new("a text of up to 64 KiB", |text| {

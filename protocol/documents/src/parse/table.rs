@@ -387,6 +387,12 @@ pub(crate) fn number(digits: &DeInteger<'_>) -> Option<u32> {
     i64::from_str_radix(digits.as_str(), digits.radix()).ok()?.try_into().ok()
 }
 
+pub(crate) fn one_or_more<'a>(value: &'a DeValue<'a>) -> Vec<&'a DeValue<'a>> {
+    value
+        .as_array()
+        .map_or_else(|| vec![value], |items| items.iter().map(|item| item.get_ref()).collect())
+}
+
 /// The digits of a decimal number as they are written.
 pub(crate) fn decimal_text<'a>(value: &'a DeValue<'_>) -> Option<&'a str> {
     match (value.as_integer(), value.as_float()) {

@@ -224,7 +224,7 @@ fn http(it: HttpSpec, is_large: bool) -> Probe {
         body: it.request_body,
         login: it.login,
         follows_redirects: it.follow_redirects,
-        json: it.json,
+        json: it.json.map(|json| json.to_released()),
         identity: it.connection.identity,
         response_millis: it.connection.response_millis,
     };

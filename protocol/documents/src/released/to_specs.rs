@@ -29,10 +29,10 @@ use crate::{
     spec::{
         AgentlessHostSpec, AggregateSpec, AlertSpec, CheckSpec, CommandSpec, ConnectionSpec,
         ContainerSpec, CpuSpec, DiskSpec, DnsSpec, FileSpec, FromSpec, HostSpec, HttpSpec,
-        IcmpSpec, JobSpec, LadderSpec, LimitsSpec, LinkSpec, LoadSpec, LogSpec, MaintenanceSpec,
-        MemorySpec, MeshSpec, NotifierSpec, OverrideSpec, PluginSpec, ProbeSpec, ProcessSpec,
-        RunbookSpec, SecretSpec, SettingsSpec, SmartSpec, Spec, Specs, StepSpec, StreamSpec,
-        SwapSpec, TcpSpec, TriggerSpec, UnitSpec,
+        IcmpSpec, JobSpec, JsonSpec, LadderSpec, LimitsSpec, LinkSpec, LoadSpec, LogSpec,
+        MaintenanceSpec, MemorySpec, MeshSpec, NotifierSpec, OverrideSpec, PluginSpec, ProbeSpec,
+        ProcessSpec, RunbookSpec, SecretSpec, SettingsSpec, SmartSpec, Spec, Specs, StepSpec,
+        StreamSpec, SwapSpec, TcpSpec, TriggerSpec, UnitSpec,
         check::{CHECK, FROM},
         field::{FromTable, Octal, Size},
         kind::Kind,
@@ -345,7 +345,7 @@ fn http(it: HttpProbe, options: RequestOptions) -> ProbeSpec {
         request_body: options.body,
         login: options.login,
         follow_redirects: options.follows_redirects,
-        json: options.json,
+        json: options.json.map(JsonSpec::of_released),
         ..usual()
     })
 }

@@ -1,9 +1,10 @@
-//! The keys that `http` and `tcp` share.
+//! The keys that `http` and `tcp` share, and those of all other connections.
 
 use crate::{
     Expiry, Thresholds, TlsOptions,
     network_probes::ClientIdentity,
     parse::{
+        address,
         forms::{HOST_NAME, PATH, no_reason},
         reader::Reader,
     },
@@ -11,11 +12,43 @@ use crate::{
     spec::thresholds::ordered,
 };
 
-const CERTIFICATES: Value =
+pub(crate) const CERTIFICATES: Value =
     Value::Text(&Form::new("an absolute path, or certificates in PEM", |text| {
         let is_valid = text.starts_with('/') || text.contains("-----BEGIN CERTIFICATE-----");
         no_reason(is_valid && text.len() <= 64 << 10)
     }));
+
+/// It is not quoted in a message, because it may have a password.
+pub(crate) const PROXY: Value = Value::Text(&Form::secret("a proxy, http://HOST:PORT", |text| {
+    let server = text.strip_prefix("http://").ok_or("it must begin with http://")?;
+    let server = server.strip_suffix('/').unwrap_or(server);
+    address::url(text)?;
+    if server.contains(['/', '?', '#']) {
+        return Err("it can't have a path; write a password as ${secret:NAME}".to_owned());
+    }
+    address::host_and_port(server.rsplit('@').next().unwrap_or(server))
+}));
+
+/// How a notifier, a step or the mesh reaches a server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClientSpec {
+    pub proxy: Option<String>,
+    pub ca: Option<String>,
+}
+
+impl ClientSpec {
+    /// Reads the keys of a table that has rows for both.
+    pub(crate) fn read(table: &mut Reader<'_, '_>) -> Self {
+        for key in table.written(&["proxy", "ca"]) {
+            table.needs_format(7, key);
+        }
+        Self { proxy: table.string("proxy"), ca: table.string("ca") }
+    }
+
+    pub(crate) fn below(parent: &mut Reader<'_, '_>, key: &str) -> Self {
+        parent.table(key).map(|mut table| Self::read(&mut table)).unwrap_or_default()
+    }
+}
 
 pub(crate) const OF_TLS: [&str; 5] =
     ["server_name", "ca", "insecure", "client_certificate", "client_key"];
@@ -32,6 +65,9 @@ table! {
     /// The check warns or fails if the certificate of the server expires this soon.
     tls_expires_within: Value::Either(&DURATION, &Value::Table(&EXPIRY)), needs = "http|tcp",
         example = "21d";
+    /// Connects through this HTTP proxy. For a login, write `http://USER:${secret:NAME}@HOST:PORT`. The result is
+    /// `unknown` if the proxy fails.
+    proxy -> Option<String>: PROXY, since = 7, needs = "http|tcp", example = "http://proxy:3128";
     /// The name that the certificate must have, if the address names the server in another way. `http` also sends
     /// it as the header `Host`.
     server_name: HOST_NAME, since = 6, needs = "http|tcp", example = "www.example.org";

@@ -11,11 +11,12 @@
 //! - A table within a document, such as `breaker`, gets a spec of its own with its first new key.
 
 pub(crate) mod check;
-mod connection;
+pub(crate) mod connection;
 mod document;
 mod each;
 pub(crate) mod field;
 pub(crate) mod items;
+mod json;
 pub(crate) mod kind;
 pub(crate) mod kinds;
 mod service;
@@ -42,13 +43,14 @@ pub use crate::{
     },
 };
 pub use check::{CheckSpec, FromSpec, OverrideSpec};
-pub use connection::ConnectionSpec;
+pub use connection::{ClientSpec, ConnectionSpec};
 pub use document::{Spec, Specs};
 pub use each::EachSpec;
 pub use field::{Octal, Size};
 pub use items::ItemsSpec;
+pub use json::{JsonSpec, Number};
 pub use kind::Secrets;
-pub use kinds::*;
+pub use kinds::{tcp::StartTls, *};
 pub use service::{ServiceName, ServiceSpec};
 
 #[cfg(test)]

@@ -14,10 +14,11 @@ use crate::{
     },
     outcome::{Context, Effect, Outcome},
 };
+use protocol_documents::{Jobs, spec::ProbeSpec};
 use protocol_records::{Silence, Trigger};
 use protocol_types::{
     id::{IncidentId, Name},
-    job::{JobEvent, JobRef},
+    job::{JobEvent, JobRef, Ping, Signal},
     refusal::Refusal,
     time::format_span,
 };
@@ -39,7 +40,8 @@ pub(crate) fn apply_job_events(
     if let Some(refused) = nonce.and_then(|nonce| carried.find(context.by, nonce)) {
         return told(refused.clone());
     }
-    let refused = ledger.job_store.take_all(words, context.at);
+    let judged = Vec::from_iter(words.iter().map(|word| harmless_as_success(ledger, word)));
+    let refused = ledger.job_store.take_all(&judged, context.at);
     // If the only event is refused, the whole record is refused.
     if let ([_], [(_, refusal)]) = (words, refused.as_slice()) {
         return Err(refusal.clone());
@@ -49,6 +51,19 @@ pub(crate) fn apply_job_events(
         ledger.job_store.carried.add((context.by, nonce), refused.clone(), is_member);
     }
     told(refused)
+}
+
+fn harmless_as_success(ledger: &Ledger, word: &JobEvent) -> JobEvent {
+    if let JobEvent::Ping(ping @ Ping { signal: Signal::Fail(Some(code)), .. }) = word
+        && let Some(job) = ledger.job_store.find(&ping.job)
+        && ledger.documents.check_specs().any(|check| {
+            matches!(&check.probe, ProbeSpec::Job(spec) if spec.harmless_exit_codes.contains(code)
+                && matches!(&spec.jobs, Jobs::Job(declared) if declared.name == job.name))
+        })
+    {
+        return JobEvent::Ping(Ping { signal: Signal::Success, ..ping.clone() });
+    }
+    word.clone()
 }
 
 /// Applies the leader's list of jobs that have been silent for too long.

@@ -10,7 +10,7 @@ use std::{
     time::SystemTime,
 };
 
-fn append(path: &Path, text: &str) {
+pub(super) fn append(path: &Path, text: &str) {
     fs::File::options()
         .create(true)
         .append(true)
@@ -158,10 +158,13 @@ async fn cpu_and_swap_are_averaged_over_their_period() {
     for lines in checks {
         is(&run_with(&tools, lines, LONG).await, Verdict::Pass, "were 0 %");
     }
-    fs::write(proc.path().join("stat"), "cpu  980 5 107 9000 8 0 0 0 80 0\ncpu0 1").unwrap();
+    fs::write(proc.path().join("stat"), "cpu  985 0 107 9000 8 0 0 0 80 0\ncpu0 1").unwrap();
     is(&run_with(&tools, checks[0], LONG).await, Verdict::Warn, "92 % busy");
     is(&run_with(&tools, checks[1], LONG).await, Verdict::Warn, "8 % iowait");
     is(&run_with(&tools, checks[2], LONG).await, Verdict::Unknown, "of 5m");
+
+    fs::write(proc.path().join("stat"), "cpu  988 97 107 9000 8 0 0 0 80 0\ncpu0 1").unwrap();
+    is(&run_with(&tools, checks[0], LONG).await, Verdict::Pass, "3 % busy");
 
     let swap = async |total: u32, free: u32, lines: &str| {
         fs::write(
@@ -211,4 +214,98 @@ async fn pattern_lists_real_file_systems_and_names_its_limit() {
         Verdict::Unknown,
         "4 file systems match, but only 3 are checked",
     );
+}
+
+#[tokio::test]
+async fn mount_point_that_is_no_text_is_covered_and_measured() {
+    use std::{ffi::OsStr, os::unix::ffi::OsStrExt};
+    let proc = tempfile::tempdir().unwrap();
+    fs::create_dir(proc.path().join("self")).unwrap();
+    fs::create_dir(proc.path().join(OsStr::from_bytes(b"caf\xe9\t1"))).unwrap();
+    let point = format!("{}/caf\\351\\0111", proc.path().display());
+    let tools = Tools {
+        facts: Facts::of(Places { proc: proc.path().into(), ..Places::default() }),
+        ..tools()
+    };
+    let list = async |point: &str| {
+        fs::write(
+            proc.path().join("self/mountinfo"),
+            format!("1 1 8:1 / {point} rw - ext4 x rw\n"),
+        )
+        .unwrap();
+        observe(&written("disk = '*'"), &Environment::default(), &tools, None).await
+    };
+    assert_eq!(list(&point).await.1, Some(Observation::Items(vec![point.clone()])));
+    assert!(run(&format!("disk = '{point}'")).await.summary.contains("% full"));
+    is(&list(&"/long".repeat(60)).await.0, Verdict::Unknown, "needs its own check");
+}
+
+#[tokio::test]
+async fn large_or_compressed_dump_is_searched_to_its_end() {
+    let (folder, tools) = (tempfile::tempdir().unwrap(), tools());
+    let dump =
+        format!("-- begin\n{}-- Dump completed\n", format!("{}\n", "x".repeat(999)).repeat(17_000));
+    let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::none());
+    packed.write_all(dump.as_bytes()).unwrap();
+    let packed = packed.finish().unwrap();
+    for (name, content) in
+        [("a.sql", dump.as_bytes()), ("a.gz", &packed), ("cut.gz", &packed[..99_999])]
+    {
+        fs::write(folder.path().join(name), content).unwrap();
+    }
+    for (name, keys, verdict, part) in [
+        ("a.sql", "contains = 'Dump completed'", Verdict::Pass, "was written"),
+        ("a.sql", "contains = 'begin', not_contains = 'ERROR'", Verdict::Pass, "was written"),
+        ("a.sql", "contains = 'nowhere'", Verdict::Fail, "does not contain"),
+        ("a.sql", "not_contains = 'completed'", Verdict::Fail, "line 17002 does"),
+        ("a.gz", "contains = 'Dump completed'", Verdict::Pass, "was written"),
+        ("cut.gz", "contains = 'Dump completed'", Verdict::Fail, "breaks off"),
+        ("", "max_size = '1MiB'", Verdict::Fail, "holds at least"),
+        ("", "max_size = '1GiB', min_bytes = 20000000", Verdict::Pass, "was written"),
+    ] {
+        let lines = format!("file = {{ path = '{}/{name}', {keys} }}", folder.path().display());
+        is(&run_with(&tools, &lines, 60 * LONG).await, verdict, part);
+    }
+}
+
+#[test]
+fn search_that_runs_out_of_time_continues_in_the_next_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("dump");
+    fs::write(&path, "a line\n".repeat(400_000) + "ERROR\n").unwrap();
+    let ProbeSpec::File(probe) = spec("file = { path = '/a', not_contains = 'ERROR' }").probe
+    else {
+        panic!("a file")
+    };
+    let mut searches = file_content::Searches::default();
+    let mut look = || {
+        searches
+            .fault(&probe, &path, &path.metadata().unwrap(), Instant::now())
+            .map(|(verdict, _)| verdict)
+    };
+    assert_eq!(
+        [look(), look(), look(), look()],
+        [Verdict::Unknown, Verdict::Unknown, Verdict::Fail, Verdict::Fail].map(Some)
+    );
+    fs::write(&path, "fine\n").unwrap();
+    assert_eq!(look(), None);
+}
+
+#[tokio::test]
+async fn file_that_must_be_absent_fails_when_it_is_there_for_too_long() {
+    let folder = tempfile::tempdir().unwrap();
+    let look = async |name: &str, keys: &str| {
+        run(&format!(
+            "file = {{ path = '{}/{name}', absent = true{keys} }}",
+            folder.path().display()
+        ))
+        .await
+    };
+    is(&look("a.lock", "").await, Verdict::Pass, "there is no");
+    is(&look("*.lock", "").await, Verdict::Pass, "there is no");
+    let lock = fs::File::create(folder.path().join("a.lock")).unwrap();
+    is(&look("*.lock", "").await, Verdict::Fail, "a.lock exists");
+    is(&look("a.lock", ", max_age = '1h'").await, Verdict::Pass, "exists");
+    lock.set_modified(SystemTime::now() - Duration::from_secs(7_200)).unwrap();
+    is(&look("a.lock", ", max_age = '1h'").await, Verdict::Fail, "written 2h");
 }

@@ -1,9 +1,11 @@
 //! Tests for all kinds of checks, with real servers and the real kernel.
 
+mod connections;
 mod files;
 mod host;
 mod masked_output;
 mod requests;
+mod rotations;
 mod services;
 mod tls;
 mod watching;
@@ -30,20 +32,27 @@ pub(crate) fn tools() -> Tools {
 }
 
 /// Parses a check from these TOML lines.
-fn written(lines: &str) -> Check {
-    let text = format!("[[check]]\nname = \"it\"\nevery = \"30s\"\n{lines}\n");
+fn spec(lines: &str) -> CheckSpec {
+    let text = format!(
+        "[[check]]
+name = \"it\"
+every = \"30s\"
+{lines}
+"
+    );
     let source = Source { file: "it.toml".to_owned(), text };
     let parsed = parse(&source).unwrap_or_else(|problems| panic!("{problems}"));
-    let protocol::document::Document::Check(check) = parsed[0].document.clone() else {
-        panic!("a check")
-    };
-    check
+    parsed[0].spec().as_check().unwrap().clone()
+}
+
+fn written(lines: &str) -> Check {
+    spec(lines).to_released()
 }
 
 async fn run_with(tools: &Tools, lines: &str, timeout: Duration) -> CheckRun {
-    let check = Check { timeout, ..written(lines) };
+    let check = CheckSpec { timeout, ..spec(lines) };
     let variables = BTreeMap::from([("HEARTEN_HOST".to_owned(), "web-1".to_owned())]);
-    run_check(&check, &Environment::from(variables), tools).await
+    run_spec(&check, &Environment::from(variables), tools, None).await.0
 }
 
 /// Asserts the verdict, and a part of the summary.
@@ -57,6 +66,6 @@ fn is(run: &CheckRun, verdict: Verdict, part: &str) {
     );
 }
 
-async fn run(lines: &str) -> CheckRun {
+pub(super) async fn run(lines: &str) -> CheckRun {
     run_with(&tools(), lines, LONG).await
 }

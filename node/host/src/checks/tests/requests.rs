@@ -24,6 +24,7 @@ fn routes(other: Option<SocketAddr>) -> Router {
         .route("/slow", get(slow))
         .route("/empty", get(async || StatusCode::NO_CONTENT))
         .route("/json", get(async || r#"{"status":"green","queue":{"length":7.0},"up":true}"#))
+        .route("/nodes", get(async || r#"[{"name":"db","up":true,"lag":0.25},{"name":"a/b","up":false,"lag":-3}]"#))
         .route("/moved", get(async || Redirect::to("/echo")))
         .route("/303", any(async |uri: Uri| Redirect::to(uri.query().unwrap())))
         .route("/307", any(async |uri: Uri| Redirect::temporary(uri.query().unwrap())))
@@ -67,6 +68,31 @@ async fn http_check_sends_and_judges_what_is_written() {
         ("json", "json = { at = '/queue/length', is = 7, min = 7, max = 7 }", Verdict::Pass, "200"),
         ("json", "json = { at = '/queue/length', max = 6 }", Verdict::Fail, "not at most 6"),
         ("json", "json = { at = '/status', min = 0 }", Verdict::Fail, "not at least 0"),
+        ("nodes", "json = { at = '/name=db/up', is = true }", Verdict::Pass, "200"),
+        (
+            "nodes",
+            "json = { at = '/name=a~1b/up', is = true }",
+            Verdict::Fail,
+            "/name=a~1b/up is false",
+        ),
+        ("nodes", "json = { at = '/name=web/up' }", Verdict::Fail, "has no /name=web/up"),
+        ("nodes", "json = { at = '/*/up', is = true }", Verdict::Fail, "/1/up is false, not true"),
+        ("nodes", "json = { at = '/*/lag', min = -3, max = 0.25 }", Verdict::Pass, "200"),
+        (
+            "nodes",
+            "json = { at = '/*/lag', min = -2.5 }",
+            Verdict::Fail,
+            "is -3, not at least -2.5",
+        ),
+        (
+            "nodes",
+            "json = { at = '/0/lag', is = 0.25, max = 0.2 }",
+            Verdict::Fail,
+            "not at most 0.2",
+        ),
+        ("json", "json = { at = '/queue/*', max = 7 }", Verdict::Pass, "200"),
+        ("json", "not_contains = 'red'", Verdict::Pass, "200"),
+        ("json", "not_contains = { matches = 'gr.en' }", Verdict::Fail, "must not match gr.en"),
         ("json", "json = { at = '/nothing' }", Verdict::Fail, "has no /nothing"),
         ("echo", "json = { at = '' }", Verdict::Fail, "no JSON"),
         ("slow", "response_time = { warn = '50ms' }", Verdict::Warn, "but took"),

@@ -26,7 +26,7 @@ table! {
     fail: PERCENT, example = "98";
     /// The period of the average. `0s` means since the last run.
     over: PERIOD, default = "5m";
-    /// The time that counts. `busy` is all but idle time and waiting for disks.
+    /// The time that counts. `busy` is all but idle time, waiting for disks, and work with a low priority (`nice`).
     of -> CpuTime: Value::Choice(&words(&CpuTime::WORDS)), default = "busy";
 }
 

@@ -14,6 +14,7 @@ use crate::{
         text_match::BODY_TEXT,
     },
 };
+use std::net::Ipv6Addr;
 
 const DNS_NAME: Value = Value::Text(&Form::new("a domain name", |text| {
     let is_label = |label: &str| {
@@ -21,7 +22,11 @@ const DNS_NAME: Value = Value::Text(&Form::new("a domain name", |text| {
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
     let name = text.strip_suffix('.').unwrap_or(text);
-    no_reason(text == "." || (name.len() <= 253 && name.split('.').all(is_label)))
+    no_reason(
+        text == "."
+            || text.parse::<Ipv6Addr>().is_ok()
+            || (name.len() <= 253 && name.split('.').all(is_label)),
+    )
 }));
 
 table! {
@@ -37,7 +42,7 @@ table! {
         /// Its key is outside of this table.
         response_millis: Thresholds = |_| Some(Thresholds::default()),
     };
-    /// The name to look up.
+    /// The name to look up. For `PTR`, it can be an IP address.
     name -> String: DNS_NAME, required = true, example = "www.example.org";
     /// The type of the records.
     type: Value::Choice(&words(&RecordType::WORDS)), default = "A";
@@ -62,6 +67,13 @@ impl Kind for DnsSpec {
     }
 
     fn validate(table: &mut Reader<'_, '_>) {
+        if table.text("name").is_some_and(|name| name.contains(':')) {
+            table.needs_format(7, "name");
+            if table.text("type") != Some("PTR") {
+                let hint = "write type = \"PTR\"";
+                table.complain("name", "an IP address only has a record for its name", Some(hint));
+            }
+        }
         if table.boolean("any_reply") && table.has("expect") {
             table.complain(
                 "expect",

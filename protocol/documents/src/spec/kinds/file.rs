@@ -30,11 +30,13 @@ table! {
     FILE = "file" => FileSpec {};
     /// The file. With wildcards, `max_age` and `min_bytes` apply to the newest match, and all other keys to each one.
     path -> String: PATH, required = true, example = "/var/backups/last";
+    /// The check fails if such a file exists. With `max_age`, only an older one counts.
+    absent -> bool: Value::Boolean, since = 7, default = "false";
     /// The check fails if the file was changed longer ago.
     max_age -> Option<Duration>: DURATION, example = "26h";
     /// The check fails if the file is smaller.
     min_bytes -> u32: Value::Number { min: 0, max: u32::MAX }, default = "0";
-    /// The check fails if the file is larger.
+    /// The check fails if the file is larger. The size of a folder is that of all files in it.
     max_size -> Option<Size>: SIZE, since = 6, example = "100MiB";
     /// A text or a pattern that one of its lines must contain.
     contains -> Option<TextMatch>: TEXT_OR_PATTERN, since = 6, example = "Dump completed";
@@ -61,6 +63,15 @@ impl Kind for FileSpec {
     }
 
     fn validate(table: &mut Reader<'_, '_>) {
+        if table.boolean("absent") {
+            let keys = FILE.keys.iter().map(|key| key.name);
+            for key in table.written(&Vec::from_iter(keys)) {
+                if !["path", "absent", "max_age"].contains(&key) {
+                    let message = format!("\"{key}\" has no effect with \"absent\"");
+                    table.complain(key, &message, Some("write a second check"));
+                }
+            }
+        }
         let least = table.number("min_bytes").map(u64::from);
         if table.text("max_size").and_then(parse_size).is_some_and(|most| Some(most) < least) {
             table.complain("max_size", "\"max_size\" must not be less than \"min_bytes\"", None);

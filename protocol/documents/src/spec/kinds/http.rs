@@ -2,17 +2,18 @@
 
 use crate::{
     TextMatch,
-    network_probes::{JsonTest, UNIX},
+    network_probes::UNIX,
     parse::{
-        forms::{JSON_POINTER, SECRET, SHORT_TEXT, TEXT, URL_OR_SOCKET},
+        forms::{SECRET, SHORT_TEXT, TEXT, URL_OR_SOCKET},
         reader::Reader,
         step::{BODY, STATUS, headers},
-        table::number,
+        table::{number, one_or_more},
     },
     schema::{Table, Value, table},
     spec::{
         connection::ConnectionSpec,
         field::Field,
+        json::{JSON, JsonSpec},
         kind::{Kind, Secrets},
         text_match::{BODY_TEXT, TEXT_OR_PATTERN},
     },
@@ -24,8 +25,6 @@ use toml::de::DeValue;
 const STATUSES: Value =
     Value::Either(&STATUS, &Value::OneOrMore(&Value::Any("a range such as \"200-299\"")));
 
-const COUNT: Value = Value::Number { min: 0, max: u32::MAX };
-
 table! {
     KEYS = "[[check]]" => HttpSpec {
         url: String = |check| check.string("http"),
@@ -35,7 +34,7 @@ table! {
         body: Option<TextMatch> = |check| Some(expected_body(check)),
         /// A user, and the secret with the password.
         login: Option<(String, Name)> = |check| Some(login(check)),
-        json: Option<JsonTest> = |check| Some(check.table("json").and_then(json_test)),
+        json: Option<JsonSpec> = |check| Some(check.table("json").and_then(JsonSpec::read)),
         connection: ConnectionSpec = ConnectionSpec::from_table,
     };
     /// An HTTP request. The check passes if the server answers with the expected status. A Unix socket is
@@ -58,6 +57,10 @@ table! {
     body: TEXT_OR_PATTERN, needs = "http", example = "ok";
     /// The same as a text in `body`, under the name that a step uses.
     answer_contains: BODY_TEXT, since = 6, needs = "http", example = "ok";
+    /// A text or a pattern that the answer must not contain.
+    not_contains -> Option<TextMatch>: TEXT_OR_PATTERN, since = 7, needs = "http", example = "Fatal error";
+    /// Speaks only HTTP/2, also without TLS. Default: HTTP/1.1.
+    http2 -> bool: Value::Boolean, since = 7, default = "false", needs = "http";
     /// A field that the answer must have.
     json: Value::Table(&JSON), since = 6, needs = "http", example = "{ at = \"/status\", is = \"green\" }";
 }
@@ -71,19 +74,6 @@ table! {
     password: SECRET, required = true, example = "secret:monitor";
 }
 
-table! {
-    /// A field that the JSON answer must have.
-    JSON = "json";
-    /// Its place, as a JSON pointer.
-    at: JSON_POINTER, required = true, example = "/status";
-    /// The value that it must have, or a list of them.
-    is: Value::OneOrMore(&Value::Any("a string, a whole number, true or false")), example = "\"green\"";
-    /// The lowest number that it may be.
-    min: COUNT, example = "1";
-    /// The highest number that it may be.
-    max: COUNT, example = "1000";
-}
-
 impl Kind for HttpSpec {
     const KEYS: Table = KEYS;
     const SINCE: u32 = 4;
@@ -92,7 +82,12 @@ impl Kind for HttpSpec {
 
     fn secrets(&self) -> Secrets<'_> {
         Secrets {
-            texts: self.headers.values().chain(&self.request_body).collect(),
+            texts: self
+                .headers
+                .values()
+                .chain(&self.request_body)
+                .chain(&self.connection.proxy)
+                .collect(),
             names: self.login.iter().map(|(_, secret)| secret).collect(),
             ..Secrets::QUOTED
         }
@@ -123,12 +118,32 @@ impl Kind for HttpSpec {
         if plain == Some(UNIX) {
             reader.needs_format(6, "http");
         }
-        let tests_body = ["body", "answer_contains", "json"].iter().any(|key| reader.has(key));
+        refuse_dead_ends(reader, plain);
+        let tests_body =
+            ["body", "answer_contains", "not_contains", "json"].iter().any(|key| reader.has(key));
         if reader.text("method") == Some("HEAD") && tests_body {
             let hint = "leave \"method\" out";
             reader.complain("method", "the answer to \"HEAD\" has no body to test", Some(hint));
         }
     }
+}
+
+/// `plain` is the scheme of an address without TLS.
+fn refuse_dead_ends(reader: &mut Reader<'_, '_>, plain: Option<&str>) {
+    let (has_proxy, has_http2) = (reader.has("proxy"), reader.boolean("http2"));
+    let names_host = reader.entries("headers").any(|(name, _)| name.eq_ignore_ascii_case("host"));
+    let (key, message, hint) = if has_proxy && plain == Some(UNIX) {
+        ("proxy", "a proxy can't reach a Unix socket", "leave it out")
+    } else if has_proxy && reader.has("server_name") {
+        ("proxy", "a proxy would connect to \"server_name\"", "write that name in the address")
+    } else if has_proxy && has_http2 && plain.is_some() {
+        ("http2", "a proxy passes HTTP/2 on only with TLS", "use https://")
+    } else if has_http2 && names_host {
+        ("http2", "HTTP/2 has no header \"host\"", "write that name as \"server_name\"")
+    } else {
+        return;
+    };
+    reader.complain(key, message, Some(hint));
 }
 
 fn expected_body(check: &mut Reader<'_, '_>) -> Option<TextMatch> {
@@ -178,34 +193,4 @@ fn status_range(value: &DeValue<'_>) -> Option<(u16, u16)> {
     }
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     first.parse().ok().zip(last.parse().ok())
-}
-
-fn one_or_more<'a>(value: &'a DeValue<'a>) -> Vec<&'a DeValue<'a>> {
-    value
-        .as_array()
-        .map_or_else(|| vec![value], |items| items.iter().map(|item| item.get_ref()).collect())
-}
-
-fn json_test(mut table: Reader<'_, '_>) -> Option<JsonTest> {
-    let as_text = |value: &DeValue<'_>| {
-        let integer = value
-            .as_integer()
-            .and_then(|digits| i64::from_str_radix(digits.as_str(), digits.radix()).ok());
-        let text = value.as_str().map(str::to_owned).or(integer.map(|integer| integer.to_string()));
-        text.or(value.as_bool().map(|truth| truth.to_string()))
-    };
-    let is: Option<Vec<String>> =
-        table.value("is").into_iter().flat_map(one_or_more).map(as_text).collect();
-    if is.is_none() {
-        table.complain(
-            "is",
-            "\"is\" must be a string, a whole number, true or false",
-            Some("for other numbers, write \"min\" and \"max\""),
-        );
-    }
-    let (min, max) = (table.number("min"), table.number("max"));
-    if max.is_some() && min > max {
-        table.complain("max", "\"max\" must not be less than \"min\"", None);
-    }
-    Some(JsonTest { at: table.string("at")?, is: is?, min, max })
 }

@@ -5,6 +5,7 @@ use crate::{
     parse::{
         forms::{SHA256, SHORT_TEXT, TEXT, no_reason},
         reader::Reader,
+        table::{number, one_or_more},
     },
     probe::RunTime,
     schema::{DURATION, DURATION_MAX, DURATION_OR_ZERO, Form, Table, Value, table, words},
@@ -22,7 +23,8 @@ use protocol_types::{
 use std::time::Duration;
 
 /// Keys that only apply to a job that its check declares.
-const OF_A_JOB: [&str; 10] = [
+const OF_A_JOB: [&str; 11] = [
+    "harmless_exit_codes",
     "period",
     "cron",
     "on_calendar",
@@ -56,6 +58,7 @@ pub(crate) const JOB: Value = Value::Text(&Form::new("the name of a job", |text|
 table! {
     KEYS = "[[check]]" => JobSpec {
         jobs: Jobs = jobs,
+        harmless_exit_codes: Vec<u8> = |check| Some(exit_codes(check)),
         run_time: Option<RunTime> = |check| Some(check.text("run_time").and_then(run_time)),
     };
     /// The name of a job that has to check in; or the labels of jobs that were registered by a request.
@@ -84,6 +87,8 @@ table! {
     alert_text: TEXT, needs = "job", example = "The backup is missing.";
     /// The SHA-256 of a UUID that the job may use instead of its name, as at Healthchecks.io.
     uuid_sha256 -> Option<[u8; 32]>: SHA256, needs = "job";
+    /// Exit codes that count as a success, like 0.
+    harmless_exit_codes: Value::List(&Value::Number { min: 1, max: 255 }, 255), since = 7, needs = "job", example = "[24]";
     /// How long a job has to fail before this is a problem.
     failing_for -> Duration: DURATION_OR_ZERO, default = "0s", needs = "job", example = "2m";
     /// Jobs that were registered by a request are forgotten after this time without a check-in.
@@ -134,6 +139,11 @@ fn jobs(reader: &mut Reader<'_, '_>) -> Option<Jobs> {
     } else {
         Jobs::Those(reader.selector("job"))
     })
+}
+
+fn exit_codes(reader: &Reader<'_, '_>) -> Vec<u8> {
+    let values = reader.value("harmless_exit_codes").into_iter().flat_map(one_or_more);
+    values.filter_map(|value| number(value.as_integer()?)?.try_into().ok()).collect()
 }
 
 fn run_time(text: &str) -> Option<RunTime> {

@@ -20,13 +20,13 @@ table! {
     LOG = "log", one_of = &["path", "unit", "journal"] => LogSpec {
         source: LogSource = |table| Some(table.string("path").map_or(LogSource::Journal(table.string("unit")), LogSource::File)),
     };
-    /// A log file. It is followed through rotations.
+    /// A log file, or several with wildcards. It is followed through rotations.
     path: PATH, example = "/var/log/nginx/error.log";
     /// The journal of a systemd unit.
     unit: JOURNAL_UNIT, example = "nginx";
     /// The whole journal, with the messages of the kernel.
     journal: Value::True, example = "true";
-    /// The lines that count.
+    /// The lines that count. With `\n`, it matches several lines.
     matches -> Pattern: PATTERN, required = true, example = "ERROR|FATAL";
     /// Lines that don't count, even if they match.
     ignore -> Option<Pattern>: PATTERN, example = "favicon";

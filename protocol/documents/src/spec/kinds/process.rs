@@ -46,6 +46,8 @@ table! {
     pidfile -> Option<String>: PATH, since = 6, example = "/run/nginx.pid";
     /// Processes in containers don't count.
     host_only -> bool: Value::Boolean, since = 6, default = "false";
+    /// Only the oldest of these processes counts.
+    oldest -> bool: Value::Boolean, since = 7, default = "false";
     /// All descendants count too, for the number and for the limits.
     children -> bool: Value::Boolean, since = 6, default = "false";
     /// The processor use since the last run that leads to a warning, in percent of one core.
