@@ -1,6 +1,9 @@
 //! Crontabs: each job becomes a check that expects it. Cron still runs the job, with a wrapper.
 
 use crate::{
+    cron_script::{
+        has_marked_bytes, quoted, script_length, with_harmless_guards, with_marked_bytes,
+    },
     files::File,
     output::{Import, Keys, NoteKind, Output, Place},
 };
@@ -35,6 +38,7 @@ pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
         let name = path.file_name().filter(|_| path.starts_with("/var/spool/cron"))?;
         Some(name.to_string_lossy().into_owned())
     });
+    let origin = origin(path, owner.as_deref());
     let (mut shell, mut zone) = ("/bin/sh", options.time_zone.as_deref());
     for (at, line) in file.lines() {
         match variable(line) {
@@ -49,9 +53,10 @@ pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
             }
             None => {
                 out.import.found += 1;
-                let job =
-                    Line { at: &at, options, owner: owner.as_deref(), names_users, shell, zone };
-                match job.translate(line, &mut out) {
+                let (owner, origin) = (owner.as_deref(), origin.as_str());
+                let job = Line { at: &at, options, owner, origin, names_users, shell, zone };
+                let exact = file.foreign_lines.get(&at.line).map(|bytes| with_marked_bytes(bytes));
+                match job.translate(exact.as_deref().unwrap_or(line), &mut out) {
                     Ok(()) => out.import.translated += 1,
                     Err((kind, why)) => out.note(&at, kind, why),
                 }
@@ -59,6 +64,18 @@ pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
         }
     }
     Ok(out.finish())
+}
+
+/// What tells the jobs of this file from those of the other crontabs of its host. `/etc/crontab` needs nothing.
+fn origin(path: &Path, owner: Option<&str>) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    match owner {
+        Some(owner) => format!("user-{owner}"),
+        None if name == "crontab" || path.starts_with("/dev") || path.starts_with("/proc") => {
+            String::new()
+        }
+        None => name.into_owned(),
+    }
 }
 
 fn variable(line: &str) -> Option<(&str, &str)> {
@@ -106,6 +123,7 @@ struct Line<'a> {
     at: &'a Place,
     options: &'a CronOptions,
     owner: Option<&'a str>,
+    origin: &'a str,
     names_users: bool,
     shell: &'a str,
     zone: Option<&'a str>,
@@ -131,15 +149,24 @@ impl Line<'_> {
         let host = &self.options.host;
         let wrapped_name =
             command.split_once("hearten job run ").map(|(_, rest)| first_word(rest).0);
-        let name = out.name(
-            &wrapped_name.map_or_else(|| format!("{host}-{}", subject(command)), str::to_owned),
-        );
+        let name =
+            out.name(&wrapped_name.map_or_else(
+                || format!("{host}-{}-{}", self.origin, subject(command)),
+                str::to_owned,
+            ));
         let user = Some(column).filter(|_| self.names_users).or(self.owner);
         let mut keys: Keys =
             vec![("job", name.as_str().into()), ("cron", schedule.as_str().into())];
         keys.extend(self.zone.map(|zone| ("time_zone", zone.into())));
         keys.push(("host", host.into()));
         keys.extend(user.filter(|user| *user != "root").map(|user| ("user", user.into())));
+        let input = command.split_at(script_length(command)).1;
+        if has_marked_bytes(if wrapped_name.is_some() { command } else { input }) {
+            return Err((
+                NoteKind::Skipped,
+                "this line is not UTF-8: wrap the job by hand".to_owned(),
+            ));
+        }
         let wrapped =
             if wrapped_name.is_some() { command.to_owned() } else { self.wrap(&name, command) };
         let new_line =
@@ -155,11 +182,13 @@ impl Line<'_> {
         Ok(())
     }
 
-    /// Cron sends everything after a `%` to standard input, even within quotation marks.
     fn wrap(&self, name: &str, command: &str) -> String {
-        let input = command.match_indices('%').find(|(at, _)| !command[..*at].ends_with('\\'));
-        let (script, input) = command.split_at(input.map_or(command.len(), |(at, _)| at));
-        let quoted = script.replace('\'', r#"'"'"'"#);
+        let (script, input) = command.split_at(script_length(command));
+        let quoted = if self.shell.ends_with("csh") {
+            quoted(script)
+        } else {
+            quoted(&with_harmless_guards(script))
+        };
         let (program, shell) = (&self.options.program, self.shell);
         let wrapper = format!("{program} job run {name} --");
         // The job must outlive an uninstall. The shell would not remove quotes from the output of `echo`.
@@ -171,7 +200,7 @@ impl Line<'_> {
         } else {
             wrapper
         };
-        format!("{wrapper} {shell} -c '{quoted}'{input}")
+        format!("{wrapper} {shell} -c {quoted}{input}")
     }
 }
 

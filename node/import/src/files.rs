@@ -2,6 +2,8 @@
 
 use crate::output::{NoteKind, Output, Place};
 use std::{
+    cell::Cell,
+    collections::BTreeMap,
     fs,
     io::{self, Read},
     path::{Path, PathBuf},
@@ -12,6 +14,7 @@ const FILE_BYTES_MAX: u64 = 4 << 20;
 
 /// Includes with wildcards could otherwise multiply without end.
 const FILES_MAX: usize = 10_000;
+const TOTAL_BYTES_MAX: usize = 16 << 20;
 
 pub(crate) struct File {
     pub(crate) path: PathBuf,
@@ -21,7 +24,10 @@ pub(crate) struct File {
     chain: Vec<PathBuf>,
     /// The first file's folder.
     top: PathBuf,
-    count: Rc<std::cell::Cell<usize>>,
+    /// The number and the size of all included files.
+    total: Rc<Cell<(usize, usize)>>,
+    /// The lines that are not UTF-8, by their numbers. `text` has them as Windows-1252.
+    pub(crate) foreign_lines: BTreeMap<usize, Vec<u8>>,
 }
 
 impl File {
@@ -34,14 +40,23 @@ impl File {
         {
             return Err(io::Error::other("it is not a text of at most 4 MiB"));
         }
+        let lines = (1..)
+            .zip(bytes.split(|byte| *byte == b'\n'))
+            .filter(|_| !protocol::text::has_utf16_mark(&bytes));
+        let foreign = lines.filter(|(_, line)| {
+            str::from_utf8(line).is_err() && !line.trim_ascii().starts_with(b"#")
+        });
         Ok(Self {
+            foreign_lines: foreign
+                .map(|(number, line)| (number, line.trim_ascii().to_vec()))
+                .collect(),
             path: path.to_owned(),
             text: text.trim_start_matches('\u{feff}').to_owned(),
             name: path.display().to_string().into(),
             // A pipe has no real path.
             chain: vec![fs::canonicalize(path).unwrap_or_else(|_| path.to_owned())],
             top: path.parent().unwrap_or(path).to_owned(),
-            count: Rc::default(),
+            total: Rc::default(),
         })
     }
 
@@ -57,6 +72,13 @@ impl File {
             .map(|(number, line)| (self.at(number), line))
     }
 
+    pub(crate) fn note_foreign_lines(&self, out: &mut Output) {
+        for number in self.foreign_lines.keys() {
+            let text = "this line is not UTF-8, so a path or a pattern in it changes";
+            out.note(&self.at(*number), NoteKind::Approximated, text);
+        }
+    }
+
     /// Reads the files that match a pattern.
     pub(crate) fn include(&self, pattern: &str, at: &Place, out: &mut Output) -> Vec<Self> {
         let paths = self.find(pattern, at, out);
@@ -65,16 +87,17 @@ impl File {
         }
         let mut files = Vec::new();
         for path in paths {
-            self.count.set(self.count.get() + 1);
-            match Self::read(&path) {
-                _ if self.count.get() > FILES_MAX => {
-                    out.note(
-                        at,
-                        NoteKind::Mistake,
-                        format!("more than {FILES_MAX} files are included"),
-                    );
-                    break;
-                }
+            let (count, bytes) = self.total.get();
+            if count >= FILES_MAX || bytes > TOTAL_BYTES_MAX {
+                let text = format!(
+                    "more than {FILES_MAX} files or 16 MiB are included: import them in parts"
+                );
+                out.note(at, NoteKind::Mistake, text);
+                break;
+            }
+            let read = Self::read(&path);
+            self.total.set((count + 1, bytes + read.as_ref().map_or(0, |file| file.text.len())));
+            match read {
                 Ok(file) if self.chain.contains(&file.chain[0]) => {
                     out.note(at, NoteKind::Mistake, format!("{} includes itself", path.display()));
                 }
@@ -82,7 +105,7 @@ impl File {
                     file.chain.extend_from_slice(&self.chain);
                     files.push(Self {
                         top: self.top.clone(),
-                        count: Rc::clone(&self.count),
+                        total: Rc::clone(&self.total),
                         ..file
                     });
                 }

@@ -4,6 +4,7 @@
 //! that come out are valid, because `output` reads each one as the mesh would.
 
 mod cron;
+mod cron_script;
 mod files;
 mod monit;
 mod nrpe;

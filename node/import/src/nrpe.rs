@@ -39,6 +39,7 @@ pub fn nrpe(path: &Path, labels: &Labels) -> io::Result<Import> {
 
 impl Configuration {
     fn read(&mut self, file: &File, out: &mut Output) {
+        file.note_foreign_lines(out);
         for (at, line) in file.lines() {
             let Some((key, value)) =
                 line.split_once('=').map(|(key, value)| (key.trim(), value.trim()))

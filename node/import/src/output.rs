@@ -67,6 +67,7 @@ pub(crate) struct Output {
     /// The hosts of all checks that run on a host.
     labels: Labels,
     names: BTreeSet<String>,
+    noted: BTreeSet<String>,
 }
 
 impl Output {
@@ -77,7 +78,7 @@ impl Output {
     pub(crate) fn note(&mut self, at: &Place, kind: NoteKind, text: impl Into<String>) {
         let note = Note { file: at.file.to_string(), line: at.line, kind, text: text.into() };
         // A template is included many times.
-        if !self.import.notes.contains(&note) {
+        if self.noted.insert(note.to_string()) {
             self.import.notes.push(note);
         }
     }
@@ -86,7 +87,11 @@ impl Output {
     pub(crate) fn name(&mut self, wanted: &str) -> String {
         let words = wanted.split(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c));
         let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
-        base.truncate(NAME_BYTES_MAX);
+        if base.len() > NAME_BYTES_MAX {
+            // Two long names from different files may differ only at their ends.
+            let digest = format!("-{:08x}", crc32fast::hash(base.as_bytes()));
+            base.replace_range(NAME_BYTES_MAX - digest.len().., &digest);
+        }
         let base = Some(base.trim_start_matches(['.', '_', '-'])).filter(|base| !base.is_empty());
         let base = base.unwrap_or("check");
         let (mut name, mut number) = (base.to_owned(), 1);

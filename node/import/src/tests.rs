@@ -3,7 +3,7 @@ use protocol::document::{
     bundle::{Bundle, Source},
     validate::read_bundle,
 };
-use std::{fs, path::Path};
+use std::{ffi::OsStr, fs, os::unix::ffi::OsStrExt, path::Path, process::Command};
 
 /// Imports the first of the files, and checks that the mesh would accept the result.
 fn import(files: &[(&str, &str)], read: impl Fn(&Path) -> Import) -> Import {
@@ -28,15 +28,18 @@ fn of_monit(text: &str) -> Import {
 }
 
 fn of_cron(text: &str, user: Option<&str>) -> Import {
-    let options = CronOptions {
+    import(&[("jobs", text)], |path| cron(path, &cron_options(user)).unwrap())
+}
+
+fn cron_options(user: Option<&str>) -> CronOptions {
+    CronOptions {
         host: "db-1".to_owned(),
         user: user.map(str::to_owned),
         is_of_the_system: false,
         known_users: vec!["postgres".to_owned()],
         time_zone: Some("Europe/Paris".to_owned()),
         program: "hearten".to_owned(),
-    };
-    import(&[("jobs", text)], |path| cron(path, &options).unwrap())
+    }
 }
 
 #[track_caller]
@@ -70,8 +73,8 @@ fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
         &import,
         &[
             "name = \"shop\"\nprocess = { pidfile = \"/run/shop.pid\" }\nflapping = false\nevery = \"60s\"",
-            "\"start-with\", \"/bin/sh\", \"-c\", \"/bin/shop stop; /bin/shop start 'a b'\"]\nuser = \"shop\"",
-            "run = \"/bin/shop stop; /bin/shop start 'a b'\"\nuser = \"shop\"\ntimeout = \"90s\"",
+            "\"start-with\", \"/bin/shop\", \"start\", \"a b\"]\nuser = \"shop\"\ntimeout = \"90s\"",
+            "then /bin/shop stop; wait_for 30 '! runs $pid'; fi\nruns $(grep -sm 1 . /run/shop.pid) || runuser -u shop -- /bin/shop start 'a b'\n",
             "http = \"http://localhost:8080/up\"\nstatus = \"100-399\"\nfail_after = 3",
             "children = true, memory_fail = \"1536MiB\"",
             "repeat = { times = 4, within = \"600s\" }",
@@ -81,7 +84,7 @@ fn monit_process_gets_a_check_for_each_test_and_a_runbook_for_each_restart() {
     assert_eq!(import.documents.matches("[[runbook]]").count(), 2, "an alert restarts nothing");
     assert_eq!(
         (import.found, import.translated, notes(&import)),
-        (3, 3, vec![(9, NoteKind::Approximated)])
+        (3, 3, [2, 5, 9].map(|line| (line, NoteKind::Approximated)).into())
     );
 }
 
@@ -103,7 +106,7 @@ fn monit_conditions_become_the_keys_of_checks() {
         (
             "process a matching 'a.*b'",
             "children > 9",
-            "pattern = \"a.*b\", children = true, max = 10",
+            "pattern = \"a.*b\", oldest = true, children = true, max = 10",
         ),
         ("process a pidfile /a", "does not exist for 5 cycles", "fail_after = 5"),
         ("host a address ::1", "failed port 6379 protocol redis", "tcp = \"[::1]:6379\"\nsend ="),
@@ -131,14 +134,23 @@ fn monit_conditions_become_the_keys_of_checks() {
             "content = 'a'",
             "matches = \"a\", ignore = \"b\"",
         ),
-        ("filesystem a path /mnt", "does not exist", "mounted = true"),
+        ("filesystem a path /mnt", "does not exist", "mounted = true, warn = 100"),
         ("host a address a", "failed port 80 protocol http status >= 200", "status = \"200-599\""),
         (
             "host a address a",
             "failed port 80 protocol http status 401 responsetime < 500 milliseconds",
             "status = 401\nresponse_time = { fail = \"500ms\" }",
         ),
-        ("host a address a", "failed port 587 protocol smtp using tls", "tcp = \"a:587\"\nexpect"),
+        (
+            "host a address a",
+            "failed port 587 protocol smtp using tls",
+            "tcp = \"a:587\"\nstarttls = \"smtp\"",
+        ),
+        (
+            "host a address a",
+            "failed port 80 protocol http content != 'Fatal'",
+            "not_contains = { matches = \"Fatal\" }",
+        ),
         (
             "host a address a",
             "failed port 443 protocol https with ssl options {verify: enable}",
@@ -206,8 +218,8 @@ fn monit_service_that_must_not_exist_or_has_a_schedule_is_never_started() {
          check file b path /b\nif exist then alert\n\
          check program c path /c\nevery '0 3 * * *'\nif status != 0 then alert",
     );
-    has(&import, &["min = 0, max = 0"]);
-    assert_eq!(import.documents.matches("[[").count(), 1, "{}", import.documents);
+    has(&import, &["min = 0, max = 0", "absent = true"]);
+    assert_eq!(import.documents.matches("[[").count(), 2, "{}", import.documents);
 }
 
 #[test]
@@ -218,6 +230,126 @@ fn monit_limit_for_restarts_comes_only_from_a_rule_that_ends_them() {
     );
     has(&import, &["times = 3"]);
     assert_eq!((import.translated, notes(&import).pop()), (2, Some((5, NoteKind::Skipped))));
+}
+
+#[test]
+fn monit_restart_takes_its_dependents_along_and_waits_for_each_end() {
+    let folder = tempfile::tempdir().unwrap();
+    let root = folder.path().display();
+    // A process ends a moment after its stop. A stop by pattern must not hit the shell of the step.
+    let control = format!(
+        "cd {root}; echo $1 $2 $(pgrep -cf '^/bin/sh -c .*{root}') >>calls; case $2 in
+         stop) (sleep 0.3; echo $1 ended >>calls; kill $(cat $1.pid)) & ;;
+         start) sleep 60 >/dev/null 2>&1 & echo $! >$1.pid;; esac"
+    );
+    fs::write(folder.path().join("ctl"), control).unwrap();
+    let service = |name: &str, more: &str| {
+        let programs = ["start", "stop"]
+            .map(|verb| format!("{verb} program '/bin/sh {root}/ctl {name} {verb}'\n"));
+        format!("check process {name} pidfile {root}/{name}.pid\n{}{more}\n", programs.concat())
+    };
+    let text = service("web", "depends on app, db")
+        + &service("db", "if failed port 1 then restart")
+        + &service("app", "depends on db");
+    let documents: toml_edit::DocumentMut = of_monit(&text).documents.parse().unwrap();
+    let runbooks = documents["runbook"].as_array_of_tables().unwrap();
+    let restart = runbooks.iter().find(|one| one["name"].as_str() == Some("db-port-1")).unwrap();
+    let calls = || {
+        fs::write(folder.path().join("calls"), "").unwrap();
+        assert!(
+            Command::new("/bin/sh")
+                .args(["-c", restart["step"][0]["run"].as_str().unwrap()])
+                .status()
+                .unwrap()
+                .success()
+        );
+        fs::read_to_string(folder.path().join("calls"))
+            .unwrap()
+            .replace(" 0", "")
+            .replace('\n', ", ")
+    };
+    let starts = "db start, app start, web start, ";
+    let (first, second) = (calls(), calls());
+    assert!(
+        Command::new("sh")
+            .args(["-c", "kill $(cat *.pid)"])
+            .current_dir(&folder)
+            .status()
+            .unwrap()
+            .success()
+    );
+    assert_eq!(first, starts, "what doesn't run isn't stopped");
+    assert_eq!(
+        second,
+        format!("web stop, web ended, app stop, app ended, db stop, db ended, {starts}")
+    );
+}
+
+#[test]
+fn dense_dependencies_and_huge_includes_come_to_an_end() {
+    let service = |n: u32| {
+        format!(
+            "check process s{n} pidfile /a\nstart program '/a'\ndepends on s{}, s{}\n",
+            n - 1,
+            n - 2
+        )
+    };
+    for text in
+        [String::from_iter((2..200).map(service)), String::from_iter((2..200).rev().map(service))]
+    {
+        assert_eq!(of_monit(&text).documents.matches("[[check]]").count(), 198);
+    }
+    let (top, large) = ("include large\n".repeat(9), format!("#{}", "x".repeat(3 << 20)));
+    let import = import(&[("monitrc", &top), ("large", &large)], |path| {
+        monit(path, &Default::default()).unwrap()
+    });
+    assert_eq!(notes(&import), [7, 8, 9].map(|line| (line, NoteKind::Mistake)));
+}
+
+#[test]
+fn jobs_of_two_crontabs_never_share_a_name() {
+    let (folder, long) = (tempfile::tempdir().unwrap(), "a".repeat(60));
+    let files = [
+        ("shop", None),
+        ("wiki", None),
+        ("crontab", None),
+        ("copy", Some("shop")),
+        (&format!("{long}1"), None),
+        (&format!("{long}2"), None),
+    ];
+    let names = files.map(|(name, user)| {
+        fs::write(folder.path().join(name), "0 2 * * * /srv/backup.sh\n").unwrap();
+        let documents = cron(&folder.path().join(name), &cron_options(user)).unwrap().documents;
+        documents.lines().find(|line| line.starts_with("job ")).unwrap().to_owned()
+    });
+    assert_eq!(std::collections::BTreeSet::from_iter(&names).len(), names.len(), "{names:?}");
+}
+
+#[test]
+fn wrapped_job_does_what_the_original_does_and_a_false_guard_is_no_failure() {
+    let folder = tempfile::tempdir().unwrap();
+    let lines: [(&[u8], i32); 9] = [
+        (b"test -d /no/such && echo job", 0),
+        (b"[ -d / ] && command -v no-such >/dev/null && echo job", 0),
+        (b"[ -d /no/such ] && if true; then echo job; fi", 0),
+        (b"[ 'a && b' = c ] && echo job", 0),
+        (b"test -d / && echo job && exit 3", 3),
+        (b"test -d /no/such && echo job || exit 4", 4),
+        (b"test -d /no/such && echo job; echo later; exit 5", 5),
+        (b"cd /no/such 2>&1 && false || exit 6", 6),
+        (b"echo /srv/caf\xe9 '\xfc'", 0),
+    ];
+    for (command, code) in lines {
+        let path = folder.path().join("crontab");
+        fs::write(&path, [b"0 2 * * * root ", command].concat()).unwrap();
+        let documents = cron(&path, &cron_options(None)).unwrap().documents;
+        let wrapped = documents.split_once(" -- ").unwrap().1.lines().next().unwrap();
+        let run = |script: &[u8]| {
+            Command::new("/bin/sh").arg("-c").arg(OsStr::from_bytes(script)).output().unwrap()
+        };
+        let (original, ours) = (run(command), run(wrapped.as_bytes()));
+        assert_eq!((ours.stdout, ours.status.code()), (original.stdout, Some(code)), "{wrapped}");
+    }
 }
 
 #[test]
@@ -254,9 +386,9 @@ fn cron_job_gets_a_check_and_a_line_with_the_wrapper() {
     has(
         &import,
         &[
-            r#"30 2 * * * postgres hearten job run db-1-dump.sh -- /bin/bash -c 'cd / && /opt/dump.sh '"'"'a'"'"' $(date +\%F) >/dev/null'%input"#,
+            r#"30 2 * * * postgres hearten job run db-1-jobs-dump.sh -- /bin/bash -c 'cd / && /opt/dump.sh '"'"'a'"'"' $(date +\%F) >/dev/null'%input"#,
             "cron = \"30 2 * * *\"\ntime_zone = \"Europe/Paris\"\nhost = \"db-1\"\nuser = \"postgres\"",
-            "job = \"db-1-dump.sh-2\"\ncron = \"@daily\"",
+            "job = \"db-1-jobs-dump.sh-2\"\ncron = \"@daily\"",
         ],
     );
     let kinds = [

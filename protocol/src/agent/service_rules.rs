@@ -45,7 +45,9 @@ impl AgentContext {
     }
 
     pub(super) fn is_start_due(&self, incident: &Incident, at: Timestamp) -> bool {
-        self.details_of(incident).has_failed_start
+        // Nothing but the check tells whether a start program has worked.
+        (self.details_of(incident).has_failed_start
+            || incident.step(0).is_some_and(Step::has_start_program))
             && self
                 .ledger
                 .next_start_at(incident, self.has_other_check_recovered(incident, at))

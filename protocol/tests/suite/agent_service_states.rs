@@ -167,3 +167,27 @@ fn failed_start_is_tried_again_soon_after_another_check_has_recovered() {
         assert_eq!(steps(&driver), tries, "{}", driver.history());
     }
 }
+
+#[test]
+fn start_program_is_tried_again_only_while_a_person_is_asked() {
+    let run = "run = ['hearten', 'repair', 'start-with', '/bin/shop']";
+    for (question, is_repeated) in
+        [(format!(", {{ name = 'now', {run}, approve = true }}"), true), (String::new(), false)]
+    {
+        let documents = format!(
+            "[[check]]\nname = 'shop'\nprocess = 'shop'\nevery = '5s'\n\
+             [[runbook]]\nname = 'shop'\non.check = 'shop'\nstep = [{{ name = 'start', {run} }}{question}]\n{NOTIFIER}"
+        );
+        let mut driver = Driver::newest(3, &documents);
+        driver.effects.insert("start".to_owned(), Effect::Fails);
+        driver.pass(15_000);
+        driver.host(2).findings.insert("shop".to_owned(), protocol::types::verdict::Verdict::Fail);
+        driver.pass(200_000);
+        assert_eq!(
+            (steps(&driver) > 2, messages(&driver)),
+            (is_repeated, 1),
+            "{}",
+            driver.history()
+        );
+    }
+}

@@ -85,9 +85,10 @@ impl Subject {
         Some(vec![match self {
             Self::Process(key, value) => ("process", inline(vec![(key, value.into())])),
             Self::File(path) => ("file", path.into()),
+            // If it failed on a full disk, it would mute the checks that depend on it, and so their cleanups.
             Self::Filesystem(path) => (
                 "disk",
-                inline(vec![("path", path.into()), ("mounted", true.into()), ("fail", 100.into())]),
+                inline(vec![("path", path.into()), ("mounted", true.into()), ("warn", 100.into())]),
             ),
             Self::Host(_) | Self::System | Self::Program(..) | Self::Network(_) => return None,
         }])
@@ -104,8 +105,12 @@ impl Subject {
                     let keys = vec![(*key, value.into()), ("min", 0.into()), ("max", 0.into())];
                     Ok(Condition::of("runs", "process", keys))
                 }
-                Self::File(_)
-                | Self::Filesystem(_)
+                Self::File(path) => Ok(Condition::of(
+                    "exists",
+                    "file",
+                    vec![("path", path.into()), ("absent", true.into())],
+                )),
+                Self::Filesystem(_)
                 | Self::Host(_)
                 | Self::System
                 | Self::Program(..)
@@ -173,7 +178,9 @@ fn percent(limit: Limit) -> Result<Value, String> {
 
 fn process(which: (&'static str, Value), words: &mut Words) -> Option<Translated> {
     let topic = words.keyword("cpu totalcpu mem memory totalmem totalmemory children")?;
-    let mut keys = vec![which];
+    // Monit watches only one of the processes that match.
+    let oldest = (which.0 == "pattern").then(|| ("oldest", true.into()));
+    let mut keys = Vec::from_iter([which].into_iter().chain(oldest));
     if words.flag("total") || topic.starts_with("total") || topic == "children" {
         keys.push(("children", true.into()));
     }
@@ -298,11 +305,9 @@ fn system(words: &mut Words) -> Option<Translated> {
     Some(percent(words.limit()?).map(|fail| match (topic.as_str(), part.as_deref()) {
         ("cpu", part) => {
             let of = part.map_or("busy", |part| if part == "wait" { "iowait" } else { part });
-            Condition::of(
-                &format!("cpu-{of}"),
-                "cpu",
-                vec![("fail", fail), ("of", of.into()), ("over", "0s".into())],
-            )
+            let keys = vec![("fail", fail), ("of", of.into()), ("over", "0s".into())];
+            let cpu = Condition::of(&format!("cpu-{of}"), "cpu", keys);
+            if part.is_none() { cpu.but("work with a low priority doesn't count") } else { cpu }
         }
         ("swap", _) => Condition::of("swap", "swap", vec![("fail", fail)]),
         _ => Condition::of("memory", "memory", vec![("fail", fail)]),

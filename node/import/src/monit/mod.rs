@@ -2,7 +2,9 @@
 //! that starts a program becomes a runbook. Without a runbook, Hearten notifies, like `alert`.
 
 mod conditions;
+mod dependencies;
 mod network;
+mod programs;
 mod services;
 mod tokens;
 mod words;
@@ -11,12 +13,16 @@ use crate::{
     files::File,
     output::{Import, Keys, NoteKind, Output, Place, inline, table},
 };
-use conditions::{Condition, Subject, arguments};
-use protocol::{document::careful_steps::START_WITH, types::id::Labels};
+use conditions::{Condition, Subject};
+use dependencies::Dependencies;
+use programs::{Action, Programs};
+use protocol::types::id::Labels;
 use services::{Service, Test, restart_limit};
 use std::{collections::BTreeMap, io, path::Path};
 use toml_edit::Value;
 use words::Words;
+
+const STEP: &str = "[[runbook.step]]";
 
 /// The checks are for the hosts with these labels.
 pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
@@ -48,16 +54,36 @@ pub fn monit(path: &Path, labels: &Labels) -> io::Result<Import> {
             }
         }
     }
-    let mut dependencies = Dependencies { checks, edges: Vec::new() };
-    for (service, subject, name) in services {
-        let depends_on = dependencies.of(&service, &name, &mut out);
+    let (mut dependencies, mut programs, mut parents) =
+        (Dependencies::new(checks), BTreeMap::new(), Vec::new());
+    for (service, subject, name) in &mut services {
+        parents.push(dependencies.add(service, name, &mut out));
+        programs.insert(name.clone(), Programs::read(service, subject, &mut out));
+    }
+    for ((service, subject, name), depends_on) in services.into_iter().zip(parents) {
+        let dependents = dependencies.dependents(&name).unwrap_or_else(|| {
+            if !service.programs.is_empty() {
+                out.note(
+                    &service.at,
+                    NoteKind::Approximated,
+                    "so many services depend on it that its restart leaves them running",
+                );
+            }
+            Vec::new()
+        });
+        let dependents = dependents
+            .into_iter()
+            .map(|name| &programs[name])
+            .filter(|it| it.can_start())
+            .collect();
         let every = all.cycle_seconds.saturating_mul(service.every_cycles);
         let mut writer = Writer {
+            programs: &programs[&name],
+            dependents,
             subject,
             name,
             every,
             depends_on,
-            restart: None,
             repeat: None,
             ignored: String::new(),
             written: Vec::new(),
@@ -93,51 +119,16 @@ fn ignore_rest(words: &Words, at: &Place, out: &mut Output) {
     }
 }
 
-struct Dependencies {
-    checks: BTreeMap<String, String>,
-    edges: Vec<(String, String)>,
-}
-
-impl Dependencies {
-    fn of(&mut self, service: &Service, own: &str, out: &mut Output) -> Vec<String> {
-        let mut all = Vec::new();
-        for (at, name) in &service.depends_on {
-            match self.checks.get(name) {
-                Some(check) if self.leads_to(check, own) => {
-                    out.note(
-                        at,
-                        NoteKind::Mistake,
-                        format!("{name} and {} depend on each other", service.name),
-                    );
-                }
-                Some(check) => {
-                    self.edges.push((own.to_owned(), check.clone()));
-                    all.push(check.clone());
-                }
-                None => out.note(
-                    at,
-                    NoteKind::Skipped,
-                    format!("{name} is no process, file or file system in these files"),
-                ),
-            }
-        }
-        all
-    }
-
-    fn leads_to(&self, from: &str, to: &str) -> bool {
-        from == to || self.edges.iter().any(|(start, end)| start == from && self.leads_to(end, to))
-    }
-}
-
 /// Writes the documents of one service.
-struct Writer {
+struct Writer<'a> {
     subject: Subject,
     name: String,
     /// In seconds.
     every: i64,
     depends_on: Vec<String>,
-    /// The step that restarts the service.
-    restart: Option<Keys>,
+    programs: &'a Programs,
+    /// The services that are restarted with this one.
+    dependents: Vec<&'a Programs>,
     repeat: Option<Value>,
     /// A pattern for the lines of its log that don't count.
     ignored: String,
@@ -145,9 +136,8 @@ struct Writer {
     written: Vec<String>,
 }
 
-impl Writer {
+impl Writer<'_> {
     fn service(&mut self, mut service: Service, out: &mut Output) {
-        self.restart = restart_step(&mut service, out);
         self.ignored = service.ignored.join("|");
         service.tests.retain(|test| !self.limit_restarts(test, out));
         let existence = self.subject.existence().filter(|_| service.must_exist());
@@ -161,10 +151,9 @@ impl Writer {
                 .filter(|added| *added)
                 .count();
             if added == 0 {
-                let step = self.restart.clone().filter(|_| !service.is_passive);
+                let step = self.step(Action::Restart, true).filter(|_| !service.is_passive);
                 if let Err(why) = self.add(&service.at, &Condition::new("", keys), step, out) {
                     out.note(&service.at, NoteKind::Skipped, format!("its repair: {why}"));
-                    self.restart = None;
                     let keys = self.subject.existence().unwrap_or_default();
                     if let Err(why) = self.add(&service.at, &Condition::new("", keys), None, out) {
                         return out.note(&service.at, NoteKind::Mistake, why);
@@ -231,7 +220,8 @@ impl Writer {
                         .but(&format!("the {} failures must follow each other", cycles.times));
                 }
             }
-            let (step, difference) = self.action(&mut test.action, is_passive)?;
+            let (step, difference) =
+                self.action(&mut test.action, is_passive, condition.topic.is_empty())?;
             condition.differences.extend(difference.map(str::to_owned));
             self.add(&test.at, &condition, step, out)?;
             Ok(condition.differences)
@@ -255,24 +245,26 @@ impl Writer {
         &self,
         words: &mut Words,
         is_passive: bool,
+        is_missing: bool,
     ) -> Result<(Option<Keys>, Option<&'static str>), String> {
         let action = words.next().unwrap_or_default().to_lowercase();
         Ok(match action.as_str() {
             "alert" => (None, None),
             "start" | "restart" if is_passive => (None, None),
-            "start" | "restart" if self.restart.is_none() => {
-                (None, Some("the service has no start program, so Hearten only notifies"))
+            "start" | "restart" => {
+                let step = self.step(
+                    if action == "start" { Action::Start } else { Action::Restart },
+                    is_missing,
+                );
+                let lacks = step
+                    .is_none()
+                    .then_some("the service has no start program, so Hearten only notifies");
+                (step, lacks)
             }
-            "start" | "restart" => (self.restart.clone(), None),
             "exec" | "execute" => {
-                let command = arguments(&words.next().unwrap_or_default())?;
-                let mut step =
-                    vec![("name", "run the program".into()), ("run", Value::from_iter(command))];
-                step.extend(options(words));
-                (
-                    Some(step),
-                    Some("the program gets variables such as HEARTEN_CHECK, and not MONIT_SERVICE"),
-                )
+                let difference =
+                    "the program gets variables such as HEARTEN_CHECK, and not MONIT_SERVICE";
+                (Some(programs::exec(words)?), Some(difference))
             }
             "stop" => (None, Some("Hearten notifies you, and doesn't stop the service")),
             "unmonitor" | "timeout" => (None, Some("Hearten notifies you, and keeps checking")),
@@ -280,9 +272,13 @@ impl Writer {
         })
     }
 
-    fn is_restart(&self, step: Option<&Keys>) -> bool {
-        step.zip(self.restart.as_ref())
-            .is_some_and(|(step, restart)| table("", step) == table("", restart))
+    /// `is_missing` says that the test is whether the service exists.
+    fn step(&self, action: Action, is_missing: bool) -> Option<Keys> {
+        if !is_missing || !matches!(self.subject, Subject::Process(..)) {
+            return self.programs.step(action, &self.dependents);
+        }
+        self.programs
+            .step(Action::Revive, if action == Action::Start { &[] } else { &self.dependents })
     }
 
     fn add(
@@ -292,10 +288,13 @@ impl Writer {
         step: Option<Keys>,
         out: &mut Output,
     ) -> Result<(), String> {
-        let is_start = condition.topic.is_empty()
-            && matches!(self.subject, Subject::Process(..))
-            && self.is_restart(step.as_ref());
-        let step = step.map(|step| if is_start { as_start(step) } else { step });
+        let value =
+            |key: &str| step.iter().flatten().find(|(own, _)| *own == key).map(|(_, value)| value);
+        let is_repair =
+            value("name").and_then(Value::as_str).is_some_and(|name| name.ends_with("start"));
+        let is_start =
+            is_repair && condition.topic.is_empty() && matches!(self.subject, Subject::Process(..));
+        let retries = is_start && self.repeat.is_none();
         let mut keys = condition.keys.clone();
         // Monit starts a process however often it ends.
         keys.extend(is_start.then(|| ("flapping", false.into())));
@@ -304,7 +303,9 @@ impl Writer {
             (!self.depends_on.is_empty())
                 .then(|| ("depends_on", Value::from_iter(&self.depends_on))),
         );
-        let step = step.map(|step| table("[[runbook.step]]", &step));
+        let step = step.map(|step| {
+            table(STEP, &step) + &if retries { question_after(step) } else { String::new() }
+        });
         let content = table("", &keys) + step.as_deref().unwrap_or_default();
         if self.written.contains(&content) {
             return Ok(());
@@ -326,67 +327,22 @@ impl Writer {
             text += &(table("[[runbook]]", &runbook) + &step);
         }
         out.add(at, &[], text)?;
+        if is_repair {
+            let text = if retries {
+                "if a start fails, Hearten notifies you, and tries again at growing intervals for six hours"
+            } else {
+                "if its program doesn't help, Hearten notifies you, and doesn't repeat it in each cycle"
+            };
+            out.note(at, NoteKind::Approximated, text);
+        }
         self.written.push(content);
         Ok(())
     }
 }
 
-/// Marks the step as the start of a process that has ended. A host then runs it without a quorum too.
-fn as_start(mut step: Keys) -> Keys {
-    for (_, run) in step.iter_mut().filter(|(key, _)| *key == "run") {
-        let script = run.as_str().unwrap_or_default();
-        *run = Value::from_iter(START_WITH.into_iter().chain(["/bin/sh", "-c", script]));
-    }
-    step
-}
-
-/// The account and the time limit of a program.
-fn options(words: &mut Words) -> Keys {
-    let found =
-        [("user", words.value("uid")), ("group", words.value("gid")), ("timeout", words.timeout())];
-    found.into_iter().filter_map(|(key, value)| Some((key, value?.into()))).collect()
-}
-
-/// Monit restarts a service with its restart program, or else stops and starts it.
-fn restart_step(service: &mut Service, out: &mut Output) -> Option<Keys> {
-    let has = |wanted: &str| service.programs.iter().any(|(kind, ..)| kind == wanted);
-    let used: &[&str] = if has("restart") {
-        &["restart"]
-    } else if has("start") {
-        &["stop", "start"]
-    } else {
-        &[]
-    };
-    let (mut lines, mut keys) = (Vec::new(), Keys::new());
-    service.programs.sort_by_key(|(kind, ..)| kind != "stop");
-    for (kind, at, words) in &mut service.programs {
-        if !used.contains(&kind.as_str()) {
-            out.note(at, NoteKind::Skipped, format!("no action needs the {kind} program"));
-            continue;
-        }
-        let line = arguments(&words.next().unwrap_or_default()).and_then(|command| {
-            shlex::try_join(command.iter().map(String::as_str)).map_err(|error| error.to_string())
-        });
-        match line {
-            Ok(line) => lines.push(line),
-            // Half of a restart would stop the service for good.
-            Err(why) => {
-                out.note(at, NoteKind::Mistake, why);
-                return None;
-            }
-        }
-        let own = options(words);
-        if kind != "stop" {
-            keys = own;
-        } else if !own.is_empty() {
-            out.note(
-                at,
-                NoteKind::Approximated,
-                "it gets the account and the time limit of the start program",
-            );
-        }
-        ignore_rest(words, at, out);
-    }
-    let step = [("name", "restart".into()), ("run", lines.join("; ").into())];
-    (!lines.is_empty()).then(|| step.into_iter().chain(keys).collect())
+/// While a person is asked about this step, the start before it is tried again.
+fn question_after(mut start: Keys) -> String {
+    start[0].1 = "try again now".into();
+    start.push(("approve", inline(vec![("within", "7d".into())])));
+    table(STEP, &start)
 }

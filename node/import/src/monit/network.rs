@@ -78,8 +78,10 @@ fn socket(host: &str, words: &mut Words) -> Result<Connection, String> {
     if transport == "udp" {
         return Err("DNS is the only protocol that Hearten tests over UDP".to_owned());
     }
-    let certificates = if has_tls { certificates(words) } else { Keys::new() };
-    let (keys, difference) = if protocol == "http" {
+    let certificates = if has_tls || is_starttls { certificates(words) } else { Keys::new() };
+    let (keys, difference) = if is_starttls {
+        (vec![("tcp", address.into()), ("starttls", protocol.into())], None)
+    } else if protocol == "http" {
         let request = words.value("request").unwrap_or_else(|| "/".to_owned());
         let scheme = if has_tls { "https" } else { "http" };
         let url = if path.is_some() {
@@ -93,9 +95,7 @@ fn socket(host: &str, words: &mut Words) -> Result<Connection, String> {
         let tls = has_tls.then(|| ("tls", true.into()));
         ([("tcp", address.into())].into_iter().chain(tls).chain(dialog).collect(), difference)
     };
-    let starttls =
-        is_starttls.then(|| "it only reads the greeting, and doesn't speak STARTTLS".to_owned());
-    Ok((topic, [keys, certificates].concat(), starttls.or(difference)))
+    Ok((topic, [keys, certificates].concat(), difference))
 }
 
 fn certificates(words: &mut Words) -> Keys {
@@ -159,11 +159,11 @@ fn http(url: String, words: &mut Words) -> Result<Keys, String> {
         pairs.map(|(name, value)| (name.trim().to_lowercase(), value.trim())).collect();
     headers.extend(words.value("hostheader").map(|host| ("host", host)));
     keys.extend((!headers.is_empty()).then(|| ("headers", headers.into())));
-    let body = words.value("content");
-    if body.as_deref() == Some("!=") {
-        return Err("Hearten can't test that an answer lacks a text".to_owned());
-    }
-    keys.extend(body.map(|pattern| ("body", inline(vec![("matches", pattern.into())]))));
+    let (key, body) = match words.excluded("content") {
+        Some(pattern) => ("not_contains", Some(pattern)),
+        None => ("body", words.value("content")),
+    };
+    keys.extend(body.map(|pattern| (key, inline(vec![("matches", pattern.into())]))));
     let limit = words.limit_of("status").map(|limit| (limit.order, limit.exclusive()));
     let limit =
         limit.or_else(|| Some((Some(Ordering::Equal), words.value("status")?.parse().ok()?)));

@@ -21,6 +21,7 @@ impl Token {
 }
 
 pub(super) fn read(file: &File, out: &mut Output) -> Vec<Token> {
+    file.note_foreign_lines(out);
     let (mut all, mut own) = (Vec::new(), split(file, out).into_iter());
     while let Some(token) = own.next() {
         if !token.is("include") {

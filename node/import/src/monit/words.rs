@@ -87,6 +87,13 @@ impl Words {
         Some(value)
     }
 
+    /// Like [`Self::value`], for `KEYWORD != VALUE`.
+    pub(super) fn excluded(&mut self, keywords: &str) -> Option<String> {
+        let at = self.find(keywords)?;
+        self.0.get(at + 1).filter(|operator| operator.is("!=") && at + 2 < self.0.len())?;
+        self.0.drain(at..=at + 2).next_back().map(|token| token.text)
+    }
+
     /// Removes the first word that is no operator.
     pub(super) fn next(&mut self) -> Option<String> {
         let at = self.0.iter().position(|token| !token.is("= =="))?;

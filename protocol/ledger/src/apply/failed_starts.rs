@@ -29,7 +29,7 @@ impl Ledger {
         // A service can also end some seconds after a good start.
         let has_failed = last.step == 0
             && matches!(last.outcome(), Some(Outcome::Failed | Outcome::Succeeded))
-            && incident.step(0)?.is_built_in_repair();
+            && incident.step(0).is_some_and(|it| it.is_built_in_repair() || it.has_start_program());
         // A limit can hold the incident too, and then takes the place of the question in `held`.
         let waits = incident.state == IncidentState::Waiting
             && incident.asked.is_some_and(|asked| asked.step == incident.next_step_index)
