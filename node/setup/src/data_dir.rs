@@ -127,6 +127,12 @@ pub fn raise_format(data: &Path, format: Format) -> Result<(), SetupError> {
     spare_copy::write(&data.join("FORMAT"), format_text(format.0).as_bytes())
 }
 
+/// Whether only a later release can read this directory.
+#[doc(hidden)]
+pub fn has_newer_format(data: &Path) -> bool {
+    matches!(format_of(data), Err(SetupError::OtherFormat { found, known, .. }) if found > known)
+}
+
 fn format_of(data: &Path) -> Result<Option<u32>, SetupError> {
     let path = data.join("FORMAT");
     let Some(bytes) = durable_file::read_if_present(&path).map_err(SetupError::file(&path))? else {

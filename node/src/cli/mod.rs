@@ -47,6 +47,7 @@ mod manual;
 #[cfg(test)]
 mod manual_tests;
 mod migrate;
+mod newer_binary;
 mod notifiers;
 mod operator_commands;
 mod operator_keys;
@@ -127,6 +128,11 @@ pub fn main() -> ExitCode {
     // clap exits the process itself: with 2 for wrong usage, with 0 for --help.
     let matches =
         overview::with_grouped_help(later_commands::root()).get_matches_from(line.arguments);
+    if let Some((data, command)) =
+        matches.get_one::<std::path::PathBuf>("data_dir").zip(matches.subcommand_name())
+    {
+        newer_binary::hand_over(data, command);
+    }
     if let Some(command) = LaterCommand::of(&matches) {
         return exit_code(carry_out_later(&matches, command).map(|()| 0));
     }

@@ -38,6 +38,8 @@ pub mod change_description;
 pub mod change_impact;
 pub mod changes;
 pub mod clock_correction;
+#[doc(hidden)]
+pub mod cover;
 pub(crate) mod default_limits;
 pub mod documents;
 mod gossip_core;

@@ -97,9 +97,26 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
         mesh.hosts[3].program = old_path;
         mesh[3].refused(&["run"], 1, &["use the version that wrote it"])?;
         ensure!(text.contains("also update the package"), "{text}");
+        installed_command_runs_the_new_binary(&mesh[2])?;
         only_the_new_release_restores(&mut mesh.hosts[2], new_path)?;
     }
     Ok(())
+}
+
+/// Only the binary of the upgrade can read what the agent stores now.
+fn installed_command_runs_the_new_binary(host: &Host) -> Result<()> {
+    let mut command =
+        host.command(&["apply", "--dry-run", "/dev/stdin"]).stdin(Stdio::piped()).spawn()?;
+    let program = format!("/proc/{}/exe", command.id());
+    let has_handed_over = until("the new binary runs", || {
+        fs::read_link(&program).ok().filter(|path| path.to_string_lossy().contains("/releases/"))
+    });
+    std::io::Write::write_all(
+        &mut command.stdin.take().context("it has an input")?,
+        b"[limits]\nat_once = 7\n",
+    )?;
+    ensure!(command.wait()?.success());
+    has_handed_over.map(drop)
 }
 
 /// The installed program of this host is older than the format of its mesh.
@@ -108,8 +125,8 @@ fn only_the_new_release_restores(host: &mut Host, new: PathBuf) -> Result<()> {
         ["backup", "passphrase"].map(|name| new.with_file_name(name).display().to_string());
     fs::write(&secret, "a long passphrase")?;
     let with_backup = |command: &'static str| [command, &file, "--passphrase-file", &secret];
-    let old = std::mem::replace(&mut host.program, new);
     host.ok(&with_backup("backup"))?;
+    let old = std::mem::replace(&mut host.program, new);
     host.stop()?;
     fs::remove_dir_all(&host.data)?;
     host.ok(&with_backup("restore"))?;

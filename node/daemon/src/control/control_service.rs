@@ -116,7 +116,7 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
         Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
         Request::Ledger => {
-            let ledger = protocol::codec::encode(daemon.agent().ledger());
+            let ledger = daemon.agent().ledger().encode_for_any_release();
             Ok(json!(data_encoding::BASE64.encode(&ledger)))
         }
         Request::RecoverySurvey => {

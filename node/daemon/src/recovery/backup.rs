@@ -19,7 +19,7 @@ use node_setup::{
 };
 use protocol::{
     codec,
-    ledger::Ledger,
+    ledger::{Ledger, cover::FORMAT_OF_COVER},
     record::trust_document::TrustChain,
     types::{format::Format, time::Timestamp},
 };
@@ -82,13 +82,12 @@ impl Backup {
         let read = || {
             let plain = passphrase.decrypt(&fs::read(file)?)?;
             let (format, packed) = plain.split_first_chunk().context("it is empty")?;
-            let (format, own) = (Format(u32::from_be_bytes(*format)), Release::own());
-            ensure!(
-                own.supports(format),
-                "it has format {format}, which version {} does not support: install the version that the mesh ran then",
-                own.version
-            );
-            anyhow::Ok(codec::decode(&zstd::decode_all(packed)?)?)
+            let format = Format(u32::from_be_bytes(*format));
+            if format != FORMAT_OF_COVER {
+                check_support(format)?;
+            }
+            let backup: Self = codec::decode(&zstd::decode_all(packed)?)?;
+            check_support(backup.ledger.format()).map(|()| backup)
         };
         read().with_context(|| format!("cannot read the backup {}", file.display()))
     }
@@ -128,6 +127,16 @@ impl Backup {
         // Last, so that an interrupted restore can be repeated.
         Ok(write(&data_dir::config_path(data), self.config.as_bytes(), 0o644)?)
     }
+}
+
+fn check_support(format: Format) -> anyhow::Result<()> {
+    let own = Release::own();
+    ensure!(
+        own.supports(format),
+        "it has format {format}, which version {} does not support: install the version that the mesh ran then",
+        own.version
+    );
+    Ok(())
 }
 
 /// Reads the signed actions, one on each line, up to the position of the ledger.
