@@ -19,13 +19,15 @@ use std::{
 const ENGINE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Where servers name their certificates.
-const CONFIGURATIONS: [&str; 8] = [
+const CONFIGURATIONS: [&str; 10] = [
     "/etc/nginx/nginx.conf",
     "/etc/nginx/conf.d/*.conf",
     "/etc/nginx/sites-enabled/*",
     "/etc/apache2/sites-enabled/*",
+    "/etc/httpd/conf/httpd.conf",
     "/etc/httpd/conf.d/*.conf",
     "/etc/haproxy/haproxy.cfg",
+    "/etc/haproxy/conf.d/*.cfg",
     "/etc/postfix/main.cf",
     "/etc/dovecot/conf.d/*.conf",
 ];

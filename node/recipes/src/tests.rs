@@ -126,6 +126,31 @@ fn hosts_with_the_same_service_share_a_document_with_the_real_address() {
 }
 
 #[test]
+fn units_and_sockets_of_rhel_and_arch_find_their_recipes() {
+    let recipes = ours();
+    for (unit, listener, expected) in [
+        ("httpd.service", "0.0.0.0:80", "apache"),
+        ("php-fpm.service", "/run/php-fpm/www.sock", "php-fpm"),
+        ("php-fpm-legacy.service", "/run/php-fpm-legacy/php-fpm.sock", "php-fpm"),
+        ("php83-php-fpm.service", "/var/opt/remi/php83/run/php-fpm/www.sock", "php-fpm"),
+        ("postgresql-16.service", "127.0.0.1:5432", "postgresql"),
+        ("mysqld.service", "0.0.0.0:3306", "mariadb"),
+        ("valkey.service", "/run/valkey/valkey.sock", "redis"),
+        ("rabbitmq.service", "0.0.0.0:5672", "rabbitmq"),
+        ("sshd.service", "0.0.0.0:22", "sshd"),
+        ("chronyd.service", "", "chrony"),
+        ("crond.service", "", "cron"),
+        ("cronie.service", "", "cron"),
+    ] {
+        let host = host("a", &[(unit, listener)]);
+        let (found, _) = findings(&recipes, &host.report.inventory);
+        let own = found.iter().find(|one| one.recipe.name == expected);
+        let subject = own.unwrap_or_else(|| panic!("{unit}")).subject();
+        assert!(!listener.starts_with('/') || subject.contains(listener), "{subject}");
+    }
+}
+
+#[test]
 fn second_run_adds_only_what_is_new_and_keeps_edits() {
     let first = text(&planned(&[host("a", &[NGINX])], &Existing::default(), false));
     let edited = first

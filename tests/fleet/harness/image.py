@@ -1,4 +1,4 @@
-"""Builds the two layers that all hosts share. Below them is the root directory of this machine."""
+"""Builds the two layers that all hosts share. Below them is the root directory of this machine, or $FLEET_ROOT."""
 
 import contextlib
 import os
@@ -25,7 +25,7 @@ def mount_overlay(folder, layers):
     """Mounts a writable view of the layers, top first, at FOLDER/root. Changes go to FOLDER/upper."""
     for name in ("upper", "work", "root"):
         (folder / name).mkdir(parents=True, exist_ok=True)
-    lower = ":".join([*map(str, layers), "/"])
+    lower = ":".join([*map(str, layers), os.environ.get("FLEET_ROOT", "/")])
     options = f"lowerdir={lower},upperdir={folder}/upper,workdir={folder}/work"
     run("mount", "-t", "overlay", "-o", options, "none", folder / "root")
 

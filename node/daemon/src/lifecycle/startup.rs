@@ -248,6 +248,7 @@ impl Running {
         // Until the socket was open, commands could only save their pause.
         crate::steps::local_pause::resume(daemon);
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
+        self.parts.spawn(crate::steps::local_pause::follow_package_manager(Arc::clone(daemon)));
         self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
         self.parts.spawn(crate::control::phone_address::keep(Arc::clone(daemon)));
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));

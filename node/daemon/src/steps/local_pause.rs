@@ -6,16 +6,23 @@ use node_api::{
     Failure,
     views::{PausedView, envelope::SCHEMA},
 };
+use node_host::system::package_managers::{PackageManager, RUNS_AT_MOST};
 use protocol::{
     agent::Input,
     record::pause::{Pause, PauseSource},
     types::time::Timestamp,
 };
 use serde_json::{Value, json};
-use std::{io, path::Path, time::Duration};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 /// How long the answer waits for the log. Without a quorum, the pause works all the same.
 const LOGGED_WITHIN: Duration = Duration::from_secs(1);
+
+/// rpm and pacman check their packages for longer before they run a script.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// As in the hook of apt.
+const AFTER_PACKAGES: Duration = Duration::from_secs(30);
 
 /// The latest pause of one source, and its start by the system clock.
 type Saved = Option<(Pause, Timestamp)>;
@@ -46,6 +53,37 @@ pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure>
     };
     let is_logged = tokio::time::timeout(LOGGED_WITHIN, logged).await.is_ok();
     Ok(json!(PausedView { schema: SCHEMA, until, logged: is_logged }))
+}
+
+/// Pauses the repairs while rpm or pacman installs packages.
+pub(crate) async fn follow_package_manager(daemon: Arc<Daemon>) {
+    let following = async {
+        let Some(manager) = PackageManager::of_this_host() else {
+            return std::future::pending().await;
+        };
+        let mut was_running = false;
+        loop {
+            let is_running = manager.is_running();
+            if std::mem::replace(&mut was_running, is_running) != is_running {
+                let (lasts, state) = if is_running {
+                    (RUNS_AT_MOST, "is running")
+                } else {
+                    (AFTER_PACKAGES, "has finished")
+                };
+                let pause = Pause {
+                    source: PauseSource::Apt,
+                    lasts,
+                    reason: format!("{} {state}", manager.name()),
+                    except: None,
+                };
+                if let Err(failure) = set(&daemon, pause).await {
+                    tracing::warn!(%failure, "could not pause the repairs for the package manager");
+                }
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    };
+    let _: Option<()> = daemon.shutdown.stop.run_until_cancelled(Box::pin(following)).await;
 }
 
 /// Continues the saved pauses. A command may have changed one while the agent did not run.

@@ -1,6 +1,9 @@
 //! The facts of a host that are no files, each as a text with one fact in each line.
 
-use crate::{sites::firewall, system::Facts};
+use crate::{
+    sites::firewall,
+    system::{Facts, package_managers::PackageManager},
+};
 use protocol_changes::Subject;
 use std::{
     collections::BTreeMap,
@@ -43,16 +46,32 @@ impl HostTexts {
             self.firewall_read_at = Some(Instant::now());
             all.extend(firewall::ruleset().await.map(|rules| (Subject::Firewall, rules)));
         }
-        let written_at = fs::metadata(PACKAGES).and_then(|file| file.modified()).ok();
-        if std::mem::replace(&mut self.packages_written_at, written_at) != written_at
-            && let Ok(status) = tokio::fs::read(PACKAGES).await
-        {
-            all.insert(Subject::Packages, packages(&String::from_utf8_lossy(&status)));
-        }
+        all.extend(self.changed_packages().await.map(|text| (Subject::Packages, text)));
         if let Ok(table) = fs::read(facts.places().proc.join("self/mounts")) {
             all.insert(Subject::Mounts, mounts(&String::from_utf8_lossy(&table)));
         }
         all
+    }
+
+    async fn changed_packages(&mut self) -> Option<String> {
+        // A host with dpkg may also have rpm, to build packages.
+        let of_dpkg = fs::metadata(PACKAGES).ok().filter(|file| file.len() > 0);
+        let other = of_dpkg
+            .is_none()
+            .then(PackageManager::of_this_host)
+            .flatten()
+            .filter(|it| !it.is_running());
+        let written_at =
+            of_dpkg.and_then(|file| file.modified().ok()).or_else(|| other?.changed_at())?;
+        if self.packages_written_at.replace(written_at) == Some(written_at) {
+            return None;
+        }
+        match other {
+            Some(manager) => manager.packages().await,
+            None => {
+                Some(packages(&String::from_utf8_lossy(&tokio::fs::read(PACKAGES).await.ok()?)))
+            }
+        }
     }
 }
 

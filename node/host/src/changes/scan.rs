@@ -40,8 +40,20 @@ const SKIPPED: [&str; 9] = [
 ];
 const SKIPPED_NAMES: [&str; 8] =
     [".git", "node_modules", "venv", ".venv", "vendor", "__pycache__", ".pwd.lock", ".updated"];
-const LEFT_BY_TOOLS: [&str; 9] =
-    ["~", "-", ".swp", ".swo", ".dpkg-new", ".dpkg-old", ".dpkg-dist", ".dpkg-tmp", ".rpmnew"];
+const LEFT_BY_TOOLS: [&str; 12] = [
+    "~",
+    "-",
+    ".swp",
+    ".swo",
+    ".dpkg-new",
+    ".dpkg-old",
+    ".dpkg-dist",
+    ".dpkg-tmp",
+    ".rpmnew",
+    ".rpmsave",
+    ".pacnew",
+    ".pacsave",
+];
 
 /// The files of an application that are no data, and its folders that are.
 const SETTINGS: [&str; 15] = [

@@ -14,7 +14,17 @@ const PATHS_MAX: usize = 50_000;
 const TEXT_BYTES_MAX: u64 = 1 << 20;
 
 /// The files of editors and package managers, and maps that a server reads without a reload.
-const NEVER_LOADED: [&str; 6] = [".swp", ".swo", ".dpkg-dist", ".rpmnew", ".db", ".htpasswd"];
+const NEVER_LOADED: [&str; 9] = [
+    ".swp",
+    ".swo",
+    ".dpkg-dist",
+    ".rpmnew",
+    ".rpmsave",
+    ".pacnew",
+    ".pacsave",
+    ".db",
+    ".htpasswd",
+];
 
 const INCLUDES: [&str; 4] = ["include", "includeoptional", "include_dir", "import"];
 

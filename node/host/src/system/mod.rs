@@ -12,6 +12,8 @@
 mod cached;
 pub mod filesystems;
 pub(crate) mod mounts;
+#[doc(hidden)]
+pub mod package_managers;
 pub(crate) mod places;
 pub mod processes;
 mod run_memory;

@@ -16,6 +16,7 @@ from . import (
     jobs,
     lone_hosts,
     old_recipes,
+    other_tools,
     outages,
     stops,
     twins,
@@ -26,7 +27,7 @@ from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, twins, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
