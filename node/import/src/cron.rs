@@ -66,7 +66,7 @@ pub fn cron(path: &Path, options: &CronOptions) -> io::Result<Import> {
     Ok(out.finish())
 }
 
-/// What tells the jobs of this file from those of the other crontabs of its host. `/etc/crontab` needs nothing.
+/// The name that tells the jobs of this file from those of the other crontabs of its host. `/etc/crontab` needs nothing.
 fn origin(path: &Path, owner: Option<&str>) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     match owner {

@@ -37,7 +37,7 @@ pub(crate) async fn connect(
     let notifier = daemon.agent().context().notifier_spec(notifier);
     let connecting =
         notify::try_connection(&daemon.host.secrets, (&notifier, message), server, CONNECT_WITHIN);
-    // The resolver has no limit of its own.
+    // The resolver has no timeout.
     let late = |_elapsed| Err(format!("{server}: no answer"));
     tokio::time::timeout(CONNECT_WITHIN + CONNECT_WITHIN / 10, connecting)
         .await

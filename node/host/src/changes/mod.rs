@@ -63,7 +63,7 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
-    /// What each service uses. This is a copy, because a check must not wait for a scan.
+    /// The servers that each service uses. This is a copy, because a check must not wait for a scan.
     servers: Mutex<BTreeMap<String, BTreeSet<Server>>>,
     /// The time of the latest edit that was tested, for each service.
     tested: Mutex<BTreeMap<String, Timestamp>>,

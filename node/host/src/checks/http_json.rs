@@ -6,7 +6,7 @@ use serde_json::Value;
 /// A longer value goes to the end of the summary, where it may be cut.
 const SHORT_VALUE_BYTES: usize = 60;
 
-/// What is wrong with the first value that doesn't fit.
+/// Describes the first value that doesn't fit.
 pub(super) fn fault(test: &JsonSpec, text: &str) -> Option<String> {
     match serde_json::from_str(text) {
         Ok(document) => fault_below(test, &document, "", &test.at),

@@ -18,7 +18,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-/// So many files of a wildcard are open. Of the older ones, only the size is kept.
+/// So many files of a wildcard are open. Older ones keep only their size.
 const FILES_MAX: usize = 32;
 
 /// A program writes to its old file until it opens the new one, so the latest ones stay open.
@@ -34,7 +34,7 @@ pub(super) struct LogFile {
     open: Vec<Position>,
     /// The inode and the size of each file that is not open.
     sizes: BTreeMap<PathBuf, (u64, u64)>,
-    /// What was read of files that are gone. The latest comes first.
+    /// The bookmarks of files that are gone. The latest comes first.
     past: VecDeque<Bookmark>,
     /// When the first and the latest run began.
     runs: Option<(SystemTime, SystemTime)>,
@@ -43,7 +43,7 @@ pub(super) struct LogFile {
     deleted_at: Option<Instant>,
 }
 
-/// What one run has found out about the open files.
+/// The findings of one run about the open files.
 #[derive(Default)]
 struct Changes {
     has_skipped: bool,

@@ -26,7 +26,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Stream for T {}
 
 pub(crate) struct Connection {
     pub(crate) stream: Box<dyn Stream>,
-    /// Who has accepted it, for people.
+    /// The server or proxy that has accepted it, for messages.
     pub(crate) peer: String,
 }
 

@@ -1,4 +1,4 @@
-//! What rpm and pacman do on this host. dnf, yum and zypper install with rpm. apt reports itself, through a hook.
+//! Detects runs of rpm and pacman. dnf, yum and zypper install with rpm. apt reports itself, through a hook.
 
 use crate::{
     environment::Environment,

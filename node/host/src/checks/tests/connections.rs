@@ -13,7 +13,7 @@ use tokio::{
     process::Command,
 };
 
-/// What the server says first, and then its answer to each request. TLS follows.
+/// The greeting of the server, and then its answer to each request. TLS follows.
 type Dialog = &'static [&'static [u8]];
 
 const DIALOGS: [(&str, Dialog); 6] = [

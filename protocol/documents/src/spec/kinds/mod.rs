@@ -41,6 +41,7 @@ macro_rules! kinds {
 
         /// What a check looks at.
         #[derive(Debug, Clone, PartialEq, Eq)]
+        #[expect(clippy::large_enum_variant, reason = "each check stores only one")]
         pub enum ProbeSpec {
             $($variant($spec),)+
         }
