@@ -3,6 +3,7 @@
 import re
 
 import questions
+from host import until
 from interface_commands import schema_keys
 
 # These answers describe the moment, so they are not among the questions about stored data.
@@ -40,6 +41,15 @@ def items(mesh, changes, known):
     yield from routes(voter, known)
     yield from metrics(voter.http("GET", "/metrics"))
     yield from exit_codes(voter)
+    if "hearten_check_value gauge" in known("metric"):
+        yield from metrics(with_fresh_value(mesh))
+
+
+def with_fresh_value(mesh):
+    """Only a failing check reports a value here, and the one of the story may have expired."""
+    (mesh.folder / "web.ok").unlink(missing_ok=True)
+    until("the check reports a value", lambda: "hearten_check_value{" in mesh.voter.http("GET", "/metrics"))
+    return mesh.voter.http("GET", "/metrics")
 
 
 def json_fields(host, changes):
