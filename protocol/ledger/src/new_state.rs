@@ -11,6 +11,7 @@ numbered! {
         2 => local_starts: BTreeMap<PeerId, (u64, u64)>, since since::LOCAL_STARTS;
         /// While fewer hosts may vote than before: how many did, and when the latest vote was lost.
         3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
+        4 => cut_off: Option<crate::storm_brake::CutOff>, since since::PROTECTION;
     }
 }
 

@@ -143,7 +143,8 @@ fn not_frozen(ledger: &Ledger, _incident: &Incident, _at: Timestamp) -> Result<(
 
 /// Neighbors do not act on silent peers while too many peers are silent at once.
 fn storm_brake_off(ledger: &Ledger, incident: &Incident, _at: Timestamp) -> Result<(), Refusal> {
-    ledger.check_brake(incident)
+    ledger.check_brake(incident)?;
+    ledger.check_line_of_target(incident)
 }
 
 /// A failed step is tried again only after a wait.

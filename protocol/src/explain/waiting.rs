@@ -63,6 +63,13 @@ pub fn waiting(
         );
         return timed("attempt-under-way", text, attempt.until);
     }
+    if ledger
+        .cut_off()
+        .is_some_and(|it| it.storm == incident.id || it.silences.contains(&incident.id))
+    {
+        let text = "a whole site or zone is unreachable, so neighbors wait until it answers, or until `hearten unfreeze`";
+        return event("storm-brake", text.to_owned());
+    }
     if incident.trigger.is_storm()
         && let Some(until) = ledger.whole().and_then(|whole| whole.calm_at())
     {

@@ -184,11 +184,13 @@ impl Agent {
             let incident = Some(silence.id);
             // The storm brake may also hold that incident back.
             if let Some(whole) = self.context.ledger.whole()
-                && let (Some(brake), Err(refusal)) = (whole.brake(), whole.unbraked(silence))
+                && let Err(refusal) = whole.unbraked(silence)
             {
                 let text = format!("{text}; {refusal}");
                 let until = whole.calm_at();
-                let incident = brake.incident.or(incident);
+                let storm = whole.brake().and_then(|brake| brake.incident);
+                let incident =
+                    storm.or(self.context.ledger.cut_off().map(|it| it.storm)).or(incident);
                 return WhyNot { incident, until, ..WhyNot::trigger(Reason::StormBrake, text) };
             }
             return WhyNot { incident, ..WhyNot::trigger(Reason::NotHeard, text) };

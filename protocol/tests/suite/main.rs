@@ -11,6 +11,7 @@ mod agent_cells;
 mod agent_changes;
 mod agent_checks;
 mod agent_confirmation;
+mod agent_cut_off;
 mod agent_endings;
 mod agent_fencing;
 mod agent_forged_ledger;

@@ -133,7 +133,10 @@ fn well_held(
         Subject::Silence => !runs,
         // A storm ends only after a calm period. A leader that hears at most half of the mesh
         // cannot end it.
-        Subject::Storm => world.truth().whole().expect("not a slice").brake().is_some(),
+        Subject::Storm => {
+            world.truth().whole().expect("not a slice").brake().is_some()
+                || world.truth().cut_off().is_some()
+        }
         // The checks of a ladder may run on other hosts.
         Subject::Ladder(_) => !ailing.is_empty(),
         // An operator's incident ends when its step succeeds, no matter what else fails. Whether a

@@ -106,7 +106,11 @@ impl Brake {
         }
         if matches!(trigger, Trigger::Storm { .. }) {
             self.storm = Some(id);
-            self.latest.get_or_insert(opened.opened_at);
+            // The ledger may have engaged the brake for a whole site, which `is_storm` doesn't count.
+            let engaged =
+                world.truth().whole().and_then(|whole| whole.brake()).map(|brake| brake.latest);
+            self.latest
+                .get_or_insert(engaged.map_or(opened.opened_at, |at| at.min(opened.opened_at)));
         }
     }
 
@@ -132,7 +136,13 @@ impl Brake {
 
     fn see_resolved(&mut self, world: &dyn Observed, incident: IncidentId) -> Result<(), String> {
         let known = world.truth().incidents().get(&incident);
-        let Some(closed_at) = known.and_then(|known| known.closed_at) else { return Ok(()) };
+        let Some(closed_at) = known.and_then(|known| known.closed_at) else {
+            // The storm goes on, but only for a place that is cut off.
+            if self.storm == Some(incident) && world.truth().cut_off().is_some() {
+                self.latest = None;
+            }
+            return Ok(());
+        };
         self.silences.remove(&incident);
         if self.storm == Some(incident) {
             let calm = world.truth().settings().storm_calm;

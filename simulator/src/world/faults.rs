@@ -66,6 +66,7 @@ impl World<'_> {
             ScenarioAction::Unfreeze => {
                 if self.raft.truth.frozen().is_some()
                     || self.raft.truth.whole().expect("not a slice").brake().is_some()
+                    || self.raft.truth.cut_off().is_some()
                 {
                     self.order(Action::Unfreeze);
                     self.after(LOOKS_AGAIN, Event::Action(Box::new(ScenarioAction::Unfreeze)));

@@ -73,6 +73,13 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         WeaknessKind::Voters => Area::Agent.warning(summary, command),
         WeaknessKind::Secret(_) => Area::Notifiers.warning(summary, command),
     }));
+    let cut_off = daemon.agent().ledger().cut_off().map(|it| (it.silences.len(), it.storm));
+    findings.extend(cut_off.map(|(count, storm)| {
+        let summary = format!(
+            "a whole site or zone is unreachable, so the repairs of {count} hosts wait for a person"
+        );
+        Area::Agent.warning(summary, format!("hearten incident explain {storm}"))
+    }));
     let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
     findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
     let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));

@@ -39,6 +39,7 @@ table! {
     MESH = "[mesh]" => SettingsSpec {
         settings: MeshSettings = mesh,
         check_in_client: ClientSpec = |mesh| Some(ClientSpec::below(mesh, "check_in")),
+        has_storm_calm: bool = |mesh| Some(mesh.has("storm_calm")),
         web_urls: Vec<String> = |mesh| Some(web_urls(mesh).collect()),
     };
     /// The highest number of voters in the Raft group: 1, 3, 5 or 7.
@@ -56,7 +57,7 @@ table! {
     /// The time within which silent hosts are counted.
     storm_window: Value::Duration { min: Duration::from_secs(5), max: HOUR }, default = "1m";
     /// A storm is over when no other host has fallen silent for this long. Default: `5m`, or
-    /// `storm_window` if that is longer.
+    /// `storm_window` if that is longer. Without this key, a whole site or zone that is unreachable waits for a person.
     storm_calm: Value::Duration { min: Duration::from_millis(1), max: DAY }, example = "5m";
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";

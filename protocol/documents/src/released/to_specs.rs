@@ -74,6 +74,8 @@ impl Document {
     pub fn to_spec(&self) -> Spec {
         let mesh = |settings: MeshSettings| SettingsSpec {
             web_urls: settings.web_url.iter().cloned().collect(),
+            has_storm_calm: settings.storm_calm
+                != MeshSettings::default().storm_calm.max(settings.storm_window),
             settings,
             ..defaults(&MESH, "")
         };

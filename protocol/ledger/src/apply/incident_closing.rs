@@ -33,6 +33,9 @@ pub(crate) fn resolve(
     trigger: &str,
 ) -> Outcome {
     storm_brake::apply::calmed(ledger, id, context.at)?;
+    if storm_brake::cut_off::keeps_holding(ledger, id) {
+        return Ok(Effect::Done);
+    }
     let credits_success = ledger.has(Feature::TimeToStart);
     let is_exact = ledger.format >= since::CHANGES;
     let incident = ledger.incidents.still_open(id)?;
@@ -78,7 +81,6 @@ pub(crate) fn resolve(
     if let Some(trigger) = trigger {
         jobs::apply::notify_of_job(ledger, &trigger, Telling::Anew);
     }
-    storm_brake::apply::release(ledger, id);
     Ok(Effect::Done)
 }
 
@@ -88,10 +90,12 @@ pub(crate) fn close(
     id: IncidentId,
     reason: &str,
 ) -> Outcome {
-    if ledger.brake.is_some_and(|brake| brake.incident == Some(id)) {
+    let was_cut_off = ledger.new.cut_off.take_if(|known| known.storm == id).is_some();
+    if was_cut_off || ledger.brake.is_some_and(|brake| brake.incident == Some(id)) {
         // Closing the incident of a storm releases the brake, as `hearten unfreeze` does.
         ledger.brake = None;
         ledger.storm_reset_at = context.at;
+        super::ladders::rebuild_lost_ladders(ledger);
     }
     let incident = ledger.incidents.still_open(id)?;
     incident.note(context.at, context.by, Fact::Closed(reason.to_owned()));

@@ -250,7 +250,13 @@ pub(crate) fn open(
     peer: PeerId,
     trigger: &Trigger,
 ) -> Outcome {
-    let incident = draft(ledger, context, peer, trigger)?;
+    let incident = if trigger.is_storm() && ledger.cut_off().is_some() {
+        let incident = draft_beside_others(ledger, context, peer, trigger)?;
+        storm_brake::cut_off::make_way(ledger, context);
+        incident
+    } else {
+        draft(ledger, context, peer, trigger)?
+    };
     let id = incident.id;
     ledger.incidents.all.insert(id, incident);
     ledger.incidents.open.insert(id);

@@ -5,11 +5,12 @@ use crate::{
     Ledger, documents::DocumentStore, incident::Incident, incident_store::IncidentStore,
     members::Roster,
 };
-use protocol_documents::{Ladder, Runbook, Scope, ladder::PLAN_STEPS_MAX};
+use protocol_documents::{By, Ladder, Runbook, Scope, ladder::PLAN_STEPS_MAX};
 use protocol_records::{Failing, Trigger};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
-    id::{Labels, Name, PeerId},
+    id::{IncidentId, Labels, Name, PeerId},
+    internal::since,
     outcome::Part,
     refusal::Refusal,
     time::Timestamp,
@@ -94,6 +95,39 @@ pub(crate) fn ladder_plan_for_silence(
     let (ladder, level) =
         ladders.find_map(|ladder| Some((ladder, ladder.level_of_silence(*kind)?)))?;
     steps_from(ledger, ladder, level, &BTreeMap::from([(peer, level)]))
+}
+
+/// If all hosts of a ladder are silent, no check says that its higher levels work. So once a person lets neighbors act,
+/// the first of their incidents starts at level 1. The others wait for it.
+pub(crate) fn rebuild_lost_ladders(ledger: &mut Ledger) {
+    if ledger.format < since::PROTECTION {
+        return;
+    }
+    let plans = ledger.documents.ladder_specs().filter_map(|ladder| plan_for_loss(ledger, ladder));
+    for (id, plan) in Vec::from_iter(plans) {
+        ledger.incidents.all.entry(id).and_modify(|incident| incident.plan = Some(plan));
+    }
+}
+
+fn plan_for_loss(ledger: &Ledger, ladder: &Ladder) -> Option<(IncidentId, Runbook)> {
+    let hosts = ledger.roster.selected(&ladder.selector).map(|(peer, _)| peer);
+    let silences = hosts.filter(|peer| ledger.roster.is_running(*peer)).map(|peer| {
+        let silence = ledger.incidents.silence_of(peer).filter(|one| one.attempts.is_empty())?;
+        let (_, level) = silence.ladder().filter(|(name, _)| **name == ladder.name)?;
+        Some((level, silence.id, peer))
+    });
+    let silences: BTreeSet<_> = silences.collect::<Option<_>>()?;
+    let &(level, id, peer) = silences.first().filter(|(level, ..)| *level > 1)?;
+    let all = silences.iter().map(|(.., peer)| (*peer, 1)).collect();
+    let mut targets = ledger.roster.targets(ladder, 1, &all);
+    // A silent host can't run a step.
+    targets.retain(|number, _| {
+        let of_host = ladder.level(*number).filter(|level| level.scope == Scope::Peer);
+        let runbook = of_host.and_then(|level| ledger.documents.runbook(&level.runbook));
+        runbook.is_none_or(|runbook| runbook.steps.iter().all(|step| step.by != By::Affected))
+    });
+    targets.extend(ledger.roster.targets(ladder, level, &BTreeMap::from([(peer, level)])));
+    Some((id, ladder.plan(1, &targets, |name| ledger.documents.runbook(name).cloned())?))
 }
 
 fn steps_from(

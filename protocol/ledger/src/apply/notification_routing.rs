@@ -47,6 +47,7 @@ impl Ledger {
         if incident.state.is_over()
             || incident.is_acknowledged()
             || (self.brake.is_some() && incident.trigger.is_silence())
+            || self.check_line(incident).is_err()
         {
             return Vec::new();
         }

@@ -3,12 +3,12 @@
 use crate::{
     Ledger,
     apply::{
-        incident_closing,
+        incident_closing, ladders,
         notification_routing::{self, notify_people},
     },
     incident::{Fact, Incident, NotificationKind},
     outcome::Context,
-    storm_brake::{Brake, Extent, ZONE_PEERS_MIN},
+    storm_brake::{Brake, Extent, ZONE_PEERS_MIN, cut_off},
 };
 use protocol_records::{StormCause, Trigger};
 use protocol_types::{
@@ -80,7 +80,7 @@ impl Ledger {
                 > running.saturating_mul(u64::from(settings.storm_share_percent));
         // If there is only one zone, it cannot be compared with another.
         let of_zone = zones.len() > 1 && !whole.is_empty();
-        if !share && !of_zone {
+        if !share && !of_zone && self.in_silent_places(silent).is_empty() {
             return None;
         }
         match whole.as_slice() {
@@ -110,7 +110,7 @@ impl Ledger {
     pub(crate) fn check_brake(&self, incident: &Incident) -> Result<(), Refusal> {
         match (&self.brake, &incident.trigger) {
             (Some(brake), Trigger::Silent { .. }) => Err(self.braking(brake)),
-            (_, _) => Ok(()),
+            (_, _) => self.check_line(incident),
         }
     }
 
@@ -129,9 +129,10 @@ impl Ledger {
 /// Counts a new silent peer. This restarts the calm period, or engages the brake if too many
 /// peers are silent.
 pub(crate) fn count_silence(ledger: &mut Ledger, at: Timestamp) {
+    let is_further_place = cut_off::is_further_place(ledger);
     if let Some(brake) = &mut ledger.brake {
         brake.latest = at;
-    } else if ledger.storm_among(&ledger.fallen(at)).is_some() {
+    } else if is_further_place || ledger.storm_among(&ledger.fallen(at)).is_some() {
         ledger.brake = Some(Brake { since: at, latest: at, incident: None });
     }
 }
@@ -167,6 +168,7 @@ pub(crate) fn engage(ledger: &mut Ledger, context: &Context, id: IncidentId) {
     let at = context.at;
     let brake = ledger.brake.get_or_insert(Brake { since: at, latest: at, incident: None });
     brake.incident = Some(id);
+    ledger.new.cut_off.iter_mut().for_each(|known| known.storm = id);
     let told = notification_routing::recipients(ledger, id);
     let Some(incident) = ledger.incidents.all.get_mut(&id) else { return };
     incident.state = IncidentState::HandedOver;
@@ -200,8 +202,12 @@ pub(crate) fn release(ledger: &mut Ledger, incident: IncidentId) {
 /// Releases the brake for an operator. Peers that are silent now are not counted again.
 pub(crate) fn unfreeze_the_brake(ledger: &mut Ledger, context: &Context) {
     ledger.storm_reset_at = context.at;
-    let Some(brake) = ledger.brake.take() else { return };
-    if let Some(id) = brake.incident {
+    let storms = [
+        ledger.brake.take().and_then(|brake| brake.incident),
+        ledger.new.cut_off.take().map(|it| it.storm),
+    ];
+    for id in storms.into_iter().flatten() {
         incident_closing::end_storm(ledger, context, id);
+        ladders::rebuild_lost_ladders(ledger);
     }
 }

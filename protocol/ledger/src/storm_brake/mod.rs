@@ -12,9 +12,10 @@
 //!
 //! It is released when that incident is resolved, which is only possible after a calm period. An
 //! operator can release it earlier by unfreezing the mesh or closing the incident. Peers that were
-//! silent by then are not counted again.
+//! silent by then are not counted again. The hosts of a site or zone that is `cut_off` wait longer.
 
 pub(crate) mod apply;
+pub(crate) mod cut_off;
 
 use crate::{incident_store::IncidentStore, members::Roster};
 use protocol_types::{
@@ -51,6 +52,17 @@ pub enum Extent {
     Zone(String),
     /// A larger part of the mesh than chance explains.
     Share,
+}
+
+/// The hosts of unreachable sites and zones, whose repairs wait for a person. Stored in the ledger.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CutOff {
+    /// The open incident of the storm.
+    pub storm: IncidentId,
+    pub since: Timestamp,
+    /// The incidents of the silent hosts.
+    pub silences: BTreeSet<IncidentId>,
 }
 
 impl IncidentStore {

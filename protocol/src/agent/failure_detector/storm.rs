@@ -134,6 +134,7 @@ impl Storms {
                 incident.trigger.is_silence()
                     && incident.state != IncidentState::HandedOver
                     && incident.in_flight().is_none()
+                    && context.ledger.cut_off().is_none_or(|it| !it.silences.contains(&incident.id))
             });
         // Always finish a check that has started. Its result is also valid for the next suspicion.
         if !is_wanted && self.look.is_none() {
@@ -237,8 +238,13 @@ impl Storms {
         now: Now,
         at: Timestamp,
     ) -> Option<String> {
-        let brake =
-            context.ledger.whole()?.brake().filter(|brake| brake.incident == Some(storm))?;
+        let Some(brake) = context.ledger.whole()?.brake() else {
+            return context
+                .ledger
+                .is_line_back(at)
+                .then(|| "the site or zone answers again".to_owned());
+        };
+        let brake = Some(brake).filter(|brake| brake.incident == Some(storm))?;
         let calm = context.ledger.settings().storm_calm;
         let lasted = |(latest, since): (Timestamp, Duration)| {
             latest == brake.latest && now.mono >= since.saturating_add(calm)

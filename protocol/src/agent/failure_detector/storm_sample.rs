@@ -5,7 +5,9 @@
 
 use crate::types::rendezvous_hash;
 use crate::{
-    agent::context::AgentContext, ledger::internal::gossip_core::SMALL_MESH_MAX, types::id::PeerId,
+    agent::context::AgentContext,
+    ledger::{internal::gossip_core::SMALL_MESH_MAX, topology::site},
+    types::id::PeerId,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,8 +30,14 @@ pub(crate) struct Sample {
     pub(super) asked: BTreeSet<PeerId>,
 }
 
-fn zone(context: &AgentContext, peer: PeerId) -> &str {
-    context.ledger.roster().member(peer).map_or("", |member| member.zone())
+/// With its site, because two sites can have zones of the same name.
+fn zone(context: &AgentContext, peer: PeerId) -> (&str, &str) {
+    context
+        .ledger
+        .roster()
+        .member(peer)
+        .map(|member| (site(member), member.zone()))
+        .unwrap_or_default()
 }
 
 impl Sample {
@@ -56,7 +64,7 @@ impl Sample {
                 self.order.iter().filter(|peer| context.view.is_alive(**peer) == Some(false)),
             );
         }
-        let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         let near = self.in_doubtful_zones(context, suspects, reached).filter(|peer| {
             let count = counts.entry(zone(context, *peer)).or_default();
             *count += 1;
@@ -100,12 +108,12 @@ impl Sample {
         suspects: &BTreeSet<PeerId>,
         reached: &BTreeSet<PeerId>,
     ) -> impl Iterator<Item = PeerId> + use<'a> {
-        let mut zones: BTreeSet<&str> = suspects.iter().map(|peer| zone(context, *peer)).collect();
-        for answered in reached.iter().map(|peer| zone(context, *peer)).chain([""]) {
-            zones.remove(answered);
+        let mut zones: BTreeSet<_> = suspects.iter().map(|peer| zone(context, *peer)).collect();
+        for answered in reached.iter().map(|peer| zone(context, *peer)).chain([("", "")]) {
+            zones.remove(&answered);
         }
         self.order.iter().copied().filter(move |peer| {
-            !zones.is_empty() && !self.asked.contains(peer) && zones.contains(zone(context, *peer))
+            !zones.is_empty() && !self.asked.contains(peer) && zones.contains(&zone(context, *peer))
         })
     }
 }

@@ -159,6 +159,12 @@ impl AgentContext {
             }
             NotificationKind::Resolved if incident.trigger.is_storm() => {
                 let reason = ended_because(incident);
+                if let Some(next) =
+                    self.ledger.cut_off().map(|it| it.storm).filter(|next| *next != id)
+                {
+                    let rest = format!(", because further hosts are silent: see {next} ({id})");
+                    return Words { who, what: "the storm has grown".to_owned(), rest };
+                }
                 let rest = format!(
                     ": {reason}. Neighbors repair silent hosts again{} ({id})",
                     lasted(incident)
@@ -230,6 +236,12 @@ impl AgentContext {
     fn state_of_repair(&self, incident: &Incident, quotes: bool, at: Timestamp) -> String {
         if incident.trigger.is_storm() {
             let calm = format_span(self.ledger.settings().storm_calm);
+            if let Trigger::Storm { silent, .. } = &incident.trigger
+                && self.ledger.waits_for_silent_places()
+                && !self.ledger.in_silent_places(&silent.iter().copied().collect()).is_empty()
+            {
+                return " If a whole site or zone is unreachable, only its line may be broken, so neighbors wait for you. `hearten unfreeze` lets them act.".to_owned();
+            }
             return format!(
                 " Neighbors do not act on these hosts until no other host has fallen silent for {calm}. Look for the cause; `hearten unfreeze` lets them act at once."
             );

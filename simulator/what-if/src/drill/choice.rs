@@ -83,6 +83,15 @@ impl Choice {
             let kind = sorted(hosts.iter().map(|host| (class(host), host.vote)));
             (kind, vec![Part::Lost { hosts: names(&hosts), place: Place::Zone(zone.to_owned()) }])
         }));
+        let mut sites: BTreeMap<&String, Vec<&Host>> = BTreeMap::new();
+        for (site, host) in up.iter().filter_map(|host| Some((host.labels.get("site")?, *host))) {
+            sites.entry(site).or_default().push(host);
+        }
+        let sites = sites.into_iter().filter(|(_, hosts)| (2..up.len()).contains(&hosts.len()));
+        self.add(sites.map(|(site, hosts)| {
+            let kind = sorted(hosts.iter().map(|host| (class(host), host.vote)));
+            (kind, vec![Part::Lost { hosts: names(&hosts), place: Place::Site(site.clone()) }])
+        }));
     }
 
     fn add_check(

@@ -32,6 +32,7 @@ pub(super) enum Repair {
 pub(super) enum Place {
     Hosts,
     Zone(String),
+    Site(String),
     Everywhere,
 }
 
@@ -84,6 +85,7 @@ impl Part {
     pub(super) fn problem(&self) -> String {
         let hosts = |hosts: &[Name], place: &Place| match (place, hosts) {
             (Place::Zone(zone), _) => format!("zone {zone}"),
+            (Place::Site(site), _) => format!("site {site}"),
             (_, [host]) => host.to_string(),
             (Place::Everywhere, _) => format!("all {}", counted(hosts.len(), "host")),
             (Place::Hosts, _) => counted(hosts.len(), "host"),

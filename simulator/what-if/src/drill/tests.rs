@@ -189,6 +189,15 @@ fn one_voter_is_down_already() {
 }
 
 #[test]
+fn two_voters_share_a_site() {
+    let mut mesh = mesh();
+    for host in mesh.hosts.iter_mut().filter(|host| host.zone() != "c") {
+        host.labels.insert("site".to_owned(), "paris".to_owned());
+    }
+    assert_eq!(finds(&mesh, GOOD, SurpriseKind::LostQuorum, "").fault, "site paris is lost");
+}
+
+#[test]
 fn there_are_only_two_zones() {
     let mut mesh = mesh();
     mesh.hosts[1].labels.insert("zone".to_owned(), "b".to_owned());

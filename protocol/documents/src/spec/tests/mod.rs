@@ -121,11 +121,13 @@ fn released_keys_are_stored_and_refused_as_in_their_release() {
 #[test]
 fn stored_document_gives_the_spec_of_its_text() {
     for one in released().filter_map(|[.., text]| read(text, Format(6)).ok()) {
-        // The stored form doesn't say whether these two were written.
+        // The stored form doesn't say whether these three were written.
         let filled = |mut spec| {
             if let Spec::Check(check) = &mut spec {
                 check.fail_after = Some(check.runs_to_fail());
                 check.max_items = check.items().map(|items| items.max);
+            } else if let Spec::Mesh(mesh) = &mut spec {
+                mesh.has_storm_calm = false;
             }
             spec
         };

@@ -1,0 +1,169 @@
+//! A site or zone that doesn't answer at all is first a broken line. Its hosts may be healthy, and serve their users.
+//!
+//! So their repairs keep waiting when the storm brake is released for all other hosts. The incident of the storm stays open
+//! until the place answers again, or a person agrees.
+
+use crate::{
+    Ledger,
+    apply::incident_closing,
+    incident::{Fact, Incident},
+    outcome::Context,
+    storm_brake::{CutOff, ZONE_PEERS_MIN},
+    topology::site,
+};
+use protocol_documents::{By, Step};
+use protocol_records::Trigger;
+use protocol_types::{
+    id::{IncidentId, PeerId},
+    incident_state::IncidentState,
+    internal::since,
+    refusal::Refusal,
+    silence::Silence,
+    time::Timestamp,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// In a larger place, nine of ten hosts are enough. Some always lack the witnesses that would confirm their silence.
+const COUNTED_EXACTLY_MAX: usize = 64;
+
+/// A site, a zone, or a zone within a site.
+type Place<'a> = (Option<&'a str>, Option<&'a str>);
+
+fn places<'a>(site: &'a str, zone: &'a str) -> BTreeSet<Place<'a>> {
+    let [site, zone] = [site, zone].map(|label| Some(label).filter(|label| !label.is_empty()));
+    [(site, None), (None, zone), (site, zone)]
+        .into_iter()
+        .filter(|place| *place != (None, None))
+        .collect()
+}
+
+#[doc(hidden)]
+impl Ledger {
+    pub const fn cut_off(&self) -> Option<&CutOff> {
+        self.new.cut_off.as_ref()
+    }
+
+    /// Those of these hosts whose whole site or zone is among them.
+    pub fn in_silent_places(&self, silent: &BTreeSet<PeerId>) -> BTreeSet<PeerId> {
+        if self.format < since::PROTECTION || silent.len() < ZONE_PEERS_MIN {
+            return BTreeSet::new();
+        }
+        let mut found: BTreeMap<Place<'_>, (usize, Vec<PeerId>)> = BTreeMap::new();
+        for peer in silent.iter().filter(|peer| self.roster.is_running(**peer)) {
+            for place in
+                self.roster.member(*peer).into_iter().flat_map(|it| places(site(it), it.zone()))
+            {
+                found.entry(place).or_default().1.push(*peer);
+            }
+        }
+        let topology = self.roster.topology();
+        for ((site, zone), hosts) in &topology.zones {
+            for place in places(site, zone) {
+                found.entry(place).and_modify(|(all, _)| *all += hosts.len());
+            }
+        }
+        let whole = found.into_values().filter(|(all, gone)| {
+            let enough = if *all > COUNTED_EXACTLY_MAX { all - all / 10 } else { *all };
+            gone.len() >= enough.max(ZONE_PEERS_MIN) && *all < topology.running
+        });
+        whole.flat_map(|(_, gone)| gone).collect()
+    }
+
+    /// A written `storm_calm` says when neighbors may act.
+    pub fn waits_for_silent_places(&self) -> bool {
+        self.format >= since::PROTECTION && !self.documents.mesh_spec().has_storm_calm
+    }
+
+    /// The silences that look like a broken line now. A host that refuses a connection has its line.
+    pub(crate) fn behind_broken_lines(&self) -> BTreeSet<IncidentId> {
+        let unreachable = self.incidents.open_incidents().filter(|one| {
+            self.waits_for_silent_places()
+                && matches!(one.trigger, Trigger::Silent { kind: Silence::Unreachable, .. })
+                && one.opened_at > self.storm_reset_at
+        });
+        let silences = BTreeMap::from_iter(unreachable.map(|one| (one.peer, one.id)));
+        self.in_silent_places(&silences.keys().copied().collect())
+            .iter()
+            .map(|peer| silences[peer])
+            .collect()
+    }
+
+    /// Whether a place answers again, and its hosts have had the time to return.
+    pub fn is_line_back(&self, at: Timestamp) -> bool {
+        let Some(CutOff { silences, .. }) = self.cut_off() else { return false };
+        let freed = silences - &self.behind_broken_lines();
+        let ends = Vec::from_iter(
+            freed.iter().map(|id| self.incidents.all.get(id).map(|one| one.closed_at)),
+        );
+        let (calm, all_are_back) =
+            (self.documents.settings().storm_calm, !ends.contains(&Some(None)));
+        !freed.is_empty()
+            && (all_are_back || ends.iter().flatten().flatten().all(|end| end.plus(calm) <= at))
+    }
+
+    /// Ladders and neighbors also act against a host because of a failed check. They wait as long as its silence does.
+    pub(crate) fn check_line_of_target(&self, incident: &Incident) -> Result<(), Refusal> {
+        let acts = |step: &&Step| {
+            step.tells().is_none() && (step.level.is_some() || step.by == By::Neighbor)
+        };
+        let is_ordered = matches!(incident.trigger, Trigger::Operator { .. });
+        let step = incident
+            .next_step()
+            .filter(acts)
+            .filter(|_| !is_ordered && self.waits_for_silent_places());
+        let silence = step.and_then(|step| self.incidents.silence_of(incident.target_of(step)));
+        silence.map_or(Ok(()), |silence| self.check_brake(silence))
+    }
+
+    pub(crate) fn check_line(&self, incident: &Incident) -> Result<(), Refusal> {
+        let Some(CutOff { since, silences, .. }) =
+            self.cut_off().filter(|it| it.silences.contains(&incident.id))
+        else {
+            return Ok(());
+        };
+        let silent = u32::try_from(silences.len()).unwrap_or(u32::MAX);
+        Err(Refusal::StormBrake {
+            since: *since,
+            silent,
+            until: since.plus(self.documents.settings().storm_calm),
+        })
+    }
+}
+
+/// Counts a new silence. Returns whether a further place is cut off.
+pub(super) fn is_further_place(ledger: &mut Ledger) -> bool {
+    let found = ledger.behind_broken_lines();
+    let Some(known) = ledger.new.cut_off.as_ref() else { return !found.is_empty() };
+    let new = &found - &known.silences;
+    // A single host can't be a place, so it has answered for a moment, or was confirmed late.
+    let is_further = new.len() >= ZONE_PEERS_MIN;
+    ledger.new.cut_off.iter_mut().for_each(|known| known.silences.extend(&new));
+    is_further
+}
+
+/// Takes the place of the end of a storm. Returns whether its incident has to stay open.
+pub(crate) fn keeps_holding(ledger: &mut Ledger, storm: IncidentId) -> bool {
+    let brake = ledger.brake.filter(|brake| brake.incident == Some(storm));
+    let known = ledger.new.cut_off.as_ref().filter(|known| known.storm == storm);
+    let Some(since) = known.map(|known| known.since).or(brake.map(|brake| brake.since)) else {
+        return false;
+    };
+    let silences = ledger.behind_broken_lines();
+    super::apply::release(ledger, storm);
+    ledger.new.cut_off = (!silences.is_empty()).then_some(CutOff { storm, since, silences });
+    ledger.new.cut_off.is_some()
+}
+
+/// Ends the incident of the earlier storm, because a mesh has only one. Its hosts keep waiting.
+pub(crate) fn make_way(ledger: &mut Ledger, context: &Context) {
+    let Some(earlier) = ledger.cut_off().map(|known| known.storm) else { return };
+    if let Ok(incident) = ledger.incidents.still_open(earlier) {
+        incident.note(
+            context.at,
+            context.by,
+            Fact::Resolved("a further storm takes its place".to_owned()),
+        );
+        incident_closing::end(ledger, earlier, context.at, IncidentState::Resolved);
+        ledger.incidents.index_incident(earlier);
+    }
+}
