@@ -102,10 +102,12 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
     })
 }
 
-/// Whether an admin has written this timer.
+/// Whether an admin has written this timer. snapd uses the same folder, and stops its timers for each refresh.
 pub(crate) fn is_own_timer(name: &str) -> bool {
     let file = Path::new("/etc/systemd/system").join(name);
-    name.ends_with(".timer") && file.symlink_metadata().is_ok_and(|file| file.is_file())
+    name.ends_with(".timer")
+        && !name.starts_with("snap.")
+        && file.symlink_metadata().is_ok_and(|file| file.is_file())
 }
 
 pub(crate) fn is_installed(program: &str) -> bool {

@@ -126,9 +126,12 @@ fn hosts_with_the_same_service_share_a_document_with_the_real_address() {
 }
 
 #[test]
-fn units_and_sockets_of_rhel_and_arch_find_their_recipes() {
+fn units_and_sockets_of_ubuntu_rhel_and_arch_find_their_recipes() {
     let recipes = ours();
     for (unit, listener, expected) in [
+        ("mysql.service", "127.0.0.1:3306", "mariadb"),
+        ("php8.3-fpm.service", "/run/php/php8.3-fpm.sock", "php-fpm"),
+        ("redis-server@cache.service", "127.0.0.1:6380", "redis"),
         ("httpd.service", "0.0.0.0:80", "apache"),
         ("php-fpm.service", "/run/php-fpm/www.sock", "php-fpm"),
         ("php-fpm-legacy.service", "/run/php-fpm-legacy/php-fpm.sock", "php-fpm"),

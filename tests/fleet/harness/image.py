@@ -7,7 +7,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from .system import FLEET, REPOSITORY, cgroup_hierarchies, isolate, remove_cgroup, run
+from .system import FLEET, REPOSITORY, ROOT, cgroup_hierarchies, isolate, remove_cgroup, run
 
 PROGRAMS = {
     "systemd-nspawn": "systemd-container", "nginx": "nginx-light", "pg_createcluster": "postgresql",
@@ -25,7 +25,7 @@ def mount_overlay(folder, layers):
     """Mounts a writable view of the layers, top first, at FOLDER/root. Changes go to FOLDER/upper."""
     for name in ("upper", "work", "root"):
         (folder / name).mkdir(parents=True, exist_ok=True)
-    lower = ":".join([*map(str, layers), os.environ.get("FLEET_ROOT", "/")])
+    lower = ":".join(map(str, [*layers, ROOT]))
     options = f"lowerdir={lower},upperdir={folder}/upper,workdir={folder}/work"
     run("mount", "-t", "overlay", "-o", options, "none", folder / "root")
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .host import GATEWAY
 from .play import save_logs
-from .system import Wrong, wait_for
+from .system import ROOT, Wrong, wait_for
 
 # Cron takes longest: its check needs two minutes without a sign of life.
 WITHIN = 420
@@ -39,6 +39,9 @@ def talks(port, question, answer):
 
 WEB, NO_NGINX = "curl -s 127.0.0.1", "systemctl disable --now nginx"
 
+# From Debian 13, postfix.service is the server itself.
+POSTFIX = "postfix@-" if ROOT.joinpath("etc/debian_version").read_text().startswith("12") else "postfix"
+
 SERVICES = {
     "nginx": Service("nginx-light", "nginx", "nginx", WEB, "/etc/nginx/nginx.conf"),
     "apache": Service("apache2", "apache2", "apache2", WEB, "/etc/apache2/apache2.conf", prepare=NO_NGINX),
@@ -58,7 +61,8 @@ SERVICES = {
     "memcached": Service("memcached", "memcached", "memcached", talks(11211, r"get a\r\n", "END"), "/etc/memcached.conf", f"--{MISTAKE}"),
     "rabbitmq": Service("rabbitmq-server", "rabbitmqctl", "rabbitmq-server", "rabbitmqctl list_queues",
                         prepare="echo 127.0.1.1 db-1 >>/etc/hosts", asks_first=True),
-    "postfix": Service("postfix", "postfix", "postfix@-", talks(25, "", "220"), "/etc/postfix/main.cf", MISTAKE, hides_crash=True),
+    "postfix": Service("postfix", "postfix", POSTFIX, talks(25, "", "220"), "/etc/postfix/main.cf", MISTAKE,
+                       hides_crash=POSTFIX != "postfix"),
     "sshd": Service("openssh-server", "sshd", "ssh", "ssh 127.0.0.1 true", "/etc/ssh/sshd_config"),
     "cron": Service("cron", "cron", "cron", "find /tmp/cron-has-run -newer /run/fault | grep -q .",
                     prepare="echo '* * * * * root touch /tmp/cron-has-run' >/etc/cron.d/proof"),
@@ -137,7 +141,7 @@ def main(fleet_of, order, ready):
     fleet, results = fleet_of(["db-1"], {}), []
     host = fleet.admin
     try:
-        if not shutil.which(service.program):
+        if not shutil.which(service.program, path=f"{ROOT}/usr/bin:{ROOT}/usr/sbin"):
             raise Wrong(f"install the Debian package {service.package} first")
         fleet.boot()
         if service.is_downloaded:

@@ -13,6 +13,8 @@ from real_agent import Failure as Wrong, exchange, wait
 
 FLEET = Path(__file__).resolve().parent.parent
 REPOSITORY = FLEET.parent.parent
+# The system that the hosts run.
+ROOT = Path(os.environ.get("FLEET_ROOT", "/"))
 
 CLONE_NEWNS = 0x00020000
 CLONE_NEWNET = 0x40000000
@@ -33,6 +35,12 @@ def attempt(*command, input="", timeout=180, **options):
         list(map(str, command)), input=input, timeout=timeout, text=True, errors="replace",
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options,
     )
+
+
+def require(package: str) -> None:
+    status = attempt("dpkg-query", f"--admindir={ROOT}/var/lib/dpkg", "--show", "--showformat=${db:Status-Status}", package)
+    if status.stdout != "installed":
+        raise Wrong(f"install the Debian package {package} first")
 
 
 def wait_for(what, condition, seconds=90, pause=0.3):

@@ -17,13 +17,14 @@ const PACKAGES: &str = "/var/lib/dpkg/status";
 const FIREWALL_EVERY: Duration = Duration::from_secs(55);
 
 /// Sessions and containers mount something all the time.
-const VOLATILE: [&str; 8] = [
+const VOLATILE: [&str; 9] = [
     "/proc",
     "/sys",
     "/dev",
     "/run",
     "/snap",
     "/var/lib/docker/",
+    "/var/snap/docker/",
     "/var/lib/containers/",
     "/var/lib/kubelet/",
 ];

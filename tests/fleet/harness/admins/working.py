@@ -113,6 +113,43 @@ def sshd_socket(scene, host):
     scene.has_been_quiet()
 
 
+@situation(seconds=300)
+def sshd_as_on_ubuntu(scene, host):
+    """Only the socket is enabled, and the service requires it. sshd first runs after the setup, freezes, and loses its port."""
+    host.run("systemctl disable --now ssh")
+    put(host, "/etc/systemd/system/ssh.socket.d/required.conf", "[Install]", "RequiredBy=ssh.service")
+    socket = Unit(host, "ssh.socket", word="ssh")
+    socket.start()
+    scene.protect()
+    sshd = Unit(host, "ssh", "timeout 30 ssh 127.0.0.1 true")
+    host.run(sshd.client)
+    wait_until(host, "hearten host show web-1 | grep sshd:ssh.service")
+    scene.wait_for_checks()
+    scene.has_been_quiet()
+    sshd.remember()
+    sshd.freeze()
+    host.attempt(sshd.client)
+    scene.repairs(sshd)
+    scene.has_been_quiet()
+    host.run("""systemctl stop ssh.socket ssh
+        systemd-run -q python3 -c 'import socket, time; held = socket.create_server(("", 22)); time.sleep(999)'
+        sleep 2; ! systemctl start ssh.socket""")
+    return scene.reports(socket, "^ops problem: ")[:200]
+
+
+@situation(seconds=60)
+def timer_of_a_snap(scene, host):
+    """snapd stops its timers during a refresh, so only the timer of an admin must keep running."""
+    for name in "snap.certbot.renew", "report":
+        put(host, f"/etc/systemd/system/{name}.service", "[Service]", "Type=oneshot", "ExecStart=/bin/true")
+        put(host, f"/etc/systemd/system/{name}.timer", "[Timer]", "OnCalendar=yearly", "[Install]", "WantedBy=timers.target")
+        Unit(host, f"{name}.timer").start()
+    scene.protect()
+    wait_until(host, "hearten host show web-1 --json | grep '\"timer:report.timer'")
+    if host.succeeds("hearten host show web-1 --json | grep '\"timer:snap'"):
+        raise FalseAlarm("the timer of a snap is watched")
+
+
 @situation(packages=["strace"], seconds=170)
 def debugger_attached(scene, host):
     """A tracer holds the only worker of nginx, as a debugger does at a breakpoint."""
