@@ -100,6 +100,14 @@ impl HostTable {
         }
     }
 
+    pub(crate) fn remove(&mut self, peer: PeerId) {
+        let Some(old) = Arc::make_mut(&mut self.entries).remove(&peer) else { return };
+        for mark in Mark::all(&old).into_iter().flatten() {
+            Arc::make_mut(&mut self.index).remove(&(mark, peer));
+        }
+        Arc::make_mut(&mut self.topology).set(peer, &old, false);
+    }
+
     /// Does nothing for an unknown host.
     pub(crate) fn change(&mut self, peer: PeerId, change: impl FnOnce(&mut Member)) {
         let Some(old) = self.get(peer) else { return };

@@ -42,6 +42,7 @@ pub mod clock_correction;
 pub mod cover;
 pub(crate) mod default_limits;
 pub mod documents;
+mod former_members;
 mod gossip_core;
 pub mod history_size;
 mod host_names;

@@ -77,7 +77,7 @@ impl Roster {
         self.member(peer).ok_or_else(|| Refusal::UnknownPeer { peer: peer.to_string() })
     }
 
-    /// Any peer that is or was a member or an agentless host.
+    /// Any peer that is a member or an agentless host, or was one and is not deleted yet.
     pub fn current_or_former(&self, peer: PeerId) -> Option<&Member> {
         self.0.get(peer)
     }

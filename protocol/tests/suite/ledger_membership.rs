@@ -188,3 +188,32 @@ fn too_long_reason_is_refused() {
     mesh.order(Action::Unfreeze).expect("unfrozen");
     assert!(mesh.ledger.frozen().is_none());
 }
+
+#[test]
+fn former_member_is_deleted_after_thirty_days_unless_something_names_it() {
+    const DAY: u64 = 24 * 3_600_000;
+    let missing = |mesh: &Mesh| {
+        Vec::from_iter(
+            (1..=13).filter(|n| mesh.ledger.roster().current_or_former(id(*n)).is_none()),
+        )
+    };
+    for (format, deleted) in [(6, vec![]), (7, vec![11])] {
+        let mut mesh = Mesh::ready(13);
+        mesh.upgrade_to(protocol::types::format::Format(format));
+        let incident = mesh.open(10);
+        mesh.resolve(incident);
+        // Host 9 may vote, host 10 has had an incident, and host 13 is only stopped.
+        for n in [9, 10, 11] {
+            mesh.done(n, Record::PeerLeft { peer: id(n) });
+        }
+        mesh.done(13, Record::PeerStopped { peer: id(13) });
+        mesh.now += 29 * DAY;
+        mesh.done(12, Record::PeerLeft { peer: id(12) });
+        assert!(missing(&mesh).is_empty());
+        mesh.now += 2 * DAY;
+        mesh.done(1, Record::LogKeepalive);
+        assert_eq!(missing(&mesh), deleted);
+        assert!(mesh.ledger.roster().by_name("web-11").is_none());
+        assert_eq!(mesh.ledger.roster().topology().running, 8);
+    }
+}

@@ -76,7 +76,7 @@ impl Ledger {
             entry.at.max(self.last_at)
         };
         self.job_store.pass(self.last_at, at, position.term);
-        self.last_at = at;
+        let before = std::mem::replace(&mut self.last_at, at);
         if self.mesh.is_none() && !matches!(released, Some(Record::Founded(_))) {
             return Err(Refusal::NotFounded);
         }
@@ -109,6 +109,7 @@ impl Ledger {
                 voting::remember_lost_votes(self, before, at);
             }
             history_size::rules::count_history_bytes(self, entry, at);
+            crate::former_members::delete_old_ones(self, before);
             if matches!(
                 released,
                 Some(
