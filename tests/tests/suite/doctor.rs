@@ -125,3 +125,18 @@ fn broken_notifiers_are_found_and_the_bundle_has_no_secrets() -> Result<()> {
     }
     host.refused(&arguments, 5, &["exists"]).map(drop)
 }
+
+#[test]
+fn runbooks_that_wait_for_a_silent_site_are_named_until_a_document_lets_them_run() -> Result<()> {
+    let mesh = Mesh::of(&["site=a"])?;
+    let runbook = |silence: &str| {
+        format!(
+            "[[runbook]]\nname = '{silence}'\non = {{ host = '{silence}' }}\nstep = [{{ name = 's', by = 'neighbor', run = 'true' }}]\n"
+        )
+    };
+    mesh.apply(&(runbook("unreachable") + &runbook("agent-down")))?;
+    mesh[0].diagnoses("unless you write `storm_calm`: runbook/unreachable\"")?;
+    mesh.apply("[mesh]\nstorm_calm = '5m'\n")?;
+    ensure!(!String::from_utf8(mesh[0].hearten(&["doctor"])?.stdout)?.contains("storm_calm"));
+    Ok(())
+}

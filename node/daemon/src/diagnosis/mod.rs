@@ -55,6 +55,25 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
     }
 }
 
+/// What waits for a person now, or would if a site or zone fell silent.
+fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Finding> {
+    if let Some(cut_off) = ledger.cut_off() {
+        let count = cut_off.silences.len();
+        let summary = format!(
+            "a whole site or zone is unreachable, so the repairs of {count} hosts wait for a person"
+        );
+        return Some(
+            Area::Agent.warning(summary, format!("hearten incident explain {}", cut_off.storm)),
+        );
+    }
+    let waiting =
+        Vec::from_iter(ledger.waiting_for_silent_places().iter().map(ToString::to_string));
+    (!waiting.is_empty()).then(|| Area::Agent.ok(format!(
+        "if a whole site or zone is unreachable, these wait for `hearten unfreeze`, unless you write `storm_calm`: {}",
+        waiting.join(", ")
+    )))
+}
+
 pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let (mut findings, notifiers) = tokio::join!(hosts(daemon), notifiers::diagnose(daemon));
     findings.extend(notifiers);
@@ -73,13 +92,7 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
         WeaknessKind::Voters => Area::Agent.warning(summary, command),
         WeaknessKind::Secret(_) => Area::Notifiers.warning(summary, command),
     }));
-    let cut_off = daemon.agent().ledger().cut_off().map(|it| (it.silences.len(), it.storm));
-    findings.extend(cut_off.map(|(count, storm)| {
-        let summary = format!(
-            "a whole site or zone is unreachable, so the repairs of {count} hosts wait for a person"
-        );
-        Area::Agent.warning(summary, format!("hearten incident explain {storm}"))
-    }));
+    findings.extend(silent_places(daemon.agent().ledger()));
     let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
     findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
     let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));

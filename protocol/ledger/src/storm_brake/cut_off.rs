@@ -11,9 +11,10 @@ use crate::{
     storm_brake::{CutOff, ZONE_PEERS_MIN},
     topology::site,
 };
-use protocol_documents::{By, Step};
+use protocol_documents::{By, Document, Runbook, Step, spec::OnSpec};
 use protocol_records::Trigger;
 use protocol_types::{
+    document_key::DocumentKey,
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
     internal::since,
@@ -43,7 +44,7 @@ impl Ledger {
         self.new.cut_off.as_ref()
     }
 
-    /// Those of these hosts whose whole site or zone is among them.
+    /// The silent hosts whose whole site or zone is silent.
     pub fn in_silent_places(&self, silent: &BTreeSet<PeerId>) -> BTreeSet<PeerId> {
         if self.format < since::PROTECTION || silent.len() < ZONE_PEERS_MIN {
             return BTreeSet::new();
@@ -72,6 +73,23 @@ impl Ledger {
     /// A written `storm_calm` says when neighbors may act.
     pub fn waits_for_silent_places(&self) -> bool {
         self.format >= since::PROTECTION && !self.documents.mesh_spec().has_storm_calm
+    }
+
+    /// The runbooks and ladders that would wait if a place were cut off.
+    pub fn waiting_for_silent_places(&self) -> Vec<DocumentKey> {
+        let has_places =
+            self.roster.topology().zones.keys().any(|(site, zone)| !places(site, zone).is_empty());
+        let waits = |document: &Document| {
+            let is_for_silence = |it: &Runbook| matches!(it.on.spec(), OnSpec::Peer(kind) if *kind != Silence::AgentDown);
+            matches!(document, Document::Ladder(_))
+                || matches!(document, Document::Runbook(it) if is_for_silence(it))
+        };
+        let all = self
+            .documents
+            .documents
+            .iter()
+            .filter(|_| has_places && self.waits_for_silent_places());
+        all.filter(|(_, document)| waits(document)).map(|(key, _)| key.clone()).collect()
     }
 
     /// The silences that look like a broken line now. A host that refuses a connection has its line.
