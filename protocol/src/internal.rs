@@ -24,6 +24,15 @@ pub type AnyInput = Envelope<Input, NewInput>;
 pub type AnyProposal = Envelope<Proposal, NewProposal>;
 pub type AnyPendingFact = Envelope<PendingFact, NewPendingFact>;
 
+/// A secret that this host can decrypt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OwnSecret {
+    pub name: Name,
+    /// Encrypted for this host: the key to `shared`, or else the value.
+    pub sealed: Vec<u8>,
+    pub shared: Option<Vec<u8>>,
+}
+
 /// Further variants of [`Proposal`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NewProposal {}

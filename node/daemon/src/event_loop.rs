@@ -70,7 +70,7 @@ pub(super) async fn drive(
     task.work.spawn(save_book(task.data.clone(), task.book.watch(), ended.clone()));
     let _ends_with_this_loop = ended.drop_guard();
     let mut unsealer = Unsealer::new(task.key.clone(), task.mesh_secrets.clone());
-    unsealer.update(task.agent.lock().context().sealed_secrets());
+    unsealer.update(task.agent.lock().context().own_secrets());
     let (mut batched, mut is_book_stale, mut rests_until) = (0, false, Duration::ZERO);
     loop {
         let now = task.clock.now();
@@ -133,7 +133,7 @@ pub(super) async fn drive(
             }
             // A new trust document changes what is signed, and arrives without an entry.
             if position != before || is_restored || is_tick {
-                unsealer.update(agent.context().sealed_secrets());
+                unsealer.update(agent.context().own_secrets());
             }
             if position != before || is_restored {
                 task.applied.send_replace(position.index);

@@ -19,7 +19,7 @@ use node_host::{
 use protocol::{
     document::{
         Selector,
-        bundle::Source,
+        bundle::{BUNDLE_BYTES_MAX, Source},
         parse::{ALL_TABLES, parse},
         problem::did_you_mean,
         schema::{Key, Value},
@@ -124,10 +124,25 @@ fn add(session: &Session, options: AddNotifierOptions) -> Result<(), Failure> {
     if !new_secrets.is_empty() {
         let hosts = secrets::recipients(session, &Selector::default())?;
         for (name, value) in &new_secrets {
-            sources.push(secrets::sealed(Name::parse(name).map_err(usage)?, value, &hosts)?);
+            sources.push(secrets::sealed(
+                session,
+                Name::parse(name).map_err(usage)?,
+                value,
+                &hosts,
+            )?);
         }
     }
     let is_proposal = change.propose;
+    // In a very large mesh, two secrets don't fit into one revision.
+    while sends
+        && !is_proposal
+        && sources.len() > 2
+        && sources.iter().map(|it| it.file.len() + it.text.len()).sum::<usize>() > BUNDLE_BYTES_MAX
+    {
+        let (secret, operator) =
+            (Vec::from_iter(sources.pop()), documents::author(session, &change)?);
+        documents::apply_sources(session, operator, secret, Vec::new(), change.clone())?;
+    }
     documents::apply_sources(session, operator, sources, Vec::new(), change)?;
     if sends && !can_send && !is_proposal {
         format::message(answer(&session.ask_for(Request::TestNotifier { name })?).trim_end());

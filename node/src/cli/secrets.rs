@@ -5,15 +5,22 @@ use super::{
     documents,
     format::{
         self,
+        summary::{self, Progress},
         table::{self, cells},
     },
     session::Session,
 };
 use node_api::{
     Exit, Failure, Query,
-    views::secrets::{RecipientRow, SecretRow},
+    views::{
+        FullMeshView,
+        secrets::{RecipientRow, SecretRow},
+    },
 };
-use node_net::identity::{key::seal, peer_id};
+use node_net::identity::{
+    key::{seal, seal_shared},
+    peer_id,
+};
 use protocol::{
     document::{Secret, Selector, bundle::Source, secret::SealedValue, source_text::removal},
     types::{
@@ -34,7 +41,7 @@ pub(super) fn run(session: &Session, command: SecretCommand) -> Result<(), Failu
             Query::Secrets,
             shown,
             "no secrets: add one with `hearten secret set NAME`",
-            |row: &SecretRow| cells!(row: name, revision, hosts),
+            |row: &SecretRow| cells!(row: name, revision, hosts = summary::names(&row.hosts)),
         ),
         SecretCommand::Remove { name, change } => {
             let operator = documents::author(session, &change)?;
@@ -49,7 +56,7 @@ fn set(session: &Session, options: SetSecretOptions) -> Result<(), Failure> {
     let operator = documents::author(session, &options.change)?;
     let hosts = recipients(session, &Selector::of(options.labels))?;
     // The recipients are on the screen before the value is typed.
-    let source = sealed(options.name, &read_value()?, &hosts)?;
+    let source = sealed(session, options.name, &read_value()?, &hosts)?;
     documents::apply_sources(session, operator, vec![source], Vec::new(), options.change)
 }
 
@@ -67,20 +74,35 @@ pub(super) fn recipients(
     }
     // The ID follows from the key, so it can be compared with the ID that the host logs.
     let row = |host: &RecipientRow| cells!(host: name, address, id = peer_id(&host.public_key));
-    let rows = table::of(hosts.iter().map(row), "");
+    let rows = table::of(hosts.iter().take(summary::ROWS_MAX).map(row), "")
+        + &summary::rest(hosts.len(), "host", "`hearten host list` shows them");
     format::message(&format!("Only these hosts can decrypt the secret:\n{}", rows.trim_end()));
     Ok(hosts)
 }
 
-pub(super) fn sealed(name: Name, value: &str, hosts: &[RecipientRow]) -> Result<Source, Failure> {
-    let for_host = |host: &RecipientRow| {
-        let bytes = seal(&host.public_key, value.as_bytes()).map_err(|error| {
-            Failure::new(Exit::Failed, format!("cannot encrypt for {}: {error}", host.name))
-        })?;
+pub(super) fn sealed(
+    session: &Session,
+    name: Name,
+    value: &str,
+    hosts: &[RecipientRow],
+) -> Result<Source, Failure> {
+    let failed = |whom: &Name, error| {
+        Failure::new(Exit::Failed, format!("cannot encrypt for {whom}: {error}"))
+    };
+    let is_shared = session.ask_for::<FullMeshView>(Query::Mesh)?.has_shared_secrets;
+    let shared = is_shared.then(|| seal_shared(value.as_bytes())).transpose();
+    let shared = shared.map_err(|error| failed(&name, error))?;
+    let content = shared.as_ref().map_or(value.as_bytes(), |(_, key)| key.as_slice());
+    let progress = Progress::of(hosts.len());
+    let for_host = |(done, host): (usize, &RecipientRow)| {
+        progress.if_long(|| format!("encrypted for {done} of {} hosts", hosts.len()));
+        let bytes = seal(&host.public_key, content).map_err(|error| failed(&host.name, error))?;
         Ok((host.name.to_string(), SealedValue { public_key: host.public_key, bytes }))
     };
-    let recipients = hosts.iter().map(for_host).collect::<Result<_, Failure>>()?;
-    Ok(Source { file: format!("secret {name}"), text: Secret { name, recipients }.to_toml() })
+    let recipients = hosts.iter().enumerate().map(for_host).collect::<Result<_, Failure>>()?;
+    let secret = Secret { name, recipients };
+    let text = shared.map_or_else(|| secret.to_toml(), |(value, _)| secret.to_toml_with(&value));
+    Ok(Source { file: format!("secret {}", secret.name), text })
 }
 
 fn read_value() -> Result<Zeroizing<String>, Failure> {

@@ -3,7 +3,10 @@
 //! The signature covers the text as the operator wrote it, not a re-encoding. It includes the mesh
 //! and the revision. So a bundle cannot be replayed later or in another mesh.
 
-use crate::signatures::{Endorsed, OperatorSignature, SignedRevision, Terms, sign_bytes};
+use crate::{
+    secret::Abridged,
+    signatures::{Endorsed, OperatorSignature, SignedRevision, Terms, sign_bytes},
+};
 use ed25519_dalek::SigningKey;
 use protocol_types::{codec, id::Name, operators::Trust};
 use serde::{Deserialize, Serialize};
@@ -80,12 +83,16 @@ impl Bundle {
     pub fn files_hash(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
         hash.update(codec::encode(&self.canary));
-        let files = self.sources.iter().flat_map(|source| [&source.file, &source.text]);
-        for part in files.chain([&self.message]) {
+        let mut add = |part: &str| {
             hash.update(part.len().to_string().as_bytes());
             hash.update(b":");
             hash.update(part.as_bytes());
+        };
+        for Source { file, text } in &self.sources {
+            add(file);
+            add(Abridged::of(text).as_ref().map_or(text, |short| &short.text));
         }
+        add(&self.message);
         hash.finalize().into()
     }
 

@@ -17,4 +17,13 @@ pub struct Outline {
     pub(crate) viewpoints: BTreeMap<Name, Vec<PeerId>>,
     /// The probes for which each alert is about the slice's host.
     pub(crate) alerts: BTreeMap<AlertId, Vec<AlertProbe>>,
+    pub(crate) secret_keys: BTreeMap<Name, Vec<u8>>,
+}
+
+impl Outline {
+    /// What the slice's host has among the recipients of a secret, which the slice lacks.
+    #[doc(hidden)]
+    pub fn key_to(&self, secret: &Name) -> Option<&Vec<u8>> {
+        self.secret_keys.get(secret)
+    }
 }

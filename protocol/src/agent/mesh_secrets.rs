@@ -2,19 +2,35 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::{Document, spec::SecretSpec},
+    document::spec::{SecretSpec, Spec},
+    internal::OwnSecret,
     types::id::Name,
 };
 
 impl AgentContext {
-    /// The values that are encrypted for this host. Anyone can encrypt one, so only those in signed
-    /// documents count. Otherwise, a compromised voter could replace the address of a notifier.
+    /// The values that are encrypted for this host alone. From format 7, new secrets have a shared value instead.
     pub fn sealed_secrets(&self) -> Vec<(Name, Vec<u8>)> {
+        let alone = self.own_secrets().into_iter().filter(|one| one.shared.is_none());
+        alone.map(|one| (one.name, one.sealed)).collect()
+    }
+
+    /// Anyone can encrypt a value, so only those in signed documents count. Otherwise, a compromised
+    /// voter could replace the address of a notifier.
+    #[doc(hidden)]
+    pub fn own_secrets(&self) -> Vec<OwnSecret> {
         let own = |secret: &SecretSpec| {
-            let sealed = secret.sealed_for(&self.info.public_key)?;
-            let is_signed = self.is_authorised(&Document::Secret(secret.secret.clone()));
-            is_signed.then(|| (secret.name.clone(), sealed.bytes.clone()))
+            let signed = secret.sealed_for_host(&self.info).map(|sealed| &sealed.bytes);
+            // It has no signature, so it may only open a value that has one.
+            let sent =
+                || self.ledger.outline()?.key_to(&secret.name).filter(|_| secret.value.is_some());
+            Some(OwnSecret {
+                name: secret.name.clone(),
+                sealed: signed.or_else(sent)?.clone(),
+                shared: secret.value.clone().map(|value| value.0),
+            })
         };
-        self.ledger.documents_for(self.info.id).secret_specs().filter_map(own).collect()
+        let signed = self.authorised.get(&self.ledger.revision_for(self.info.id));
+        let specs = signed.into_iter().flat_map(|signed| signed.specs.values());
+        specs.filter_map(Spec::as_secret).filter_map(own).collect()
     }
 }

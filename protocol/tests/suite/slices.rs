@@ -1,8 +1,18 @@
 //! The cells and slices of large meshes.
 
-use crate::common::{DOCUMENTS, Mesh, id, newest_info, without_evidence};
+use crate::common::{
+    DOCUMENTS, MESH, Mesh, WEB, id, info, name, newest_info, next_revision, operator, trust,
+    without_evidence,
+};
 use protocol::{
+    agent::{Agent, AgentConfig},
     codec,
+    document::{
+        Secret,
+        bundle::Canary,
+        secret::{Abridged, SealedValue},
+    },
+    internal::OwnSecret,
     ledger::{
         Ledger,
         slice::{Affected, Slice, Slicer},
@@ -25,15 +35,80 @@ fn each_running_host_is_in_one_small_cell() {
     }
 }
 
+/// The key of each host is its number and the version.
+fn secret(size: u64, version: u8) -> String {
+    let recipients = (1..=size).map(|n| {
+        let bytes = [&n.to_be_bytes()[..], &[version; 72]].concat();
+        (format!("web-{n}"), SealedValue { public_key: info(n).public_key, bytes })
+    });
+    Secret { name: name("key"), recipients: recipients.collect() }.to_toml_with(&[version; 3_300])
+}
+
+/// The number in the key that opens the secret of this host, and the version of its value.
+fn opened(ledger: Ledger, n: u64) -> Option<(u64, u8)> {
+    let (policy, started) = Default::default();
+    let agent =
+        Agent::new(AgentConfig { card: newest_info(n), trust: trust(), policy, ledger, started });
+    let OwnSecret { sealed, shared, .. } = agent.context().own_secrets().pop()?;
+    let version = shared?[0];
+    assert_eq!(sealed[8], version);
+    Some((u64::from_be_bytes(*sealed.first_chunk()?), version))
+}
+
+fn slice_of(mesh: &Mesh, n: u64) -> Slice {
+    let mut slicer = Slicer::default();
+    slicer.follow(&mesh.ledger);
+    assert!(slicer.has_slice(id(n)) && !slicer.has_slice(id(1)));
+    codec::decode(&codec::encode(&slicer.slice_for(id(n)))).unwrap()
+}
+
 #[test]
-fn slice_does_not_grow_with_the_mesh() {
+fn slice_does_not_grow_with_the_mesh_or_the_recipients_of_a_secret() {
     let [small, large] = [200, 1_000].map(|size| {
-        let mut slicer = Slicer::default();
-        slicer.follow(&Mesh::newest(size, DOCUMENTS).ledger);
-        assert!(slicer.has_slice(id(100)) && !slicer.has_slice(id(1)));
-        codec::size(&slicer.slice_for(id(100)))
+        let mut mesh = Mesh::newest(size, DOCUMENTS);
+        mesh.documents(&secret(size, 1)).unwrap();
+        let slice = slice_of(&mesh, 100);
+        assert_eq!([opened(slice.to_ledger(), 100), opened(mesh.ledger, 100)], [Some((100, 1)); 2]);
+        codec::size(&slice)
     });
     assert!(large < small * 11 / 10, "{small} and {large} bytes");
+}
+
+#[test]
+fn member_keeps_its_secret_during_a_canary_and_loses_it_with_its_key() {
+    let mut mesh = Mesh::newest(200, &secret(200, 1));
+    let mut bundle = next_revision(&mesh.ledger, WEB).bundle;
+    bundle.canary = Some(Canary { hosts: [name("web-100")].into(), stable: 1 });
+    let (store, mut valid) = (mesh.ledger.documents(), mesh.ledger.documents().valid_at(1));
+    valid.change(
+        store.revision() + 1,
+        &mesh.ledger.draft(&bundle).unwrap().changes,
+        bundle.files_hash(),
+    );
+    (bundle.valid, bundle.mesh) = (valid.hash(), *MESH);
+    mesh.done(1, Record::DocumentsApplied { bundle: bundle.sign(&operator()) });
+    let both = |mesh: &Mesh| [100, 190].map(|n| opened(slice_of(mesh, n).to_ledger(), n));
+    assert_eq!(both(&mesh), [Some((100, 1)), Some((190, 1))]);
+    mesh.documents(&secret(150, 3)).unwrap();
+    assert_eq!(both(&mesh), [Some((100, 3)), None]);
+}
+
+#[test]
+fn voter_can_neither_forge_a_secret_nor_drop_its_recipients() {
+    let mut mesh = Mesh::newest(200, DOCUMENTS);
+    let mut bundle = next_revision(&mesh.ledger, &secret(200, 1));
+    bundle.bundle.sources[0].text = Abridged::of(&secret(200, 1)).unwrap().text;
+    let refusal = mesh.refused(1, Record::DocumentsApplied { bundle });
+    assert!(refusal.to_string().contains("recipients of a secret are left out"), "{refusal}");
+
+    mesh.documents(&secret(200, 1)).unwrap();
+    mesh.ledger.documents.revisions.last_mut().unwrap().bundle.bundle.sources[0].text =
+        secret(200, 2);
+    assert_eq!(opened(slice_of(&mesh, 100).to_ledger(), 100), None);
+
+    let mut old = Mesh::of(3);
+    old.upgrade_to(protocol::types::format::Format(6));
+    assert!(old.documents(&secret(3, 1)).is_err());
 }
 
 #[test]

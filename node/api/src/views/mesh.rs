@@ -4,6 +4,7 @@ use super::peer::Role;
 use crate::{requests::Failure, views::envelope::SCHEMA};
 use node_net::Contact;
 use node_setup::connection::MeshAddress;
+use protocol::types::internal::since;
 use protocol::{
     agent::Agent,
     document::{bundle::Canary, signatures::Endorsed},
@@ -55,19 +56,23 @@ pub struct FullMeshView {
     #[serde(default)]
     #[doc(hidden)]
     pub has_mesh_wide_recipes: bool,
+    /// Whether all hosts can read a secret whose value is encrypted once.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub has_shared_secrets: bool,
 }
 
 impl FullMeshView {
     pub fn of(agent: &Agent, now: Now) -> Option<Self> {
         let (remote_operators, web_urls) =
             (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
-        let has_mesh_wide_recipes =
-            agent.ledger().format() >= protocol::types::internal::since::SERVICES;
+        let has_mesh_wide_recipes = agent.ledger().format() >= since::SERVICES;
         Some(Self {
             mesh: MeshView::of(agent, now)?,
             remote_operators,
             web_urls,
             has_mesh_wide_recipes,
+            has_shared_secrets: agent.ledger().format() >= since::LARGE_MESHES,
         })
     }
 }

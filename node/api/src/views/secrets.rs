@@ -79,7 +79,8 @@ pub(crate) fn secrets(ledger: &Ledger) -> Value {
     list(documents.secrets().map(|secret| {
         let key = DocumentKey { kind: DocumentKind::Secret, name: secret.name.clone() };
         let members = ledger.roster().members().map(|(_, member)| member.info());
-        let hosts = members.filter(|info| secret.sealed_for(&info.public_key).is_some());
+        let keys = BTreeSet::from_iter(secret.recipients.values().map(|it| it.public_key));
+        let hosts = members.filter(|info| keys.contains(&info.public_key));
         let mut hosts: Vec<Name> = hosts.map(|info| info.name.clone()).collect();
         hosts.sort();
         SecretRow { name: key.name.clone(), revision: documents.origin(&key).unwrap_or(0), hosts }
@@ -121,7 +122,7 @@ pub fn unsealed_needs(
                 let is_sealed = |name: &Name| {
                     let key = DocumentKey { kind: DocumentKind::Secret, name: name.clone() };
                     matches!(documents.get(&key), Some(Document::Secret(secret))
-                        if secret.sealed_for(&member.info().public_key).is_some())
+                        if secret.sealed_for_host(member.info()).is_some())
                 };
                 if is_needed_by(&labels, ledger.may_vote(peer)) {
                     for name in names.iter().filter(|name| !is_sealed(name)) {

@@ -10,6 +10,7 @@ use node_net::{Net, StreamKind, identity::PeerKey};
 use protocol::{
     codec,
     document::Document,
+    internal::OwnSecret,
     ledger::Ledger,
     types::{
         document_key::DocumentKey,
@@ -28,7 +29,7 @@ const ASKED_AT_ONCE: usize = 32;
 pub(crate) struct Unsealer {
     key: PeerKey,
     values: MeshSecrets,
-    sealed: Vec<(Name, Vec<u8>)>,
+    sealed: Vec<OwnSecret>,
 }
 
 impl Unsealer {
@@ -36,12 +37,12 @@ impl Unsealer {
         Self { key, values, sealed: Vec::new() }
     }
 
-    pub(crate) fn update(&mut self, sealed: Vec<(Name, Vec<u8>)>) {
+    pub(crate) fn update(&mut self, sealed: Vec<OwnSecret>) {
         if sealed == self.sealed {
             return;
         }
-        let opened = sealed.iter().filter_map(|(name, bytes)| {
-            let value = self.key.unseal(bytes);
+        let opened = sealed.iter().filter_map(|OwnSecret { name, sealed, shared }| {
+            let value = match shared { Some(shared) => self.key.unseal_shared(sealed, shared), None => self.key.unseal(sealed) };
             let text = value.and_then(|value| Some(str::from_utf8(&value).ok()?.to_owned()));
             if text.is_none() {
                 tracing::error!(secret = %name, "cannot decrypt it: run `hearten secret set` again");

@@ -73,6 +73,13 @@ pub fn seal(public_key: &[u8; 32], value: &[u8]) -> Result<Vec<u8>, IdentityErro
     key.seal(&mut crypto_box::aead::OsRng, value).map_err(|error| crypto(&error))
 }
 
+/// Encrypts a value for a new key. Returns the result, and that key, which each recipient gets through [`seal`].
+#[doc(hidden)]
+pub fn seal_shared(value: &[u8]) -> Result<(Vec<u8>, Zeroizing<[u8; 32]>), IdentityError> {
+    let seed = Zeroizing::new(rand::random());
+    Ok((seal(&PeerKey::from_seed(&seed).public_key(), value)?, seed))
+}
+
 /// An Ed25519 key pair. The private key is wiped from memory on drop, and never printed.
 #[derive(Clone)]
 pub struct PeerKey(SigningKey);
@@ -159,6 +166,12 @@ impl PeerKey {
     pub fn unseal(&self, sealed: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let key = crypto_box::SecretKey::from_bytes(self.0.to_scalar_bytes());
         key.unseal(sealed).ok().map(Zeroizing::new)
+    }
+
+    /// Decrypts a result of [`seal_shared`], with its key as it was sealed for this host.
+    #[doc(hidden)]
+    pub fn unseal_shared(&self, own: &[u8], shared: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+        Self::from_seed(self.unseal(own)?.as_slice().try_into().ok()?).unseal(shared)
     }
 
     /// Derives a secret of 32 bytes for the purpose that `label` names. It does not reveal the key.
@@ -249,6 +262,16 @@ mod tests {
         std::fs::write(&path, "garbage").unwrap();
         let error = PeerKey::load_or_create(&path).unwrap_err().to_string();
         assert!(error.contains("host.key"), "{error}");
+    }
+
+    #[test]
+    fn shared_value_opens_only_with_its_own_key() {
+        let (host, other) = (PeerKey::generate(), PeerKey::generate());
+        let [(shared, key), (_, forged)] = [b"real", b"fake"].map(|it| seal_shared(it).unwrap());
+        let [own, forged] = [key, forged].map(|key| seal(&host.public_key(), &*key).unwrap());
+        assert_eq!(host.unseal_shared(&own, &shared).unwrap().as_slice(), b"real");
+        assert!(other.unseal_shared(&own, &shared).is_none());
+        assert!(host.unseal_shared(&forged, &shared).is_none());
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod age;
 pub(crate) mod markdown;
+pub(super) mod summary;
 pub(crate) mod table;
 pub(crate) mod yaml;
 

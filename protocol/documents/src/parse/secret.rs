@@ -3,12 +3,18 @@
 use super::{forms::NAME, reader::Reader};
 use crate::{
     schema::{Form, Value, table},
-    secret::{SealedValue, Secret},
+    secret::{SealedValue, Secret, SharedValue},
     table_macro::extends,
 };
 
 const SEALED: Value = Value::Text(&Form::secret("an encrypted value", |text| {
     SealedValue::parse(text).map(drop).ok_or_else(|| "use `hearten secret set NAME`".to_owned())
+}));
+
+const SHARED: Value = Value::Text(&Form::secret("an encrypted value", |text| {
+    // Its key and its checksum alone take 48 bytes, so a short password can't be mistaken for it.
+    let value = SharedValue::parse(text).filter(|value| value.0.len() > 48);
+    value.map(drop).ok_or_else(|| "use `hearten secret set NAME`".to_owned())
 }));
 
 table! {
@@ -18,7 +24,9 @@ table! {
     };
     /// Other documents refer to it as `secret:NAME`.
     name: NAME, required = true, example = "smtp";
-    /// For each host, its public key and the value that is encrypted for it.
+    /// The value, encrypted once.
+    value -> Option<SharedValue>: SHARED, since = 7, example = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
+    /// For each host, its public key and what is encrypted for it: the key to `value`, or else the value itself.
     recipients: Value::Map(&SEALED), required = true, example = "{}";
 }
 

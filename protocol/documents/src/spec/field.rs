@@ -5,6 +5,7 @@ use crate::{
     command::Command,
     host_probes::{CpuTime, ExitCodes},
     parse::{forms::parse_size, reader::Reader},
+    secret::SharedValue,
 };
 use protocol_types::{id::Name, internal::service_status::ServiceStatus};
 use std::{collections::BTreeSet, time::Duration};
@@ -71,6 +72,7 @@ fields! { |table, key|
     BTreeSet<Name> = Some(table.names(key));
     Pattern = table.pattern(key);
     Command = table.command(key);
+    SharedValue = Self::parse(table.text(key)?);
     Size = parse_size(table.text(key)?).map(Self);
     Octal = Self::parse(table.text(key)?);
     CpuTime = table.choice(key, &Self::WORDS);

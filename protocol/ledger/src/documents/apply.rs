@@ -15,6 +15,7 @@ use protocol_documents::{
     diff::Change,
     parse::part::Parsed,
     problem::{Problem, Problems, quoted},
+    secret::Abridged,
     spec::{JobSpec, ProbeSpec},
     validate::parse_bundle_in,
 };
@@ -78,6 +79,10 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
     let (current, number) = (ledger.documents.revision(), bundle.revision);
     if number != current + 1 {
         return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
+    }
+    if bundle.sources.iter().any(|source| Abridged::is_one(&source.text)) {
+        let problem = "the recipients of a secret are left out: run `hearten secret set` again";
+        return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
     }
     let draft = ledger
         .draft(bundle)

@@ -39,6 +39,7 @@ pub(super) enum Key {
     Rename(PeerId),
     Viewpoints(Name),
     Shared,
+    SecretKeys,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -66,6 +67,8 @@ pub(super) enum Item {
     Viewpoints(Name, Vec<PeerId>),
     /// Left out while it has its default, and so in all formats before 7.
     Shared(Box<SharedState>),
+    /// What the recipients of the secrets have for this host. Only secrets of format 7 need it.
+    SecretKeys(BTreeMap<Name, Vec<u8>>),
 }
 
 /// The storm brake, maintenance and silences are missing. They change often, and the voters enforce them.
@@ -105,6 +108,7 @@ impl Item {
             Self::GossipCore(_) => Key::GossipCore,
             Self::Cell(_) => Key::Cell,
             Self::Shared(_) => Key::Shared,
+            Self::SecretKeys(_) => Key::SecretKeys,
             Self::Host { member, .. } => Key::Host(member.info().id),
             Self::Document { document, .. } => Key::Document(document.key()),
             Self::StableDocument(document) => Key::StableDocument(document.key()),
@@ -125,6 +129,7 @@ impl Item {
     pub(super) fn add_to(&self, ledger: &mut Ledger, outline: &mut Outline) {
         match self.clone() {
             Self::Shared(state) => ledger.new.shared = *state,
+            Self::SecretKeys(keys) => outline.secret_keys = keys,
             Self::Trust(mesh) => ledger.mesh = Some(*mesh),
             Self::State(state) => {
                 outline.members = state.members;

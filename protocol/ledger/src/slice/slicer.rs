@@ -42,6 +42,7 @@ pub struct Slicer {
     documents: Arc<Part>,
     /// The format and the revisions from which `documents` was made.
     documents_of: (Format, BTreeSet<u64>),
+    secret_keys: BTreeMap<[u8; 32], Arc<Item>>,
     /// By their first hosts. They are cut when they are needed.
     cells: BTreeMap<PeerId, Arc<Part>>,
     /// The hosts that run each check with `from`.
@@ -90,6 +91,9 @@ impl Slicer {
         let has_new_documents = self.documents_of != documents_of
             && self.documents.replace(documents::items(ledger, &documents_of.1).into_iter());
         self.documents_of = documents_of;
+        if has_new_documents {
+            self.secret_keys = documents::secret_keys(ledger);
+        }
 
         let mut affected = BTreeSet::from_iter(ledger.roster.0.changed_since(&self.hosts));
         let has_new_hosts = !affected.is_empty();
@@ -226,7 +230,8 @@ impl Slicer {
             .chain(self.viewpoints.of(peer))
             .chain(self.alerts.of(peer))
             .chain(self.pauses.of(peer))
-            .chain(self.renames.of(peer));
+            .chain(self.renames.of(peer))
+            .chain(self.hosts.get(peer).and_then(|it| self.secret_keys.get(&it.info().public_key)));
         let own = Part::of(items.cloned().chain(hosts));
         let parts = [Arc::clone(&self.mesh), Arc::clone(&self.documents), self.cell(peer), own];
         Slice { specs: Default::default(), position: self.position, last_at: self.last_at, parts }
