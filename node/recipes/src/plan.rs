@@ -317,6 +317,12 @@ impl Existing {
         self.documents.values().map(|written| &written.document)
     }
 
+    /// Visits no other documents, because there can be one for each host.
+    fn of_kind(&self, kind: DocumentKind) -> impl Iterator<Item = &Document> {
+        let from = self.documents.range(DocumentKey { kind, name: Name::LEAST }..);
+        from.take_while(move |(key, _)| key.kind == kind).map(|(_, written)| &written.document)
+    }
+
     pub(crate) fn checks(&self) -> impl Iterator<Item = CheckSpec> {
         let checks = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Check);
         checks.filter_map(|(_, one)| one.spec().as_check().cloned())
@@ -402,7 +408,7 @@ impl Existing {
             text.split(|c: char| c.is_whitespace() || ";&|'\"".contains(c))
                 .any(|word| names.contains(&word.trim_start_matches("/etc/init.d/")))
         };
-        self.all().filter_map(move |document| {
+        self.of_kind(DocumentKind::Runbook).filter_map(move |document| {
             let Document::Runbook(runbook) = document else { return None };
             let mut texts = runbook
                 .steps

@@ -6,6 +6,7 @@ use super::{
     documents,
     format::{
         self,
+        summary::{ROWS_MAX, rest},
         table::{self, cells},
     },
     recipes,
@@ -14,11 +15,12 @@ use super::{
 use node_api::{
     Failure, Query, Request,
     views::{
-        DocumentRow, FullMeshView, MeshView, PeerRow, SCHEMA,
-        discovery::{DiscoveryRow, UnwatchedRow},
+        FullMeshView, MeshView, PeerRow, SCHEMA,
+        discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
         documents::RevisionRow,
         envelope::{read, rows},
         full_status::FullStatus,
+        past::SourcesView,
         unified_diff,
     },
 };
@@ -28,6 +30,7 @@ use node_recipes::{
     versions::{NewVersion, new_versions},
 };
 use protocol::{
+    document::{bundle::Source, source_text::written},
     text::counted,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -35,9 +38,15 @@ use protocol::{
     },
 };
 
-use std::collections::BTreeMap;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 const HOSTS_NAMED_MAX: usize = 3;
+/// For each service.
+const PROBLEMS_MAX: usize = 10;
+const HINT: &str = "`hearten discover --json` lists all";
 
 /// An older agent sends none.
 #[derive(serde::Deserialize)]
@@ -59,7 +68,16 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     if has_mesh_wide_recipes {
         recipes.iter_mut().for_each(Recipe::make_mesh_wide);
     }
-    format::message("asking all hosts what they run, and trying the checks …");
+    let mut old_hosts = session.rows::<PeerRow>(Query::Peers)?;
+    let members = old_hosts.len();
+    let is_sample = has_mesh_wide_recipes && members > SAMPLE_MAX;
+    format::message(&if is_sample {
+        format!(
+            "asking {SAMPLE_MAX} of the {members} hosts what they run, some for each set of labels, and trying the checks …"
+        )
+    } else {
+        "asking all hosts what they run, and trying the checks …".to_owned()
+    });
     let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
     let (mut hosts, mut silent) = (Vec::new(), Vec::new());
     let found = session.ask(Request::Discover { programs })?;
@@ -71,14 +89,14 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         }
     }
     if hosts.is_empty() {
-        return Err(Failure::unavailable(silent.join("\n")));
+        let named = silent[..silent.len().min(ROWS_MAX)].join("\n");
+        return Err(Failure::unavailable(named));
     }
-    let mut old_hosts = session.rows::<PeerRow>(Query::Peers)?;
     old_hosts.retain(|host| !replacement::runs_current_recipes(&host.version));
     let old_hosts: Vec<_> =
         old_hosts.iter().map(|host| (host.name.as_str(), &host.labels)).collect();
-    let too_old =
-        hosts.extract_if(.., |host| old_hosts.iter().any(|(name, _)| host.name.as_str() == *name));
+    let old_names = BTreeSet::from_iter(old_hosts.iter().map(|(name, _)| *name));
+    let too_old = hosts.extract_if(.., |host| old_names.contains(host.name.as_str()));
     silent.extend(too_old.map(|host| {
         format!(
             "{} has an older release, which can't run these recipes: upgrade it first",
@@ -89,6 +107,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let mut renewal = replacement::renew(&existing, &old_hosts);
     let mut plan = mesh_wide_plan::plan(&recipes, &hosts, &existing, &mut renewal, shadow);
     plan.skipped.extend(silent);
+    if is_sample && plan.sources.iter().any(|it| it.file.starts_with("discovered/hosts/")) {
+        plan.advice.push("Documents for each host cover only the hosts that were asked. In a mesh of this size, write a check with `each` instead.".to_owned());
+    }
     let versions = new_versions(&recipes, &existing.documents);
     let unedited = versions.iter().filter(|one| !one.is_edited);
     plan.sources.extend(unedited.map(|one| one.proposed.clone()));
@@ -129,21 +150,19 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
 
 pub(super) fn existing(session: &Session) -> Result<Existing, Failure> {
     let mut existing = Existing::default();
-    let rows = session.rows::<DocumentRow>(Query::Documents)?.into_iter();
-    let keys =
-        rows.filter_map(|row| DocumentKey::from_text(&format!("{}/{}", row.kind, row.name)).ok());
-    for key in keys.filter(|key| {
-        matches!(
-            key.kind,
-            DocumentKind::Check
-                | DocumentKind::Runbook
-                | DocumentKind::Host
-                | DocumentKind::Notifier
-                | DocumentKind::Ladder
-                | DocumentKind::Maintenance
-        )
-    }) {
-        existing.documents.insert(key.clone(), host_choice::document(session, key)?);
+    let SourcesView { sources, files, .. } = session.ask_for(Query::Sources)?;
+    for (place, Source { file, text }) in sources.into_iter().enumerate() {
+        use DocumentKind::{Check, Host, Ladder, Maintenance, Notifier, Runbook};
+        let is_needed = |key: &DocumentKey| {
+            matches!(key.kind, Check | Runbook | Host | Notifier | Ladder | Maintenance)
+        };
+        let Some(key) = DocumentKey::from_text(&file).ok().filter(is_needed) else { continue };
+        // An older agent names no files. It parses a whole revision for each document that it is asked for.
+        let sent = files
+            .get(place)
+            .and_then(|file| written(&Source { file: file.clone(), text }).remove(&key));
+        let document = sent.map_or_else(|| host_choice::document(session, key.clone()), Ok)?;
+        existing.documents.insert(key, document);
     }
     let changes = session
         .rows::<RevisionRow>(Query::History)?
@@ -157,12 +176,13 @@ pub(super) fn existing(session: &Session) -> Result<Existing, Failure> {
 fn about_unwatched(all: &[UnwatchedRow]) -> String {
     let mut hosts = BTreeMap::<_, Vec<&str>>::new();
     all.iter().for_each(|one| hosts.entry((&one.what, &one.command)).or_default().push(&one.host));
-    let lines = hosts.into_iter().map(|((what, command), hosts)| {
+    let rest = rest(hosts.len(), "line", HINT);
+    let lines = hosts.into_iter().take(ROWS_MAX).map(|((what, command), hosts)| {
         let advice = if command.is_empty() { String::new() } else { format!("; use `{command}`") };
         let line = format!("not watched on {}: {what}{advice}", named(&hosts));
         table::wrapped(&table::one_line(&line), "", "  ")
     });
-    lines.collect()
+    lines.chain([rest]).collect()
 }
 
 fn about_new_versions(versions: &[NewVersion]) -> String {
@@ -221,10 +241,22 @@ fn summary(plan: &Plan, hosts: usize) -> String {
         cells!(service = one.name, now = now, hosts = named(&one.hosts), found = one.subject)
     };
     let nothing = format!("Nothing new was found on {}.\n", counted(hosts, "host"));
-    let mut text = format!("\n{}", table::of(plan.services.iter().map(row), &nothing));
+    let mut services = Vec::from_iter(&plan.services);
+    if services.len() > ROWS_MAX {
+        services.sort_by_key(|one| (one.problems.is_empty(), Reverse(one.hosts.len())));
+        services.truncate(ROWS_MAX);
+    }
+    let rows = table::of(services.iter().copied().map(row), &nothing);
+    let mut text = format!("\n{rows}{}", rest(plan.services.len(), "service", HINT));
     let mut add = |line: String| text.push_str(&table::wrapped(&table::one_line(&line), "", "  "));
-    for Proposal { name, problems, untried, asks_first, .. } in &plan.services {
-        problems.iter().for_each(|problem| add(format!("problem: {name} on {problem}")));
+    for Proposal { name, problems, untried, asks_first, .. } in services {
+        problems
+            .iter()
+            .take(PROBLEMS_MAX)
+            .for_each(|problem| add(format!("problem: {name} on {problem}")));
+        if problems.len() > PROBLEMS_MAX {
+            add(format!("{name} has {} problems in all: {HINT}", problems.len()));
+        }
         if *asks_first {
             add(format!(
                 "{name} fails on all its hosts, so its check may be wrong. Its runbooks ask before they act."
@@ -238,6 +270,6 @@ fn summary(plan: &Plan, hosts: usize) -> String {
         add("These recipes also cover the hosts and services that come later.".to_owned());
     }
     plan.advice.iter().for_each(|advice| add(advice.clone()));
-    plan.skipped.iter().for_each(|why| add(format!("left out: {why}")));
-    text
+    plan.skipped.iter().take(ROWS_MAX).for_each(|why| add(format!("left out: {why}")));
+    text + &rest(plan.skipped.len(), "line", HINT)
 }

@@ -3,8 +3,44 @@
 use super::envelope::Row;
 use node_host::survey::{Survey, UNWATCHED_MAX, Unwatched};
 use node_recipes::HostReport;
-use protocol::types::id::{Labels, Name};
+use protocol::{
+    ledger::Ledger,
+    types::{
+        id::{Labels, Name, PeerId},
+        internal::since,
+        member::Member,
+    },
+};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Standing recipes cover all hosts, so a larger mesh needs only a sample.
+#[doc(hidden)]
+pub const SAMPLE_MAX: usize = 1_024;
+
+/// The hosts to ask.
+#[doc(hidden)]
+pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
+    let most = if ledger.format() >= since::LARGE_MESHES { SAMPLE_MAX } else { usize::MAX };
+    let (running, others): (Vec<_>, Vec<_>) =
+        ledger.roster().members().partition(|(peer, _)| ledger.roster().is_running(*peer));
+    let mut hosts = in_turns(running, |&(_, member)| &member.labels);
+    hosts.extend(others);
+    hosts.truncate(most);
+    hosts
+}
+
+/// One host of each kind comes first, then a second one of each, and so on.
+fn in_turns<T, K: Ord>(hosts: Vec<T>, kind: impl Fn(&T) -> K) -> Vec<T> {
+    let mut seen = BTreeMap::<K, usize>::new();
+    let mut turns = Vec::from_iter(hosts.into_iter().map(|host| {
+        let turn = seen.entry(kind(&host)).or_default();
+        *turn += 1;
+        (*turn, host)
+    }));
+    turns.sort_by_key(|(turn, _)| *turn);
+    turns.into_iter().map(|(_, host)| host).collect()
+}
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct DiscoveryRow {
@@ -40,5 +76,17 @@ impl UnwatchedRow {
     pub fn all(host: &str, survey: &Survey) -> Vec<Self> {
         let all = survey.unwatched.iter().take(UNWATCHED_MAX).map(Unwatched::describe);
         all.map(|(what, command)| Self { host: host.to_owned(), what, command }).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rare_kinds_of_hosts_come_before_the_second_host_of_a_common_kind() {
+        let hosts = vec!["web-1", "web-2", "web-3", "db-1", "db-2", "mail-1"];
+        let order = in_turns(hosts, |name| name.chars().next());
+        assert_eq!(order, ["web-1", "db-1", "mail-1", "web-2", "db-2", "web-3"]);
     }
 }

@@ -28,6 +28,10 @@ pub struct SourcesView {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[doc(hidden)]
     pub tested: Vec<Source>,
+    /// The file from which each of `sources` was applied, in their order.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub files: Vec<String>,
 }
 
 fn tested_files(ledger: &Ledger) -> Vec<Source> {
@@ -54,10 +58,13 @@ impl SourcesView {
     pub fn of(ledger: &Ledger, now: Timestamp) -> Self {
         let revision = ledger.documents().revision();
         let all = ledger.documents().written_at(revision).unwrap_or_default().into_iter();
-        let sources = all.map(|(key, one)| Source { file: key.to_string(), text: one.text });
+        let (sources, files) = all
+            .map(|(key, one)| (Source { file: key.to_string(), text: one.text }, one.file))
+            .unzip();
         Self {
             revision,
-            sources: sources.collect(),
+            sources,
+            files,
             is_frozen: ledger.frozen().is_some(),
             now,
             tested: tested_files(ledger),

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use node_agent::shared_agent::SharedAgent;
 use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
-    views::discovery::{DiscoveryRow, FoundService},
+    views::discovery::{DiscoveryRow, FoundService, sample},
 };
 use node_disk::blocking::run_blocking;
 use node_host::{
@@ -148,8 +148,8 @@ impl Discovery {
     ) -> Vec<DiscoveryRow> {
         let hosts: Vec<_> = {
             let agent = self.agent.lock();
-            let members = agent.ledger().roster().members();
-            members
+            sample(agent.ledger())
+                .into_iter()
                 .map(|(peer, member)| (peer, member.info().name.clone(), member.labels.clone()))
                 .collect()
         };

@@ -5,7 +5,7 @@ use futures::{StreamExt, stream};
 use node_api::{
     Failure,
     internal::{NewRequest, NewResponse, SurveyRequest},
-    views::discovery::UnwatchedRow,
+    views::discovery::{UnwatchedRow, sample},
 };
 use node_host::survey::{self, Survey};
 use protocol::{internal::Envelope, types::id::PeerId};
@@ -43,10 +43,9 @@ pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Fai
 pub(crate) async fn unwatched(daemon: &Daemon) -> Vec<UnwatchedRow> {
     let hosts: Vec<_> = {
         let agent = daemon.agent();
-        agent
-            .ledger()
-            .roster()
-            .running()
+        sample(agent.ledger())
+            .into_iter()
+            .filter(|(peer, _)| agent.ledger().roster().is_running(*peer))
             .map(|(peer, one)| (peer, one.info().name.clone()))
             .collect()
     };
