@@ -21,6 +21,7 @@
 //! - [`explain`]: why something was done, or was not.
 //! - [`history`]: the verdicts and metrics of a check over 30 days.
 //! - `service`: whether a unit or a container has crashed, was stopped, loops or is frozen.
+//! - `upgrade`: whether a new binary is to blame for what fails during its trial.
 
 pub mod agent;
 pub mod anomaly;
@@ -33,6 +34,8 @@ pub mod internal;
 mod released;
 #[doc(hidden)]
 pub mod service;
+#[doc(hidden)]
+pub mod upgrade;
 pub mod uplink;
 
 pub use protocol_documents as document;

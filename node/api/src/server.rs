@@ -157,7 +157,9 @@ async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: 
                 &format!("{}: use sudo", call.denial("this user")),
             ));
         }
-        let _turn = share.calls.acquire().await;
+        // An upgrade mostly waits for other hosts. It must neither wait for a turn, nor take those of people.
+        let is_upgrade = matches!(request, Request::Upgrade { .. });
+        let _turn = if is_upgrade { None } else { Some(share.calls.acquire().await) };
         service.call(request).await
     };
     let answer = answering.await;

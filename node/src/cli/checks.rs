@@ -4,11 +4,13 @@ use super::{
     arguments::later::{LaterCheckOptions, ManyHosts, OtherHost},
     format::{
         self, Color,
+        summary::{self, Progress},
         table::{self, cells},
     },
     host_choice::{self, scope_of},
     session::{Operator, Session, needs_host},
     signing::ORDER_HOLDS,
+    waves,
 };
 use crate::cli::arguments::common::Shown;
 use node_api::{
@@ -85,20 +87,11 @@ fn run_on_many(
     let hosts = host_choice::choose(session, chosen, &key, &[&check.selector])?;
     hosts.iter().try_for_each(|host| operator.check_role(Role::Approver, &scope_of(host)))?;
     operator.key.prepare()?;
-    let mut results = Vec::new();
-    for some in hosts.chunks(HOSTS_AT_ONCE) {
-        let ask =
-            |host: &PeerRow| session.ask_for::<TrialView>(signed_request(operator, name, host.id)?);
-        std::thread::scope(|threads| {
-            let asked: Vec<_> = some.iter().map(|host| threads.spawn(move || ask(host))).collect();
-            results.extend(asked.into_iter().map(|thread| {
-                thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            }));
-        });
-        if results.len() < hosts.len() {
-            format::message(&format!("{} of {} hosts have answered", results.len(), hosts.len()));
-        }
-    }
+    let (progress, places) = (Progress::of(hosts.len()), Vec::from_iter(hosts.iter().enumerate()));
+    let results = waves::each(&places, HOSTS_AT_ONCE, |(place, host)| {
+        progress.if_long(|| format!("{place} of {} hosts were asked", hosts.len()));
+        session.ask_for::<TrialView>(signed_request(operator, name, host.id)?)
+    });
     let passing = results.iter().flatten().filter(|trial| trial.verdict == "pass").count();
     let rows = hosts.iter().zip(&results);
     let answer = rows.clone().map(|(host, result)| match result {
@@ -107,12 +100,16 @@ fn run_on_many(
     });
     let answer = json!({ "schema": SCHEMA, "check": name, "passing": passing, "results": answer.collect::<Vec<_>>() });
     format::show(shown, &answer, || {
-        let rows = rows.map(|(host, result)| match result {
+        let passes = |(_, result): &(_, &Result<TrialView, _>)| {
+            result.as_ref().is_ok_and(|it| it.verdict == "pass")
+        };
+        let (rows, rest) = summary::notable(rows.collect(), passes);
+        let rows = rows.into_iter().map(|(host, result)| match result {
             Ok(trial) => cells!(trial: host = host.name, verdict, took = format!("{} ms", trial.took_ms), summary),
             Err(failure) => cells!(host = host.name, verdict = "not run", took = "-", summary = failure.message),
         });
         format!(
-            "{}\n{name} passes on {passing} of {}\n",
+            "{}{rest}\n{name} passes on {passing} of {}\n",
             table::of(rows, ""),
             counted(hosts.len(), "host")
         )

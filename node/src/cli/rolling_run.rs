@@ -8,11 +8,12 @@ use super::{
     checks::signed_request,
     follow::{ASK_EVERY, has_ended, is_resolved, look},
     format::{
-        self,
+        self, summary,
         table::{self, cells},
     },
     host_choice::{self, scope_of},
     session::{Operator, Session},
+    waves,
 };
 use node_api::{
     Exit, Failure, Query,
@@ -156,24 +157,18 @@ pub(super) fn run(
             "warning: this host comes last, and its reboot ends this command before the summary",
         );
     }
-    let mut results: Vec<HostRun> = Vec::new();
+    let (mut results, mut has_failed) = (Vec::<HostRun>::new(), false);
     for batch in &batches {
-        if results.iter().any(|one| one.result == Ending::Failed) {
+        if has_failed {
             results.extend(
                 batch.iter().map(|host| HostRun::without_start(host, Ending::NotStarted, None)),
             );
             continue;
         }
-        let (run, places) = (&run, results.len() + 1..);
-        std::thread::scope(|threads| {
-            let running: Vec<_> = places
-                .zip(batch)
-                .map(|(place, host)| threads.spawn(move || run.on_host(place, host)))
-                .collect();
-            results.extend(running.into_iter().map(|thread| {
-                thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-            }));
-        });
+        let places = Vec::from_iter((results.len() + 1..).zip(batch));
+        let ended = waves::each(&places, batch.len(), |(place, host)| run.on_host(*place, host));
+        has_failed = ended.iter().any(|one| one.result == Ending::Failed);
+        results.extend(ended);
     }
     let done = results.iter().filter(|one| one.result == Ending::Done).count();
     format::show(
@@ -183,14 +178,16 @@ pub(super) fn run(
             let took = |one: &HostRun| {
                 one.seconds.map(|seconds| format_span(Duration::from_secs(seconds)))
             };
-            let rows = results.iter().map(|one| {
+            let (rows, rest) =
+                summary::notable(Vec::from_iter(&results), |one| one.result == Ending::Done);
+            let rows = rows.into_iter().map(|one| {
                 (
                     cells!(one: host, result, incident, took = took(one)),
                     one.note.iter().map(|note| table::wrapped(note, "  ", "  ")).collect(),
                 )
             });
             format!(
-                "\n{}\n{name} is done on {done} of {}\n",
+                "\n{}{rest}\n{name} is done on {done} of {}\n",
                 table::with_notes(rows, |rows| table::of(rows, "")),
                 counted(count, "host")
             )

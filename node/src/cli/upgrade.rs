@@ -2,7 +2,7 @@
 
 use super::{
     arguments::UpgradeOptions,
-    format,
+    format::{self, summary},
     rollout::{Rollout, state_of},
     session::{Operator, Session},
     waves,
@@ -16,6 +16,7 @@ use node_api::{
 use node_daemon::upgrade::binaries::{Binaries, digest, release_of};
 use node_setup::release::Release;
 use protocol::{
+    ledger::topology::CELL_MAX,
     record::{
         operator_command::{Action, Binary, SignedOrder},
         upgrade::APPROVAL_HOLDS,
@@ -29,7 +30,7 @@ use protocol::{
 use std::{cmp::Reverse, path::Path};
 
 /// How many hosts that are listed as down are asked. Each group without an answer takes two seconds.
-const ASKED_MAX: usize = 4 * waves::AT_ONCE;
+const ASKED_MAX: usize = 4 * waves::AT_ONCE_MIN;
 
 pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> {
     let UpgradeOptions { binary: path, watch, timeout, key } = options;
@@ -53,15 +54,22 @@ pub(super) fn upgrade(session: &Session, options: UpgradeOptions) -> Result<()> 
         .filter(|host| host.role != Role::Member || host.name == status.own)
         .map(|host| host.id)
         .collect();
-    Rollout { alone, session, operator, approval, name, watch, timeout }.run(&hosts)?;
+    let left_behind =
+        Rollout { alone, session, operator, approval, name, watch, timeout }.run(&hosts)?;
 
+    let exceptions = [("are down", stopped), ("were left behind", left_behind)];
+    let exceptions = exceptions.iter().filter(|(_, names)| !names.is_empty());
+    let exceptions =
+        Vec::from_iter(exceptions.map(|(why, names)| {
+            format!("those that {why} ({})", summary::names(names).join(", "))
+        }));
     let version = binary.version;
-    format::message(&if stopped.is_empty() {
+    format::message(&if exceptions.is_empty() {
         format!("all hosts run version {version}")
     } else {
         format!(
-            "all hosts run version {version}, except those that are down ({}): start them, and run this command again",
-            stopped.join(", ")
+            "all hosts run version {version}, except {}: run this command again when they are healthy",
+            exceptions.join(" and ")
         )
     });
     Ok(())
@@ -104,7 +112,7 @@ fn order<'a>(
     let mut asked: Vec<_> = all.iter().filter(|host| !is_up(host)).collect();
     asked.sort_by_key(|host| Reverse(host.since));
     asked.truncate(ASKED_MAX);
-    let back = waves::each(&asked, |host| Ok(answers(host.id).then_some(host.id)))?;
+    let back = waves::each(&asked, waves::AT_ONCE_MIN, |host| answers(host.id).then_some(host.id));
     let (mut hosts, down): (Vec<_>, Vec<_>) =
         all.iter().partition(|host| is_up(host) || back.contains(&Some(host.id)));
     let [up, missing] = [&hosts, &down].map(|some| some.iter().filter(|host| votes(host)).count());
@@ -115,6 +123,10 @@ fn order<'a>(
             voter.name
         );
         bail!(Failure::new(Exit::Conflict, message));
+    }
+    // IDs are hashes. So each wave has hosts of all kinds, and each cell soon has the binary.
+    if hosts.len() > CELL_MAX {
+        hosts.sort_by_key(|host| host.id.bits().reverse_bits());
     }
     // The agent of this host passes on a rollback, so it comes last.
     hosts.sort_by_key(|host| (host.name == own, votes(host), host.role == Role::Leader));

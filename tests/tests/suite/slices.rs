@@ -67,6 +67,10 @@ fn operators_work_with_members_that_have_slices() -> Result<()> {
     let (is_set, printed) =
         typed(&mesh, &["secret", "set", "api", "--where", "role=web"], "correct-horse")?;
     ensure!(is_set, "{printed}");
+    // Once for each host, this value would take 2.8 MB.
+    let (is_set, printed) = typed(&mesh, &["secret", "set", "key"], &"k".repeat(16_000))?;
+    ensure!(is_set && printed.contains("… and 89 other hosts"), "{printed}");
+    ensure!(mesh[0].ok(&["document", "show", "secret/key"])?.len() < 50_000);
     mesh.apply_at(2, &DOCUMENTS.replace("FOLDER", &folder))?;
 
     use_fleet_commands(&mesh).context("fleet commands")?;
@@ -75,6 +79,8 @@ fn operators_work_with_members_that_have_slices() -> Result<()> {
     let memory =
         found["services"].as_array().into_iter().flatten().find(|one| one["name"] == "memory");
     assert_eq!(memory.context("memory")?["hosts"].as_array().map(Vec::len), Some(8));
+    let summary = String::from_utf8(mesh[0].hearten(&["discover"])?.stderr)?;
+    ensure!(summary.contains("other lines: `hearten discover --json` lists all"), "{summary}");
     let drill = |host: usize| mesh[host].hearten(&["drill", "--host", "h4"]);
     let (by_voter, by_member) = (drill(0)?, drill(6)?);
     let printed = String::from_utf8_lossy(&by_member.stdout);
@@ -168,5 +174,9 @@ fn running_mesh_gets_slices_through_an_upgrade_and_takes_the_next_one() -> Resul
         has_slice(&mesh[2])?;
     }
     assert_eq!(mesh.incidents(2)?.len(), 0);
+    ensure!(
+        mesh[2].logged("the binary came from h2") > 0
+            && mesh[1].logged("the binary came from h1") > 0
+    );
     Ok(())
 }

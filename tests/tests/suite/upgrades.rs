@@ -135,42 +135,104 @@ fn only_the_new_release_restores(host: &mut Host, new: PathBuf) -> Result<()> {
     host.refused(&["run"], 1, &["use the version that wrote it"]).map(drop)
 }
 
+/// Its check fails while the process in `HOST.pid` lives.
+fn mesh_with_a_check() -> Result<Mesh> {
+    let mesh = Mesh::sized(2)?;
+    let folder = mesh.folder().display().to_string();
+    mesh.apply(&format!(
+        "[[check]]
+name = 'web'
+every = '500ms'
+timeout = '5s'
+flapping = false
+\
+         command = 'test ! -e /proc/$(cat {folder}/$HEARTEN_HOST.pid || echo none) || exit 2'
+"
+    ))?;
+    Ok(mesh)
+}
+
+/// Runs `fault` before each start of the new binary on these hosts. `$2` is the data directory.
+fn upgrade(
+    mesh: &Mesh,
+    (hosts, fault): (&str, &str),
+    options: &[&str],
+) -> Result<(Option<i32>, String)> {
+    let (path, key) = (mesh.folder().join("new").display().to_string(), mesh.key());
+    mesh.settled()?;
+    for host in &mesh.hosts {
+        until("the check passes", || state(host).filter(|now| now["passing_checks"][0] == "web"))?;
+    }
+    releases::faulty(path.as_ref(), hosts, fault)?;
+    let output =
+        mesh[0].command(&[&["upgrade", &path, "--key", &key], options].concat()).output()?;
+    Ok((output.status.code(), String::from_utf8(output.stderr)?))
+}
+
+fn has_rolled_back(mesh: &Mesh, (code, text): (Option<i32>, String), reason: &str) -> Result<()> {
+    ensure!(
+        code == Some(1)
+            && text.contains(&format!("{reason}; all hosts run their previous version")),
+        "{text}"
+    );
+    for host in &mesh.hosts {
+        assert_eq!(state(host).context("it answers")?["binary"], Value::Null, "{text}");
+        assert!(fs::read_link(host.data.join("releases/current")).is_err());
+    }
+    Ok(())
+}
+
 #[test]
 #[ignore = "slow"]
 fn all_hosts_roll_back_if_one_crashes_hangs_or_fails_a_check() -> Result<()> {
-    let mesh = Mesh::sized(2)?;
-    let (path, broken, key) = (mesh.folder().join("new"), mesh.folder().join("broken"), mesh.key());
-    let broken = broken.display();
-    mesh.apply(&format!(
-        "[[check]]\nname = 'web'\nevery = '500ms'\ntimeout = '5s'\ncommand = 'test ! -e {broken} || exit 2'\n"
-    ))?;
-    mesh[0].refused(&["upgrade", "/bin/true", "--key", &key], 1, &["not a working binary"])?;
-    for (host, fault, option, reason) in [
-        ("h1", "exit 3", "--watch=1ms", "the new agent ended with exit status: 3"),
+    let mesh = mesh_with_a_check()?;
+    mesh[0].refused(
+        &["upgrade", "/bin/true", "--key", &mesh.key()],
+        1,
+        &["not a working binary"],
+    )?;
+    for (host, fault, options, reason) in [
+        ("h1", "exit 3", &["--watch=1ms"][..], "the new agent ended with exit status: 3"),
         (
             "h2",
             "exec sleep 600",
-            "--timeout=2s",
+            &["--timeout=2s"],
             "the new agent was not healthy: it does not answer",
         ),
-        ("h2", &format!("touch {broken}"), "--watch=1m", "the check web does not pass any more"),
+        (
+            "h2",
+            "echo $$ >$2.pid",
+            &OBSERVING,
+            "the check web does not pass any more, but passes with the old version",
+        ),
     ] {
-        mesh.settled()?;
-        until("the check passes", || {
-            state(&mesh[1]).filter(|now| now["passing_checks"][0] == "web")
-        })?;
-        releases::faulty(&path, host, fault)?;
         let starts = mesh[0].logged("this host starts");
-        let (code, text) =
-            mesh[0].fails(&["upgrade", &path.to_string_lossy(), option, "--key", &key])?;
-        let expected = format!("failed on {host}: {reason}; all hosts run their previous version");
-        ensure!(code == 1 && text.contains(&expected), "{text}");
+        has_rolled_back(
+            &mesh,
+            upgrade(&mesh, (host, fault), options)?,
+            &format!("failed on {host}: {reason}"),
+        )?;
         let has_restarted = mesh[0].logged("this host starts") > starts;
         assert_eq!(has_restarted, host == "h1", "the leader goes last, and only if h2 is healthy");
-        for host in &mesh.hosts {
-            assert_eq!(state(host).context("it answers")?["binary"], Value::Null, "{text}");
-            assert!(fs::read_link(host.data.join("releases/current")).is_err());
-        }
     }
+    Ok(())
+}
+
+/// Long enough for a check to fail on a busy machine.
+const OBSERVING: [&str; 2] = ["--watch=12s", "--timeout=20s"];
+
+#[test]
+#[ignore = "slow"]
+fn check_that_stays_broken_with_the_old_binary_stops_an_upgrade_only_on_a_second_host() -> Result<()>
+{
+    let mesh = mesh_with_a_check()?;
+    let reason = "it is broken on 2 of 2 upgraded hosts, and on 0 of 0 others";
+    has_rolled_back(&mesh, upgrade(&mesh, ("h?", "echo 1 >$2.pid"), &OBSERVING)?, reason)?;
+    for host in ["h1", "h2"] {
+        fs::remove_file(mesh.folder().join(format!("{host}.pid")))?;
+    }
+    let (code, text) = upgrade(&mesh, ("h2", "echo 1 >$2.pid"), &OBSERVING)?;
+    ensure!(code == Some(0) && text.contains("h2: the version makes no difference"), "{text}");
+    ensure!(mesh.hosts.iter().all(|host| host.data.join("releases/current").exists()));
     Ok(())
 }

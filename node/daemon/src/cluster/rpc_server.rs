@@ -142,7 +142,7 @@ async fn answer_released(
         PeerRequest::Clocks => Ok(crate::cluster::clock_sync::clocks(&daemon.cluster.clock_sync)),
         PeerRequest::Upgrade(request) => Ok(upgrade::service::answer(daemon, from, request).await),
         PeerRequest::BinaryPart { sha256, offset } => {
-            upgrade::service::part(daemon, sha256, offset).await
+            upgrade::download::part(daemon, sha256, offset).await
         }
         PeerRequest::MissingSecrets(names) => Ok(PeerResponse::MissingSecrets(
             crate::cluster::mesh_secrets::lacking(&daemon.host.secrets, names),

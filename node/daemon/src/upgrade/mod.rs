@@ -5,10 +5,11 @@
 //! the host announces the format of the old one.
 //!
 //! - `binaries`: the binaries in the data directory.
-//! - `messages`: the requests of the command, and the answer of a host.
+//! - `download` gets a binary from another host.
 //! - `launcher` chooses the binary when the agent starts, and supervises a trial.
 //! - `service` carries out the requests in the agent.
 
 pub mod binaries;
+pub(crate) mod download;
 pub(crate) mod launcher;
 pub(crate) mod service;

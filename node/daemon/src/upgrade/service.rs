@@ -1,9 +1,6 @@
 //! Carries out the steps of an upgrade in the agent, and passes them on to other hosts.
 
-use super::{
-    binaries::{Binaries, release_of},
-    launcher::Launch,
-};
+use super::{binaries::Binaries, download::fetch, launcher::Launch};
 use crate::context::Daemon;
 use anyhow::{Context, Result, bail, ensure};
 use data_encoding::HEXLOWER;
@@ -12,22 +9,14 @@ use node_api::{
     peer_messages::{PeerRequest, PeerResponse},
     upgrade::{UpgradeRequest, UpgradeState},
 };
-use node_disk::blocking::run_blocking;
 use node_net::StreamKind;
 use node_setup::release::Release;
 use protocol::{
     codec,
-    record::{
-        operator_command::Binary,
-        upgrade::{SignedInstruction, UpgradeStep},
-    },
+    record::upgrade::{SignedInstruction, UpgradeStep},
     types::{id::PeerId, verdict::Verdict},
 };
-use std::{fs::File, io::Write, os::unix::fs::FileExt, time::Duration};
-
-/// Bytes of a binary in one answer. A member can leave hundreds of answers unread.
-const PART_BYTES: usize = 64 << 10;
-const PART_WITHIN: Duration = Duration::from_secs(60);
+use std::time::Duration;
 
 const STATE_WITHIN: Duration = Duration::from_secs(2);
 
@@ -59,7 +48,7 @@ pub(crate) async fn relay(
     state.map_err(|reason| Failure::new(Exit::Failed, reason))
 }
 
-async fn ask(
+pub(super) async fn ask(
     daemon: &Daemon,
     host: PeerId,
     request: &PeerRequest,
@@ -164,43 +153,4 @@ pub(crate) async fn stops(daemon: &Daemon) -> Option<Launch> {
     daemon.upgrade.requested.cancelled().await;
     tokio::time::sleep(ANSWER_FIRST).await;
     daemon.upgrade.next_launch.lock().await.take()
-}
-
-async fn fetch(daemon: &Daemon, from: PeerId, binary: &Binary) -> Result<()> {
-    let (binaries, name) = (Binaries::of(&daemon.data), HEXLOWER.encode(&binary.sha256));
-    let (stored, wanted) = (binaries.clone(), name.clone());
-    if run_blocking(move || stored.verified(&wanted)).await?.is_err() {
-        let (mut file, mut offset) = (binaries.new_file()?, 0);
-        while offset < binary.bytes {
-            let request = PeerRequest::BinaryPart { sha256: binary.sha256, offset };
-            let PeerResponse::BinaryPart(part) = ask(daemon, from, &request, PART_WITHIN).await?
-            else {
-                bail!("the download was answered with something else");
-            };
-            ensure!(!part.is_empty(), "the download ended after {offset} bytes");
-            offset += u64::try_from(part.len())?;
-            file = run_blocking(move || file.write_all(&part).map(|()| file)).await??;
-        }
-        let (stored, wanted) = (binaries.clone(), name.clone());
-        run_blocking(move || stored.add(&wanted, file)).await??;
-    }
-    binaries.delete_others(&name).context("deleting older binaries")?;
-    release_of(&binaries.path(&name)).await.map(drop)
-}
-
-/// Reads a part of a binary for another host.
-pub(crate) async fn part(
-    daemon: &Daemon,
-    sha256: [u8; 32],
-    offset: u64,
-) -> Result<PeerResponse, String> {
-    let path = Binaries::of(&daemon.data).path(&HEXLOWER.encode(&sha256));
-    let reading = run_blocking(move || {
-        let mut part = vec![0; PART_BYTES];
-        let length = File::open(path)?.read_at(&mut part, offset)?;
-        part.truncate(length);
-        Ok(PeerResponse::BinaryPart(part))
-    });
-    let read = reading.await.map_err(std::io::Error::other).flatten();
-    read.map_err(|error| format!("the binary cannot be read: {error}"))
 }

@@ -213,7 +213,7 @@ pub struct UpgradeOptions {
     /// How long each host is watched before the next one is upgraded.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_some_time)]
     pub watch: Duration,
-    /// How long a new agent may be unhealthy before its host rolls back.
+    /// How long a new agent may be unhealthy before its host rolls back, and how long a broken check is observed.
     #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_some_time)]
     pub timeout: Duration,
     #[command(flatten)]
