@@ -79,6 +79,8 @@ def isolate():
         os.execvpe("unshare", ["unshare", "--net", "--mount", *sys.argv], {**os.environ, "SWARM_PROCESS": str(os.getpid())})
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=700", "swarm", MEMORY], check=True)
+    # The recipes must find neither the systemd nor the containers of this machine.
+    subprocess.run(["mount", "-t", "tmpfs", "swarm", "/run"], check=True)
     resource.setrlimit(resource.RLIMIT_NOFILE, [resource.getrlimit(resource.RLIMIT_NOFILE)[1]] * 2)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
     os.chdir(tempfile.mkdtemp(prefix="hearten-swarm-"))

@@ -4,6 +4,7 @@ import collections
 import itertools
 import os
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
@@ -41,6 +42,13 @@ name = "rescue"
 by   = "neighbor"
 run  = "cd {folder}; step=$HEARTEN_HOST/$HEARTEN_INCIDENT; echo 1 $step >>steps; sleep 1; echo -1 $step >>steps"
 """
+SECRET_BYTES = 3_272
+WITH_SECRET = """
+[[runbook]]
+name = "read-secret"
+on   = {{ operator = true }}
+step = [{{ name = "read", secrets = {{ KEY = "secret:key" }}, run = "test ${{#KEY}} = {bytes} && touch {folder}/secret-was-read" }}]
+"""
 CHECK = """
 [[check]]
 name  = "file-{number}"
@@ -74,6 +82,9 @@ class Mesh:
         self.groups += [Group(options.swarm, "light", {f"m{number}": number for number in range(site, options.light, 3)})
                         for site in range(3) if options.light]
         self.voters, self.processes = self.agents[:5], self.agents + self.firsts + self.groups
+        # Real voters don't share their processors with the members.
+        for voter in self.voters:
+            voter.wrapper = ("nice", "-n", "-10")
         self.admin, self.size = self.voters[1], sum(len(process.names) for process in self.processes)
         self.status, self.writes, self.is_over = {}, collections.Counter(), threading.Event()
 
@@ -117,6 +128,11 @@ class Mesh:
 
     def form(self):
         self.enroll(file_checks=9)
+        Path("secret.toml").write_text(WITH_SECRET.format(bytes=SECRET_BYTES, folder=os.getcwd()))
+        self.agents[0].ok("apply", "secret.toml")
+        # In shadow mode, the recipes change nothing on this machine.
+        if not self.options.without_recipes:
+            self.agents[0].ok("discover", "--shadow", "--apply")
         self.agents[0].stop()
         subprocess.run([self.options.swarm, "prepare", str(self.options.history), str(self.options.light)], check=True)
         self.agents[0].start()
@@ -133,6 +149,27 @@ class Mesh:
         for group in self.groups:
             group.start(pause_millis=40 if group.kind == "light" else 200)
         self.measure(f"{self.size:,} hosts start, and their checks pass", lambda: self.shows(health="passing"))
+        self.measure("secret set", lambda: self.command("secret", "set", "key", input="k" * SECRET_BYTES))
+        self.measure("all hosts are calm again", self.is_calm)
+        self.command("runbook", "run", "read-secret", "--host", self.agents[-1].name, "--reason", "a test")
+        self.measure("a step there reads it", lambda: Path("secret-was-read").exists())
+        self.measure("discover", lambda: self.command("discover", "--shadow"))
+
+    def is_calm(self) -> bool:
+        """Each host verifies the documents after a revision. Here, they share the processors."""
+        before = sum(process.cpu_seconds() for process in self.processes)
+        time.sleep(3)
+        used = sum(process.cpu_seconds() for process in self.processes) - before
+        return used < 3 * 0.85 * os.cpu_count() and self.shows()
+
+    def command(self, *words: str, input: str = "") -> bool:
+        """It has no time limit, and is not repeated."""
+        with open("commands.log", "a") as log:
+            done = subprocess.run([self.options.binary, "--data-dir", self.admin.data, *words],
+                                  env=self.admin.env, input=input, text=True, stdout=log, stderr=log)
+        if done.returncode != 0:
+            sys.exit(f"`hearten {' '.join(words)}` has failed: see commands.log\n{self.summary()}")
+        return True
 
     def stop(self):
         self.is_over.set()

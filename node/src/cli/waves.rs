@@ -15,8 +15,8 @@ pub(super) fn at_once(hosts: usize) -> usize {
     (hosts / 100).clamp(AT_ONCE_MIN, AT_ONCE_MAX)
 }
 
-/// The places of the hosts in each wave. The waves double up to a tenth of the hosts. A host that
-/// `goes_alone` is a wave of its own.
+/// The places of the hosts in each wave. The waves double up to a tenth of the hosts. Each host that
+/// `goes_alone` gets a separate wave.
 pub(super) fn split(goes_alone: &[bool]) -> Vec<Range<usize>> {
     let (mut waves, mut start, mut size) = (Vec::new(), 0, 1);
     while start < goes_alone.len() {

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
-/// For so long, a host that returns is told when it was removed.
+/// Within this time, a returning host learns the date of its removal.
 const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// Runs with the first entry of a day, because it reads the whole history. `before` is the time of the entry before it.

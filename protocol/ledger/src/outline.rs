@@ -21,7 +21,7 @@ pub struct Outline {
 }
 
 impl Outline {
-    /// What the slice's host has among the recipients of a secret, which the slice lacks.
+    /// The key to a secret, encrypted for the slice's host.
     #[doc(hidden)]
     pub fn key_to(&self, secret: &Name) -> Option<&Vec<u8>> {
         self.secret_keys.get(secret)

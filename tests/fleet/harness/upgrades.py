@@ -60,6 +60,7 @@ def main(fleet_of, order, ready):
     fleet.boot()
     fleet.form_mesh()
     fleet.apply(DOCUMENTS)
+    fleet.admin.run("hearten discover --apply")
     ready()
     admin, load = fleet.admin, Load(fleet)
     before = admin.api("status")
@@ -84,8 +85,21 @@ def main(fleet_of, order, ready):
         wait_for(f"the new format on {host.name}", lambda: host.api("status")["format"] == new["newest_format"])
     wait_for("the last repair", lambda: is_repaired(fleet))
     check(admin, load, new["version"])
+    renew_recipes(fleet)
     return (f"format {before['format']} to {new['newest_format']} in {took:.0f} s; all {sum(load.accepted.values())} accepted "
             f"pings of {sum(load.sent.values())} are stored; {load.kills} crashes of nginx are repaired")
+
+
+def renew_recipes(fleet) -> None:
+    """Follows the changelog. Afterward, the discovered services are still repaired."""
+    admin, database = fleet.admin, fleet.hosts["db-1"]
+    admin.run("new/usr/bin/hearten discover --apply")
+    if "DANGER" in (printed := admin.run("new/usr/bin/hearten discover")):
+        raise Wrong(f"old recipes are left: {printed}")
+    wait_for("the new check", lambda: admin.succeeds("hearten host show db-1 | grep 'postgresql:postgresql@.* pass'"), pause=2)
+    database.run("systemctl kill --signal KILL 'postgresql@*'")
+    wait_for("its repair", lambda: any(one["runbook"] == "postgresql" and one["state"] == "resolved" for one in incidents(admin)))
+    database.run("pg_isready")
 
 
 def upgrade_by_command(host):

@@ -80,6 +80,7 @@ fn operators_work_with_members_that_have_slices() -> Result<()> {
         found["services"].as_array().into_iter().flatten().find(|one| one["name"] == "memory");
     assert_eq!(memory.context("memory")?["hosts"].as_array().map(Vec::len), Some(8));
     let summary = String::from_utf8(mesh[0].hearten(&["discover"])?.stderr)?;
+    ensure!(summary.contains("h100 has not answered: it is not up"), "{summary}");
     ensure!(summary.contains("other lines: `hearten discover --json` lists all"), "{summary}");
     let drill = |host: usize| mesh[host].hearten(&["drill", "--host", "h4"]);
     let (by_voter, by_member) = (drill(0)?, drill(6)?);

@@ -173,7 +173,14 @@ impl Discovery {
             let report = timeout(within, self.report(programs, tries)).await;
             return report.map_err(|_elapsed| "it took too long".to_owned())?;
         }
-        if self.agent.lock().view().is_alive(peer) == Some(false) {
+        let is_down = {
+            let agent = self.agent.lock();
+            // A small mesh can afford to wait for a host that may just be starting.
+            let is_large = agent.context().gossip_core().is_some();
+            agent.view().is_alive(peer) == Some(false)
+                || (is_large && !agent.ledger().roster().is_running(peer))
+        };
+        if is_down {
             return Err("it is not up".to_owned());
         }
         let request = codec::encode(&PeerRequest::Inventory { programs, tries });

@@ -55,7 +55,7 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
     }
 }
 
-/// What waits for a person now, or would if a site or zone fell silent.
+/// Names the repairs that wait for a person, now or during the outage of a site or zone.
 fn silent_places(ledger: &protocol::ledger::Ledger) -> Option<Finding> {
     if let Some(cut_off) = ledger.cut_off() {
         let count = cut_off.silences.len();

@@ -27,7 +27,7 @@ pub(in crate::cli) fn names(hosts: &[impl ToString]) -> Vec<String> {
     hosts.iter().map(ToString::to_string).collect()
 }
 
-/// Of a long list, keeps only the first rows that need attention. Also returns the line that follows them.
+/// Shortens a long list to its first problems. Also returns the line that follows them.
 pub(in crate::cli) fn notable<T>(
     mut rows: Vec<T>,
     is_well: impl Fn(&T) -> bool,

@@ -136,7 +136,7 @@ impl Rollout<'_> {
         Ok(recovered)
     }
 
-    /// Those of these checks that get a verdict within `--timeout`.
+    /// Returns the checks that get a verdict within `--timeout`.
     fn reach(
         &self,
         host: &PeerRow,
@@ -151,7 +151,7 @@ impl Rollout<'_> {
         Ok(found)
     }
 
-    /// Those of these checks that keep a verdict for `--timeout`. One that comes and goes doesn't.
+    /// Returns the checks that keep a verdict for the length of `--timeout`.
     fn hold(
         &self,
         host: &PeerRow,

@@ -49,7 +49,7 @@ struct Target<'a> {
     is_examined: bool,
 }
 
-/// What has happened so far.
+/// The state of a rollout.
 struct Fleet<'a> {
     targets: Vec<Target<'a>>,
     /// The first so many targets have begun their trial.
@@ -61,7 +61,7 @@ struct Fleet<'a> {
 }
 
 impl<'a> Fleet<'a> {
-    /// The places of those that still take part.
+    /// Leaves out the hosts that were left behind.
     fn remaining(&self, places: Range<usize>) -> Vec<usize> {
         places
             .filter(|place| !self.left_behind.contains_key(&*self.targets[*place].host.name))

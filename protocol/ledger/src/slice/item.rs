@@ -67,7 +67,7 @@ pub(super) enum Item {
     Viewpoints(Name, Vec<PeerId>),
     /// Left out while it has its default, and so in all formats before 7.
     Shared(Box<SharedState>),
-    /// What the recipients of the secrets have for this host. Only secrets of format 7 need it.
+    /// The key to each secret, encrypted for this host. Only secrets of format 7 need it.
     SecretKeys(BTreeMap<Name, Vec<u8>>),
 }
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from ..play import save_logs
-from ..system import Wrong, attempt
+from ..system import Wrong, require
 from . import (
     broken_servers,
     containers,
@@ -14,6 +14,7 @@ from . import (
     databases,
     day,
     jobs,
+    large_mesh,
     lone_hosts,
     old_recipes,
     other_tools,
@@ -27,7 +28,7 @@ from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, twins, other_tools, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
@@ -35,8 +36,7 @@ def boot(fleet, situation, order):
     if situation.needs_old and not order["old"]:
         raise Skipped("it needs --old BINARY")
     for package in situation.packages:
-        if attempt("dpkg-query", "--show", "--showformat=${db:Status-Status}", package).stdout != "installed":
-            raise Wrong(f"install the Debian package {package} first")
+        require(package)
     if situation.needs_cgroup2:
         os.environ["SYSTEMD_NSPAWN_UNIFIED_HIERARCHY"] = "1"
     if situation.engine:
