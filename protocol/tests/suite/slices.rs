@@ -59,7 +59,7 @@ fn slice_of(mesh: &Mesh, n: u64) -> Slice {
     let mut slicer = Slicer::default();
     slicer.follow(&mesh.ledger);
     assert!(slicer.has_slice(id(n)) && !slicer.has_slice(id(1)));
-    codec::decode(&codec::encode(&slicer.slice_for(id(n)))).unwrap()
+    codec::decode(&codec::encode(&slicer.slice_for(id(n)))).expect("its own bytes")
 }
 
 #[test]
@@ -89,6 +89,7 @@ fn member_keeps_its_secret_during_a_canary_and_loses_it_with_its_key() {
     mesh.done(1, Record::DocumentsApplied { bundle: bundle.sign(&operator()) });
     let both = |mesh: &Mesh| [100, 190].map(|n| opened(slice_of(mesh, n).to_ledger(), n));
     assert_eq!(both(&mesh), [Some((100, 1)), Some((190, 1))]);
+    mesh.documents(WEB).unwrap();
     mesh.documents(&secret(150, 3)).unwrap();
     assert_eq!(both(&mesh), [Some((100, 3)), None]);
 }
