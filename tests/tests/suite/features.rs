@@ -1,4 +1,4 @@
-//! Keeps the promises of `tests/features.md` and of the migration guide true.
+//! Keeps the promises of `tests/features.tsv` and of the migration guide true.
 
 use anyhow::{Context, Result, ensure};
 use regex::Regex;
@@ -11,24 +11,23 @@ fn read(path: &str) -> Result<String> {
 
 #[test]
 fn every_feature_has_an_existing_test_or_an_explanation() -> Result<()> {
-    let page = read("features.md")?;
-    let row = Regex::new(
-        r"(?m)^\| ([^|\n]+) \|[^|\n]+\| (same|changed|partial|missing)([^|\n]+)\|([^|\n]+)\|$",
-    )?;
-    let link = Regex::new(r"\[([^\]]+)\]\(([^)]+)\)")?;
-    assert_eq!(row.find_iter(&page).count(), 272, "a row is missing or malformed");
-    for (_, [what, state, note, tests]) in row.captures_iter(&page).map(|row| row.extract()) {
+    let (rows, page) = (read("features.tsv")?, read("features.md")?);
+    let row = Regex::new(r"(?m)^.+\t(.+)\t(same|changed|partial|missing)\t.+\t(.+)$")?;
+    assert_eq!(row.find_iter(&rows).count(), 272, "a row is missing or malformed");
+    for (_, [what, state, tests]) in row.captures_iter(&rows).map(|row| row.extract()) {
         let needs_test = ["same", "changed"].contains(&state);
-        ensure!(link.is_match(tests) || !needs_test, "{what}: needs a test");
-        ensure!(state == "same" || !note.trim().is_empty(), "{what}: needs an explanation");
-        for (_, [name, file]) in link.captures_iter(tests).map(|link| link.extract()) {
+        ensure!(tests != "-" || !needs_test, "{what}: needs a test");
+        let is_explained = page.contains(&format!("\n| {what} | "));
+        ensure!(state == "same" || is_explained, "{what}: needs a row in features.md");
+        for test in tests.split(' ').filter(|test| *test != "-") {
+            let (file, name) = test.split_once("::").unwrap_or((test, ""));
             let code = read(file)?;
-            let before = code.split_once(&format!("fn {}(", name.replace(' ', "_")));
+            let before = code.split_once(&format!("fn {name}("));
             let attributes = before.and_then(|(before, _)| before.rsplit("\n\n").next());
             let is_test =
                 attributes.is_some_and(|text| text.contains("#[test") || text.contains("::test"));
             // Scripts, scenarios and benchmarks are named by their path.
-            ensure!(is_test || file.ends_with(name), "{what}: {file} has no test \"{name}\"");
+            ensure!(is_test || name.is_empty(), "{what}: {file} has no test \"{name}\"");
         }
     }
     Ok(())
