@@ -2,16 +2,41 @@
 
 use crate::{
     agent::Agent,
-    ledger::topology::{CELL_MAX, site},
-    types::id::{Name, PeerId},
+    ledger::{
+        Ledger,
+        topology::{CELL_MAX, site},
+    },
+    record::upgrade::APPROVAL_HOLDS,
+    types::{
+        id::{Name, PeerId},
+        time::Timestamp,
+    },
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// A difference that is less likely is no chance. An upgrade makes hundreds of comparisons.
 const CHANCE_MAX: f64 = 1e-5;
 
 /// A check stands out if it breaks so many times more often with the new binary.
 const STANDS_OUT_TIMES: u64 = 4;
+
+/// During an upgrade, an agent may be down for so long before its neighbors act.
+pub(crate) const RESTART_GRACE: Duration = Duration::from_secs(30);
+
+/// An upgrade is over if no agent has started for so long.
+const OVER_AFTER: Duration = Duration::from_secs(600);
+
+/// Whether agents are being replaced. They then stop, check binaries and load their state, and a busy host needs seconds for that.
+pub(crate) fn is_under_way(ledger: &Ledger, at: Timestamp) -> bool {
+    let approved = ledger.approved_upgrade().map(|signed| signed.order.expires);
+    approved.filter(|approved| at < approved.plus(APPROVAL_HOLDS)).is_some_and(|approved| {
+        let starts = ledger.roster().running().map(|(_, member)| member.since);
+        at < starts.fold(approved, Timestamp::max).plus(OVER_AFTER)
+    })
+}
 
 /// The neighbors that this host asks for a binary, those of its site first. Voters have other work.
 pub fn sources(agent: &Agent, origin: PeerId) -> Vec<PeerId> {

@@ -2,8 +2,9 @@
 //! view.
 
 use crate::common::{
+    at,
     driver::{Driver, Effect},
-    id,
+    id, ordered,
 };
 use protocol::{
     agent::{
@@ -11,7 +12,10 @@ use protocol::{
         failure_detector::{self_health, witnesses::SERVICE_MANAGER},
     },
     ledger::incident::{Incident, Subject},
-    record::{ProbeResult, Trigger},
+    record::{
+        ProbeResult, Record, Trigger,
+        operator_command::{Action, Binary},
+    },
     types::{id::PeerId, silence::Silence},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -277,6 +281,28 @@ fn agent_under_a_service_manager_gets_time_to_restart() {
     assert!(answer(false) < 1_000);
     let waited = answer(true);
     assert!((3_000..6_000).contains(&waited), "after its grace: {waited} ms");
+}
+
+#[test]
+fn slow_agent_during_an_upgrade_is_left_alone_but_a_dead_host_is_not() {
+    let waited = |after_approval: u64, seen: ProbeResult| {
+        let mut driver = Driver::of(5);
+        driver.effects.insert("power".to_owned(), Effect::InVain);
+        driver.pass(2_000);
+        let binary = Binary { sha256: [7; 32], bytes: 100, version: "9.0.0".to_owned() };
+        let order = ordered(1, at(driver.now + 120_000), Action::Upgrade(binary));
+        driver.write(Record::Ordered { order }).expect("an approval");
+        driver.pass(after_approval);
+        driver.lied_about.insert(5);
+        driver.lies.extend((1..=4).map(|witness| (witness, seen)));
+        driver.kill(5);
+        let died = driver.now;
+        driver.until("opened", |driver| silence(driver, 5).is_some());
+        (driver.now - died) / 1_000
+    };
+    assert!((30..33).contains(&waited(1_000, ProbeResult::Refused)));
+    assert!(waited(1_000, ProbeResult::NoAnswer) < 3);
+    assert!(waited(900_000, ProbeResult::Refused) < 3, "the upgrade is over");
 }
 
 #[test]

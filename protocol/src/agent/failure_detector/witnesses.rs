@@ -26,6 +26,7 @@ use crate::{
         silence::Silence,
         time::{Now, Timestamp},
     },
+    upgrade,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -338,7 +339,7 @@ impl SuspicionTracker {
         }
         self.unconfirmed.remove(&peer);
         let since = context.begin_of_silence(peer, look.since);
-        if kind == Silence::AgentDown && context.is_being_restarted(peer, at.since(since)) {
+        if kind == Silence::AgentDown && context.is_being_restarted(peer, since, at) {
             return None;
         }
         Some(Finding::Attested(Trigger::Silent { kind, since, witnesses }))
@@ -384,11 +385,12 @@ impl AgentContext {
         }
     }
 
-    /// Whether a service manager may still be restarting the crashed agent: `restart_grace` is not
-    /// over yet.
-    fn is_being_restarted(&self, peer: PeerId, lasted: Duration) -> bool {
+    /// Whether a service manager or an upgrade may still be restarting the agent.
+    fn is_being_restarted(&self, peer: PeerId, since: Timestamp, at: Timestamp) -> bool {
+        let lasted = at.since(since);
         let report = self.view.report(peer);
         let managed = report.is_some_and(|report| report.facts.contains_key(SERVICE_MANAGER));
-        managed && lasted < self.ledger.settings().restart_grace
+        (managed && lasted < self.ledger.settings().restart_grace)
+            || (lasted < upgrade::RESTART_GRACE && upgrade::is_under_way(&self.ledger, at))
     }
 }
