@@ -1,6 +1,6 @@
 //! Questions that a [slice](crate::slice) can't answer.
 //!
-//! - A slice has all of these: the format, the trust document, the current documents, the freeze,
+//! - A slice has all of these: the format, the trust document, the current documents but for `[[host]]`, the freeze,
 //!   the approved upgrade, the clock correction, and the remote operators.
 //! - It has some hosts, incidents, alerts, pauses, renames and revisions: those that its host needs.
 //! - It lacks the storm brake, ordered maintenance, silences, tokens, proposals, spent orders, jobs,
@@ -48,7 +48,7 @@ impl<'a> WholeLedger<'a> {
 
     /// When the brake is released, unless another peer falls silent.
     pub fn calm_at(self) -> Option<Timestamp> {
-        self.0.brake.map(|brake| brake.latest.plus(self.0.documents.settings().storm_calm))
+        self.0.brake.map(|brake| brake.latest.plus(self.0.storm_calm()))
     }
 
     /// Refuses to act on a silent peer, or to notify people about one, while the brake is engaged.

@@ -75,7 +75,7 @@ pub fn waiting(
     {
         let text = format!(
             "neighbors do not act on silent hosts until no other host has fallen silent for {}, or until `hearten unfreeze`",
-            format_span(ledger.settings().storm_calm)
+            format_span(ledger.storm_calm())
         );
         return timed("storm-brake", text, until);
     }

@@ -67,6 +67,18 @@ fn silent_site_waits_for_a_person_while_another_host_is_repaired_at_once() {
 }
 
 #[test]
+fn other_sites_are_repaired_after_a_minute_unless_the_line_does_not_explain_the_storm() {
+    let repaired = |others: &[u64]| {
+        let mut driver = mesh("mesh.storm_share_percent = 20");
+        (7..=9).chain(others.iter().copied()).for_each(|n| driver.kill(n));
+        driver.pass(100_000);
+        targets(&driver)
+    };
+    assert_eq!(repaired(&[13]), [id(13)].into());
+    assert_eq!(repaired(&[10, 12, 13, 14]), [].into());
+}
+
+#[test]
 fn hosts_get_time_to_return_with_their_line_and_only_a_dead_one_is_repaired() {
     let mut driver = cut_off("");
     driver.restart(7);

@@ -57,7 +57,8 @@ table! {
     /// The time within which silent hosts are counted.
     storm_window: Value::Duration { min: Duration::from_secs(5), max: HOUR }, default = "1m";
     /// A storm is over when no other host has fallen silent for this long. Default: `5m`, or
-    /// `storm_window` if that is longer. Without this key, a whole site or zone that is unreachable waits for a person.
+    /// `storm_window` if that is longer. Without this key, a whole site or zone that is unreachable waits for a person, and the
+    /// other hosts only for `storm_window`.
     storm_calm: Value::Duration { min: Duration::from_millis(1), max: DAY }, example = "5m";
     /// If a rule keeps a repair on hold for this long, people are notified.
     notify_on_hold: Value::Duration { min: Duration::from_secs(1), max: DAY }, default = "5m";

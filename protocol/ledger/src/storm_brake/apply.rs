@@ -120,7 +120,7 @@ impl Ledger {
         if let Some(Trigger::Storm { silent: named, .. }) = told.map(|told| &told.trigger) {
             silent.extend(named);
         }
-        let until = brake.latest.plus(self.documents.settings().storm_calm);
+        let until = brake.latest.plus(self.storm_calm());
         let silent = u32::try_from(silent.len()).unwrap_or(u32::MAX);
         Refusal::StormBrake { since: brake.since, silent, until }
     }
@@ -185,7 +185,7 @@ pub(crate) fn engage(ledger: &mut Ledger, context: &Context, id: IncidentId) {
 pub(crate) fn calmed(ledger: &Ledger, incident: IncidentId, at: Timestamp) -> Result<(), Refusal> {
     match &ledger.brake {
         Some(brake) if brake.incident == Some(incident) => {
-            let calm_at = brake.latest.plus(ledger.documents.settings().storm_calm);
+            let calm_at = brake.latest.plus(ledger.storm_calm());
             if at < calm_at { Err(ledger.braking(brake)) } else { Ok(()) }
         }
         Some(_) | None => Ok(()),

@@ -22,7 +22,10 @@ use protocol_types::{
     silence::Silence,
     time::Timestamp,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// In a larger place, nine of ten hosts are enough. Some always lack the witnesses that would confirm their silence.
 const COUNTED_EXACTLY_MAX: usize = 64;
@@ -104,6 +107,19 @@ impl Ledger {
             .iter()
             .map(|peer| silences[peer])
             .collect()
+    }
+
+    /// How long no other host may fall silent until the brake is released. If broken lines explain the whole storm, the
+    /// other places wait only until these silences no longer count for one.
+    pub fn storm_calm(&self) -> Duration {
+        let settings = self.documents.settings();
+        let behind_lines = self.behind_broken_lines();
+        let mut others = self.silent_since_unfreeze();
+        others.retain(|peer| {
+            self.incidents.silence_of(*peer).is_none_or(|one| !behind_lines.contains(&one.id))
+        });
+        let is_explained = !behind_lines.is_empty() && self.storm_among(&others).is_none();
+        if is_explained { settings.storm_window } else { settings.storm_calm }
     }
 
     /// Whether a place answers again, and its hosts have had the time to return.

@@ -245,7 +245,7 @@ impl Storms {
                 .then(|| "the site or zone answers again".to_owned());
         };
         let brake = Some(brake).filter(|brake| brake.incident == Some(storm))?;
-        let calm = context.ledger.settings().storm_calm;
+        let calm = context.ledger.storm_calm();
         let lasted = |(latest, since): (Timestamp, Duration)| {
             latest == brake.latest && now.mono >= since.saturating_add(calm)
         };
