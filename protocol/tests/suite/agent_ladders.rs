@@ -10,7 +10,7 @@ use protocol::{
     agent::Output,
     document::{bundle::Source, parse::parse},
     explain::why_not::Reason,
-    ledger::incident::Fact,
+    ledger::incident::{Fact, Incident},
     record::{Record, Trigger},
     types::{id::Name, incident_state::IncidentState, refusal::Refusal, verdict::Verdict},
 };
@@ -393,6 +393,19 @@ fn ladder_repairs_one_problem_at_a_time_starting_at_the_highest_level() {
     assert_eq!(done.iter().filter(|step| *step == "one machine").count(), 4);
     done.dedup();
     assert_eq!(done, LEVELS, "{}", driver.history());
+}
+
+#[test]
+fn host_that_a_wider_repair_has_rebuilt_is_not_built_a_second_time() {
+    let mut driver = shop();
+    driver.pass(2_000);
+    driver.kill(3);
+    breaks(&mut driver, 1, "provider-online");
+    let is_stuck =
+        |one: &Incident| one.trigger.is_silence() && one.state == IncidentState::HandedOver;
+    driver.until("handed over", |driver| driver.ledger.incidents().values().any(is_stuck));
+    let builds = steps(&driver).iter().filter(|step| *step == "one machine").count();
+    assert_eq!(builds, 4, "one for each host: {}", driver.history());
 }
 
 #[test]

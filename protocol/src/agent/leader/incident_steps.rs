@@ -171,6 +171,11 @@ impl Leader {
         if let Some(refusal) = context.ledger.silenced(incident, at) {
             return held(refusal);
         }
+        // A machine that was built again must not be built a second time without a person.
+        if let Some(other) = context.rebuilt_by(incident) {
+            let reason = format!("{other} has built this host again, but it is still silent");
+            return Some(Record::HandedOver { incident: id, reason });
+        }
         if context.awaits_first_result(incident, at) {
             return None;
         }

@@ -6,13 +6,15 @@ use crate::{
         context::AgentContext,
         leader::{aggregate_checks::LeaderChecks, proposals::PendingProposals},
     },
+    document::Step,
     ledger::incident::Incident,
     record::{Failing, Record, Trigger},
     types::{
         health_report::CheckState,
-        id::{Name, PeerId},
+        id::{IncidentId, Name, PeerId},
         incident_state::IncidentState,
         member::MemberStatus as Running,
+        outcome::Part,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -21,6 +23,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// How far the clock of a host, which dates its failures, may be ahead of the log.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(3_600);
+
+/// How long a ladder may have been running when a host falls silent.
+const REBUILD_MAX: Duration = Duration::from_secs(86_400);
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::agent) struct FailingLadders {
@@ -48,6 +53,31 @@ impl AgentContext {
         !is_stuck
             || at < since.plus(ladder.quiesce)
             || open.trigger.checks(open.peer).any(|known| known == (peer, check))
+    }
+
+    /// The finished incident of the same ladder that has already run the first step for this silent host.
+    pub(super) fn rebuilt_by(&self, silence: &Incident) -> Option<IncidentId> {
+        let (ladder, _) = silence
+            .ladder()
+            .filter(|_| silence.trigger.is_silence() && silence.attempts.is_empty())?;
+        let first = silence.next_step()?;
+        let level = |step: &Step| step.level.as_ref().map(|level| level.number);
+        let has_rebuilt = |other: &&Incident| {
+            other.ladder().is_some_and(|(its, _)| its == ladder)
+                && (other.state.is_over() || other.state == IncidentState::HandedOver)
+                && other.attempts.iter().any(|attempt| {
+                    attempt.assigned_at >= silence.opened_at
+                        && attempt.part == Part::Act
+                        && other.succeeded(attempt)
+                        && other.step(attempt.step).is_some_and(|step| {
+                            level(step) == level(first) && other.target_of(step) == silence.peer
+                        })
+                })
+        };
+        let newest_first = self.ledger.incidents().values().rev();
+        let mut recent =
+            newest_first.take_while(|one| one.opened_at.plus(REBUILD_MAX) >= silence.opened_at);
+        recent.find(has_rebuilt).map(|other| other.id)
     }
 
     /// Removes the failures whose incident an operator has closed. These checks have to pass once before
