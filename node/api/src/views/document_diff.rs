@@ -4,7 +4,12 @@ use crate::views::envelope::SCHEMA;
 use protocol::{
     agent::Agent,
     codec,
-    document::{bundle::Source, diff::changes, source_text::Written},
+    document::{
+        bundle::Source,
+        diff::changes,
+        secret::Abridged,
+        source_text::{Written, written},
+    },
     ledger::{documents::DocumentStore, rollback_proof::RollbackProof},
     types::document_key::DocumentKey,
 };
@@ -69,12 +74,23 @@ impl RollbackView {
         let store = agent.ledger().documents();
         let revision = store.revision();
         let (source, changes) = store.rollback(to)?;
-        let sources = if changes.is_empty() { Vec::new() } else { vec![source] };
+        let sources = if changes.is_empty() { Vec::new() } else { with_secrets_apart(source) };
         let documents = between(store, revision, to)?.iter().map(|row| json!(row)).collect();
         let proof =
             data_encoding::HEXLOWER.encode(&codec::encode(&RollbackProof::of(store, to, &changes)));
         Some(Self { schema: SCHEMA, revision, to, sources, documents, proof })
     }
+}
+
+/// A slice can leave out the recipients of a secret only if it has a file of its own.
+fn with_secrets_apart(mut rest: Source) -> Vec<Source> {
+    let secrets = written(&rest).into_values().filter(|one| Abridged::of(&one.text).is_some());
+    let secrets =
+        Vec::from_iter(secrets.map(|one| Source { file: rest.file.clone(), text: one.text }));
+    secrets
+        .iter()
+        .for_each(|secret| rest.text = rest.text.replacen(&format!("\n{}", secret.text), "", 1));
+    [rest].into_iter().chain(secrets).collect()
 }
 
 /// Sorted by kind and name.
@@ -125,6 +141,22 @@ mod tests {
         assert!(diff.contains("\n+[[check]]\n+name"), "{diff}");
         assert_eq!(difference(&sample.agent, 1, 1).unwrap()["documents"], json!([]));
         assert_eq!(difference(&sample.agent, 0, 2), None);
+    }
+
+    #[test]
+    fn restored_secret_gets_a_file_of_its_own() {
+        use protocol::document::{Secret, secret::SealedValue};
+        let sealed = SealedValue { public_key: [1; 32], bytes: vec![2; 80] };
+        let secret = Secret {
+            name: protocol::types::id::Name::parse("key").unwrap(),
+            recipients: [("web-1".to_owned(), sealed)].into(),
+        };
+        let (secret, limits) = (secret.to_toml_with(&[3; 100]), "[limits]\nat_once = 3\n");
+        let files = with_secrets_apart(Source {
+            file: "f".to_owned(),
+            text: format!("{limits}\n{secret}"),
+        });
+        assert_eq!(Vec::from_iter(files.iter().map(|file| &*file.text)), [limits, &secret]);
     }
 
     #[test]
