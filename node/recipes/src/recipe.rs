@@ -184,7 +184,7 @@ impl Recipe {
         let header: Header = toml::from_str(header).map_err(|error| {
             let line = protocol::text::line_at(header, error.span().map_or(0, |span| span.start));
             let why = format!(
-                "{}; a recipe begins with [recipe], see `hearten help recipes`",
+                "{}; a recipe begins with [recipe], see `hearten help recipe-files`",
                 protocol::text::explained(error.message().trim_end(), header, line)
             );
             RecipeError::Invalid { file: format!("{}:{line}", recipe.origin()), why }
@@ -285,8 +285,8 @@ impl Recipe {
             example.text.match_indices("{{").find(|(at, _)| is_placeholder(&example.text[at + 2..]))
         {
             let file = format!("{}:{}", example.file, protocol::text::line_at(&example.text, at));
-            let why =
-                "[recipe] gives this placeholder no value: see `hearten help recipes`".to_owned();
+            let why = "[recipe] gives this placeholder no value: see `hearten help recipe-files`"
+                .to_owned();
             return Err(RecipeError::Invalid { file, why });
         }
         let bundle = Bundle::new([0; 32], 1, vec![example]);

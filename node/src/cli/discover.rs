@@ -6,7 +6,7 @@ use super::{
     documents,
     format::{
         self,
-        summary::{ROWS_MAX, rest},
+        summary::{ROWS_MAX, rest, while_waiting},
         table::{self, cells},
     },
     recipes,
@@ -80,7 +80,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     });
     let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
     let (mut hosts, mut silent) = (Vec::new(), Vec::new());
-    let found = session.ask(Request::Discover { programs })?;
+    let found = while_waiting("the hosts", || session.ask(Request::Discover { programs }))?;
     let Unwatched { unwatched } = read(&found)?;
     for DiscoveryRow { name, labels, report } in rows(&found)? {
         match report {

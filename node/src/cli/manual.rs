@@ -86,6 +86,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("patterns", "checks", Some("Cover many things with one check")),
     ("plugins", "check-kinds", Some("Write a plugin")),
     ("privileges", "runbooks", Some("Limit what a step can do")),
+    ("recipe-files", "settings", Some("Recipe files")),
     ("recipes", "services", None),
     ("rehearsals", "drills", Some("Learn from past incidents")),
     ("remote-access", "team", Some("Work from a laptop")),

@@ -3,13 +3,17 @@
 use super::message;
 use protocol::text::counted;
 use std::{
-    sync::Mutex,
+    sync::{
+        Mutex,
+        mpsc::{self, RecvTimeoutError},
+    },
     time::{Duration, Instant},
 };
 
 /// The longest list for people.
 pub(in crate::cli) const ROWS_MAX: usize = 40;
 const LINE_EVERY: Duration = Duration::from_secs(1);
+const WAIT_LINE_EVERY: Duration = Duration::from_secs(10);
 
 /// The line that follows the first [`ROWS_MAX`] of so many rows. Empty if those are all.
 pub(in crate::cli) fn rest(count: usize, noun: &str, hint: &str) -> String {
@@ -65,6 +69,21 @@ impl Progress {
             message(&line());
         }
     }
+}
+
+/// Shows that one long request goes on.
+pub(in crate::cli) fn while_waiting<T>(whom: &str, work: impl FnOnce() -> T) -> T {
+    let (running, ended) = mpsc::channel::<()>();
+    std::thread::scope(|threads| {
+        threads.spawn(move || {
+            let began = Instant::now();
+            while ended.recv_timeout(WAIT_LINE_EVERY) == Err(RecvTimeoutError::Timeout) {
+                message(&format!("waiting for {whom}: {} s so far", began.elapsed().as_secs()));
+            }
+        });
+        let _ends_with_the_work = running;
+        work()
+    })
 }
 
 #[cfg(test)]
