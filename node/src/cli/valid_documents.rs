@@ -3,19 +3,20 @@
 //! The agent sends the current list. It may lie, so the command line checks that operators signed
 //! exactly this list, and applies only changes that are in the operator's own files.
 
-use super::session::Operator;
+use super::session::{Operator, Session};
 use data_encoding::HEXLOWER;
 use node_api::{
-    Exit, Failure,
-    views::{PreviewView, TouchView},
+    Exit, Failure, Query,
+    views::{FullMeshView, PreviewView, TouchView},
 };
 use protocol::{
     codec,
     document::{
         bundle::Bundle,
         diff::{Change, ChangeKind},
+        host_index::Index,
         parse::parse,
-        valid_documents::SignedList,
+        valid_documents::{SignedList, ValidDocuments},
     },
     types::document_key::DocumentKey,
 };
@@ -30,14 +31,44 @@ pub(super) fn after(
     preview: &PreviewView,
     bundle: &Bundle,
 ) -> Result<[u8; 32], Failure> {
-    let refused = |what: &str| {
-        let message =
-            format!("nothing was signed, because {what}: run this command on another host");
-        Failure::new(Exit::NotAllowed, message)
-    };
+    let (mut valid, changes) = before(operator, preview, bundle)?;
+    if !Index::is_right(&valid, &changes, bundle) {
+        return Err(refused("the index of the hosts is wrong"));
+    }
+    valid.change(bundle.revision, &changes, bundle.files_hash());
+    Ok(valid.hash())
+}
+
+/// Adds the index of the hosts, if the mesh has so many that it needs one.
+pub(super) fn add_index(
+    session: &Session,
+    operator: &Operator,
+    preview: &PreviewView,
+    bundle: &mut Bundle,
+) -> Result<(), Failure> {
+    let (valid, changes) = before(operator, preview, bundle)?;
+    if let Some(index) = Index::for_bundle(&valid, &changes, bundle)
+        && session.ask_for::<FullMeshView>(Query::Mesh)?.has_host_index
+    {
+        bundle.sources.push(index.to_source());
+    }
+    Ok(())
+}
+
+fn refused(what: &str) -> Failure {
+    let message = format!("nothing was signed, because {what}: run this command on another host");
+    Failure::new(Exit::NotAllowed, message)
+}
+
+/// The verified list of the previous revision, and the changes of this one.
+fn before(
+    operator: &Operator,
+    preview: &PreviewView,
+    bundle: &Bundle,
+) -> Result<(ValidDocuments, Vec<Change>), Failure> {
     let list = HEXLOWER.decode(preview.signed_list.as_bytes()).ok();
     let list = list.and_then(|bytes| codec::decode::<SignedList>(&bytes).ok());
-    let mut list = list.ok_or_else(|| refused("the answer of this host cannot be read"))?;
+    let list = list.ok_or_else(|| refused("the answer of this host cannot be read"))?;
     let (mesh, number) = (&operator.verified, list.revision.as_ref().map_or(0, |one| one.number));
     if number != preview.revision || !list.is_authorised(&mesh.id, mesh.operators(), &mesh.endorsed)
     {
@@ -51,8 +82,7 @@ pub(super) fn after(
     else {
         return Err(refused("this host names changes that are not in your files"));
     };
-    list.valid.change(bundle.revision, &changes, bundle.files_hash());
-    Ok(list.valid.hash())
+    Ok((list.valid, changes))
 }
 
 fn read(change: &TouchView) -> Option<Change> {

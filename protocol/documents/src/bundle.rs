@@ -88,7 +88,7 @@ impl Bundle {
             hash.update(b":");
             hash.update(part.as_bytes());
         };
-        for Source { file, text } in &self.sources {
+        for Source { file, text } in crate::host_index::abridge(self).iter() {
             add(file);
             add(Abridged::of(text).as_ref().map_or(text, |short| &short.text));
         }

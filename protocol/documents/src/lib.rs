@@ -20,6 +20,8 @@ pub mod diff;
 pub mod evidence;
 pub mod host;
 pub mod host_facts;
+#[doc(hidden)]
+pub mod host_index;
 pub mod host_power;
 pub mod host_probes;
 pub mod ladder;

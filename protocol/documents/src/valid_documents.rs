@@ -9,7 +9,10 @@ use crate::{
     diff::{Change, ChangeKind},
     signatures::{Endorsed, SignedRevision},
 };
-use protocol_types::{document_key::DocumentKey, operators::Trust};
+use protocol_types::{
+    document_key::{DocumentKey, DocumentKind},
+    operators::Trust,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,8 +39,25 @@ impl ValidDocuments {
             }
         }
         self.files.insert(revision, files);
+        self.forget_unused_files();
+    }
+
+    fn forget_unused_files(&mut self) {
         let used: BTreeSet<u64> = self.documents.values().copied().collect();
         self.files.retain(|revision, _| used.contains(revision));
+    }
+
+    /// Each `[[host]]`, with the number and the hash of the revision that has its text.
+    pub(crate) fn hosts(&self) -> impl Iterator<Item = (&DocumentKey, u64, [u8; 32])> {
+        let hosts = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Host);
+        hosts.filter_map(|(key, origin)| Some((key, *origin, *self.files.get(origin)?)))
+    }
+
+    #[doc(hidden)]
+    pub fn without_hosts(mut self) -> Self {
+        self.documents.retain(|key, _| key.kind != DocumentKind::Host);
+        self.forget_unused_files();
+        self
     }
 
     /// The revisions whose texts are still valid, and the documents of each.

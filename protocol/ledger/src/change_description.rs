@@ -89,8 +89,7 @@ fn signed_part<'a>(ledger: &Ledger, record: &'a Record) -> Option<(Vec<u8>, Desc
 
 fn detail(ledger: &Ledger, record: &Record) -> Option<String> {
     let files = |signed: &SignedBundle| {
-        let files = signed.bundle.sources.iter().map(|source| source.file.as_str());
-        files.collect::<Vec<_>>().join(", ")
+        Vec::from_iter(protocol_documents::host_index::file_names(&signed.bundle)).join(", ")
     };
     if let Record::DocumentsApplied { bundle } = record {
         return Some(files(bundle));

@@ -1,6 +1,10 @@
 //! Facts that a slice can't derive from its few hosts.
 
-use protocol_documents::AlertProbe;
+use protocol_documents::{
+    AlertProbe,
+    bundle::SignedBundle,
+    host_index::{Gap, HostProof},
+};
 use protocol_types::{
     alert::AlertId,
     id::{Name, PeerId},
@@ -18,9 +22,26 @@ pub struct Outline {
     /// The probes for which each alert is about the slice's host.
     pub(crate) alerts: BTreeMap<AlertId, Vec<AlertProbe>>,
     pub(crate) secret_keys: BTreeMap<Name, Vec<u8>>,
+    pub(crate) host_proofs: Vec<HostProof>,
+    pub(crate) host_origins: BTreeMap<u64, SignedBundle>,
+    pub(crate) host_gap: Option<Gap>,
 }
 
 impl Outline {
+    /// For each `[[host]]` that only this slice has: its proof, and the revision with its text.
+    #[doc(hidden)]
+    pub fn host_proofs(&self) -> impl Iterator<Item = (&HostProof, &SignedBundle)> {
+        self.host_proofs
+            .iter()
+            .filter_map(|proof| Some((proof, self.host_origins.get(&proof.origin)?)))
+    }
+
+    /// The proof that the slice's host has no `[[host]]`.
+    #[doc(hidden)]
+    pub const fn host_gap(&self) -> Option<&Gap> {
+        self.host_gap.as_ref()
+    }
+
     /// The key to a secret, encrypted for the slice's host.
     #[doc(hidden)]
     pub fn key_to(&self, secret: &Name) -> Option<&Vec<u8>> {

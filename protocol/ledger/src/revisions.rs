@@ -4,6 +4,7 @@ use crate::{Ledger, documents::DocumentStore};
 use protocol_documents::{
     bundle::{Bundle, Source},
     diff::Change,
+    host_index::Index,
     signatures::SignedRevision,
     source_text::{Written, removal, written},
     valid_documents::{SignedList, ValidDocuments},
@@ -78,6 +79,10 @@ impl DocumentStore {
         let mut bundle = Bundle::new(mesh, self.revision() + 1, sources);
         if let Ok(draft) = parse_bundle(&bundle).and_then(|parsed| self.draft(&parsed)) {
             let mut valid = self.valid_at(self.revision());
+            // Both came with the same format.
+            let index =
+                self.compares_specs.then(|| Index::for_bundle(&valid, &draft.changes, &bundle));
+            bundle.sources.extend(index.flatten().map(Index::to_source));
             valid.change(bundle.revision, &draft.changes, bundle.files_hash());
             bundle.valid = valid.hash();
         }

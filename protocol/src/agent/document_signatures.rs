@@ -8,6 +8,7 @@ use crate::{
     agent::{Agent, context::AgentContext},
     document::{
         Document, Notifier, Step,
+        host_index::Index,
         parse::{parse, part::Parsed},
         signatures::Endorsed,
         spec::{CheckSpec, ClientSpec, NotifierSpec, Spec, StepSpec},
@@ -174,14 +175,31 @@ fn valid_documents(ledger: &Ledger, number: u64, trust: &Trust) -> Option<Vec<Pa
     let endorsed = ledger.mesh().map_or(&none, |mesh| &mesh.endorsed);
     let valid = store.valid_at(number);
     let revision = store.revision_numbered(number).filter(|one| is_signed(one, trust, endorsed))?;
-    if valid.hash() != revision.bundle.bundle.valid {
+    let own = &revision.bundle.bundle;
+    if valid.hash() != own.valid
+        && !Index::in_bundle(own).is_some_and(|index| index.lists(number, &valid))
+    {
         return None;
     }
     let mut documents = Vec::new();
+    // A canary can't change a host, so the newest revision also speaks for the stable one.
+    if let Some(newest) =
+        store.revisions().last().filter(|one| ledger.is_slice() && is_signed(one, trust, endorsed))
+    {
+        let proofs = ledger.outline().into_iter().flat_map(|outline| outline.host_proofs());
+        let signed = proofs
+            .filter(|(_, origin)| origin.without_texts().is_authorised(&own.mesh, trust, endorsed));
+        documents.extend(
+            signed
+                .filter_map(|(proof, origin)| proof.verify(&newest.bundle.bundle, &origin.bundle)),
+        );
+    }
     for (number, keys) in valid.by_revision() {
-        let Some(revision) =
-            store.revision_numbered(number).filter(|one| is_signed(one, trust, endorsed))
-        else {
+        let is_meant = |one: &&Revision| {
+            is_signed(one, trust, endorsed)
+                && (one.number == own.revision || valid.names(&one.bundle.bundle))
+        };
+        let Some(revision) = store.revision_numbered(number).filter(is_meant) else {
             continue;
         };
         let parsed = revision.bundle.bundle.sources.iter().filter_map(|source| parse(source).ok());

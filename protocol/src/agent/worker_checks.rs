@@ -5,7 +5,7 @@
 
 use super::context::AgentContext;
 use crate::{
-    document::{Document, Mode},
+    document::{Document, Mode, host_index::Index},
     ledger::{
         documents::DocumentStore,
         incident::{Attempt, Incident},
@@ -32,11 +32,24 @@ impl AgentContext {
         });
         let mut signed = DocumentStore::default();
         signed.set(own.map(|one| (one.key(), one.clone())).collect());
+        if signed.host(&self.info.name).is_none() && self.may_lack_own_document() {
+            let why = "the voter has not proven that this host has no [[host]] document".to_owned();
+            return Err(Refusal::Misassigned { why });
+        }
         if plan.selector.fits(&signed.labels_of(&self.info)) {
             return Ok(());
         }
         Err(Refusal::Misassigned {
             why: "the runbook is not for the labels of this host".to_owned(),
+        })
+    }
+
+    /// A slice needs a proof that there is none. Otherwise, a voter could withhold the signed labels.
+    fn may_lack_own_document(&self) -> bool {
+        let newest = self.ledger.documents().revisions().last();
+        let index = newest.and_then(|newest| Index::in_bundle(&newest.bundle.bundle));
+        index.zip(self.ledger.outline()).is_some_and(|(index, outline)| {
+            outline.host_gap().is_none_or(|gap| !gap.has(&self.info.name, &index))
         })
     }
 

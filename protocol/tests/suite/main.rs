@@ -56,6 +56,7 @@ mod evidence_documents;
 mod forwarding;
 mod golden_bytes;
 mod hidden_failures;
+mod host_index;
 mod hostile_documents;
 mod job_deadlines;
 mod job_mail;

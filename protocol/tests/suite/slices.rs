@@ -55,7 +55,7 @@ fn opened(ledger: Ledger, n: u64) -> Option<(u64, u8)> {
     Some((u64::from_be_bytes(*sealed.first_chunk()?), version))
 }
 
-fn slice_of(mesh: &Mesh, n: u64) -> Slice {
+pub(crate) fn slice_of(mesh: &Mesh, n: u64) -> Slice {
     let mut slicer = Slicer::default();
     slicer.follow(&mesh.ledger);
     assert!(slicer.has_slice(id(n)) && !slicer.has_slice(id(1)));

@@ -74,6 +74,7 @@ fn operators_work_with_members_that_have_slices() -> Result<()> {
     mesh.apply_at(2, &DOCUMENTS.replace("FOLDER", &folder))?;
 
     use_fleet_commands(&mesh).context("fleet commands")?;
+    describe_hosts(&mesh).context("[[host]] documents")?;
     report_problems(&mesh).context("alerts, jobs and checks from outside")?;
     let found = mesh[5].json(&["discover"])?;
     let memory =
@@ -111,6 +112,33 @@ fn use_fleet_commands(mesh: &Mesh) -> Result<()> {
     assert_eq!(fs::read_to_string(folder.join("deployed"))?, "h4\nh8\n");
     signed(&["host", "rename", "h3", "db-1"])?;
     assert_eq!(mesh[0].json(&["host", "show", "db-1"])?["name"], "db-1");
+    Ok(())
+}
+
+/// A member runs a step for a label only if it has verified its own document.
+fn describe_hosts(mesh: &Mesh) -> Result<()> {
+    let (key, folder) = (mesh.key(), mesh.folder());
+    let signed = |words: &[&str]| mesh[5].ok(&[words, &["--key", &key]].concat());
+    let hosts = (1..=300)
+        .filter(|n| *n != 8)
+        .map(|n| format!("[[host]]\nname = 'h{n}'\nlabels = {{ rack = 'r{n}' }}\n"));
+    let touch = format!("echo $HEARTEN_HOST >>{}/racked", folder.display());
+    let runbook = format!(
+        "[[runbook]]\nname = 'rack'\non = {{ operator = true }}\nwhere = {{ rack = 'r7' }}\nstep = [{{ name = 'touch', run = '{touch}' }}]\n"
+    );
+    let for_all = format!(
+        "[[runbook]]\nname = 'greet'\non = {{ operator = true }}\nstep = [{{ name = 'greet', run = 'touch {}/greeted' }}]\n",
+        folder.display()
+    );
+    mesh.apply_at(6, &(String::from_iter(hosts) + &runbook + &for_all))?;
+    let revision = mesh[0].status().context("a status")?["revision"].to_string();
+    mesh.apply("[[host]]\nname = 'h7'\nlabels = { rack = 'moved' }\n")?;
+    signed(&["document", "rollback", &revision])?;
+    signed(&["runbook", "run", "rack", "--where", "rack=r7", "--reason", "a test"])?;
+    assert_eq!(fs::read_to_string(folder.join("racked"))?, "h7\n");
+    signed(&["runbook", "run", "greet", "--host", "h8", "--reason", "it has no document"])?;
+    until("h8 runs its step", || folder.join("greeted").exists().then_some(()))?;
+    ensure!(mesh[6].ok(&["document", "show", "host/h250"])?.contains("r250"));
     Ok(())
 }
 

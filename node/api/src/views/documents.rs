@@ -132,7 +132,9 @@ pub fn history(agent: &Agent) -> Value {
             signed_by: keys.collect(),
             operators: names.collect(),
             message: bundle.bundle.message.clone(),
-            files: bundle.bundle.sources.iter().map(|source| source.file.clone()).collect(),
+            files: protocol::document::host_index::file_names(&bundle.bundle)
+                .map(str::to_owned)
+                .collect(),
             changes: changes.collect(),
         }
     };

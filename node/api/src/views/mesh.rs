@@ -60,6 +60,10 @@ pub struct FullMeshView {
     #[serde(default)]
     #[doc(hidden)]
     pub has_shared_secrets: bool,
+    /// Whether all hosts accept a revision with an index of the `[[host]]` documents.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub has_host_index: bool,
 }
 
 impl FullMeshView {
@@ -73,6 +77,7 @@ impl FullMeshView {
             web_urls,
             has_mesh_wide_recipes,
             has_shared_secrets: agent.ledger().format() >= since::LARGE_MESHES,
+            has_host_index: agent.ledger().format() >= since::LARGE_MESHES,
         })
     }
 }

@@ -93,6 +93,11 @@ pub(crate) fn read(
     source: &Source,
     format: Option<Format>,
 ) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
+    if format.is_none_or(|format| format >= protocol_types::internal::since::LARGE_MESHES)
+        && crate::host_index::Index::in_source(source).is_some()
+    {
+        return Ok(Default::default());
+    }
     let file = shown(&source.file);
     if source.text.len() > BUNDLE_BYTES_MAX {
         let message = format!(

@@ -13,6 +13,7 @@ use protocol_documents::{
     Document, Jobs,
     bundle::{BUNDLE_BYTES_MAX, Bundle, SignedBundle},
     diff::Change,
+    host_index::{self, Index},
     parse::part::Parsed,
     problem::{Problem, Problems, quoted},
     secret::Abridged,
@@ -80,7 +81,7 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
     if number != current + 1 {
         return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
     }
-    if bundle.sources.iter().any(|source| Abridged::is_one(&source.text)) {
+    if host_index::abridge(bundle).iter().any(|source| Abridged::is_one(&source.text)) {
         let problem = "the recipients of a secret are left out: run `hearten secret set` again";
         return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
     }
@@ -108,8 +109,9 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
         }
     }
     let mut valid = ledger.documents.valid_at(current);
+    let has_right_index = Index::is_right(&valid, changes, bundle);
     valid.change(number, changes, bundle.files_hash());
-    if valid.hash() != bundle.valid {
+    if valid.hash() != bundle.valid || !has_right_index {
         let problem = "the signed list of valid documents is not that of this mesh: apply the documents from another host, because this one may be compromised";
         return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
     }

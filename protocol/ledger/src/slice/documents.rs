@@ -1,11 +1,20 @@
 //! The documents in a slice: the current ones, and the revisions that prove them.
 //!
 //! The recipients of a secret grow with the mesh. So they are left out, and each host gets only its own key.
+//! The same goes for `[[host]]` documents, if the newest revision has an index.
 
 use super::item::Item;
-use crate::Ledger;
-use protocol_documents::{Document, Secret, secret::Abridged};
-use protocol_types::id::Name;
+use crate::{Ledger, documents::DocumentStore};
+use protocol_documents::{
+    Document, Secret,
+    bundle::{Bundle, Source},
+    host_index::{self, Index},
+    secret::Abridged,
+};
+use protocol_types::{
+    document_key::{DocumentKey, DocumentKind},
+    id::Name,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -14,20 +23,36 @@ use std::{
 /// `in_use` has the revisions that a member may have to verify.
 pub(super) fn items(ledger: &Ledger, in_use: &BTreeSet<u64>) -> Vec<Item> {
     let (store, mut needed, mut items) = (&ledger.documents, in_use.clone(), Vec::new());
+    let omits_hosts = has_index(store, store.revision());
+    let is_shared = |key: &DocumentKey| key.kind != DocumentKind::Host || !omits_hosts;
     for number in in_use {
-        let valid = store.valid_at(*number);
-        needed.extend(valid.by_revision().into_keys());
+        let mut valid = store.valid_at(*number);
+        let origins = valid
+            .by_revision()
+            .into_iter()
+            .filter(|(_, keys)| keys.iter().any(|key| is_shared(key)));
+        needed.extend(origins.map(|(origin, _)| origin));
+        if omits_hosts && has_index(store, *number) {
+            valid = valid.without_hosts();
+        }
         items.push(Item::Valid(*number, valid.into()));
     }
     let mut abridged = BTreeSet::new();
-    for mut revision in store.revisions.iter().filter(|one| needed.contains(&one.number)).cloned() {
-        for source in &mut revision.bundle.bundle.sources {
-            if let Some(Abridged { name, text }) = Abridged::of(&source.text) {
-                source.text = text;
-                abridged.insert((revision.number, name));
-            }
+    for whole in store.revisions.iter().filter(|one| needed.contains(&one.number)) {
+        let mut revision = whole.clone();
+        revision.changes.retain(|change| is_shared(&change.key));
+        if omits_hosts {
+            revision.bundle.bundle.sources = host_index::abridge(&whole.bundle.bundle).into_owned();
         }
+        abridged.extend(
+            abridge_secrets(&mut revision.bundle.bundle)
+                .into_iter()
+                .map(|name| (whole.number, name)),
+        );
         items.push(Item::Revision(revision.into()));
+    }
+    if omits_hosts {
+        items.extend(super::host_documents::uncut_origins(store));
     }
     // A document must equal its text, or the member doesn't trust it.
     let as_written = |document: &Document, origin: Option<u64>| match (document, origin) {
@@ -38,17 +63,36 @@ pub(super) fn items(ledger: &Ledger, in_use: &BTreeSet<u64>) -> Vec<Item> {
         }
         _ => Box::new(document.clone()),
     };
-    items.extend(store.documents.iter().map(|(key, one)| {
+    items.extend(store.documents.iter().filter(|(key, _)| is_shared(key)).map(|(key, one)| {
         let origin = store.origin(key);
         Item::Document { document: as_written(one, origin), origin }
     }));
     if let Some(stable) = &ledger.stable {
         for (origin, keys) in store.valid_at(store.stable_revision()).by_revision() {
-            let documents = keys.into_iter().filter_map(|key| stable.documents.get(key));
+            let documents = keys
+                .into_iter()
+                .filter(|key| is_shared(key))
+                .filter_map(|key| stable.documents.get(key));
             items.extend(documents.map(|one| Item::StableDocument(as_written(one, Some(origin)))));
         }
     }
     items
+}
+
+pub(super) fn has_index(store: &DocumentStore, revision: u64) -> bool {
+    store
+        .revision_numbered(revision)
+        .is_some_and(|one| Index::in_bundle(&one.bundle.bundle).is_some())
+}
+
+/// Returns the names of the secrets that have lost their recipients.
+pub(super) fn abridge_secrets(bundle: &mut Bundle) -> Vec<Name> {
+    let abridge = |source: &mut Source| {
+        let Abridged { name, text } = Abridged::of(&source.text)?;
+        source.text = text;
+        Some(name)
+    };
+    bundle.sources.iter_mut().filter_map(abridge).collect()
 }
 
 /// By the public key of each host. A canary can't change a secret.

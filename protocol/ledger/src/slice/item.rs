@@ -4,7 +4,12 @@ use crate::{
     Freeze, Ledger, Mesh, Outline, alerts::Firing, clock_correction::Correction,
     documents::Revision, incident::Incident, new_state::SharedState, pauses::HostPauses,
 };
-use protocol_documents::{AlertProbe, Document, valid_documents::ValidDocuments};
+use protocol_documents::{
+    AlertProbe, Document,
+    bundle::SignedBundle,
+    host_index::{Gap, HostProof},
+    valid_documents::ValidDocuments,
+};
 use protocol_records::{operator_command::SignedOrder, trigger::Subject};
 use protocol_types::{
     alert::AlertId,
@@ -40,6 +45,8 @@ pub(super) enum Key {
     Viewpoints(Name),
     Shared,
     SecretKeys,
+    HostOrigin(u64),
+    HostGap,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -69,6 +76,15 @@ pub(super) enum Item {
     Shared(Box<SharedState>),
     /// The key to each secret, encrypted for this host. Only secrets of format 7 need it.
     SecretKeys(BTreeMap<Name, Vec<u8>>),
+    /// Only if the shared documents lack the hosts.
+    HostDocument {
+        document: Box<Document>,
+        proof: Box<HostProof>,
+    },
+    /// The revision that has the text of such a document.
+    HostOrigin(Box<SignedBundle>),
+    /// Proves that this host has no document.
+    HostGap(Box<Gap>),
 }
 
 /// The storm brake, maintenance and silences are missing. They change often, and the voters enforce them.
@@ -110,7 +126,11 @@ impl Item {
             Self::Shared(_) => Key::Shared,
             Self::SecretKeys(_) => Key::SecretKeys,
             Self::Host { member, .. } => Key::Host(member.info().id),
-            Self::Document { document, .. } => Key::Document(document.key()),
+            Self::HostGap(_) => Key::HostGap,
+            Self::HostOrigin(signed) => Key::HostOrigin(signed.bundle.revision),
+            Self::Document { document, .. } | Self::HostDocument { document, .. } => {
+                Key::Document(document.key())
+            }
             Self::StableDocument(document) => Key::StableDocument(document.key()),
             Self::Revision(revision) => Key::Revision(revision.number),
             Self::Valid(number, _) => Key::Valid(*number),
@@ -129,6 +149,7 @@ impl Item {
     pub(super) fn add_to(&self, ledger: &mut Ledger, outline: &mut Outline) {
         match self.clone() {
             Self::Shared(state) => ledger.new.shared = *state,
+            Self::HostGap(gap) => outline.host_gap = Some(*gap),
             Self::SecretKeys(keys) => outline.secret_keys = keys,
             Self::Trust(mesh) => ledger.mesh = Some(*mesh),
             Self::State(state) => {
@@ -149,6 +170,16 @@ impl Item {
             Self::Document { document, origin } => {
                 ledger.documents.origin.extend(origin.map(|number| (document.key(), number)));
                 ledger.documents.documents.insert(document.key(), *document);
+            }
+            Self::HostDocument { document, proof } => {
+                // A canary can't change a host.
+                for store in [&mut ledger.documents].into_iter().chain(&mut ledger.stable) {
+                    store.documents.insert(document.key(), (*document).clone());
+                }
+                outline.host_proofs.push(*proof);
+            }
+            Self::HostOrigin(signed) => {
+                drop(outline.host_origins.insert(signed.bundle.revision, *signed))
             }
             Self::StableDocument(document) => {
                 ledger.stable.get_or_insert_default().documents.insert(document.key(), *document);

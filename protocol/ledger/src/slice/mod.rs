@@ -5,6 +5,7 @@
 //! member verifies the signatures, and a majority of the voters confirms each step.
 
 mod documents;
+mod host_documents;
 mod host_items;
 mod item;
 mod slicer;

@@ -4,6 +4,7 @@
 
 use super::{
     Slice, documents,
+    host_documents::HostDocuments,
     host_items::{HostItems, Placed, for_hosts},
     item::{Item, Key, Part},
 };
@@ -43,6 +44,7 @@ pub struct Slicer {
     /// The format and the revisions from which `documents` was made.
     documents_of: (Format, BTreeSet<u64>),
     secret_keys: BTreeMap<[u8; 32], Arc<Item>>,
+    host_documents: HostDocuments,
     /// By their first hosts. They are cut when they are needed.
     cells: BTreeMap<PeerId, Arc<Part>>,
     /// The hosts that run each check with `from`.
@@ -93,6 +95,7 @@ impl Slicer {
         self.documents_of = documents_of;
         if has_new_documents {
             self.secret_keys = documents::secret_keys(ledger);
+            self.host_documents.follow(&ledger.documents);
         }
 
         let mut affected = BTreeSet::from_iter(ledger.roster.0.changed_since(&self.hosts));
@@ -220,7 +223,11 @@ impl Slicer {
 
     pub fn slice_for(&mut self, peer: PeerId) -> Slice {
         let named = self.incidents.of(peer).filter_map(|item| item.incident()).flat_map(named_in);
-        let hosts = named.chain([peer]).filter_map(|host| self.host(host)).map(Arc::new);
+        let named = BTreeSet::from_iter(named.chain([peer]));
+        let hosts = named.iter().filter_map(|host| self.host(*host)).map(Arc::new);
+        let described = named
+            .iter()
+            .filter_map(|host| self.host_documents.of(&self.hosts.get(*host)?.info().name));
         let items = self
             .outages
             .get(&peer)
@@ -232,7 +239,8 @@ impl Slicer {
             .chain(self.pauses.of(peer))
             .chain(self.renames.of(peer))
             .chain(self.hosts.get(peer).and_then(|it| self.secret_keys.get(&it.info().public_key)));
-        let own = Part::of(items.cloned().chain(hosts));
+        let gap = self.hosts.get(peer).and_then(|it| self.host_documents.gap_of(&it.info().name));
+        let own = Part::of(items.cloned().chain(hosts).chain(described.flatten()).chain(gap));
         let parts = [Arc::clone(&self.mesh), Arc::clone(&self.documents), self.cell(peer), own];
         Slice { specs: Default::default(), position: self.position, last_at: self.last_at, parts }
     }

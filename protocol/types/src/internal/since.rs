@@ -24,5 +24,5 @@ pub const PROTECTION: Format = Format(7);
 /// A host says whether it can undo a change, and which of its failures have the same cause.
 pub const CHANGES: Format = Format(7);
 
-/// The value of a secret is stored once, former members are deleted, and `discover` asks a sample.
+/// The value of a secret is stored once, hosts have an index, former members are deleted, and `discover` asks a sample.
 pub const LARGE_MESHES: Format = Format(7);
