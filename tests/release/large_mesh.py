@@ -47,7 +47,9 @@ def slice_alone(mesh, answers):
     until("the check in the slice sends its secret", lambda: mesh.webhooks)
     expect("the secret in the slice", mesh.webhooks[0][2], {"token": TOKEN})
     until("the slice is whole", lambda: answers.compare("slice status", sliced.status()))
-    for check in ["nginx", "redis-answers", "postgresql-15-main-answers", "load"]:
+    has_old_recipes = "document show check/postgresql-15-main" in answers.recorded
+    postgresql = "postgresql-15-main-answers" if has_old_recipes else "postgresql-answers"
+    for check in ["nginx", "redis-answers", postgresql, "load"]:
         sliced.ok("check", "run", check)
     sliced.kill()
 
@@ -66,7 +68,8 @@ def documents(host, answers):
     listed = host.json("document", "list")
     answers.compare("document list", listed)
     asked = ["document history", "document diff 0 1", "secret list"]
-    asked += [f"document show {questions.document_key(row)}" for row in listed["documents"]]
+    rows = [row for row in listed["documents"] if not row["name"].startswith("planned-")]
+    asked += [f"document show {questions.document_key(row)}" for row in rows]
     for question, answer in questions.ask_all(host, asked).items():
         answers.compare(question, answer)
 
@@ -124,7 +127,9 @@ def discovery(mesh, answers):
 
     def plan():
         answer = mesh.voter.json("discover")
-        return any(one["recipe"] == "mariadb" for one in answer["services"]) and answer
+        # Standing recipes cover it by themselves.
+        is_covered = any(one["name"].startswith("mariadb") for one in mesh.voter.json("host", "show", "voter")["checks"])
+        return (is_covered or any(one["recipe"] == "mariadb" for one in answer["services"])) and answer
 
     answers.compare("discover", dict.fromkeys(fields(until("MariaDB is found", plan), "")))
 
@@ -192,6 +197,7 @@ def pin():
     # The second run finds values that vary.
     for _ in range(2):
         check(answers)
+        (mock_services.UNITS / "mariadb.service").unlink()
     ANSWERS.write_bytes(lzma.compress(json.dumps(answers.recorded, indent=1).encode()))
 
 

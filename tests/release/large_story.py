@@ -14,7 +14,7 @@ KEY = "\n".join(f"line {number} of a key for tests: ä \"'$\\" for number in ran
 
 DISCOVERED = [
     "agent-clock", "agent-log", "containers", "disks", "failed-units", "memory", "nginx",
-    "postgresql-15-main", "postgresql-15-main-answers", "redis",
+    "postgresql", "postgresql-answers", "redis",
 ]  # fmt: skip
 
 
@@ -24,13 +24,16 @@ def play(mesh):
     voter.ok("discover", "--apply")
     checks = {row["name"] for row in voter.json("check", "list")["checks"]}
     if missing := set(DISCOVERED) - checks:
-        raise Failure(f"{missing} were not discovered: {voter.run('discover').stderr}")
+        raise Failure(f"{missing} were not discovered, but only {checks}")
     set_load(mesh, 0)
     set_secret(voter, "token", FIRST_TOKEN)
     set_secret(voter, "key", KEY, "--where", "role=shop")
     set_secret(voter, "removed", "a removed secret for tests")
     voter.ok("secret", "remove", "removed")
-    voter.ok("apply", "large.toml")
+    # So many host documents give each later revision an index.
+    hosts = ["sliced", *(f"planned-{number}" for number in range(LARGE_FROM))]
+    (mesh.folder / "hosts.toml").write_text("".join(f'[[host]]\nname = "{name}"\nlabels = {{ rack = "1" }}\n' for name in hosts))
+    voter.ok("apply", "large.toml", "hosts.toml")
     set_secret(voter, "token", TOKEN)
     fill_history(mesh)
     voter.ok("alert", "raise", "RaidDegraded", "--host", "sliced")
