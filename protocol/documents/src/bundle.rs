@@ -4,6 +4,7 @@
 //! and the revision. So a bundle cannot be replayed later or in another mesh.
 
 use crate::{
+    host_index::file::abridge,
     secret::Abridged,
     signatures::{Endorsed, OperatorSignature, SignedRevision, Terms, sign_bytes},
 };
@@ -13,18 +14,13 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::{collections::BTreeSet, fmt};
 
+pub use crate::source::Source;
+
 /// Maximum size of a bundle, in bytes of source text.
 pub const BUNDLE_BYTES_MAX: usize = 4 << 20;
 
 /// Maximum length of the message of a revision.
 pub const MESSAGE_BYTES_MAX: usize = 1_000;
-
-/// One file of documents as the operator wrote it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Source {
-    pub file: String,
-    pub text: String,
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bundle {
@@ -88,7 +84,7 @@ impl Bundle {
             hash.update(b":");
             hash.update(part.as_bytes());
         };
-        for Source { file, text } in crate::host_index::abridge(self).iter() {
+        for Source { file, text } in abridge(&self.sources).iter() {
             add(file);
             add(Abridged::of(text).as_ref().map_or(text, |short| &short.text));
         }

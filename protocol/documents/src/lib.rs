@@ -49,6 +49,7 @@ pub mod service_hours;
 pub mod severity;
 pub mod signatures;
 pub mod smtp;
+mod source;
 pub mod source_text;
 #[doc(hidden)]
 pub mod spec;

@@ -50,8 +50,9 @@ fn slice_does_not_grow_with_the_host_documents() {
         let slice = slice_of(&mesh, 100);
         assert_eq!(own(&mesh), ["a-100"]);
         let (policy, started) = Default::default();
-        let (card, trust, ledger) = (newest_info(100), trust(), slice.to_ledger());
-        let agent = Agent::new(AgentConfig { card, trust, policy, ledger, started });
+        let (trust, ledger) = (trust(), slice.to_ledger());
+        let agent =
+            Agent::new(AgentConfig { card: newest_info(100), trust, policy, ledger, started });
         assert_eq!(
             (agent.context().newest_revision(), &*agent.context().labels()["bmc"]),
             (2, "a-100")
@@ -103,7 +104,7 @@ fn signature_covers_each_host_and_the_log_needs_all_of_them() {
     assert!(signed.is_authorised(&trust()) && !longer.is_authorised(&trust()));
 
     let mut bundle = signed.clone();
-    bundle.bundle.sources = host_index::abridge(&signed.bundle).into_owned();
+    bundle.bundle.sources = host_index::abridge(&signed.bundle.sources).into_owned();
     assert!(bundle.is_authorised(&trust()));
     mesh.refused(1, Record::DocumentsApplied { bundle });
 

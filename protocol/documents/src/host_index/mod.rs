@@ -4,39 +4,24 @@
 //! the hosts that are valid now, and one over the texts of the hosts in this revision. The signature covers these texts only
 //! through their root, so a voter can [leave them out](abridge), and send a [`HostProof`] for each host that a member needs.
 
+pub(crate) mod file;
 mod pieces;
 mod proof;
 mod tree;
 
-use crate::{
-    bundle::{Bundle, Source},
-    diff::Change,
-    valid_documents::ValidDocuments,
-};
-use data_encoding::HEXLOWER;
+use crate::{bundle::Bundle, diff::Change, valid_documents::ValidDocuments};
 use pieces::Pieces;
 use protocol_types::document_key::DocumentKey;
-use std::borrow::Cow;
 use tree::{Hash, Tree};
 
+pub use file::{FILE, Index, abridge};
 pub use proof::{Gap, HostProof, HostTexts, ValidHosts};
-
-/// No file of a user has this name.
-pub const FILE: &str = "--host-index";
 
 /// With more `[[host]]` documents, a revision gets an index. Smaller meshes have no slices.
 const UNINDEXED_MAX: usize = 128;
 
 /// Stands for the hash of the files of the revision itself, which includes its index.
 const OWN_FILES: Hash = [0; 32];
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Index {
-    /// The list of the other valid documents.
-    others: Hash,
-    valid_hosts: Hash,
-    texts: Hash,
-}
 
 impl Index {
     /// `before` is the list of the previous revision. `None` if the mesh has too few hosts.
@@ -59,27 +44,10 @@ impl Index {
         Self::in_source(bundle.sources.last()?)
     }
 
-    pub(crate) fn in_source(source: &Source) -> Option<Self> {
-        let quoted = (source.file == FILE).then(|| source.text.split('"').skip(1).step_by(2))?;
-        let hash = |text: &str| HEXLOWER.decode(text.as_bytes()).ok()?.try_into().ok();
-        let hashes: Vec<Hash> = quoted.map(hash).collect::<Option<_>>()?;
-        let [others, valid_hosts, texts] = hashes.try_into().ok()?;
-        Some(Self { others, valid_hosts, texts }).filter(|index| index.to_source() == *source)
-    }
-
     /// Whether a bundle has the right index, or none.
     pub fn is_right(before: &ValidDocuments, changes: &[Change], bundle: &Bundle) -> bool {
         Self::in_bundle(bundle)
             .is_none_or(|index| Some(index) == Self::for_bundle(before, changes, bundle))
-    }
-
-    /// Older releases refuse its key. So they neither apply an index, nor sign one that they can't check.
-    pub fn to_source(self) -> Source {
-        let hashes = [self.others, self.valid_hosts, self.texts].map(|hash| HEXLOWER.encode(&hash));
-        Source {
-            file: FILE.to_owned(),
-            text: format!("host_index = [\"{}\"]\n", hashes.join("\", \"")),
-        }
     }
 
     /// Whether this is the list of its revision, apart from the hosts.
@@ -110,15 +78,6 @@ fn tree_of_hosts(valid: &ValidDocuments) -> Tree {
     let keys = || valid.hosts().map(|(key, ..)| Some(key));
     let gaps = [None].into_iter().chain(keys()).zip(keys().chain([None]));
     Tree::of(valid.hosts().map(entry).chain(gaps.map(|(after, before)| gap(after, before))))
-}
-
-/// The files as they are signed. With an index, that is without their hosts.
-pub fn abridge(bundle: &Bundle) -> Cow<'_, [Source]> {
-    let Some(index) = Index::in_bundle(bundle) else { return Cow::Borrowed(&bundle.sources) };
-    let pieces = Pieces::of(&bundle.sources[..bundle.sources.len() - 1]);
-    // Otherwise, anyone could add a host to a signed revision.
-    let texts = if pieces.hosts.is_empty() { index.texts } else { pieces.tree().root() };
-    pieces.others.into_iter().chain([Index { texts, ..index }.to_source()]).collect()
 }
 
 /// The files that operators have written.

@@ -1,7 +1,7 @@
 //! Cuts the `[[host]]` tables out of files. Operators sign the result, so the rule can never change.
 
 use super::tree::{self, Hash, Tree};
-use crate::bundle::Source;
+use crate::source::Source;
 use protocol_types::codec;
 use toml_parser::lexer::TokenKind;
 

@@ -108,7 +108,8 @@ impl HostProof {
             return None;
         }
         // Only this form is signed. With hosts in it, the written root would not be.
-        let signed = Bundle::new(origin.mesh, origin.revision, super::abridge(origin).into_owned());
+        let signed =
+            Bundle::new(origin.mesh, origin.revision, super::abridge(&origin.sources).into_owned());
         let sources = match &self.text {
             Some((piece, path))
                 if path.root_from(pieces::leaf(piece)) == Index::in_bundle(&signed)?.texts =>

@@ -94,7 +94,7 @@ pub(crate) fn read(
     format: Option<Format>,
 ) -> Result<(Vec<Parsed>, Vec<Test>), Problems> {
     if format.is_none_or(|format| format >= protocol_types::internal::since::LARGE_MESHES)
-        && crate::host_index::Index::in_source(source).is_some()
+        && crate::host_index::file::Index::in_source(source).is_some()
     {
         return Ok(Default::default());
     }

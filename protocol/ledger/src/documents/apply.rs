@@ -81,7 +81,7 @@ pub(crate) fn check_revision(ledger: &Ledger, bundle: &Bundle) -> Result<Draft, 
     if number != current + 1 {
         return Err(Refusal::RevisionConflict { base: number.saturating_sub(1), current });
     }
-    if host_index::abridge(bundle).iter().any(|source| Abridged::is_one(&source.text)) {
+    if host_index::abridge(&bundle.sources).iter().any(|source| Abridged::is_one(&source.text)) {
         let problem = "the recipients of a secret are left out: run `hearten secret set` again";
         return Err(Refusal::InvalidDocuments { problem: problem.to_owned() });
     }

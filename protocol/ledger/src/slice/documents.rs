@@ -42,7 +42,8 @@ pub(super) fn items(ledger: &Ledger, in_use: &BTreeSet<u64>) -> Vec<Item> {
         let mut revision = whole.clone();
         revision.changes.retain(|change| is_shared(&change.key));
         if omits_hosts {
-            revision.bundle.bundle.sources = host_index::abridge(&whole.bundle.bundle).into_owned();
+            revision.bundle.bundle.sources =
+                host_index::abridge(&whole.bundle.bundle.sources).into_owned();
         }
         abridged.extend(
             abridge_secrets(&mut revision.bundle.bundle)

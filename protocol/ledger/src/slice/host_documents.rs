@@ -73,7 +73,7 @@ fn key(name: &Name) -> DocumentKey {
 
 fn origin(revision: &Revision) -> Item {
     let mut signed = revision.bundle.clone();
-    signed.bundle.sources = host_index::abridge(&revision.bundle.bundle).into_owned();
+    signed.bundle.sources = host_index::abridge(&revision.bundle.bundle.sources).into_owned();
     abridge_secrets(&mut signed.bundle);
     Item::HostOrigin(signed.into())
 }
