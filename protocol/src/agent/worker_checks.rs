@@ -44,7 +44,7 @@ impl AgentContext {
         })
     }
 
-    /// A slice needs a proof that there is none. Otherwise, a voter could withhold the signed labels.
+    /// Without a proof that this host has no document, a voter could withhold the signed labels.
     fn may_lack_own_document(&self) -> bool {
         let newest = self.ledger.documents().revisions().last();
         let index = newest.and_then(|newest| Index::in_bundle(&newest.bundle.bundle));

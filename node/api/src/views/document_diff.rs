@@ -82,7 +82,7 @@ impl RollbackView {
     }
 }
 
-/// A slice can leave out the recipients of a secret only if it has a file of its own.
+/// The recipients of a secret are left out of slices only if the secret is in a separate file.
 fn with_secrets_apart(mut rest: Source) -> Vec<Source> {
     let secrets = written(&rest).into_values().filter(|one| Abridged::of(&one.text).is_some());
     let secrets =
