@@ -258,15 +258,20 @@ impl Handler for Member {
         _: StreamKind,
         request: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
-        if let Ok(PeerRequest::ExpectEntry(index)) = codec::decode(&request) {
-            self.uplink.wait().expect_entry(from, index).await;
+        let (uplink, request) = (self.uplink.wait(), codec::decode(&request));
+        if let Ok(PeerRequest::ExpectEntry(index)) = request {
+            uplink.expect_entry(from, index).await;
             return Ok(codec::encode(&PeerResponse::Heard));
         }
-        let Ok(PeerRequest::Probe(peer) | PeerRequest::ProbeFar(peer, _)) = codec::decode(&request)
-        else {
+        // The clock check of a real agent can ask any host.
+        if matches!(request, Ok(PeerRequest::Time)) {
+            let applied = uplink.agent.lock().ledger().position().index;
+            return Ok(codec::encode(&PeerResponse::Time(uplink.clock.wall(), applied)));
+        }
+        let Ok(PeerRequest::Probe(peer) | PeerRequest::ProbeFar(peer, _)) = request else {
             return Err("a light member is only a witness".to_owned());
         };
-        let net = &self.uplink.wait().net;
+        let net = &uplink.net;
         if !net.knows(peer).await {
             return Err("it doesn't know that host".to_owned());
         }
