@@ -195,9 +195,16 @@ fn pattern_covers_new_containers_and_their_health_but_not_those_that_were_stoppe
 
     podman.run("held", &[])?;
     wait_for(mesh, "c:held", "held runs")?;
+    mesh[0].ok(&["check", "run", "c"])?;
     podman.ok(&["pause", "held"])?;
     wait_for(mesh, "c:held", "unknown")?;
     ensure!(mesh.incidents(0)?.len() == 1, "a pause starts no runbook");
+    let run = mesh[0].hearten(&["check", "run", "c"])?;
+    let said = String::from_utf8(run.stdout)?;
+    ensure!(
+        run.status.code() == Some(7) && said.contains("c:held: "),
+        "the worst item counts: {said}"
+    );
     podman.ok(&["unpause", "held"])?;
 
     fs::write(podman.folder.join("image/sick"), "")?;

@@ -1,6 +1,7 @@
 //! Runs a check once for an operator, on this host or another one. The result is shown, but has no other effect.
 
-use crate::{cluster::peer_client, context::Daemon};
+use crate::{checks::check_runner, cluster::peer_client, context::Daemon};
+use futures::{StreamExt, stream};
 use node_api::{
     Answer, Exit, Failure, Request,
     peer_messages::{PeerRequest, PeerResponse},
@@ -8,11 +9,14 @@ use node_api::{
 };
 use node_host::{checks::CheckRun, environment::Environment};
 use protocol::{
-    agent::checks::manual_run::ManualRunError,
-    document::spec::ProbeSpec,
+    agent::{Observation, checks::manual_run::ManualRunError, output::Variables},
+    document::spec::{CheckSpec, ProbeSpec},
     record::check_request::SignedCheckRequest,
-    types::{id::Name, operators::Scope},
+    trigger::description::shortened,
+    types::{id::Name, operators::Scope, verdict::Verdict},
 };
+
+const ITEMS_AT_ONCE: usize = 8;
 
 pub(crate) async fn run_anywhere(daemon: &Daemon, signed: SignedCheckRequest) -> Answer {
     let host = signed.request.host;
@@ -90,7 +94,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
             // Cached facts could hide what the author of the check has just changed.
             tools.facts.forget();
             let mut run = tokio::select! {
-                (run, _) = crate::checks::check_runner::run(daemon, &check, variables) => run,
+                run = Box::pin(run_with_items(daemon, &check, variables)) => run,
                 () = daemon.shutdown.cancel_commands.cancelled() => {
                     return Err(Failure::unavailable("the agent is stopping"));
                 }
@@ -109,4 +113,37 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
         &run,
         &check_models.expectations(&check, at),
     ))
+}
+
+/// A check with a pattern gets the verdict of its worst item, because its own run only lists them.
+async fn run_with_items(daemon: &Daemon, check: &CheckSpec, variables: Variables) -> CheckRun {
+    let (listing, observed) = check_runner::run(daemon, check, variables).await;
+    let Some(Observation::Items(items)) = observed.filter(|_| listing.verdict == Verdict::Pass)
+    else {
+        return listing;
+    };
+    let names: Vec<Name> = items.iter().filter_map(|item| check.name.with_item(item)).collect();
+    let runs = stream::iter(names).map(|name| run_item(daemon, name)).buffered(ITEMS_AT_ONCE);
+    let mut problems: Vec<(Name, CheckRun)> = runs.collect().await;
+    problems.retain(|(_, run)| run.verdict != Verdict::Pass);
+    let verdict = problems.iter().map(|(_, run)| run.verdict).fold(Verdict::Pass, Verdict::worse);
+    let Some(place) = problems.iter().position(|(_, run)| run.verdict == verdict) else {
+        return listing;
+    };
+    let (name, worst) = problems.remove(place);
+    let mut summary = format!("{name}: {}", worst.summary);
+    if !problems.is_empty() {
+        let others = shortened(problems.iter().map(|(name, _)| name.to_string()));
+        summary += &format!("; also not passing: {others}");
+    }
+    CheckRun { verdict, summary, ..listing }
+}
+
+async fn run_item(daemon: &Daemon, name: Name) -> (Name, CheckRun) {
+    let signed = daemon.agent().signed_check(&name);
+    let run = match signed {
+        Ok((check, variables)) => check_runner::run(daemon, &check, variables).await.0,
+        Err(why) => CheckRun::new(Verdict::Unknown, why.to_string()),
+    };
+    (name, run)
 }
