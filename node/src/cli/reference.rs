@@ -1,6 +1,6 @@
 //! Reference pages, generated from the descriptions of documents and commands.
 
-use protocol::document::schema::{Key, Table};
+use protocol::document::schema::{Key, Table, Value};
 use std::fmt::Write;
 
 /// The word for a kind of document: `check` for `[[check]]`.
@@ -11,51 +11,84 @@ pub(super) fn word_of(table: &Table) -> &'static str {
 /// The reference of one kind of document, with all tables in it.
 pub(super) fn document(table: &Table) -> String {
     let mut text = String::new();
-    add_table(&mut text, table, "##", table.header);
+    add_table(&mut text, &mut Vec::new(), table, "##", table.header);
     text
 }
 
-fn add_table(text: &mut String, table: &Table, level: &str, title: &str) {
+/// `described` has the tables above, with their titles. None of them is repeated.
+fn add_table<'a>(
+    text: &mut String,
+    described: &mut Vec<(&'a Table, &'a str)>,
+    table: &'a Table,
+    level: &str,
+    title: &'a str,
+) {
+    described.push((table, title));
     add(text, format_args!("{level} `{title}`\n\n{}\n", joined(table.doc)));
     if !table.one_of.is_empty() {
-        add(
-            text,
-            format_args!(
-                "Exactly one of these keys is required: `{}`.\n",
-                table.one_of.join("`, `")
-            ),
-        );
+        add(text, format_args!("It needs exactly one of `{}`.\n", table.one_of.join("`, `")));
     }
-    add(text, format_args!("| key | value | default | meaning |\n| --- | --- | --- | --- |"));
     for key in table.keys {
-        let Key { name, required, default, example, .. } = *key;
-        let default = match default {
-            _ if required => "required".to_owned(),
-            "" => String::new(),
-            default => format!("`{}`", key.value.to_toml(default)),
-        };
-        let mut meaning = joined(key.doc);
-        if !example.is_empty() && example != key.default {
-            let example = key.value.to_toml(example);
-            meaning.push_str(&format!(" Example: `{name} = {example}`"));
-        }
-        let value = key.value.bounds().map_or_else(
-            || key.value.description(),
-            |bounds| format!("{}, {bounds}", key.value.description()),
-        );
-        let cells = [value, default, meaning].map(|cell| cell.replace('|', "\\|"));
-        add(text, format_args!("| `{name}` | {} |", cells.join(" | ")));
+        add(text, format_args!("- {}", key_line(key)));
     }
     text.push('\n');
-    let mut before = "";
     for key in table.keys {
-        if let Some(inner) = key.value.table() {
+        let Some(inner) = key.value.table() else { continue };
+        let same =
+            described.iter().find(|(it, _)| (it.header, it.doc) == (inner.header, inner.doc));
+        if let Some((_, other)) = same {
+            add(text, format_args!("{level}# `{}`\n\nIt has the keys of `{other}`.\n", key.name));
+        } else {
             let title = if inner.header.starts_with('[') { inner.header } else { key.name };
-            if std::mem::replace(&mut before, title) == title {
-                add(text, format_args!("`{}` has the same keys.\n", key.name));
-            } else {
-                add_table(text, inner, &format!("{level}#"), title);
-            }
+            add_table(text, described, inner, &format!("{level}#"), title);
+        }
+    }
+}
+
+/// The name of a key, its values and its meaning.
+fn key_line(key: &Key) -> String {
+    let Key { name, value, required, default, example, .. } = *key;
+    let default = match default {
+        _ if required => "; required".to_owned(),
+        "" => String::new(),
+        default => format!("; default `{}`", value.to_toml(default)),
+    };
+    let mut line = format!("`{name}` ({}{default}): {}", values(&value), joined(key.doc));
+    if example != key.default && shows_syntax(example) {
+        line += &format!(" Example: `{}`", value.to_toml(example));
+    }
+    line
+}
+
+/// A plain word, number or duration adds nothing to the description of the values.
+fn shows_syntax(example: &str) -> bool {
+    example.contains(|c: char| !c.is_alphanumeric() && !" -.".contains(c))
+}
+
+/// A short form of [`Value::description`], which is written for errors.
+fn values(value: &Value) -> String {
+    match *value {
+        Value::Choice(words) => format!("`{}`", words.join("`, `")),
+        Value::Number { min, max: u32::MAX } => format!("from {min}"),
+        Value::Number { min, max } => format!("{min} to {max}"),
+        Value::Boolean => "boolean".to_owned(),
+        Value::Command => "script or list".to_owned(),
+        Value::Selector => "labels".to_owned(),
+        Value::List(item, _) => format!("list: {}", values(item)),
+        Value::OneOrMore(item) => format!("{}, or list", values(item)),
+        Value::Either(short, long) => format!("{}, or {}", values(short), values(long)),
+        Value::Text(_)
+        | Value::Decimal
+        | Value::Duration { .. }
+        | Value::True
+        | Value::Table(_)
+        | Value::Tables(..)
+        | Value::Map(_)
+        | Value::Any(_) => {
+            let text = value.description();
+            let bare = ["a ", "an ", "the "].iter().find_map(|word| text.strip_prefix(word));
+            let bare = bare.unwrap_or(&text);
+            value.bounds().map_or_else(|| bare.to_owned(), |bounds| format!("{bare}, {bounds}"))
         }
     }
 }
@@ -80,16 +113,17 @@ mod tests {
 
     const DOCUMENTS: &str = "# Documents\n\nEvery key of every kind of document. This page is generated.\n\
         `hearten help check` shows one kind, and `hearten schema` prints a JSON Schema for your editor.\n\n\
-        A TOML file can contain any number of documents. Durations look like `90s`, `5m` or `2h30m`.\n\n";
+        A TOML file can contain any number of documents. Durations look like `90s`, `5m` or `2h30m`. A range such as\n\
+        \"1 to 100\" means whole numbers. A \"script or list\" is a text for `/bin/sh`, or a program with its arguments.\n\n";
     const COMMANDS: &str = "# Commands\n\nAll commands and their options. This page is generated.\n\n\
-        Every command accepts `--data-dir DIR` (`HEARTEN_DATA_DIR`, default `/var/lib/hearten`). Listings accept\n\
-        `-o table|json|yaml`, or `--json` for short. `--log-format text|json|journald` (`HEARTEN_LOG_FORMAT`) sets the\n\
+        Every command accepts `--data-dir DIR` (`HEARTEN_DATA_DIR`, default `/var/lib/hearten`). Where the shared\n\
+        option `--json` is named, `-o table|json|yaml` works too. `--log-format text|json|journald` (`HEARTEN_LOG_FORMAT`) sets the\n\
         format of the agent's log, for `run` and `up`.\n\n";
 
     /// An option that so many commands have with the same meaning is described once.
     const SHARED_FROM: usize = 3;
 
-    /// The name of an option, and its row in a table.
+    /// The name of an option, and its line in a list.
     type OptionRow = (String, String);
 
     /// The reference of all commands.
@@ -109,23 +143,24 @@ mod tests {
         frequent.sort_by_key(|(_, count)| *count);
         let shared: BTreeMap<_, _> =
             frequent.into_iter().map(|((name, row), _)| (name, row)).collect();
-        let table = |rows: Vec<&str>| {
-            format!("| option | meaning |\n| --- | --- |\n{}\n\n", rows.join("\n"))
-        };
+        let list = |rows: Vec<&str>| format!("{}\n\n", rows.join("\n"));
         let mut text = format!(
-            "## Shared options\n\n{}",
-            table(shared.values().map(|row| row.as_str()).collect())
+            "## Shared options\n\nThe commands name these after \"Also\".\n\n{}",
+            list(shared.values().map(|row| row.as_str()).collect())
         );
         for (head, rows) in &all {
             let (common, own): (Vec<_>, Vec<_>) =
                 rows.iter().partition(|(name, row)| shared.get(name) == Some(&row));
             text += head;
             if !own.is_empty() {
-                text += &table(own.iter().map(|(_, row)| row.as_str()).collect());
+                text += &list(own.iter().map(|(_, row)| row.as_str()).collect());
             }
-            if !common.is_empty() {
-                let names: Vec<&str> = common.iter().map(|(name, _)| name.as_str()).collect();
-                text += &format!("[Shared](#shared-options): `{}`\n\n", names.join("`, `"));
+            let mut names: Vec<&str> = common.iter().map(|(name, _)| name.as_str()).collect();
+            if names.contains(&"--json") {
+                names.retain(|name| *name != "--output");
+            }
+            if !names.is_empty() {
+                text += &format!("Also: `{}`\n\n", names.join("`, `"));
             }
         }
         text
@@ -158,10 +193,9 @@ mod tests {
         let stop = if help.ends_with('.') || help.is_empty() { "" } else { "." };
         let meaning = format!("{help}{stop}{default}{}", env.unwrap_or_default());
         let short = argument.get_short().map(|short| format!("`-{short}`, "));
-        let cells = [format!("{}`{argument}`", short.unwrap_or_default()), meaning];
-        let cells = cells.map(|cell| cell.replace('|', "\\|").replace('\n', " "));
+        let line = format!("- {}`{argument}`: {}", short.unwrap_or_default(), joined(&meaning));
         let name = argument.get_long().map(|long| format!("--{long}")).unwrap_or_default();
-        (name, format!("| {} |", cells.join(" | ")))
+        (name, line)
     }
 
     /// Whether an option belongs to one command, and not to all.
@@ -174,6 +208,23 @@ mod tests {
         let mut command = later_commands::root();
         command.build();
         command
+    }
+
+    #[test]
+    fn a_key_has_its_values_and_only_an_example_that_shows_syntax() {
+        let check = ALL_TABLES.iter().find(|table| word_of(table) == "check").unwrap();
+        let line = |name| key_line(check.key(name).unwrap());
+        assert!(line("pass_after").starts_with("`pass_after` (1 to 100; default `1`): The "));
+        assert!(line("cron").ends_with("Example: `\"30 2 * * *\"`"), "{}", line("cron"));
+        assert!(!line("grace").contains("Example"), "{}", line("grace"));
+    }
+
+    #[test]
+    fn a_table_that_several_keys_use_is_described_once() {
+        let check = ALL_TABLES.iter().find(|table| word_of(table) == "check").unwrap();
+        let text = document(check);
+        assert_eq!(text.matches("A pattern instead of a text.").count(), 1);
+        assert!(text.contains("#### `contains`\n\nIt has the keys of `body`."), "{text}");
     }
 
     #[test]
