@@ -21,7 +21,7 @@ install -D -t %{buildroot}/usr/bin %{inputs}/hearten
 install -D -m 644 -t %{buildroot}/usr/share/man/man1 %{inputs}/man/*
 install -D -m 644 %{inputs}/completions.bash %{buildroot}/usr/share/bash-completion/completions/hearten
 install -D -m 644 -t %{buildroot}/usr/lib/systemd/system hearten.service
-install -D -m 644 -t %{buildroot}/usr/share/hearten strict.conf grafana-dashboard.json prometheus-rules.yml
+install -D -m 644 -t %{buildroot}/usr/share/hearten strict.conf github-workflow.yml grafana-dashboard.json prometheus-rules.yml
 install -D -m 644 -t %{buildroot}/usr/share/doc/hearten/examples ../documents/*
 install -D -m 644 -t %{buildroot}/usr/share/licenses/hearten ../LICENSE-*
 

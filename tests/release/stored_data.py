@@ -175,7 +175,7 @@ class Checker:
                 raise Failure("\n".join(line for key in unsettled for line in lines[key]))
             return True
 
-        until(f"{host.name} answers as the release did (see tests/release/README.md)", is_equal)
+        until(f"{host.name} answers as the release did (see node/book/contributing.md)", is_equal)
 
 
 class Recorder(Checker):

@@ -30,7 +30,6 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/jobs.md"
     "guides/alerts.md"
     "guides/runbooks.md"
-    "guides/evidence.md"
     "guides/limits-and-maintenance.md"
     "guides/silent-hosts.md"
     "guides/ladders.md"
@@ -47,7 +46,6 @@ pub(super) static PAGES: &[Page] = &pages![
     "reference/channels.md"
     "reference/settings.md"
     "reference/http-api.md"
-    "reference/access.md"
     "explanation/architecture.md"
     "explanation/security.md"
     "explanation/known-limits.md"
@@ -58,6 +56,7 @@ pub(super) static PAGES: &[Page] = &pages![
 /// Further topics, each with its page and the heading of its section. Releases and messages name
 /// them, so none may be removed.
 const ALIASES: &[(&str, &str, Option<&str>)] = &[
+    ("access", "http-api", None),
     ("address-takeover", "silent-hosts", Some("Move a service address to another host")),
     ("agentless-hosts", "silent-hosts", Some("Repair hosts without an agent")),
     ("approvals", "runbooks", Some("Ask before a repair")),
@@ -68,6 +67,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("containers", "check-kinds", Some("Check and restart containers")),
     ("crashes", "checks", Some("Repair a crash at once")),
     ("discovery", "services", None),
+    ("evidence", "runbooks", Some("Collect evidence")),
     ("exit-codes", "settings", Some("Exit codes")),
     ("fencing", "silent-hosts", None),
     ("first-drill", "drills", None),

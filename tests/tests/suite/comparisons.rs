@@ -1,4 +1,4 @@
-//! Gives the same inputs to Hearten and to other programs. See `tests/comparisons/README.md`.
+//! Gives the same inputs to Hearten and to other programs. See `tests/README.md`.
 
 use anyhow::{Context, Result, ensure};
 use tests::{Turn, hearten, parts::isolated};

@@ -45,15 +45,10 @@ const ELSEWHERE: [&str; 21] = [
     "top",
 ];
 
-/// Commands that do not succeed here, with a part of their output. The services and plugins of the
-/// examples are not installed, and one page shows errors on purpose.
-const OTHER_ENDS: [(&str, &str); 5] = [
-    ("changes", "has no record of changes"),
-    ("check run mail-queue", "mail-queue (command) on web-1: "),
-    ("check run spool", "spool (plugin) on app-1: "),
-    ("check run web", "web (http) on web-1: fail"),
-    ("host show web-9", "did you mean"),
-];
+/// Commands that do not succeed here, with a part of their output. The services of the
+/// examples are not installed.
+const OTHER_ENDS: [(&str, &str); 2] =
+    [("changes", "has no record of changes"), ("check run web", "web (http) on web-1: fail")];
 
 /// Gives the commands an incident with evidence that waits for approval.
 const PRACTICE: &str = r#"
@@ -266,6 +261,6 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
     }
     eprintln!("{count} commands of the manual were run");
     ensure!(wrong.is_empty(), "{wrong}");
-    ensure!(count > 60, "only {count} commands were found");
+    ensure!(count > 45, "only {count} commands were found");
     Ok(())
 }

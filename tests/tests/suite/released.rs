@@ -1,4 +1,4 @@
-//! Compares the current binary with the pinned releases. See `tests/release/README.md`.
+//! Compares the current binary with the pinned releases. See `node/book/contributing.md`.
 
 use anyhow::{Context, Result, ensure};
 use std::{

@@ -19,12 +19,12 @@ fn manual_shows_the_table_of_calls() {
         let names: Vec<&str> = calls.iter().map(|call| call.name).collect();
         format!("| {interface} | {} | `{}` |\n", calls[0].who.description(), names.join("`, `"))
     });
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../book/reference/access.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../book/reference/http-api.md");
     let page = std::fs::read_to_string(path).unwrap();
     let wanted = [page.split_once(HEADER).unwrap().0, HEADER, &rows.collect::<String>()].concat();
     if std::env::var_os("HEARTEN_WRITE_FIXTURES").is_some() {
         std::fs::write(path, wanted).unwrap();
     } else {
-        assert!(page == wanted, "access.md: run the tests with HEARTEN_WRITE_FIXTURES=1");
+        assert!(page == wanted, "http-api.md: run the tests with HEARTEN_WRITE_FIXTURES=1");
     }
 }
