@@ -248,7 +248,12 @@ impl Failure<'_> {
             return None;
         }
         let place = owner.map(|(place, _)| place);
-        if let Some((link, word)) = self.named(&change, place.is_some(), has_worked) {
+        // A service creates files for its own state, and names them at its next start.
+        let is_own_state = place.is_some() && loader.is_none() && change.before.is_none();
+        let named = self.named(&change, place.is_some(), has_worked);
+        if let Some((link, word)) =
+            named.filter(|(link, _)| !is_own_state || *link == Link::InError)
+        {
             return Some(Ranked { change, owner: place, link, word });
         }
         let (place, word) = if *subject == Subject::Packages {

@@ -145,6 +145,27 @@ fn harmless_changes_are_no_cause_of_another_fault() {
 }
 
 #[test]
+fn own_new_data_file_is_only_a_cause_if_an_error_names_it() {
+    const STATE: &str = "/var/lib/nginx/state";
+    let mut server = Server::new();
+    let roots = &mut server.services.get_mut("nginx.service").unwrap().roots;
+    roots.insert(Root { scope: Scope::Access, ..tree(STATE) });
+    server.history.record(&Subject::from(STATE.to_owned()), Sighting::default(), at(1));
+    server.write(STATE, "", 9_995);
+    server.write(MAIN, "gzipp on;", 9_990);
+    (server.involved[0].loaded_at, server.involved[0].down_since) = (at(10_010), Some(at(10_009)));
+
+    server.involved[0].lines.push(format!("read from {STATE}"));
+    let text = server.findings().diagnosis.text();
+    assert!(text.starts_with(MAIN), "{text}");
+    assert_eq!(server.undone(), [MAIN]);
+
+    server.logs(0, &format!("error: {STATE} exists"));
+    let text = server.findings().diagnosis.text();
+    assert!(text.starts_with(STATE), "{text}");
+}
+
+#[test]
 fn change_without_an_error_is_only_a_hint_and_is_only_undone_if_it_was_loaded() {
     for (loaded_at, undone) in [(10_001, vec![SITE]), (100, vec![])] {
         let mut server = Server::new();
