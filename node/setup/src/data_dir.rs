@@ -7,15 +7,24 @@ use crate::{SetupError, release::Release, spare_copy};
 use node_disk::durable_file;
 use node_net::identity::PeerKey;
 use protocol::{record::trust_document::TrustChain, types::format::Format};
-use rustix::fs::{FlockOperation, flock};
+use rustix::{
+    fs::{FlockOperation, flock},
+    io::Errno,
+    process::{Pid, test_kill_process},
+};
 use std::{
     fs::{File, OpenOptions},
     io::{Read, Seek, Write},
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
+    time::{Duration, Instant},
 };
 
 pub const DEFAULT: &str = "/var/lib/hearten";
+
+/// If an agent is killed while it starts a program, that child holds the lock for a moment.
+const CHILD_WAIT: Duration = Duration::from_secs(5);
+const CHILD_PAUSE: Duration = Duration::from_millis(20);
 
 /// The data directory, locked as long as this value exists.
 #[derive(Debug)]
@@ -161,6 +170,29 @@ fn parse_format(bytes: &[u8]) -> Option<u32> {
 }
 
 fn lock(data: &Path) -> Result<File, SetupError> {
+    let since = Instant::now();
+    lock_after_children(data, || {
+        std::thread::sleep(CHILD_PAUSE);
+        since.elapsed() < CHILD_WAIT
+    })
+}
+
+/// While the agent of the lock is gone, this tries again as long as `wait` returns true.
+fn lock_after_children(data: &Path, mut wait: impl FnMut() -> bool) -> Result<File, SetupError> {
+    loop {
+        match try_lock(data) {
+            Err(SetupError::InUse { pid, .. }) if is_gone(&pid) && wait() => {}
+            result => return result,
+        }
+    }
+}
+
+fn is_gone(pid: &str) -> bool {
+    let pid = pid.parse().ok().filter(|raw| *raw > 0).and_then(Pid::from_raw);
+    pid.is_some_and(|pid| test_kill_process(pid) == Err(Errno::SRCH))
+}
+
+fn try_lock(data: &Path) -> Result<File, SetupError> {
     let path = data.join("lock");
     let mut file = OpenOptions::new()
         .read(true)
@@ -172,7 +204,7 @@ fn lock(data: &Path) -> Result<File, SetupError> {
         .map_err(SetupError::file(&path))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => {}
-        Err(rustix::io::Errno::WOULDBLOCK) => {
+        Err(Errno::WOULDBLOCK) => {
             let mut pid = String::new();
             let read = file.read_to_string(&mut pid);
             let known = read.is_ok() && !pid.trim().is_empty();
@@ -209,6 +241,24 @@ mod tests {
         assert!(refusal.contains(&format!("in use by another agent (pid {pid})")), "{refusal}");
         drop(first);
         assert!(DataDir::create(&path).is_ok(), "the lock goes with its holder");
+    }
+
+    #[test]
+    fn lock_waits_for_the_child_of_a_dead_agent_but_not_for_a_running_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut holder = Some(try_lock(folder.path()).unwrap());
+        let refused = lock_after_children(folder.path(), || panic!("its agent runs"));
+        assert!(matches!(refused, Err(SetupError::InUse { .. })), "{refused:?}");
+
+        // Linux gives no process this ID.
+        std::fs::write(folder.path().join("lock"), format!("{}\n", i32::MAX)).unwrap();
+        let refused = lock_after_children(folder.path(), || false);
+        assert!(matches!(refused, Err(SetupError::InUse { .. })), "{refused:?}");
+        let locked = lock_after_children(folder.path(), || {
+            drop(holder.take());
+            true
+        });
+        assert!(locked.is_ok(), "{locked:?}");
     }
 
     #[test]
