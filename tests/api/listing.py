@@ -7,7 +7,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from crates import Crate, Export, Foreign, Item, exports, tagged
 from signatures import Printer, angled
@@ -18,6 +18,7 @@ UNSTABLE_TRAITS = ("Freeze", "UnsafeUnpin", "TrivialClone")
 UNPROMISED = re.compile(r"::internal\b|\b_::")
 TYPES = ("struct", "enum", "trait")
 EXHAUSTIVE = " (exhaustive)"
+DISCRIMINANT = " (discriminant)"
 IMPLEMENTABLE = " (implementable)"
 
 
@@ -27,6 +28,8 @@ class Listing(TypedDict):
     # The text of each fact, by its key.
     items: dict[str, dict[str, str]]
     impls: list[str]
+    # The keys of the items that it doesn't offer. Their types may get fields and variants.
+    hidden: NotRequired[list[str]]
 
 
 @dataclass(frozen=True)
@@ -179,7 +182,19 @@ class Api:
                 items[name] = {fact.key: fact.text for fact in self.facts(item)}
                 pending += (f"type {path}" for path in re.findall(r"\b_::\w+::\w+", " ".join(items[name].values())))
         impls = sorted({text for text in self.impls() if not UNPROMISED.search(text)})
-        return {"paths": paths, "items": items, "impls": impls}
+        return {"paths": paths, "items": items, "impls": impls, "hidden": sorted(items.keys() - self.offered(paths))}
+
+    def offered(self, paths: dict[str, str]) -> set[str]:
+        """The items with a visible path, and the types that a program gets from their visible members."""
+        found: set[str] = set()
+        pending = [key for key in paths if not self.paths[key].is_hidden]
+        while pending:
+            key = pending.pop()
+            if key in paths and paths[key] not in found:
+                found.add(paths[key])
+                texts = (fact.text for fact in self.facts(self.paths[key].target) if not fact.is_hidden)
+                pending += (f"type {path}" for path in re.findall(r"\w+(?:::\w+)+", " ".join(texts)))
+        return found
 
 
 def declaration(
@@ -208,7 +223,7 @@ def variant_facts(item: Item, printer: Printer) -> Iterator[Fact]:
         yield from field_facts(key, variant, printer)
         # Casts and a derived order depend on it.
         number = int(explicit["value"]) if explicit else number + 1
-        yield Fact(f"{key} (discriminant)", str(number))
+        yield Fact(key + DISCRIMINANT, str(number))
 
 
 def trait_facts(item: Item, printer: Printer) -> Iterator[Fact]:
