@@ -47,7 +47,14 @@ fn document(title: &str, icon: &str, body: &Markup, parts: Vec<String>) -> Resou
             body { (body) }
         }
     };
-    Resource::new("text/html; charset=utf-8", page.0, parts)
+    // Escaping for HTML leaves control characters, which a terminal would obey.
+    let shown =
+        |html: &str| protocol::types::text::printable(&html.replace("\r\n", "\n")).into_owned();
+    Resource::new(
+        "text/html; charset=utf-8",
+        shown(&page.0),
+        parts.iter().map(|part| shown(part)).collect(),
+    )
 }
 
 pub(super) fn page(view: View<'_>, section: &str, title: &str, main: &Markup) -> Resource {
