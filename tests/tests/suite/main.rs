@@ -64,6 +64,7 @@ mod namespaces;
 mod new_records;
 mod nginx;
 mod notices;
+mod old_command;
 mod old_copies;
 mod onboarding;
 mod operators;

@@ -80,6 +80,7 @@ impl Service for Operators {
 
 /// The caller has checked who may make this request.
 pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<Value, Failure> {
+    daemon.checks.discovery.old_command.check(&daemon.agent, &request)?;
     if needs_whole_ledger(&request) {
         daemon.need_whole_ledger().await?;
     }
@@ -144,9 +145,10 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         Request::Discover { programs } => {
             let discovery = daemon.discovery();
             let (hosts, unwatched) = tokio::join!(
-                discovery.ask_all(programs, true),
+                discovery.ask_all(programs.clone(), true),
                 crate::checks::surveys::unwatched(daemon)
             );
+            daemon.checks.discovery.old_command.record_discovery(&programs);
             let mut answer = views::envelope::list(hosts);
             answer["unwatched"] = serde_json::json!(unwatched);
             Ok(answer)
