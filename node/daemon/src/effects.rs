@@ -133,6 +133,17 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
             None
         }
         Output::Forward { forwarding, entry } => {
+            if let protocol::record::Record::PeerStarted { peer } = &entry.record
+                && let Err(why) =
+                    Box::pin(old_copy::rule_out_original(&daemon.old_copy_check(), peer)).await
+            {
+                let failed = NewInput::Forwarded {
+                    forwarding: forwarding.into(),
+                    result: Err(why.to_string()),
+                };
+                daemon.agent.send_any(Envelope::New(failed)).await;
+                return None;
+            }
             let (forwarding, entry) = (forwarding.into(), entry.into());
             perform_new(daemon, NewOutput::Forward { forwarding, entry }).await;
             None

@@ -244,6 +244,39 @@ pub(crate) async fn found(check: &OldCopyCheck) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Comes right before this agent announces a start at a new address, which would end the original. At the start of
+/// the agent, the network may have been down.
+///
+/// # Errors
+/// Why the announcement must wait.
+pub(crate) async fn rule_out_original(check: &OldCopyCheck, own: &PeerInfo) -> anyhow::Result<()> {
+    let known =
+        check.agent.lock().ledger().roster().member(check.me).map(|member| member.info().clone());
+    let known = known.filter(|known| known.address.ip() != own.address.ip());
+    let Some(known) = known.filter(|_| check.test_hooks.socket.is_none()) else { return Ok(()) };
+    let (trust, request) = (check.trust.chain(), codec::encode(&PeerRequest::NewestStart));
+    let voters = Vec::from_iter(
+        check
+            .book
+            .entries()
+            .keys()
+            .copied()
+            .filter(|peer| *peer != check.me && trust.may_vote(*peer)),
+    );
+    let asking = voters
+        .iter()
+        .map(|peer| check.net.request(*peer, StreamKind::Forward, &request, ASK_WITHIN));
+    let has_network = futures::future::join_all(asking).await.iter().any(Result::is_ok);
+    // The only voter needs no other host.
+    let leads = check.consensus.status().borrow().voters.keys().eq([&check.me]);
+    anyhow::ensure!(has_network || leads || voters.is_empty(), "no voter answers");
+    if twin::runs_at(known.address, &check.key, trust.mesh_id()).await? {
+        mark_outdated(check, known, true);
+        anyhow::bail!("another agent with the key of this host runs");
+    }
+    Ok(())
+}
+
 /// Fails for good if an agent with the same key runs at this address. The one that runs keeps its
 /// place, because it has the services that the mesh knows under this name.
 pub(crate) async fn yield_to_original(
