@@ -28,6 +28,7 @@ mod lifecycle;
 pub mod logging;
 mod monitoring;
 mod notifications;
+mod outgoing;
 pub mod recovery;
 mod released;
 mod steps;

@@ -4,6 +4,10 @@ use crate::{
     checks::certificates::Trust,
     environment::Environment,
     http_client::{HttpClient, root_cause},
+    system::{
+        Facts, Places,
+        activation::{self, Target},
+    },
 };
 use jiff::Timestamp;
 use protocol::agent::environment::{CONTAINER, CONTAINER_SOCKET};
@@ -57,6 +61,9 @@ pub(crate) struct Details {
     /// The ID of its image.
     image: String,
     mounts: Option<Vec<Mount>>,
+    /// Its program, and the arguments of that.
+    path: String,
+    args: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -64,6 +71,9 @@ pub(crate) struct Details {
 struct Mount {
     r#type: String,
     source: String,
+    destination: String,
+    #[serde(rename = "RW")]
+    is_writable: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -181,6 +191,18 @@ impl Details {
         self.mounts.iter().flatten().filter(|it| it.r#type == "bind").map(|it| it.source.as_str())
     }
 
+    /// The bind mounts that it can't write, or that it sees where settings belong.
+    pub(crate) fn protected_mounts(&self) -> impl Iterator<Item = &str> {
+        let is_protected =
+            |it: &&Mount| it.is_writable == Some(false) || it.destination.starts_with("/etc/");
+        self.mounts.iter().flatten().filter(is_protected).map(|it| it.source.as_str())
+    }
+
+    pub(crate) fn environment_and_command(&self) -> (&[String], Vec<String>) {
+        let command = [&self.path].into_iter().chain(self.args.iter().flatten()).cloned();
+        (self.config.env.as_deref().unwrap_or_default(), command.collect())
+    }
+
     pub(crate) fn published_ports(&self) -> std::collections::BTreeSet<u16> {
         let bindings = self.host_config.port_bindings.iter().flat_map(BTreeMap::values);
         let bindings = bindings.filter_map(serde_json::Value::as_array).flatten();
@@ -227,10 +249,27 @@ pub(crate) fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
     engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
 }
 
+/// Whether a pause forbids requests to an engine, because systemd listens for it.
+pub(crate) async fn must_rest(facts: &Facts, socket: Option<&str>) -> bool {
+    if !facts.is_paused() {
+        return false;
+    }
+    let (found, engines) = (facts.activators().await, engines(socket).unwrap_or_default());
+    let targets =
+        Vec::from_iter(engines.iter().filter_map(|engine| Target::parse(engine.0.to_str()?)));
+    let mut activated =
+        found.as_ref().iter().flat_map(|found| &found.all).flat_map(|one| &one.targets);
+    activated.any(|target| targets.contains(target))
+}
+
 /// The names of the running containers. It is enough that one engine answers.
 pub(crate) async fn running(socket: Option<&str>) -> Result<Vec<String>, ContainerError> {
     let mut names: Result<Vec<String>, _> = Err(ContainerError::NoEngine);
     for engine in engines(socket)? {
+        if engine.is_stopped().await {
+            names = Ok(names.unwrap_or_default());
+            continue;
+        }
         match engine.json::<Vec<Listed>>("/containers/json").await {
             Ok(listed) => {
                 let all = listed.into_iter().flatten().flat_map(|one| one.names);
@@ -411,6 +450,12 @@ impl Engine {
         ContainerError::Engine { socket: self.0.clone(), reason }
     }
 
+    /// Whether a request would start it. Podman has no daemon, and its socket starts nothing but the answer.
+    async fn is_stopped(&self) -> bool {
+        !self.0.ends_with("podman.sock")
+            && activation::is_unattended(&Places::default(), &self.0).await
+    }
+
     async fn is_podman(&self) -> Result<bool, ContainerError> {
         Ok(self.call(Method::GET, "/libpod/_ping").await?.is_some())
     }
@@ -425,6 +470,11 @@ impl Engine {
 
     /// `None` if the engine doesn't know the container.
     async fn call(&self, method: Method, path: &str) -> Result<Option<Vec<u8>>, ContainerError> {
+        if self.is_stopped().await {
+            return Err(
+                self.error("the engine is stopped, and a request would start it".to_owned())
+            );
+        }
         let failed = |error: reqwest::Error| self.error(root_cause(&error));
         let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
             .map_err(|error| self.error(error.to_string()))?;

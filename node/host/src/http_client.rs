@@ -11,6 +11,7 @@
 use crate::{
     checks::certificates::{Identity, Trust},
     connection::Proxy,
+    name_resolver::NameResolver,
 };
 use protocol::document::spec::ClientSpec;
 use std::{
@@ -142,6 +143,7 @@ impl HttpClient {
     fn builder() -> reqwest::ClientBuilder {
         reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
+            .dns_resolver(NameResolver)
             .no_proxy()
             .http1_only()
             .pool_max_idle_per_host(0)

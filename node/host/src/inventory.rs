@@ -74,7 +74,14 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
             Err(why) => inventory.problems.push(format!("units: {why}")),
         }
     }
-    match tokio::time::timeout(ENGINE_WITHIN, containers::running(None)).await {
+    let running = async {
+        if containers::must_rest(facts, None).await {
+            Ok(Vec::new())
+        } else {
+            containers::running(None).await
+        }
+    };
+    match tokio::time::timeout(ENGINE_WITHIN, running).await {
         Ok(Ok(names)) => inventory.containers.extend(names),
         Ok(Err(containers::ContainerError::NoEngine)) => {}
         Ok(Err(error)) => inventory.problems.push(format!("containers: {error}")),

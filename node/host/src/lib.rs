@@ -30,7 +30,13 @@ pub mod evidence;
 pub mod fence;
 pub mod http_client;
 pub mod http_request;
+/// What came after release 0.3.0. Only Hearten's own crates use it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::{name_resolver::NameResolver, secrets::passwords::Redacted};
+}
 pub mod inventory;
+mod name_resolver;
 pub mod notifiers;
 pub mod plugins;
 pub mod process;

@@ -345,6 +345,12 @@ impl Net {
         probe::probe(&self.shared, peer, within).await
     }
 
+    /// Whether the peer's kernel answers a ping or a TCP connection. `None` if it can't be asked.
+    #[doc(hidden)]
+    pub async fn has_kernel_answered(&self, peer: PeerId, within: Duration) -> Option<bool> {
+        probe::has_kernel_answered(&self.shared, peer, within).await
+    }
+
     /// Whether the peer's host reports that no process uses the agent's port. A frozen agent still uses it.
     pub async fn is_port_closed(&self, peer: PeerId, within: Duration) -> bool {
         probe::is_port_closed(&self.shared, peer, within).await

@@ -45,6 +45,7 @@ mod framing;
 mod icmp_probe;
 mod join_server;
 mod kernel_probe;
+mod names;
 mod ping_stats;
 mod released;
 mod remote_server;
@@ -56,6 +57,12 @@ mod tls;
 mod transport_config;
 pub mod twin;
 mod upkeep;
+
+/// What came after release 0.3.0. Only Hearten's own crates use it.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::names::{lookup, resolve};
+}
 
 #[cfg(test)]
 mod tests;

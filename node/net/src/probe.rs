@@ -122,6 +122,23 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
     }
 }
 
+/// Whether a probe would tell a frozen agent on this host from a dead host.
+pub(crate) async fn has_kernel_answered(
+    shared: &Shared,
+    peer: PeerId,
+    within: Duration,
+) -> Option<bool> {
+    let own = shared.endpoint.local_addr().ok().filter(|_| shared.knocks)?;
+    let address = shared.book.contact(peer)?.address;
+    let answer = async {
+        tokio::select! {
+            () = kernel_probe::echoes(address.ip()) => {}
+            () = kernel_probe::resets(own.ip(), address) => {}
+        }
+    };
+    Some(timeout(within, answer).await.is_ok())
+}
+
 pub(crate) async fn is_port_closed(shared: &Shared, peer: PeerId, within: Duration) -> bool {
     let Some(contact) = shared.book.contact(peer) else { return false };
     let Some(knocker) = knocker(shared, contact.address).await else { return false };

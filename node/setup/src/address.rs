@@ -1,7 +1,7 @@
 //! The addresses of a host: where it listens, and where other hosts reach it.
 
 use crate::SetupError;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// An address in a documentation network (RFC 5737). The route to it is the default route, and
 /// choosing a route sends no packet.
@@ -15,7 +15,7 @@ pub(crate) const ELSEWHERE: SocketAddr =
 pub fn resolve(text: &str) -> Result<Vec<SocketAddr>, SetupError> {
     let refusal = |reason: String| SetupError::BadAddress { text: text.to_owned(), reason };
     let found: Vec<SocketAddr> =
-        text.to_socket_addrs().map_err(|error| refusal(error.to_string()))?.collect();
+        node_net::internal::resolve(text).map_err(|error| refusal(error.to_string()))?;
     if found.is_empty() { Err(refusal("it has no address".to_owned())) } else { Ok(found) }
 }
 

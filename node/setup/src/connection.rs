@@ -77,7 +77,7 @@ pub struct Connection {
 
 /// `None` for a user without a home directory.
 pub fn path() -> Option<PathBuf> {
-    Some(std::env::home_dir()?.join(".config/hearten/connection.toml"))
+    Some(crate::operator_key::home()?.join(".config/hearten/connection.toml"))
 }
 
 impl Connection {

@@ -30,8 +30,21 @@ pub struct OperatorKey {
 /// if it exists, else the one in the home directory.
 pub fn path(given: Option<PathBuf>, data: &Path) -> PathBuf {
     let beside = data_dir::operator_key_path(data);
-    let home = std::env::home_dir().filter(|_| !beside.exists());
+    let home = home().filter(|_| !beside.exists());
     given.or(home.map(|home| home.join(".config/hearten/operator.key"))).unwrap_or(beside)
+}
+
+/// The standard library would ask the sources in `nsswitch.conf`, whose modules crash a static binary.
+pub(crate) fn home() -> Option<PathBuf> {
+    let local = || {
+        let (users, own) =
+            (std::fs::read_to_string("/etc/passwd").ok()?, rustix::process::getuid().as_raw());
+        let mut entries = users.lines().map(|line| Vec::from_iter(line.split(':')));
+        let entry =
+            entries.find(|fields| fields.get(2).is_some_and(|uid| uid.parse() == Ok(own)))?;
+        entry.get(5).map(PathBuf::from)
+    };
+    std::env::var_os("HOME").filter(|home| !home.is_empty()).map(PathBuf::from).or_else(local)
 }
 
 /// Reads the private key itself, without `ssh-agent`.

@@ -26,6 +26,18 @@ pub trait Host {
     fn is_environment(&self, path: &str) -> bool;
     /// Whether both versions can be written.
     fn can_undo(&self, undo: &Undo) -> bool;
+    /// Whether one of these users could change or replace this version of the path.
+    fn is_writable_by(&self, _users: &BTreeSet<u32>, _path: &str, _state: &State) -> bool {
+        true
+    }
+    /// Whether a folder above the path keeps some users out.
+    fn is_in_closed_folder(&self, _path: &str) -> bool {
+        false
+    }
+    /// The names of users, groups and hosts, which every user can look up.
+    fn public_names(&self) -> BTreeSet<String> {
+        BTreeSet::new()
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -34,13 +46,17 @@ pub struct Change {
     pub at: Timestamp,
     pub(crate) before: Option<State>,
     pub(crate) after: Option<State>,
+    /// When the first version after `before` came.
+    pub(crate) began_at: Timestamp,
+    /// Both states with their links resolved.
+    pub(crate) files: [Option<State>; 2],
     /// Both contents, if they differ and are known. That of a missing file is empty.
     pub(crate) texts: Option<[String; 2]>,
     /// Without comments and indentation.
     pub(crate) removed: Vec<String>,
     pub(crate) added: Vec<String>,
     pub(crate) privacy: Privacy,
-    /// The changes of the owner and the mode.
+    /// The changes of the owner, the mode and the attributes.
     access: Vec<String>,
 }
 
@@ -63,12 +79,12 @@ pub(crate) fn shortened(text: &str, max: usize) -> String {
 }
 
 impl Change {
-    /// `files` are the states with their links resolved.
+    /// `targets` are the paths to which its links lead.
     pub(crate) fn new(
         subject: Subject,
-        at: Timestamp,
+        [began_at, at]: [Timestamp; 2],
         [before, after]: [Option<State>; 2],
-        files: &[Option<State>; 2],
+        (files, targets): ([Option<State>; 2], &[String]),
         host: &dyn Host,
     ) -> Self {
         let text = |state: &Option<State>, file: &Option<State>| match (state, file) {
@@ -82,16 +98,21 @@ impl Change {
         let [removed, added] =
             texts.as_ref().map(|[a, b]| [only_in(a, b), only_in(b, a)]).unwrap_or_default();
         let mut access = Vec::new();
-        if let [Some(a), Some(b)] = files {
+        if let [Some(a), Some(b)] = &files {
             if (a.uid, a.gid) != (b.uid, b.gid) {
                 access.push(format!("owner {} → {}", host.owner(a), host.owner(b)));
             }
             if a.mode != b.mode {
                 access.push(format!("mode {:o} → {:o}", a.mode, b.mode));
             }
+            if !a.has_attributes_of(b) {
+                access.push("another ACL, label or attribute".to_owned());
+            }
         }
-        let privacy = subject.path().map_or(Privacy::Public, |path| Privacy::of(path, files, host));
-        Self { subject, at, before, after, texts, removed, added, privacy, access }
+        let paths = subject.path().into_iter().chain(targets.iter().map(String::as_str));
+        let privacy = paths.map(|path| Privacy::of(path, &files, host)).max();
+        let privacy = privacy.unwrap_or(Privacy::Public);
+        Self { subject, at, before, after, began_at, files, texts, removed, added, privacy, access }
     }
 
     fn has_new_line_ends(&self) -> bool {
@@ -120,6 +141,17 @@ impl Change {
         !self.access.is_empty()
             || self.has_new_line_ends()
             || self.texts.as_ref().is_none_or(|[a, b]| code(a) != code(b))
+    }
+
+    /// Whether one of its versions is a link to a file of this name.
+    pub(crate) fn is_link_to(&self, path: &str) -> bool {
+        let mut links = self.before.iter().chain(&self.after).filter(|it| it.kind == Kind::Link);
+        links.any(|link| link.content.rsplit('/').next() == path.rsplit('/').next())
+    }
+
+    /// Whether only the owner, the mode or the attributes differ.
+    pub(crate) fn keeps_content(&self) -> bool {
+        self.undo().is_some_and(|undo| undo.keeps_content())
     }
 
     pub(crate) fn undo(&self) -> Option<Undo> {

@@ -13,7 +13,7 @@ numbered! {
     pub struct Diagnosis {
         /// The findings that the failure itself points to.
         1 => cause: String, since since::CHANGES;
-        /// A change that nothing points to, or the statement that none was found.
+        /// A change that nothing points to, or the statement that none was found. Then all that an undo would touch.
         2 => hint: String, since since::CHANGES;
         3 => differences: Vec<Difference>, since since::CHANGES;
         /// The digest of the differences that an approval would undo. Empty if there are none.
@@ -51,13 +51,24 @@ impl Undo {
         Self { path: self.path.clone(), good: self.replaced.clone(), replaced: self.good.clone() }
     }
 
-    /// Whether only the owner or the mode differs.
+    /// Whether only the owner, the mode or the attributes differ.
     pub fn keeps_content(&self) -> bool {
         self.good.as_ref().zip(self.replaced.as_ref()).is_some_and(|(a, b)| a.has_content_of(b))
     }
 
     pub(crate) fn digest(all: &[Self]) -> String {
-        let hash = Sha256::digest(codec::encode(&all));
+        let side = |state: &Option<State>| {
+            state.as_ref().map(|it| (it.kind, it.uid, it.gid, it.mode, it.content.clone()))
+        };
+        let paths =
+            Vec::from_iter(all.iter().map(|it| (&it.path, side(&it.good), side(&it.replaced))));
+        let mut hasher = Sha256::new_with_prefix(codec::encode(&paths));
+        // The question of 0.3.0 named one file, and no attributes. Its approval must fit nothing more.
+        let states = || all.iter().flat_map(|it| it.good.iter().chain(&it.replaced));
+        if all.len() > 1 || states().zip(states().skip(1)).any(|(a, b)| !a.has_attributes_of(b)) {
+            hasher.update(codec::encode(&Vec::from_iter(states().map(|it| &it.attributes))));
+        }
+        let hash = hasher.finalize();
         let digest = data_encoding::HEXLOWER.encode(&hash[..DIGEST_BYTES]);
         if all.is_empty() { String::new() } else { digest }
     }

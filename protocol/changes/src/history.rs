@@ -162,6 +162,12 @@ impl History {
         Some(self.entries.get(subject)?.versions.get(1..)?.last()?.since)
     }
 
+    /// How many of its versions have come in this time.
+    pub(crate) fn versions_within(&self, subject: &Subject, [from, to]: [Timestamp; 2]) -> usize {
+        let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);
+        versions.filter(|version| from < version.since && version.since <= to).count()
+    }
+
     /// The difference between that time and now.
     pub(crate) fn change_since(
         &self,
@@ -200,17 +206,23 @@ impl History {
     ) -> Change {
         let at = entry.versions[places[1]].since;
         let [before, after] = places.map(|place| entry.state(place).cloned());
+        let (mut targets, began_at) = (Vec::new(), entry.versions[places[0] + 1].since);
         // An editor can replace a link with a copy of its target.
-        let file = |state: &Option<State>| match state.as_ref()? {
-            State { kind: Kind::Link, content, .. } => {
-                let target =
-                    self.entries.get(&Subject::File(target_of(subject.path()?, content)))?;
-                target.state(target.place_at(at)).cloned()
+        let mut file = |state: &Option<State>| match state.as_ref()? {
+            State { kind: Kind::Link, content, uid, .. } => {
+                let path = target_of(subject.path()?, content);
+                let target = self.entries.get(&Subject::File(path.clone()))?;
+                targets.push(path);
+                // A user can link to a file that this user can't read.
+                target
+                    .state(target.place_at(at))
+                    .filter(|file| [0, file.uid].contains(uid))
+                    .cloned()
             }
             other => Some(other.clone()),
         };
         let files = [file(&before), file(&after)];
-        Change::new(subject.clone(), at, [before, after], &files, host)
+        Change::new(subject.clone(), [began_at, at], [before, after], (files, &targets), host)
     }
 }
 

@@ -5,28 +5,39 @@
 //!
 //! - `version` and `history` keep the versions. `service` says which files belong to whom.
 //! - `change` compares two versions, and `redaction` decides what people see of that.
+//! - `values` says what may be a password, and `passwords` hides those of a service.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `ranking` turns all this into a `diagnosis`.
+//! - `way_back` decides what an undo takes back, and `credentials` what it must leave.
 
 #![doc(hidden)]
 
 mod change;
+mod credentials;
 mod diagnosis;
 mod history;
 pub mod log_lines;
 mod naming;
+mod passwords;
 mod ranking;
 mod redaction;
 mod service;
 mod statements;
 #[cfg(test)]
 mod tests;
+mod values;
 mod version;
+mod way_back;
+
+/// What came after release 0.3.0.
+pub mod internal {
+    pub use crate::{passwords::Given, values::shown_command, way_back::other_edit};
+}
 
 pub use change::{Change, Host};
 pub use diagnosis::{Diagnosis, Difference, Undo};
 pub use history::{History, Sighting};
+pub use passwords::Passwords;
 pub use ranking::{Failure, Findings, ServiceNow};
-pub use redaction::Passwords;
 pub use service::{Mentions, Role, Root, Scope, Service, Services};
 pub use version::{Kind, State, Subject};

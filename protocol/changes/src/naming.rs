@@ -21,7 +21,7 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
     words.filter(|word| !word.is_empty())
 }
 
-fn words_of_file(text: &str) -> BTreeSet<&str> {
+pub(crate) fn words_of_file(text: &str) -> BTreeSet<&str> {
     let all = text.lines().filter_map(statement).flat_map(words);
     // A URL has its host after two slashes, and its port before one.
     all.flat_map(|word| {
@@ -38,22 +38,36 @@ impl Change {
         let (before, after) = (words_of_file(before), words_of_file(after));
         let keys = self.removed.iter().chain(&self.added).filter_map(|line| words(line).next());
         let all = before.symmetric_difference(&after).copied().chain(keys);
-        all.filter(|word| word.len() > 1 && !COMMON.contains(word)).collect()
+        all.filter(|word| word.len() > 1 && !COMMON.contains(&word.trim_matches('/'))).collect()
     }
 
     /// `links` are other paths of the same file.
     pub(crate) fn has_path_in(&self, line: &str, links: &[&str]) -> bool {
         let Some(path) = self.subject.path() else { return false };
-        let name = path.rsplit('/').next().filter(|name| name.len() > 5 && name.contains('.'));
         let is_folder = self.before.iter().chain(&self.after).any(|it| it.kind != Kind::File);
         let line_is_about_access =
             ["denied", "No such", "not exist"].iter().any(|it| line.contains(it));
         words(line).any(|word| {
             word == path
                 || links.contains(&word)
-                || Some(word) == name
                 || (is_folder && line_is_about_access && crate::service::is_below(word, path))
         })
+    }
+
+    /// Whether the line has the name of the file without its folder.
+    pub(crate) fn has_name_in(&self, line: &str) -> bool {
+        let name = self.subject.path().and_then(|path| path.rsplit('/').next());
+        let name = name.filter(|name| name.len() > 5 && name.contains('.'));
+        // Each summary names the unit.
+        name.is_some_and(|name| !name.ends_with(".service") && words(line).any(|word| word == name))
+    }
+
+    /// Whether it is the file of another site than the one in this summary.
+    pub(crate) fn is_of_other_site(&self, sites: &BTreeSet<String>, summary: &str) -> bool {
+        let own = summary.strip_prefix("http").and_then(|rest| rest.split(['/', ':', ' ']).nth(3));
+        let Some((own, texts)) = own.zip(self.texts.as_ref()) else { return false };
+        let all = BTreeSet::from_iter(texts.iter().flat_map(|text| words_of_file(text)));
+        !all.contains(own) && sites.iter().any(|site| all.contains(site.as_str()))
     }
 
     /// The changed word that this line has. A plain word only counts in quotes, and a number as a port.

@@ -7,10 +7,11 @@ use crate::{
     change::{Change, Host, shortened},
     diagnosis::{Diagnosis, Difference, Undo},
     history::History,
-    naming::words,
-    redaction::Passwords,
+    naming::{words, words_of_file},
+    passwords::{Given, Passwords},
     service::{Service, Services, is_below},
     version::Subject,
+    way_back::WayBack,
 };
 use protocol_documents::redaction::without_passwords;
 use protocol_types::{text::counted, time::Timestamp};
@@ -26,9 +27,8 @@ const UNNAMED_WITHIN: Duration = Duration::from_secs(600);
 const QUOTE_CHARACTERS_MAX: usize = 240;
 const CHANGES_MAX: usize = 20;
 
-/// An old version of these could lock people out, or let someone in again.
-const ACCOUNTS: [&str; 6] =
-    ["/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/sub", "/etc/sudoers"];
+/// Other hosts cut a text at 800 bytes, and the list of an undo follows the hint.
+const HINT_BYTES_MAX: usize = 370;
 
 const RESOLVERS: [&str; 3] = ["/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf"];
 const NOT_RESOLVED: [&str; 5] =
@@ -45,6 +45,8 @@ pub struct ServiceNow {
     /// Its new lines, and the part of them that says most.
     pub lines: Vec<String>,
     pub quote: Option<String>,
+    /// What it has got in its latest runs.
+    pub given: Vec<Given>,
 }
 
 pub struct Failure<'a> {
@@ -61,6 +63,8 @@ pub struct Failure<'a> {
     pub shortages: &'a [String],
     /// The ports that an error names, and on which nothing listens.
     pub closed_ports: &'a BTreeSet<u16>,
+    /// The names of the sites of the host.
+    pub sites: &'a BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -71,17 +75,29 @@ pub struct Findings {
     pub service: Option<String>,
 }
 
-struct Ranked {
-    change: Change,
+pub(crate) struct Ranked {
+    pub(crate) change: Change,
     /// The involved service that it belongs to.
-    owner: Option<usize>,
+    pub(crate) owner: Option<usize>,
+    pub(crate) link: Link,
+    pub(crate) word: Option<String>,
+    /// An error has its path.
+    pub(crate) has_path: bool,
+    /// The check has passed with it.
+    pub(crate) has_worked: bool,
+}
+
+/// How the failure points to a change.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Naming {
     link: Link,
+    has_path: bool,
     word: Option<String>,
 }
 
 /// The connection between a change and the failure, weakest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Link {
+pub(crate) enum Link {
     /// The service has it, but has not loaded it, or has worked with it.
     Unproven,
     Loaded,
@@ -102,8 +118,13 @@ impl Failure<'_> {
         let best = ranked.first().map(|one| one.link);
         let has_quote = focus.is_some_and(|place| self.involved[place].quote.is_some());
         let leads = best == Some(Link::InError) || (best == Some(Link::InLog) && !has_quote);
-        let undo = self.undo(&ranked, leads);
         ranked.retain(|one| !leads || Some(one.link) == best);
+        let way_back = self.way_back(&ranked, leads);
+        let undo = if let WayBack::Offered(all) = &way_back { all.clone() } else { Vec::new() };
+        let is_undone = |one: &Ranked| {
+            undo.iter().any(|it| Some(it.path.as_str()) == one.change.subject.path())
+        };
+        ranked.sort_by_key(|one| !is_undone(one));
         let mut cause: Vec<String> = self.lead(&ranked).filter(|_| leads).into_iter().collect();
         cause.extend_from_slice(self.shortages);
         cause.extend(
@@ -120,20 +141,23 @@ impl Failure<'_> {
             None => "No change of this service was found".to_owned(),
         };
         let known = Vec::from_iter(self.known().map(|(_, service)| service));
-        let passwords = Passwords::of(self.history, &known, self.host);
-        let masked = |text: String| passwords.hide(text);
+        let given = Vec::from_iter(self.involved.iter().flat_map(|one| &one.given));
+        let passwords = Passwords::with_given(self.history, &known, &given, self.host);
+        let masked = |text: String| without_passwords(&passwords.hide(text));
+        let mut hint = masked(hint);
+        hint.truncate(hint.floor_char_boundary(HINT_BYTES_MAX));
+        let mut hints = vec![hint, passwords.without_words().hide(way_back.to_string())];
+        hints.retain(|text| !text.is_empty());
         let difference = |one: &Ranked| Difference {
             title: masked(one.change.sentence(self.failed_at, one.word.as_deref())),
             lines: one.change.lines().into_iter().map(masked).collect(),
-            is_undone: undo
-                .iter()
-                .any(|undo| Some(undo.path.as_str()) == one.change.subject.path()),
+            is_undone: is_undone(one),
         };
         let owner = ranked.first().filter(|_| leads).and_then(|one| one.owner);
         let service = owner.or(focus).or(leads.then_some(0)).and_then(|it| self.involved.get(it));
         let diagnosis = Diagnosis {
             cause: shortened(&masked(cause.join("; ")), 2 * QUOTE_CHARACTERS_MAX),
-            hint: masked(hint),
+            hint: hints.join(". "),
             differences: ranked.iter().take(CHANGES_MAX).map(difference).collect(),
             change: Undo::digest(&undo),
         };
@@ -149,7 +173,7 @@ impl Failure<'_> {
 
     fn state_of(&self, place: usize) -> Option<String> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
-        let quote = quote.as_deref().map(|quote| without_passwords(quote.trim_end_matches('.')));
+        let quote = quote.as_deref().map(|quote| quote.trim_end_matches('.').to_owned());
         match (place, down_since, quote) {
             (0, _, quote) => quote,
             (_, Some(_), None) => Some(format!("{name} doesn't run")),
@@ -165,24 +189,7 @@ impl Failure<'_> {
         Some(if others.is_empty() { sentence } else { more })
     }
 
-    fn undo(&self, ranked: &[Ranked], leads: bool) -> Vec<Undo> {
-        let best = ranked.first().map(|one| one.link);
-        let is_wanted = |one: &&Ranked| match leads {
-            true => Some(one.link) == best,
-            false => self.shortages.is_empty() && one.link >= Link::Loaded,
-        };
-        let is_possible = |undo: &Undo| {
-            !ACCOUNTS.iter().any(|start| undo.path.starts_with(start)) && self.host.can_undo(undo)
-        };
-        // Half of an edit may be worse than all of it.
-        let wanted =
-            ranked.iter().filter(is_wanted).map(|one| one.change.undo().filter(is_possible));
-        let mut all: Vec<Undo> = wanted.collect::<Option<_>>().unwrap_or_default();
-        all.sort_by(|a, b| a.path.cmp(&b.path));
-        if all.len() > CHANGES_MAX { Vec::new() } else { all }
-    }
-
-    fn known(&self) -> impl Iterator<Item = (usize, &Service)> {
+    pub(crate) fn known(&self) -> impl Iterator<Item = (usize, &Service)> {
         let all = self.involved.iter().enumerate();
         all.filter_map(|(place, one)| Some((place, self.services.get(&one.name)?)))
     }
@@ -194,6 +201,23 @@ impl Failure<'_> {
             self.known().find_map(|(_, service)| service.role_of(path))?;
             self.host.text(&self.history.current(subject)?.content)
         })
+    }
+
+    /// The words of a change that the other files of its service lack. An error could be about those files.
+    fn new_words<'a>(&self, change: &'a Change, service: &Service) -> BTreeSet<&'a str> {
+        let mut new = change.changed_words();
+        let role = change.subject.path().and_then(|path| service.role_of(path));
+        let is_sibling = |path: &str| service.role_of(path) == role && !change.is_link_to(path);
+        let others = self.history.subjects().filter(|subject| {
+            **subject != change.subject && subject.path().is_some_and(is_sibling)
+        });
+        let gained =
+            change.texts.as_ref().map(|[_, after]| words_of_file(after)).unwrap_or_default();
+        for text in others.filter_map(|it| self.host.text(&self.history.current(it)?.content)) {
+            let known = words_of_file(&text);
+            new.retain(|word| !(gained.contains(word) && known.contains(word)));
+        }
+        new
     }
 
     /// Strongest first.
@@ -220,7 +244,7 @@ impl Failure<'_> {
             let is_hidden = mounts.iter().any(|point| path == point || is_below(path, point));
             !is_hidden && (one.link == Link::InError || is_suspect(one.owner))
         });
-        all.sort_by_key(|one| Reverse((one.link, one.change.at)));
+        all.sort_by_key(|one| Reverse((one.link, !one.has_worked, one.has_path, one.change.at)));
         all
     }
 
@@ -250,18 +274,21 @@ impl Failure<'_> {
         let place = owner.map(|(place, _)| place);
         // A service creates files for its own state, and names them at its next start.
         let is_own_state = place.is_some() && loader.is_none() && change.before.is_none();
-        let named = self.named(&change, place.is_some(), has_worked);
-        if let Some((link, word)) =
-            named.filter(|(link, _)| !is_own_state || *link == Link::InError)
+        let named = self.named(&change, owner.map(|(_, service)| service), has_worked);
+        if let Some(Naming { link, has_path, word }) =
+            named.filter(|named| !is_own_state || named.link == Link::InError)
         {
-            return Some(Ranked { change, owner: place, link, word });
+            return Some(Ranked { change, owner: place, link, word, has_path, has_worked });
+        }
+        if change.is_of_other_site(self.sites, self.summary) {
+            return None;
         }
         let (place, word) = if *subject == Subject::Packages {
             self.package_in(&change).map(|(place, word)| (place, Some(word)))?
         } else {
             (place?, None)
         };
-        let is_access = change.undo().is_some_and(|undo| undo.keeps_content());
+        let is_access = change.keeps_content();
         // Logs, locks and uploads come and go.
         if loader.is_none() && !is_access && subject.path().is_some() {
             return None;
@@ -269,7 +296,14 @@ impl Failure<'_> {
         let is_loaded = is_access || self.involved[place].loaded_at >= change.at;
         let link = if is_loaded && !has_worked { Link::Loaded } else { Link::Unproven };
         let counts = link == Link::Loaded || age < UNNAMED_WITHIN;
-        counts.then_some(Ranked { change, owner: Some(place), link, word })
+        counts.then_some(Ranked {
+            change,
+            owner: Some(place),
+            link,
+            word,
+            has_path: false,
+            has_worked,
+        })
     }
 
     /// The service whose package has changed, and the beginning of its name.
@@ -281,13 +315,7 @@ impl Failure<'_> {
         })
     }
 
-    /// How the failure points to this change, and with which of its words.
-    fn named(
-        &self,
-        change: &Change,
-        is_own: bool,
-        has_worked: bool,
-    ) -> Option<(Link, Option<String>)> {
+    fn named(&self, change: &Change, owner: Option<&Service>, has_worked: bool) -> Option<Naming> {
         let quotes = || self.involved.iter().filter_map(|one| one.quote.as_deref());
         let errors = || quotes().chain([self.summary]).map(|line| (Link::InError, line));
         let is_recent = self.failed_at.since(change.at) < UNNAMED_WITHIN || !has_worked;
@@ -300,18 +328,23 @@ impl Failure<'_> {
             None => self.rule_or_mount(change),
         };
         if let Some(word) = of_host.filter(|_| is_recent) {
-            return Some((Link::InError, Some(word)));
+            return Some(Naming { link: Link::InError, has_path: false, word: Some(word) });
         }
         let links = change.subject.path().map(|path| Vec::from_iter(self.history.links_to(path)));
-        let changed = if is_own && is_recent { change.changed_words() } else { BTreeSet::new() };
+        // Only its whole path points to a change that has worked, or to the file of another site.
+        let owner =
+            owner.filter(|_| !has_worked && !change.is_of_other_site(self.sites, self.summary));
+        let changed = owner.map(|service| self.new_words(change, service)).unwrap_or_default();
         let others = self.involved.iter().flat_map(|one| &one.lines);
         let lines = errors().chain(others.map(|line| (Link::InLog, line.as_str())));
         let found = lines.filter_map(|(link, line)| {
             let word = Change::word_in(&changed, line);
             let has_path = change.has_path_in(line, links.as_deref().unwrap_or_default());
-            (word.is_some() || has_path).then(|| (link, word.map(str::to_owned)))
+            let has_name = owner.is_some() && change.has_name_in(line);
+            let naming = || Naming { link, has_path, word: word.map(str::to_owned) };
+            (word.is_some() || has_path || has_name).then(naming)
         });
-        found.max_by_key(|(link, word)| (*link, word.is_some()))
+        found.max()
     }
 
     /// A name in the changed lines of `/etc/hosts` that an involved service has in its files.

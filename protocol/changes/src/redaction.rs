@@ -1,11 +1,13 @@
 //! Decides how much of a changed line people see. Messages leave the mesh, and no one has reviewed them.
 
 use crate::{
-    change::Host, history::History, service::Service, statements::statement, version::State,
+    change::Host,
+    values::{is_password_key, is_plain},
+    version::State,
 };
 use protocol_documents::redaction::{BLOT, without_passwords};
 use regex::{Captures, Regex};
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::sync::LazyLock;
 
 const SENSITIVE: [&str; 13] = [
     "pass", "pwd", "secret", "token", "key", "auth", "cred", "salt", "private", "dsn", "cookie",
@@ -16,10 +18,8 @@ const SENSITIVE: [&str; 13] = [
 const HARMLESS: [&str; 6] =
     ["proxy_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "grpc_pass", "proxypass"];
 
-/// A shorter value is part of too many other words.
-const SECRET_BYTES_MIN: usize = 4;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The stricter ones come last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Privacy {
     /// Every user can read the file. Lines are shown, except for what looks like a secret.
     Public,
@@ -31,7 +31,7 @@ pub(crate) enum Privacy {
     Secret,
 }
 
-fn is_sensitive(text: &str) -> bool {
+pub(crate) fn is_sensitive(text: &str) -> bool {
     let lower = HARMLESS.iter().fold(text.to_lowercase(), |text, word| text.replace(word, ""));
     SENSITIVE.iter().any(|word| lower.contains(word))
 }
@@ -68,39 +68,6 @@ fn without_random_words(line: &str) -> String {
     WORD.replace_all(&without_passwords(line), masked).into_owned()
 }
 
-/// The passwords in the files of some services. A service can print one, also one that was just replaced.
-#[derive(Debug, Default)]
-pub struct Passwords(Vec<String>);
-
-impl Passwords {
-    pub fn of(history: &History, services: &[&Service], host: &dyn Host) -> Self {
-        let mut all = BTreeSet::new();
-        let paths = history.subjects().filter_map(|subject| Some((subject, subject.path()?)));
-        for (subject, path) in
-            paths.filter(|(_, path)| services.iter().any(|it| it.role_of(path).is_some()))
-        {
-            for state in history.states(subject) {
-                let (privacy, text) =
-                    (Privacy::of(path, &[Some(state.clone())], host), host.text(&state.content));
-                all.extend(
-                    privacy.secrets(&text.unwrap_or_default()).into_iter().map(str::to_owned),
-                );
-            }
-        }
-        let mut all = Vec::from_iter(all);
-        all.sort_by_key(|password| std::cmp::Reverse(password.len()));
-        Self(all)
-    }
-
-    pub fn values(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(String::as_str)
-    }
-
-    pub fn hide(&self, text: String) -> String {
-        self.0.iter().fold(text, |text, password| text.replace(password, BLOT))
-    }
-}
-
 impl Privacy {
     pub(crate) fn of(path: &str, files: &[Option<State>], host: &dyn Host) -> Self {
         let name = path.rsplit('/').next().unwrap_or(path);
@@ -111,9 +78,9 @@ impl Privacy {
                 .any(|start| path.starts_with(start));
         if is_environment || host.is_environment(path) {
             Self::Environment
-        } else if is_sensitive(name) || name.contains("shadow") || name.ends_with("netrc") {
+        } else if is_password_key(name) || name.contains("shadow") || name.ends_with("netrc") {
             Self::Secret
-        } else if files.iter().flatten().any(|file| file.mode & 0o004 == 0) {
+        } else if files.iter().flatten().any(is_closed) || host.is_in_closed_folder(path) {
             Self::Private
         } else {
             Self::Public
@@ -144,54 +111,11 @@ impl Privacy {
             Self::Public => without_random_words(&line),
         }
     }
-
-    /// The values in this text that must not be in a quoted error either.
-    pub(crate) fn secrets(self, text: &str) -> Vec<&str> {
-        let mut all = Vec::new();
-        for line in text.lines().filter_map(statement) {
-            let words: Vec<&str> = line
-                .split(|c: char| c.is_whitespace() || "=:;,\"'".contains(c))
-                .filter(|word| !word.is_empty())
-                .collect();
-            let is_setting = words.len() <= 4 || self != Self::Public;
-            let values = words.windows(2).filter(|pair| is_setting && is_sensitive(pair[0]));
-            all.extend(values.map(|pair| pair[1]).filter(|value| !value.starts_with('/')));
-            all.extend(
-                setting(line)
-                    .filter(|(key, _)| is_sensitive(key))
-                    .map(|(_, value)| value.trim_matches(['"', '\'', ';']))
-                    .filter(|value| !value.starts_with('/')),
-            );
-            all.extend(words.into_iter().filter(|_| self == Self::Secret));
-        }
-        all.retain(|value| value.len() >= SECRET_BYTES_MIN);
-        all
-    }
 }
 
-/// Whether each word is a number with a unit, an address, or a common keyword.
-fn is_plain(value: &str) -> bool {
-    const KEYWORDS: [&str; 13] = [
-        "on",
-        "off",
-        "yes",
-        "no",
-        "true",
-        "false",
-        "none",
-        "all",
-        "reject",
-        "trust",
-        "peer",
-        "md5",
-        "scram-sha-256",
-    ];
-    let is_number = |word: &str| {
-        let number = word.trim_end_matches(['k', 'm', 'g', 'b', 's', 'K', 'M', 'G', 'B']);
-        number.split(['.', ':', '/']).all(|part| part.parse::<u32>().is_ok() && part.len() < 6)
-    };
-    value
-        .trim_matches([';', '\'', '"'])
-        .split(' ')
-        .all(|word| KEYWORDS.contains(&word) || is_number(word))
+/// An ACL can keep out single users.
+fn is_closed(file: &State) -> bool {
+    let has_acl =
+        file.attributes.as_ref().is_some_and(|all| all.contains_key("system.posix_acl_access"));
+    file.mode & 0o004 == 0 || has_acl
 }

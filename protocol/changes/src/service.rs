@@ -43,6 +43,14 @@ pub struct Service {
     pub former_sockets: BTreeSet<String>,
     /// The files that it has had open for its errors.
     pub logs: BTreeSet<String>,
+    /// The programs and scripts that its manager starts, with and without their links resolved.
+    pub programs: BTreeSet<String>,
+    /// The users of its processes. Empty if they are not known.
+    pub users: BTreeSet<u32>,
+    /// Its roots that it sees read-only, or below `/etc` in its container.
+    pub protected: BTreeSet<String>,
+    /// The files among its roots that it has had open for writing.
+    pub written: BTreeSet<String>,
     /// Changes with each start and reload.
     pub run: String,
     pub seen_at: Timestamp,
@@ -99,6 +107,11 @@ impl Service {
     pub fn only_accesses(&self, path: &str) -> bool {
         let mut roots = self.roots.iter().filter(|root| root.covers(path));
         roots.all(|root| matches!(root.scope, Scope::Access | Scope::Pages))
+    }
+
+    /// Whether it serves this file to visitors.
+    pub(crate) fn is_page(&self, path: &str) -> bool {
+        self.roots.iter().any(|root| root.scope == Scope::Pages && root.covers(path))
     }
 
     pub fn loads(&self) -> &[Timestamp] {

@@ -2,7 +2,7 @@
 
 use protocol_types::time::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// All but files are kept as a text with one fact in each line.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -74,6 +74,12 @@ pub struct State {
     pub mode: u32,
     /// The SHA-256 of a file, or the target of a link. Empty if it is not watched.
     pub content: String,
+    /// The extended attributes in hexadecimal, such as the ACL and the SELinux label. `None` if they are not watched.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attributes: Option<BTreeMap<String, String>>,
+    /// Tells an edit in place from a file that was replaced. 0 if it is not known.
+    #[serde(default)]
+    pub inode: u64,
 }
 
 impl State {
@@ -82,11 +88,17 @@ impl State {
         self.kind == other.kind && (is_unknown || self.content == other.content)
     }
 
+    pub(crate) fn has_attributes_of(&self, other: &Self) -> bool {
+        self.attributes.as_ref().zip(other.attributes.as_ref()).is_none_or(|(a, b)| a == b)
+    }
+
     /// `None` stands for a path that doesn't exist.
     pub fn is_same(one: Option<&Self>, other: Option<&Self>) -> bool {
         match (one, other) {
             (Some(a), Some(b)) => {
-                a.has_content_of(b) && (a.uid, a.gid, a.mode) == (b.uid, b.gid, b.mode)
+                a.has_content_of(b)
+                    && a.has_attributes_of(b)
+                    && (a.uid, a.gid, a.mode) == (b.uid, b.gid, b.mode)
             }
             _ => one.is_none() && other.is_none(),
         }

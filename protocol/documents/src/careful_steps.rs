@@ -35,10 +35,19 @@ impl Step {
     /// Whether it is `hearten repair undo`.
     #[doc(hidden)]
     pub fn is_undo(&self) -> bool {
-        let is_undo = |command: &Command| {
-            command.texts().nth(REPAIR.len()).is_some_and(|verb| verb == "undo")
-        };
-        self.is_built_in_repair() && self.action.command().is_some_and(is_undo)
+        self.is_repair("undo")
+    }
+
+    /// Whether it is `hearten repair restart`.
+    #[doc(hidden)]
+    pub fn is_restart(&self) -> bool {
+        self.is_repair("restart")
+    }
+
+    fn is_repair(&self, verb: &str) -> bool {
+        let has_verb =
+            |command: &Command| command.texts().nth(REPAIR.len()).is_some_and(|it| it == verb);
+        self.is_built_in_repair() && self.action.command().is_some_and(has_verb)
     }
 
     #[doc(hidden)]

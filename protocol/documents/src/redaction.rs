@@ -4,7 +4,7 @@
 //! and to the command itself, which may contain a password.
 
 use ::regex::{NoExpand, Regex};
-use std::sync::LazyLock;
+use std::{ops::Range, sync::LazyLock};
 
 /// Replaces each match.
 pub const BLOT: &str = "[redacted]";
@@ -75,11 +75,51 @@ impl Redaction {
 
 /// Hides what looks like a password. A quoted line goes to other companies, and no one has reviewed it.
 pub fn without_passwords(line: &str) -> String {
+    let (mut kept, mut from) = (String::with_capacity(line.len()), 0);
+    for place in password_places(line) {
+        kept.extend([&line[from..place.start], BLOT]);
+        from = place.end;
+    }
+    kept + &line[from..]
+}
+
+/// Where the form of a text shows a password, in rising order. These are the passwords that no file of the host has.
+#[doc(hidden)]
+pub fn password_places(text: &str) -> impl Iterator<Item = Range<usize>> {
     static PASSWORD: LazyLock<Regex> = LazyLock::new(|| {
-        let pattern = r#"(?i)((?:passw(?:or)?d|secret|token|api[_-]?key)\s*=\s*)(?:"[^"]*"|'[^']*'|\S+)|(bearer\s+)\S{8,}|(://[^\s/:@]*:)[^\s/]+(@)"#;
-        Regex::new(pattern).expect("the pattern is valid")
+        let key =
+            r"(?:passw(?:or)?d|passphrase|pwd|secret|token|(?:api|secret|access|private)[_-]?key)";
+        let value = r#"("[^"\n]*"|'[^'\n]*'|[^\s"']\S*)"#;
+        let forms = [
+            format!(r#"{key}["']?[ \t]*=>?[ \t]*{value}"#),
+            format!(r#"(?:{key}["']|password):[ \t]*{value}"#),
+            format!(r#"(?:--[a-z-]*{key}|identified by)[ \t]+{value}"#),
+            r"password[ \t]+('[^'\n]*')".to_owned(),
+            r"(?:bearer|authorization:[ \t]*[a-z]+)[ \t]+(\S{8,})".to_owned(),
+            // Digits before a slash are a port.
+            r"://[^\s/:@]*:([^\s/]+|[0-9]*[^\s/0-9][^\s@]*)@".to_owned(),
+        ];
+        Regex::new(&format!("(?i){}", forms.join("|"))).expect("the pattern is valid")
     });
-    PASSWORD.replace_all(line, format!("${{1}}${{2}}${{3}}{BLOT}${{4}}")).into_owned()
+    let values = PASSWORD.captures_iter(text).filter_map(|all| all.iter().skip(1).flatten().next());
+    // MySQL says "using password: YES", and a path or a mask is no secret.
+    let is_harmless = |value: &str| {
+        let bare = value.trim_matches(['"', '\'', '`', ')', ',', ';', '.', '…']);
+        ["", "YES", "NO", BLOT].contains(&bare) || bare.starts_with("***") || is_place(bare)
+    };
+    values.filter(move |value| !is_harmless(value.as_str())).map(|value| value.range())
+}
+
+/// Whether it is a path in one of the usual top folders.
+#[doc(hidden)]
+pub fn is_place(value: &str) -> bool {
+    const TOP: [&str; 20] = [
+        "bin", "boot", "data", "dev", "etc", "home", "lib", "lib64", "media", "mnt", "opt", "proc",
+        "root", "run", "sbin", "srv", "sys", "tmp", "usr", "var",
+    ];
+    let top = value.strip_prefix('/').and_then(|rest| rest.split('/').next());
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-+@*%~".contains(c);
+    value == "/" || (top.is_some_and(|top| TOP.contains(&top)) && value.chars().all(is_plain))
 }
 
 /// Removes the text on both sides of each gap where output was left out.

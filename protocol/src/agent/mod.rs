@@ -47,6 +47,7 @@ mod local_repair;
 mod local_starts;
 pub mod log_clock;
 mod mesh_secrets;
+mod mute_kernels;
 pub mod output;
 pub mod peer_view;
 pub mod quorum_watch;
@@ -154,6 +155,7 @@ impl Agent {
             view: View::default(),
             self_health: SelfHealth::default(),
             watched: WatchedPeers::default(),
+            mute_kernels: BTreeSet::new(),
             travel_time: Duration::ZERO,
             expected: OnceLock::new(),
             authorised: BTreeMap::new(),

@@ -1,4 +1,4 @@
-//! When the step `hearten repair undo` is skipped, and which change its approval names.
+//! When a question for an undo or a restart is skipped, and which change an approval names.
 
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
@@ -20,10 +20,11 @@ use crate::{
 use std::collections::BTreeMap;
 
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
+const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 
 impl AgentContext {
-    /// Skips an undo for which the host has nothing to offer, so that no one gets a useless question.
-    pub(super) fn skip_undo(
+    /// Skips a step that the host knows to be useless, so that no one is asked for it.
+    pub(super) fn skip_useless(
         &self,
         incident: &Incident,
         at: Timestamp,
@@ -31,18 +32,22 @@ impl AgentContext {
         let step = incident.next_step_index;
         let was_asked = incident.asked.is_some_and(|it| it.step == step)
             || incident.approved.contains_key(&step);
-        let is_undo = self.ledger.format() >= since::CHANGES
-            && incident.next_step().is_some_and(|it| it.is_undo());
-        if !is_undo || was_asked || self.details_of(incident).can_undo {
+        let (next, details) =
+            (incident.next_step().filter(|_| !was_asked)?, self.details_of(incident));
+        let why = if next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo {
+            NOTHING_TO_UNDO
+        } else if next.is_restart() && next.approve.is_some() && details.is_blocked {
+            BLOCKED
+        } else {
             return None;
-        }
+        };
         // Without a further step, people would be notified now.
         if let Err(refusal @ Refusal::Maintenance { .. }) =
             repair_rules::may_notify(&self.ledger, incident, at)
         {
             return Some(Err(refusal));
         }
-        let refusal = Refusal::LocalPolicy { why: NOTHING_TO_UNDO.to_owned() };
+        let refusal = Refusal::LocalPolicy { why: why.to_owned() };
         Some(Ok(Record::Skipped { incident: incident.id, step, refusal }))
     }
 }

@@ -64,6 +64,9 @@ pub struct ServiceHistory {
     restarts: Vec<Duration>,
     /// When anyone else has started it after those.
     intervention: Option<Duration>,
+    /// When it was last seen serving.
+    #[serde(skip)]
+    pub served_at: Option<Duration>,
     #[serde(skip)]
     seen: Duration,
     #[serde(skip)]
@@ -109,6 +112,10 @@ impl ServiceHistory {
     /// a database that doesn't start.
     pub fn may_retry_start(&self) -> bool {
         self.was_begun_by_step() && (!self.is_database || self.space == DataSpace::Freed)
+    }
+
+    pub fn has_served_since(&self, start: Duration) -> bool {
+        self.served_at.is_some_and(|at| at > start)
     }
 
     pub fn was_begun_by_step(&self) -> bool {

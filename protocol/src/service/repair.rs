@@ -86,9 +86,14 @@ pub fn may_restart(
     history: &ServiceHistory,
     around: &Circumstances,
 ) -> Result<(), Objection> {
-    use ServiceState::{AnswersWrongly, Busy, Frozen, Idle, ListensElsewhere, Looping};
+    use ServiceState::{
+        AnswersWrongly, Busy, Frozen, Idle, ListensElsewhere, Looping, NeverServed,
+    };
     if around.is_approved
-        && matches!(state, Frozen | Busy | Idle | AnswersWrongly | ListensElsewhere | Looping)
+        && matches!(
+            state,
+            Frozen | Busy | Idle | AnswersWrongly | ListensElsewhere | Looping | NeverServed
+        )
     {
         Ok(())
     } else if state != Frozen {

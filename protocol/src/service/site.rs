@@ -9,6 +9,10 @@ const RESTART_TAKES: Duration = Duration::from_secs(30);
 /// The same while a service of the host is known to start.
 const START_TAKES: Duration = Duration::from_secs(120);
 
+/// Each refused request can cause a mail or a ban. The pause doubles while the refusal is normal for the site.
+const REFUSAL_PAUSE_MIN: Duration = Duration::from_secs(120);
+const REFUSAL_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+
 /// A page counts as broken after so many errors in the log, if they go on for [`ERRORS_LAST`].
 const ERRORS_MIN: u32 = 3;
 const ERRORS_LAST: Duration = Duration::from_secs(45);
@@ -43,9 +47,45 @@ pub struct SiteHistory {
     pub reached_by: Option<String>,
     /// Whether the rules of the firewall have let visitors reach it.
     pub was_open: bool,
+    #[serde(skip)]
+    refused: Option<Refused>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Refused {
+    status: u16,
+    at: Duration,
+    pause: Duration,
 }
 
 impl SiteHistory {
+    /// Records the answer to a request, after [`Self::judge`] has seen it.
+    pub fn record_request(&mut self, answer: SiteAnswer, now: Duration) {
+        let earlier = self.refused.take();
+        // A missing page is an everyday event.
+        if let SiteAnswer::Status(status @ (400..=403 | 405..=409 | 411..=499)) = answer {
+            let pause = match earlier.filter(|earlier| earlier.status == status) {
+                _ if self.normal != Some(status) => REFUSAL_PAUSE_MIN / 2,
+                Some(earlier) => REFUSAL_PAUSE_MAX.min(2 * earlier.pause),
+                None => REFUSAL_PAUSE_MIN,
+            };
+            self.refused = Some(Refused { status, at: now, pause });
+        }
+    }
+
+    /// The latest refusal and the pause after it, while no request is due. A reload of the server ends the pause. A
+    /// repair does if the refusal is an outage.
+    pub fn refusal(
+        &self,
+        now: Duration,
+        loaded: Duration,
+        repaired: Duration,
+    ) -> Option<(u16, Duration)> {
+        let Refused { status, at, pause } = self.refused?;
+        let changed = if self.normal == Some(status) { loaded } else { loaded.max(repaired) };
+        (changed <= at && now < at + pause).then_some((status, pause))
+    }
+
     pub fn judge(&mut self, answer: SiteAnswer) -> SiteFinding {
         let had_page = self.normal.is_some_and(|normal| normal < 400);
         match (answer, self.normal) {
@@ -109,6 +149,25 @@ mod tests {
         assert_eq!(last_of(&[Status(200), Status(301)]), Serves);
         assert_eq!(last_of(&[Status(200), Status(429)]), Serves);
         assert_eq!(last_of(&[Status(200), Status(429), Status(404)]), Wrong);
+    }
+
+    #[test]
+    fn site_that_refuses_is_asked_rarely_until_its_server_reloads() {
+        let requests = |status, loaded| {
+            let mut history = SiteHistory::default();
+            let times = (0..8_640).map(|run| Duration::from_secs(10 * run));
+            let asked = times.filter(|now| {
+                let is_due = history.refusal(*now, (*now).min(loaded), *now).is_none();
+                if is_due {
+                    history.judge(Status(status));
+                    history.record_request(Status(status), *now);
+                }
+                is_due
+            });
+            asked.count()
+        };
+        assert_eq!(requests(400, Duration::ZERO), 28);
+        assert_eq!([requests(404, Duration::ZERO), requests(400, Duration::MAX)], [8_640; 2]);
     }
 
     #[test]

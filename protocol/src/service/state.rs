@@ -97,6 +97,9 @@ pub enum ServiceState {
     FailedJob,
     NoRestart,
     ManagedBy(&'static str),
+    /// It would be frozen if it had served since its start.
+    NeverServed,
+    Blocked,
 }
 
 impl ServiceFacts {
@@ -188,6 +191,10 @@ impl fmt::Display for ServiceState {
             Self::Looping => "fails after each restart",
             Self::Frozen => "is frozen",
             Self::Busy => "still works or has open connections",
+            Self::NeverServed => {
+                "was not seen serving since its start, so it may still be starting"
+            }
+            Self::Blocked => "listens, but a firewall or a NAT rule keeps connections from it",
             Self::Idle => "sleeps, but the check may not reach it",
             Self::AnswersWrongly => {
                 "is not frozen; the check may not fit it, or a firewall blocks it"

@@ -44,14 +44,17 @@ impl Sample {
             | State::Busy
             | State::Idle
             | State::AnswersWrongly
+            | State::Blocked
             | State::ListensElsewhere
                 if self.uptime.is_some_and(|uptime| uptime < ANSWERS_WITHIN) =>
             {
                 ServiceStatus::Starting
             }
-            State::Serving | State::Idle | State::AnswersWrongly | State::ListensElsewhere => {
-                ServiceStatus::AnswersWrongly
-            }
+            State::Serving
+            | State::Idle
+            | State::AnswersWrongly
+            | State::Blocked
+            | State::ListensElsewhere => ServiceStatus::AnswersWrongly,
             State::Stopped | State::Disabled | State::Masked | State::Paused => {
                 ServiceStatus::Stopped
             }
@@ -61,7 +64,7 @@ impl Sample {
             }
             State::Looping => ServiceStatus::Looping,
             State::Frozen => ServiceStatus::Frozen,
-            State::Busy => ServiceStatus::Busy,
+            State::Busy | State::NeverServed => ServiceStatus::Busy,
             State::FailedJob | State::NoRestart | State::ManagedBy(_) => ServiceStatus::NotOurs,
         };
         (

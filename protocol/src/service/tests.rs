@@ -120,12 +120,21 @@ fn server_is_frozen_only_if_it_has_clients_in_its_queue_and_does_nothing() {
         (Activity { waits_for_disk: true, ..stuck() }, Busy),
         (Activity { is_traced: true, ..stuck() }, Paused),
         (Activity { uptime: s(5), ..stuck() }, Starting),
+        (Activity { has_never_served: true, uptime: s(200), ..stuck() }, Starting),
+        (Activity { has_never_served: true, ..stuck() }, NeverServed),
+        (Activity { listener: Listener::Blocked, connections: 3, ..stuck() }, Blocked),
         (Activity { listener: Listener::Drained, ..stuck() }, AnswersWrongly),
         (Activity { listener: Listener::Foreign, ..stuck() }, ListensElsewhere),
     ] {
         assert_eq!(daemon(Phase::Running(Some(activity))).state(&seen(), s(0)), state);
         assert_eq!(may_restart(state, &seen(), &Circumstances::default()).is_ok(), state == Frozen);
     }
+}
+
+#[test]
+fn approval_restarts_a_server_that_never_served_but_none_that_is_blocked() {
+    assert_eq!(may_restart(NeverServed, &seen(), &approved()), Ok(()));
+    assert_eq!(may_restart(Blocked, &seen(), &approved()), Err(Objection::State(Blocked)));
 }
 
 #[test]

@@ -8,7 +8,6 @@ use node_api::{
 };
 use node_host::changes::{Diagnosis, Difference, Explanation};
 use protocol::{
-    explain::cause,
     internal::{Envelope, SharedCause},
     ledger::incident::Incident,
     types::{id::IncidentId, refusal::Refusal, text::printable, verdict::Verdict},
@@ -74,7 +73,9 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     // The question must stay the same until a file changes.
     let has_offer = known.as_ref().is_some_and(|known| !known.undo.is_empty());
     let is_current = match &known {
-        Some(known) if has_offer => changes.changed_again(&known.undo).await?.is_none(),
+        Some(known) if has_offer => {
+            known.is_careful && changes.changed_again(&known.undo).await?.is_none()
+        }
         Some(_) | None => investigated.contains_key(&id),
     };
     let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
@@ -85,9 +86,8 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
         Some(_) | None => changes.investigate(&daemon.host.facts, symptom, true).await?,
     };
     investigated.insert(id, Instant::now());
-    let mask = daemon.host.secrets.mask();
-    let diagnosis =
-        with_texts(found.diagnosis, |text| cause::redacted(&incident, &mask.apply(text)));
+    let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
+    let diagnosis = with_texts(found.diagnosis, |text| printable(&mask.redact(&text)).into_owned());
     // The lines of a log that explain a long outage may be gone by now.
     if let Some(known) =
         known.filter(|_| !has_offer && diagnosis.cause.is_empty() && diagnosis.change.is_empty())
@@ -96,6 +96,31 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     }
     changes.remember(id, &Explanation { diagnosis: diagnosis.clone(), ..found });
     Ok(diagnosis)
+}
+
+/// Whether today's rules allow exactly this offer of release 0.3.0.
+pub(super) async fn would_offer(
+    daemon: &Daemon,
+    id: IncidentId,
+    old: &Explanation,
+) -> Result<Option<Explanation>, String> {
+    let symptom = {
+        let agent = daemon.agent();
+        let name = agent.incident_of_step(id).and_then(|incident| incident.trigger.check());
+        name.and_then(|name| {
+            let summary = &agent.view().check(daemon.me, name)?.summary;
+            failures::symptom(
+                &agent.signed_check(name).ok()?.0,
+                &agent.view().details(daemon.me, name),
+                summary,
+            )
+        })
+    };
+    let Some(symptom) = symptom else { return Ok(None) };
+    let found =
+        Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await?;
+    Ok(Some(found)
+        .filter(|found| !found.undo.is_empty() && found.diagnosis.change == old.diagnosis.change))
 }
 
 /// The findings of the latest run of the check, unless a disk still has to be searched.

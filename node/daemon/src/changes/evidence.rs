@@ -19,17 +19,7 @@ pub(crate) async fn mask(
         if let Collect::Journal { unit, .. } = &item.collect { Some(unit.clone()) } else { None }
     });
     let services = Vec::from_iter(units.chain(service_of(daemon, incident)));
-    let passwords = if services.is_empty() {
-        Default::default()
-    } else {
-        daemon
-            .host
-            .changes
-            .passwords(&daemon.host.facts, services)
-            .await
-            .map_err(io::Error::other)?
-    };
-    Ok(daemon.host.secrets.mask().and(passwords.values()))
+    crate::outgoing::mask_for(daemon, services).await.map_err(io::Error::other)
 }
 
 fn service_of(daemon: &Daemon, id: IncidentId) -> Option<String> {

@@ -12,7 +12,6 @@ pub(crate) mod state;
 pub(crate) mod undo;
 
 use crate::context::Daemon;
-use protocol::document::redaction::without_passwords;
 use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
@@ -33,6 +32,7 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
 async fn scan(daemon: &Daemon) -> Result<(), String> {
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
     let before = tracing::enabled!(tracing::Level::DEBUG).then(processor_ticks).flatten();
+    crate::steps::local_pause::tell_checks(daemon);
     changes.record(facts).await?;
     if let Some(ticks) = before.and_then(|before| processor_ticks()?.checked_sub(before)) {
         tracing::debug!(ticks, "looked for changes");
@@ -40,8 +40,7 @@ async fn scan(daemon: &Daemon) -> Result<(), String> {
     let now = daemon.now();
     if daemon.agent().may_test_edits(now) {
         for warning in changes.invalid_edits(facts).await? {
-            let (text, now) =
-                (without_passwords(&daemon.host.secrets.mask().apply(warning)), daemon.now());
+            let (text, now) = (crate::outgoing::redacted(daemon, &warning), daemon.now());
             daemon.agent().warn_of_invalid_edit(now, &text);
         }
     }

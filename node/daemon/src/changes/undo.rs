@@ -1,14 +1,16 @@
 //! Carries out `hearten repair undo`: restores the files that a person has approved, and puts the replaced ones back
-//! if the check doesn't recover.
+//! unless the service then serves, and all that has passed before still does.
 
+use super::diagnoses;
 use crate::{checks::check_runner, context::Daemon};
+use futures::{StreamExt, stream};
 use node_host::{
     changes::{Explanation, Undo},
-    checks::forget_page_errors,
+    checks::{Judged, forget_page_errors},
 };
 use protocol::{
     agent::output::Variables,
-    document::spec::CheckSpec,
+    document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
     types::{id::IncidentId, verdict::Verdict},
 };
@@ -18,14 +20,19 @@ use tokio::time::{Instant, sleep};
 /// How long a service has to recover, and how long its check must then pass.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(90);
 const PASSES_FOR: Duration = Duration::from_secs(10);
+/// Another check may fail for this long while the services settle.
+const HARM_LASTS: Duration = Duration::from_secs(20);
 const CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECKS_AT_ONCE: usize = 8;
+
+type Check = (CheckSpec, Variables);
 
 /// Returns the output of the step. `approved` is the digest in the approval.
 pub(crate) async fn run(
     daemon: &Daemon,
     incident: IncidentId,
     approved: Option<String>,
-    check: &(CheckSpec, Variables),
+    check: &Check,
 ) -> Result<String, String> {
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
     let approved = approved
@@ -33,11 +40,24 @@ pub(crate) async fn run(
     let offer = changes
         .explanation(incident)
         .filter(|it| it.diagnosis.change == approved && !it.undo.is_empty());
-    let Explanation { undo, involved, .. } = offer
+    let mut offer = offer
         .ok_or(format!("{DECLINED}change {approved} is not the one that this host offers now"))?;
-    if let Some(path) = changes.changed_again(&undo).await? {
+    if let Some(path) = changes.changed_again(&offer.undo).await? {
         return Err(format!("{DECLINED}{path} has changed again since the question"));
     }
+    if !offer.is_careful {
+        offer = diagnoses::would_offer(daemon, incident, &offer).await?.ok_or(format!(
+            "{DECLINED}an earlier release has offered change {approved}, which may hold data or other edits"
+        ))?;
+    }
+    let Explanation { undo, involved, .. } = offer;
+    if let Some(path) = changes.impossible(&undo).await? {
+        return Err(format!("{DECLINED}{path} can't be put back exactly as it was"));
+    }
+    if let Some(path) = changes.other_edit(facts, &involved, &undo).await? {
+        return Err(format!("{DECLINED}that would also load the edit of {path}"));
+    }
+    let others = passing_checks(daemon, &check.0);
     let kept = changes.keep_versions(incident, &undo).await;
     let kept = kept.map_err(|why| format!("{DECLINED}the present files can't be saved: {why}"))?;
     let kept = format!("Both versions are in {}", kept.display());
@@ -46,7 +66,7 @@ pub(crate) async fn run(
     let paths = Vec::from_iter(restored.iter().map(|one| one.path.as_str())).join(", ");
     let why = match error {
         Some(error) => error,
-        None => match recover(daemon, &involved, &restored, edited_at, check).await {
+        None => match recover(daemon, &involved, &restored, edited_at, (check, &others)).await {
             Ok(done) => return Ok(format!("restored {paths}{done}. {kept}")),
             Err(why) => why,
         },
@@ -55,9 +75,15 @@ pub(crate) async fn run(
         return Err(format!("nothing was restored: {why}"));
     }
     let reversed: Vec<Undo> = restored.iter().rev().map(Undo::reversed).collect();
+    let other_edit = changes.other_edit(facts, &involved, &restored).await;
     let (put_back, error) = changes.restore(&reversed).await;
+    let loaded = match other_edit {
+        Ok(None) => changes.load(facts, &involved, &put_back, edited_at).await,
+        Ok(Some(path)) => Err(format!("{path} was edited meanwhile")),
+        Err(why) => Err(why),
+    };
     // A service that couldn't start before fails here again.
-    if let Err(why) = changes.load(facts, &involved, &put_back, edited_at).await {
+    if let Err(why) = loaded {
         tracing::info!(%incident, why, "a service has not loaded the files that were put back");
     }
     let end = error.map_or("the replaced version is back".to_owned(), |why| {
@@ -72,29 +98,77 @@ async fn recover(
     involved: &[String],
     restored: &[Undo],
     edited_at: Option<SystemTime>,
-    (check, variables): &(CheckSpec, Variables),
+    ((check, variables), others): (&Check, &[Check]),
 ) -> Result<String, String> {
     let facts = &daemon.host.facts;
     let done = daemon.host.changes.load(facts, involved, restored, edited_at).await?;
     forget_page_errors(facts, check).await;
-    let (deadline, mut passes_since) = (Instant::now() + RECOVERS_WITHIN, None);
+    let (deadline, mut passes_since, mut harms_since) =
+        (Instant::now() + RECOVERS_WITHIN, None, None);
     loop {
         facts.forget();
-        let (run, _) = Box::pin(check_runner::run(daemon, check, variables.clone())).await;
+        let Judged { run, details, .. } =
+            Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
         // A service is not called stable for a while after a crash loop.
-        if run.verdict == Verdict::Pass
-            || (run.verdict == Verdict::Warn && is_on_trial(daemon, involved))
-        {
-            if passes_since.get_or_insert_with(Instant::now).elapsed() >= PASSES_FOR {
-                return Ok(done.iter().map(|done| format!(", {done}")).collect());
-            }
-        } else if Instant::now() >= deadline {
-            return Err(run.summary);
-        } else {
+        let serves = (run.verdict == Verdict::Pass && !details.is_absent)
+            || (run.verdict == Verdict::Warn && is_on_trial(daemon, involved));
+        let has_lasted = |since: &mut Option<Instant>, time| {
+            since.get_or_insert_with(Instant::now).elapsed() >= time
+        };
+        if !serves {
             passes_since = None;
+            if Instant::now() >= deadline {
+                return Err(run.summary);
+            }
+        } else if let Some(harm) = first_harm(daemon, check, others).await {
+            if has_lasted(&mut harms_since, HARM_LASTS) {
+                return Err(harm);
+            }
+        } else if has_lasted(&mut passes_since, PASSES_FOR) {
+            return Ok(done.iter().map(|done| format!(", {done}")).collect());
         }
         sleep(CHECK_EVERY).await;
     }
+}
+
+/// The other checks of services that pass now. A run of these kinds has no effect on the next one.
+fn passing_checks(daemon: &Daemon, own: &CheckSpec) -> Vec<Check> {
+    use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Site, Tcp, Unit};
+    let agent = daemon.agent();
+    let all = agent.passing_checks().into_iter().filter_map(|name| agent.signed_check(&name).ok());
+    all.filter(|(check, _)| {
+        check.name != own.name
+            && check.items().is_none()
+            && matches!(
+                check.probe,
+                Command(_)
+                    | Container(_)
+                    | Dns(_)
+                    | Http(_)
+                    | Listener(_)
+                    | Process(_)
+                    | Site(_)
+                    | Tcp(_)
+                    | Unit(_)
+            )
+    })
+    .collect()
+}
+
+/// Names one of these checks that no longer passes.
+async fn first_harm(daemon: &Daemon, own: &CheckSpec, checks: &[Check]) -> Option<String> {
+    let harm = |(check, variables): Check| async move {
+        let Judged { run, details, .. } =
+            Box::pin(check_runner::judge(daemon, &check, variables)).await;
+        // One site must not return at the cost of another. A job or a session may end at any time.
+        let is_gone = details.is_absent
+            && [own, &check].iter().all(|it| matches!(it.probe, ProbeSpec::Site(_)));
+        (run.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
+            .then(|| format!("check \"{}\" no longer passed: {}", check.name, run.summary))
+    };
+    let found: Vec<Option<String>> =
+        stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await;
+    found.into_iter().flatten().next()
 }
 
 fn is_on_trial(daemon: &Daemon, involved: &[String]) -> bool {

@@ -78,7 +78,8 @@ pub(crate) async fn run(
     (judged.run, judged.observation)
 }
 
-async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
+pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
+    crate::steps::local_pause::tell_checks(daemon);
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None).into();
     }

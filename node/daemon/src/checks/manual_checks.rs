@@ -54,7 +54,7 @@ pub(crate) async fn run_signed(
 fn mask_texts(mask: &node_host::secrets::Mask, answer: &mut serde_json::Value) {
     for field in ["summary", "stdout", "stderr", "long_output"] {
         if let Some(text) = answer[field].as_str() {
-            answer[field] = mask.apply(text.to_owned()).into();
+            answer[field] = String::from(mask.redact(text)).into();
         }
     }
 }

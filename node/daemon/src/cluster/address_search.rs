@@ -68,10 +68,12 @@ async fn look_for_voters(search: &VoterSearch) {
             others.map(|voter| (voter.info().name.to_string(), voter.info().address.port())),
         );
     }
-    let asking = hosts.into_iter().map(|host| async move {
+    let asking = hosts.into_iter().map(|(host, port)| async move {
         // Most names are not in DNS.
-        if let Ok(Ok(found)) = timeout(LOOK_EVERY, tokio::net::lookup_host(host)).await {
-            futures::future::join_all(found.map(|address| meet(search, address))).await;
+        if let Ok(Ok(found)) =
+            timeout(LOOK_EVERY, node_net::internal::lookup(&format!("{host}:{port}"))).await
+        {
+            futures::future::join_all(found.into_iter().map(|address| meet(search, address))).await;
         }
     });
     futures::future::join_all(asking).await;

@@ -29,6 +29,7 @@ pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
+pub(crate) mod kernel_survey;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;

@@ -13,7 +13,7 @@ use node_api::{
     views::jobs::JobView,
 };
 use node_disk::blocking::run_blocking;
-use node_host::{process::bounded_output::beginning, steps::user_id};
+use node_host::steps::user_id;
 use protocol::{
     record::Record,
     types::{
@@ -197,8 +197,8 @@ async fn commit_reports(
         let mask = daemon.host.secrets.mask();
         // The wrapper knows no secrets. It only cuts a line that fills the whole report.
         let is_cut = output.len() + size_of::<char>() > BODY_BYTES_MAX;
-        let output = if is_cut { mask.apply_to_tail(output) } else { mask.apply(output) };
-        let body = beginning(&output, BODY_BYTES_MAX).to_owned();
+        let output = if is_cut { mask.apply_to_tail(output) } else { output };
+        let body = crate::outgoing::cut(&mask.redact(&output), BODY_BYTES_MAX);
         words.push(JobEvent::Ping(Ping {
             job: JobRef::Id(id),
             at,

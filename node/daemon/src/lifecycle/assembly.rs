@@ -69,7 +69,9 @@ pub(crate) async fn assemble(
         Some(slice.to_ledger()).filter(|it| it.position().index > replica.position().index);
     let cached = sliced.as_ref().unwrap_or(&replica);
     let known_at = cached.roster().member(me).map(|own| own.info().address);
-    if let Some(address) = known_at.filter(|_| test_hooks.socket.is_none()) {
+    if test_hooks.socket.is_none() {
+        // A copy from right after the join has no ledger yet.
+        let address = known_at.unwrap_or(config.advertise);
         crate::recovery::old_copy::yield_to_original(data, address, &key, trust.mesh_id()).await?;
     }
     let contacts = |ledger: &Ledger| {
@@ -178,6 +180,7 @@ pub(crate) async fn assemble(
         crate::checks::check_runner::pass_on_ends(agent.clone(), service_watch.clone(), ends);
     tokio::spawn(stop.clone().run_until_cancelled_owned(passing_on));
     let mesh_secrets = node_host::secrets::MeshSecrets::default();
+    let changes = node_host::changes::Changes::open(data, config.private_paths(data));
     let applied = watch::Sender::default();
     if config.backup.is_some() || config.intake.iter().any(|mapping| !mapping.run.is_empty()) {
         uplink.demand.keep_always();
@@ -216,9 +219,10 @@ pub(crate) async fn assemble(
             facts,
             plugins: node_host::plugins::phase_results::Plugins::default(),
             secrets: node_host::secrets::Secrets::at(config.secrets_path(data))
-                .with_mesh(mesh_secrets.clone()),
+                .with_mesh(mesh_secrets.clone())
+                .with_services(&changes),
             mesh_secrets,
-            changes: node_host::changes::Changes::open(data, config.private_paths(data)),
+            changes,
             spare_supervisor: Arc::default(),
             journal: Arc::new(Mutex::new(journal)),
         },

@@ -1,6 +1,6 @@
 //! Adds the cause of a failure to its message, so that no one has to log in to find it.
 
-use crate::{cluster::peer_client, context::Daemon};
+use crate::{cluster::peer_client, context::Daemon, outgoing};
 use node_api::peer_messages::{PeerRequest, PeerResponse};
 use node_host::{
     environment::Environment,
@@ -61,13 +61,7 @@ pub(crate) async fn add_to_message(
     let answer = if host == daemon.me {
         Ok(of_own_incident(daemon, message.incident).await)
     } else {
-        peer_client::ask(
-            daemon,
-            host,
-            &PeerRequest::Cause(message.incident),
-            READ_WITHIN + Duration::from_millis(500),
-        )
-        .await
+        peer_client::ask(daemon, host, &PeerRequest::Cause(message.incident), 2 * READ_WITHIN).await
     };
     match answer {
         // Another host can send anything, so its text is shortened again.
@@ -126,6 +120,9 @@ async fn journal(
     unit: &str,
     age: Duration,
 ) -> Option<String> {
+    let mask = outgoing::mask_for(daemon, vec![unit.to_owned()]).await;
+    let mask = mask.and_then(|mask| outgoing::with_patterns_of(incident, mask));
+    let mask = mask.inspect_err(|why| tracing::info!(why, "the journal can't be redacted")).ok()?;
     let (unit, since) = (format!("--unit={unit}"), format!("--since=-{}s", age.as_secs() + 1));
     let words = [
         "journalctl",
@@ -148,5 +145,5 @@ async fn journal(
     }
     // With --since, --lines only takes the newest ones in reverse order.
     let text = ran.output.lines().rev().collect::<Vec<_>>().join("\n");
-    cause::lines(&cause::redacted(incident, &daemon.host.secrets.mask().apply(text)))
+    cause::lines(&mask.redact(&text))
 }

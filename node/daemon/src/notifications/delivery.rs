@@ -23,8 +23,8 @@ pub(crate) async fn notify(
             .await;
     // Answers of servers and programs go into the log, so secrets must be masked.
     let mask = secrets.mask();
-    sent.map(|text| mask.apply(text))
-        .map_err(|error| DeliveryError { why: mask.apply(error.why), ..error })
+    sent.map(|text| mask.redact(&text).into())
+        .map_err(|error| DeliveryError { why: mask.redact(&error.why).into(), ..error })
 }
 
 /// Tries a connection to the server of a notifier, and sends nothing.

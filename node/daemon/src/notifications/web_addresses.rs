@@ -12,6 +12,7 @@ pub async fn first_up(urls: Vec<String>) -> Option<String> {
     // The request has no secret, and most of these certificates are self-signed.
     let client =
         reqwest::Client::builder().no_proxy().http1_only().tls_danger_accept_invalid_certs(true);
+    let client = client.dns_resolver(node_host::internal::NameResolver);
     let client = client.redirect(reqwest::redirect::Policy::none()).timeout(ANSWER_WITHIN).build();
     let client = client
         .inspect_err(|error| tracing::warn!(%error, "the addresses in web_url can't be tried"))

@@ -40,6 +40,7 @@ pub fn save(data: &Path, pause: &Pause) -> io::Result<()> {
 pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure> {
     let now = daemon.now();
     daemon.agent().pause(now, pause.clone(), pause.lasts)?;
+    tell_checks(daemon);
     daemon.tell(Input::Tick).await;
     let (data, until) = (daemon.data.clone(), daemon.log_now().plus(pause.lasts));
     let saved = node_disk::blocking::run_blocking(move || save(&data, &pause)).await;
@@ -53,6 +54,13 @@ pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure>
     };
     let is_logged = tokio::time::timeout(LOGGED_WITHIN, logged).await.is_ok();
     Ok(json!(PausedView { schema: SCHEMA, until, logged: is_logged }))
+}
+
+/// During a pause, they send no request that could start a service.
+pub(crate) fn tell_checks(daemon: &Daemon) {
+    let (now, agent) = (daemon.now(), daemon.agent());
+    let end = agent.pauses_of(daemon.me, now).into_iter().map(|(_, end)| end).max();
+    daemon.host.facts.pause_for(end.map_or(Duration::ZERO, |end| end.since(agent.log_now(now))));
 }
 
 /// Pauses the repairs while rpm or pacman installs packages.

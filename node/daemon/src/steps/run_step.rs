@@ -9,7 +9,7 @@ use node_host::{
     environment::Environment,
     fence::{self, FenceOrder},
     http_request,
-    process::{bounded_output::beginning, watchdog::since_boot},
+    process::watchdog::since_boot,
     ssh,
     steps::{files::AttemptFiles, supervisor::StepOrder},
     wake_on_lan,
@@ -19,7 +19,6 @@ use protocol::{
     document::{
         Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
     },
-    ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
     service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
@@ -41,7 +40,7 @@ pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> 
     // The check that verifies the step must not use facts from before it.
     daemon.host.facts.forget();
     tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
-    Some(Input::Finished { incident, attempt, report })
+    Some(crate::outgoing::finished(daemon, incident, attempt, report))
 }
 
 async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptReport>, Refusal> {
@@ -111,9 +110,6 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
         },
     };
     let finished_at = daemon.log_now();
-    // Reads the secrets again, because one may have changed during the step.
-    let output = daemon.host.secrets.mask().apply(output);
-    let output = beginning(&output, OUTPUT_BYTES_MAX).to_owned();
     let started_at = (outcome != Outcome::Refused).then_some(started_at);
     Ok(Some(AttemptReport { outcome, exit_code, started_at, finished_at, output }))
 }

@@ -5,7 +5,6 @@ use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervi
 use node_host::{
     checks::address_of,
     environment::Environment,
-    process::bounded_output::beginning,
     services::{ContainerService, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
@@ -13,7 +12,6 @@ use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::CheckSpec,
     explain::cause::{self, AT_FAILURE, DECLINED},
-    ledger::record_limits::OUTPUT_BYTES_MAX,
     record::attempt_report::AttemptReport,
     service::{
         Circumstances, Objection, Phase, Purpose, ServiceAction, ServiceFacts, ServiceState,
@@ -56,7 +54,6 @@ pub(crate) async fn run(
         Ok(output) => (Outcome::Succeeded, output?),
         Err(Failure(outcome, output)) => (outcome, output),
     };
-    let output = beginning(&daemon.host.secrets.mask().apply(output), OUTPUT_BYTES_MAX).to_owned();
     let started_at = (outcome != Outcome::Refused).then_some(started_at);
     Some(AttemptReport { started_at, ..supervised_steps::own_report(daemon, outcome, output) })
 }
@@ -225,13 +222,12 @@ impl Repair<'_> {
 
     /// The output of a step reaches all hosts.
     async fn excerpt(&self, name: &str, log: Result<String, String>) -> Option<String> {
-        let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
-        let passwords = Box::pin(changes.passwords(facts, vec![name.to_owned()])).await;
-        let log = passwords.and_then(|passwords| Ok(passwords.hide(log?)));
-        let log = log
-            .inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
-            .ok()?;
-        cause::excerpt(&self.daemon.host.secrets.mask().apply(log))
+        let mask = crate::outgoing::mask_for(self.daemon, vec![name.to_owned()]).await;
+        let log = mask.and_then(|mask| Ok(mask.redact(&log?)));
+        cause::excerpt(
+            &log.inspect_err(|why| tracing::info!(why, "the log of a service can't be read"))
+                .ok()?,
+        )
     }
 
     /// Returns the output of a step that has succeeded, and notifies people if it may have had a side effect.

@@ -61,5 +61,6 @@ pub(crate) async fn of_own_attempt(
         files.map_or_else(|| Ok(String::new()), |files| files.output())
     });
     let output = reading.await.map_err(io::Error::other).flatten();
-    output.map(PeerResponse::Text).map_err(|error| format!("the output can't be read: {error}"))
+    let output = output.map_err(|error| format!("the output can't be read: {error}"))?;
+    Ok(PeerResponse::Text(crate::outgoing::redacted(daemon, &output).into()))
 }

@@ -3,7 +3,7 @@
 
 use crate::context::Daemon;
 use node_host::steps::{files::AttemptFiles, supervisor::StepOrder};
-use protocol::{agent::Input, record::attempt_report::AttemptReport, types::outcome::Outcome};
+use protocol::{record::attempt_report::AttemptReport, types::outcome::Outcome};
 use std::{sync::Arc, time::Duration};
 
 /// Starting a process blocks the agent's thread, so the report of the crash goes first.
@@ -65,7 +65,7 @@ async fn collect(daemon: Arc<Daemon>, files: AttemptFiles) {
     let report =
         report.unwrap_or_else(|why| own_report(&daemon, Outcome::Unknown, why.to_string()));
     daemon.host.facts.forget();
-    daemon.tell(Input::Finished { incident: files.incident, attempt: files.attempt, report }).await;
+    daemon.tell(crate::outgoing::finished(&daemon, files.incident, files.attempt, report)).await;
 }
 
 /// Ends all steps, because this host is no longer a member of its mesh.

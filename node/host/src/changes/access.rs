@@ -2,12 +2,14 @@
 //!
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
+use super::attributes::has_acl;
 use rustix::{
     fs::{Mode, OFlags},
     process::{Gid, Uid, geteuid},
     thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
 };
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     io,
     os::unix::fs::MetadataExt,
@@ -29,9 +31,11 @@ pub(super) enum Writer {
 impl Writer {
     pub(super) fn above(path: &Path) -> Self {
         let mut found = Self::Agent;
-        for folder in path.ancestors().skip(1).filter_map(|it| it.symlink_metadata().ok()) {
-            let is_shared =
-                folder.mode() & 0o002 != 0 || (folder.mode() & 0o020 != 0 && folder.gid() != 0);
+        for above in path.ancestors().skip(1) {
+            let Ok(folder) = above.symlink_metadata() else { continue };
+            // With an ACL, the bits of the group show the most that any of its entries allows.
+            let is_shared = folder.mode() & 0o002 != 0
+                || (folder.mode() & 0o020 != 0 && (folder.gid() != 0 || has_acl(above)));
             let is_own = [0, geteuid().as_raw()].contains(&folder.uid());
             let is_public = is_shared && folder.mode() & STICKY == 0;
             found = match found {
@@ -106,9 +110,21 @@ impl Writer {
     }
 }
 
+/// Whether a folder above the path keeps some users out. One that is gone may have.
+pub(super) fn is_in_closed_folder(path: &Path) -> bool {
+    let is_open = |folder: &Path| {
+        folder.symlink_metadata().is_ok_and(|it| it.mode() & 0o001 != 0) && !has_acl(folder)
+    };
+    !path.ancestors().skip(1).all(is_open)
+}
+
 /// Follows no link at the end of the path, and doesn't wait for a pipe.
 pub(super) fn open(path: &Path) -> io::Result<File> {
-    let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
+    open_with(path, OFlags::RDONLY)
+}
+
+pub(super) fn open_with(path: &Path, access: OFlags) -> io::Result<File> {
+    let flags = access | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty())?);
     let kind = file.metadata()?.file_type();
     if kind.is_file() || kind.is_dir() {
@@ -128,6 +144,17 @@ fn entries(database: &str) -> Vec<Vec<String>> {
 pub(super) fn name_in(database: &str, id: u32) -> String {
     let found = entries(database).into_iter().find(|fields| fields[2].parse() == Ok(id));
     found.map_or_else(|| id.to_string(), |fields| fields[0].clone())
+}
+
+/// The names of the local users, groups and hosts.
+pub(super) fn public_names() -> BTreeSet<String> {
+    let accounts =
+        ["passwd", "group"].into_iter().flat_map(entries).map(|fields| fields[0].clone());
+    let hosts =
+        ["/etc/hosts", "/etc/hostname"].map(|path| fs::read_to_string(path).unwrap_or_default());
+    accounts
+        .chain(hosts.iter().flat_map(|text| text.split_whitespace()).map(str::to_owned))
+        .collect()
 }
 
 /// The primary group comes first.

@@ -30,6 +30,7 @@ impl WatchedFolder {
         let (mut recorder, mut service) = (Recorder::open(&store, folder), Service::default());
         recorder.scan(&store, BTreeMap::new(), &[], wall_clock());
         service.roots.clone_from(&recorder.roots);
+        service.protected.insert(folder.to_owned());
         service.record_load(wall_clock());
         recorder.services.insert(NAME.to_owned(), service);
         Self { store, recorder }
@@ -47,6 +48,7 @@ impl WatchedFolder {
             loaded_at: now,
             lines,
             quote,
+            given: Vec::new(),
         };
         let services = &self.recorder.services;
         let failure = Failure {
@@ -59,6 +61,7 @@ impl WatchedFolder {
             involved: &[program],
             shortages: &[],
             closed_ports: &BTreeSet::new(),
+            sites: &BTreeSet::new(),
         };
         let found = failure.findings();
         Explanation { diagnosis: found.diagnosis, undo: found.undo, ..Explanation::default() }

@@ -1,6 +1,7 @@
 //! Collects the facts about a failure that `protocol_changes` ranks.
 
 use super::{
+    given::Runs,
     holders,
     loads::{RUNS_FOR, before_now, loaded},
     logs::{LogSizes, Logged, recent_since},
@@ -18,6 +19,7 @@ use protocol::{
 };
 use protocol_changes::{
     Diagnosis, Failure, History, Service, ServiceNow, Services, Undo,
+    internal::other_edit,
     log_lines::{ports_in, server_in},
 };
 use serde::{Deserialize, Serialize};
@@ -44,6 +46,8 @@ pub struct Explanation {
     pub undo: Vec<Undo>,
     /// The service of the check, and then those that it uses.
     pub involved: Vec<String>,
+    /// Whether `undo` is only one change, of settings. Release 0.3.0 has offered more.
+    pub is_careful: bool,
     #[serde(skip)]
     pub shared_cause: Option<SharedCause>,
     /// The other host, and the port there, that an error names.
@@ -64,8 +68,40 @@ pub(super) struct Investigation {
 }
 
 impl Investigation {
-    pub(super) async fn explain(self, facts: &Facts) -> Result<Explanation, String> {
-        let involved = self.involved(facts).await;
+    /// A further file that these services would load with this undo.
+    pub(super) async fn other_edit(
+        self,
+        facts: &Facts,
+        names: &[String],
+        undo: Vec<Undo>,
+    ) -> Result<Option<String>, String> {
+        let mut involved = Vec::new();
+        for name in names {
+            involved.push(
+                self.look_at(facts, name).await.ok_or(format!("the state of {name} is unknown"))?,
+            );
+        }
+        let find = move || {
+            other_edit(
+                (&self.history, &self.services, &Lookup(&self.store, &self.services)),
+                &involved,
+                &undo,
+            )
+        };
+        run_blocking(find).await.map_err(|error| error.to_string())
+    }
+
+    pub(super) async fn explain(
+        self,
+        facts: &Facts,
+        mut involved: Vec<ServiceNow>,
+        runs: &Runs,
+    ) -> Result<Explanation, String> {
+        involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
+        let sites = crate::sites::all(facts).await;
+        let sites =
+            sites.as_ref().iter().flat_map(|all| &all.sites).filter_map(|site| site.name.clone());
+        let sites = BTreeSet::from_iter(sites);
         let (filesystems, proc) = (facts.filesystems().await, facts.places().proc.clone());
         let is_killed =
             |line: &String| ["oom", "OOM", "out of memory"].iter().any(|it| line.contains(it));
@@ -104,6 +140,7 @@ impl Investigation {
                 involved: &involved,
                 shortages: &Vec::from_iter(space.into_iter().chain(port).chain(memory)),
                 closed_ports: &self.closed_ports(&proc, &involved),
+                sites: &sites,
             };
             let findings = failure.findings();
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
@@ -117,6 +154,7 @@ impl Investigation {
                 server: quotes.find_map(server_in).or_else(mentioned),
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,
+                is_careful: true,
                 involved: involved.iter().map(|one| one.name.clone()).collect(),
                 shared_cause: shared_cause.or(findings.service.map(SharedCause::Service)),
             }
@@ -162,7 +200,7 @@ impl Investigation {
     }
 
     /// Follows the errors from one service to the next. Without an error that names a port, its files lead the way.
-    async fn involved(&self, facts: &Facts) -> Vec<ServiceNow> {
+    pub(super) async fn involved(&self, facts: &Facts) -> Vec<ServiceNow> {
         let mut all = Vec::new();
         if let Some(name) = &self.symptom.service {
             all.extend(self.look_at(facts, name).await);
@@ -243,6 +281,7 @@ impl Investigation {
             loaded_at,
             lines,
             quote,
+            given: Vec::new(),
         })
     }
 }

@@ -1,6 +1,6 @@
 //! Notices when a watched service has started or reloaded, and then finds its files again.
 
-use super::service_files;
+use super::{given, service_files};
 use crate::{
     containers::{self, Container},
     services::{container::age, listeners::oldest_members, unit::state_of, uptime},
@@ -8,7 +8,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::time::Timestamp;
-use protocol_changes::{Service, Services, Subject};
+use protocol_changes::{Service, Services, Subject, internal::Given};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -34,14 +34,14 @@ pub(super) fn loaded(proc: &Path, state: &UnitState) -> Duration {
     // `nginx -s reload` bypasses systemd, but replaces all workers.
     let is_nginx = ["nginx.service", "openresty.service"].contains(&state.unit.name.as_str());
     let pids = if is_nginx { oldest_members(proc, state.text("ControlGroup")) } else { Vec::new() };
-    let worker = pids.get(1).and_then(|pid| processes::one(proc, *pid));
-    let by_worker = worker.map(|it| Duration::from_secs(it.started_after_seconds));
+    let by_worker = pids.get(1).and_then(|pid| processes::started_after(proc, *pid));
     by_worker.unwrap_or_default().max(state.time("StateChange"))
 }
 
-/// Returns the texts that describe the containers which have started.
+/// Returns the texts that describe the containers which have started. `given` gets each new run.
 pub(super) async fn update(
     services: &mut Services,
+    given: &mut Vec<(String, Given)>,
     facts: &Facts,
     private: &[PathBuf],
 ) -> Result<BTreeMap<Subject, String>, String> {
@@ -54,11 +54,16 @@ pub(super) async fn update(
                 && facts.services().get(name).was_seen_running
         };
         for state in all.as_ref().as_ref()?.iter().filter(is_watched) {
-            update_unit(services, facts, state, private).await?;
+            given.extend(update_unit(services, facts, state, private).await?);
         }
     }
     let mut texts = BTreeMap::new();
-    for name in containers::keys("", None).iter().flat_map(|key| facts.services().expected(key)) {
+    let engines = if containers::must_rest(facts, None).await {
+        Vec::new()
+    } else {
+        containers::keys("", None)
+    };
+    for name in engines.iter().flat_map(|key| facts.services().expected(key)) {
         let Ok(container) = Container::find(&name, None).await else { continue };
         let ran_for = age(container.details.state.times()[0]);
         texts.insert(Subject::Container(name.clone()), container.details.description());
@@ -66,13 +71,15 @@ pub(super) async fn update(
         let due = due(services, &name, run, ran_for)
             .filter(|_| container.details.state.status == "running");
         let Some(mut service) = due else { continue };
-        let private = private.to_vec();
+        let (private, proc) = (private.to_vec(), facts.places().proc.clone());
         let found = run_blocking(move || {
-            service_files::of_container(&mut service, &container, &private);
+            service_files::of_container(&mut service, &container, &proc, &private);
             service.is_container = true;
-            service
+            (given::of_container(&container, &service, &proc, &private), service)
         });
-        services.insert(name, found.await.map_err(|error| error.to_string())?);
+        let (run, service) = found.await.map_err(|error| error.to_string())?;
+        services.insert(name.clone(), service);
+        given.push((name, run));
     }
     services.retain(|_, service| wall_clock().since(service.seen_at) < FORGOTTEN_AFTER);
     Ok(texts)
@@ -83,24 +90,46 @@ async fn update_unit(
     facts: &Facts,
     listed: &UnitState,
     private: &[PathBuf],
-) -> Result<(), String> {
+) -> Result<Option<(String, Given)>, String> {
     let (name, proc) = (&listed.unit.name, facts.places().proc.clone());
     let loaded = loaded(&proc, listed);
     let run = format!("{} {}", listed.text("InvocationID"), loaded.as_secs());
     let due = due(services, name, run, uptime().saturating_sub(loaded));
     let Some(mut service) = due.filter(|_| listed.text("ReloadResult") == "success") else {
-        return Ok(());
+        return Ok(None);
     };
     let (state, private) = (state_of(facts, name).await?, private.to_vec());
     // The list can be older than the end of this run.
-    if state.unit.active == "active" && state.time("StateChange") == listed.time("StateChange") {
-        let found = run_blocking(move || {
-            service_files::of_unit(&mut service, &state, &proc, &private);
-            service
-        });
-        services.insert(name.clone(), found.await.map_err(|error| error.to_string())?);
+    if state.unit.active != "active" || state.time("StateChange") != listed.time("StateChange") {
+        return Ok(None);
     }
-    Ok(())
+    let found = run_blocking(move || {
+        service_files::of_unit(&mut service, &state, &proc, &private);
+        (given::of_unit(&state, &service, &proc, &private), service)
+    });
+    let (run, service) = found.await.map_err(|error| error.to_string())?;
+    services.insert(name.clone(), service);
+    Ok(Some((name.clone(), run)))
+}
+
+/// What a unit or a container has got in its latest run, also if that has failed at once.
+pub(super) async fn latest_run(
+    facts: &Facts,
+    name: &str,
+    service: Service,
+    private: &[PathBuf],
+) -> Option<Given> {
+    let (proc, private) = (facts.places().proc.clone(), private.to_vec());
+    let is_unit = facts.places().systemd.exists() && name.contains('.') && !service.is_container;
+    let found = if is_unit {
+        let state =
+            state_of(facts, name).await.inspect_err(|why| tracing::debug!(why, "no state")).ok()?;
+        run_blocking(move || given::of_unit(&state, &service, &proc, &private)).await
+    } else {
+        let container = Container::find(name, None).await.ok()?;
+        run_blocking(move || given::of_container(&container, &service, &proc, &private)).await
+    };
+    found.ok()
 }
 
 /// The service with this load, if its files have to be found again. That also happens once per day.

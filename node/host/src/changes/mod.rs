@@ -5,12 +5,15 @@
 //! - `loads` and `service_files` find the files of each service. `recorder`, `scan` and `host_texts` put their
 //!   versions into the `store`, and `listing` reads it.
 //! - `investigation` explains a failure, with `logs` and `holders`. `incidents` remembers the result.
-//! - `restore` writes earlier versions, and `reload` makes the services use them.
+//! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
+//! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
 mod access;
+mod attributes;
 mod folder;
+mod given;
 mod holders;
 mod host_texts;
 mod incidents;
@@ -33,7 +36,11 @@ pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{Diagnosis, Difference, Undo};
 pub use store::Store;
 
-use crate::system::{Facts, service_memory::wall_clock};
+use crate::{
+    secrets::passwords::KnownPasswords,
+    system::{Facts, service_memory::wall_clock},
+};
+use given::Runs;
 use host_texts::HostTexts;
 use incidents::Incidents;
 use investigation::Investigation;
@@ -43,7 +50,7 @@ use protocol::{
     internal::Server,
     types::{id::IncidentId, time::Timestamp},
 };
-use protocol_changes::{History, Passwords, Services};
+use protocol_changes::{History, Passwords, Role, Services};
 use recorder::Recorder;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -67,6 +74,9 @@ pub struct Changes {
     servers: Mutex<BTreeMap<String, BTreeSet<Server>>>,
     /// The time of the latest edit that was tested, for each service.
     tested: Mutex<BTreeMap<String, Timestamp>>,
+    runs: Mutex<Runs>,
+    /// Those of all services.
+    pub(crate) known_passwords: KnownPasswords,
 }
 
 impl Changes {
@@ -74,6 +84,9 @@ impl Changes {
     pub fn open(data: &Path, mut private: Vec<PathBuf>) -> Self {
         let store = Store::of(data);
         private.push(data.to_owned());
+        if let Err(error) = restore::finish(&store) {
+            tracing::error!(%error, "an undo has left a file half written; `changes/undone` has both versions");
+        }
         Self {
             recorder: Arc::new(Recorder::open(&store, "/etc").into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
@@ -82,6 +95,8 @@ impl Changes {
             texts: tokio::sync::Mutex::default(),
             servers: Mutex::default(),
             tested: Mutex::default(),
+            runs: Mutex::default(),
+            known_passwords: KnownPasswords::default(),
         }
     }
 
@@ -104,7 +119,11 @@ impl Changes {
     async fn scan(&self, facts: &Facts, is_failure: bool) -> Result<Option<History>, String> {
         let (mut services, mut texts) = (self.services().await, BTreeMap::new());
         if !is_failure && !facts.services().is_empty() {
-            texts = loads::update(&mut services, facts, &self.private).await?;
+            let mut given = Vec::new();
+            texts = loads::update(&mut services, &mut given, facts, &self.private).await?;
+            for (name, run) in given {
+                self.runs.lock().record(&name, run);
+            }
             *self.servers.lock() =
                 services.iter().map(|(name, one)| (name.clone(), one.servers())).collect();
         }
@@ -114,11 +133,21 @@ impl Changes {
         texts.extend(self.texts.lock().await.read(facts, is_failure).await);
         let mut recorder = Arc::clone(&self.recorder).lock_owned().await;
         let (store, private) = (self.store.clone(), self.private.clone());
+        let (runs, known) = (self.runs.lock().clone(), self.known_passwords.clone());
         let scanning = run_blocking(move || {
             if !is_failure {
                 recorder.services = services;
             }
             let history = recorder.scan(&store, texts, &private, wall_clock());
+            if let Some(history) = &history {
+                let (all, host) = (&recorder.services, Lookup(&store, &recorder.services));
+                known.replace(&Passwords::with_given(
+                    history,
+                    &Vec::from_iter(all.values()),
+                    &runs.all(),
+                    &host,
+                ));
+            }
             history.or_else(|| is_failure.then(|| store.load(HISTORY)))
         });
         scanning.await.map_err(|error| error.to_string())
@@ -143,38 +172,98 @@ impl Changes {
         symptom: Symptom,
         is_thorough: bool,
     ) -> Result<Explanation, String> {
-        let (passed_at, failed_at) =
-            self.incidents.lock().record_failure(&symptom.check, wall_clock());
-        let history = self.scan(facts, true).await?.unwrap_or_default();
-        let (services, sizes) = {
-            let recorder = self.recorder.lock().await;
-            (recorder.services.clone(), recorder.sizes.clone())
-        };
-        let store = self.store.clone();
-        let investigation = Investigation {
-            store,
-            history,
-            services,
-            sizes,
-            symptom,
-            passed_at,
-            failed_at,
-            is_thorough,
-        };
-        investigation.explain(facts).await
+        let times = self.incidents.lock().record_failure(&symptom.check, wall_clock());
+        let investigation =
+            Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
+        let involved = investigation.involved(facts).await;
+        let runs = self
+            .with_latest_runs(facts, involved.iter().map(|one| one.name.clone()).collect())
+            .await;
+        investigation.explain(facts, involved, &runs).await
     }
 
-    /// The passwords in the files of these services. Their logs may have them.
+    async fn investigation(
+        &self,
+        facts: &Facts,
+        (passed_at, failed_at): (Timestamp, Timestamp),
+    ) -> Result<Investigation, String> {
+        let history = self.scan(facts, true).await?.unwrap_or_default();
+        let recorder = self.recorder.lock().await;
+        Ok(Investigation {
+            store: self.store.clone(),
+            history,
+            services: recorder.services.clone(),
+            sizes: recorder.sizes.clone(),
+            symptom: Symptom::default(),
+            passed_at,
+            failed_at,
+            is_thorough: false,
+        })
+    }
+
+    async fn with_latest_runs(&self, facts: &Facts, names: Vec<String>) -> Runs {
+        let services = self.services().await;
+        for name in names {
+            let service = services.get(&name).cloned().unwrap_or_default();
+            let run = loads::latest_run(facts, &name, service, &self.private).await;
+            if run.is_some_and(|run| self.runs.lock().record(&name, run)) {
+                self.recorder.lock().await.forget_fingerprint();
+            }
+        }
+        self.runs.lock().clone()
+    }
+
+    /// The passwords that these services may have. Their logs may show them.
     pub async fn passwords(&self, facts: &Facts, names: Vec<String>) -> Result<Passwords, String> {
-        let Some(history) = self.scan(facts, true).await? else { return Ok(Passwords::default()) };
-        let (services, store) = (self.services().await, self.store.clone());
+        let services = self.services().await;
+        let with_type = |name: String| {
+            let unit = format!("{name}.service");
+            if name.contains('.') || services.contains_key(&name) {
+                vec![name]
+            } else {
+                vec![name, unit]
+            }
+        };
+        let names = Vec::from_iter(BTreeSet::from_iter(names.into_iter().flat_map(with_type)));
+        let runs = self.with_latest_runs(facts, names.clone()).await;
+        let (history, store) =
+            (self.scan(facts, true).await?.unwrap_or_default(), self.store.clone());
         let find = run_blocking(move || {
-            let own = names.iter().filter_map(|name| {
-                services.get(name).or_else(|| services.get(&format!("{name}.service")))
-            });
-            Passwords::of(&history, &Vec::from_iter(own), &Lookup(&store, &services))
+            let own = Vec::from_iter(names.iter().filter_map(|name| services.get(name)));
+            let given = Vec::from_iter(names.iter().flat_map(|name| runs.of(name)));
+            Passwords::with_given(&history, &own, &given, &Lookup(&store, &services))
         });
         find.await.map_err(|error| error.to_string())
+    }
+
+    /// A further file or unit that would be loaded with this undo, although no one has asked for that.
+    pub async fn other_edit(
+        &self,
+        facts: &Facts,
+        involved: &[String],
+        all: &[Undo],
+    ) -> Result<Option<String>, String> {
+        let investigation = self.investigation(facts, (wall_clock(), wall_clock())).await?;
+        let has_unit = |name: &&String| {
+            let service = investigation.services.get(*name);
+            service
+                .is_some_and(|it| all.iter().any(|undo| it.role_of(&undo.path) == Some(Role::Unit)))
+        };
+        let units = Vec::from_iter(involved.iter().filter(has_unit));
+        let file = investigation.other_edit(facts, involved, all.to_vec()).await?;
+        if file.is_some() || units.is_empty() {
+            Ok(file)
+        } else {
+            reload::edited_unit(facts, &units).await
+        }
+    }
+
+    /// The first of these paths that can't be put back exactly.
+    pub async fn impossible(&self, all: &[Undo]) -> Result<Option<String>, String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let found =
+            run_blocking(move || all.into_iter().find(|undo| !restore::is_possible(&store, undo)));
+        Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
     }
 
     /// Where a service has listened while it worked.

@@ -34,7 +34,15 @@ impl Recorder {
     pub(super) fn open(store: &Store, tree: &str) -> Self {
         let roots =
             [Root { path: tree.to_owned(), scope: Scope::Tree, role: Role::Configuration }].into();
-        Self { services: store.load(SERVICES), roots, ..Self::default() }
+        let mut services: Services = store.load(SERVICES);
+        // Each is examined again, because its environment was only in memory.
+        services.values_mut().for_each(|service| service.run.clear());
+        Self { services, roots, ..Self::default() }
+    }
+
+    /// The next scan then returns the history.
+    pub(super) fn forget_fingerprint(&mut self) {
+        self.fingerprint = self.fingerprint.map(|known| !known);
     }
 
     /// Returns the history if it had to be read. This call blocks.

@@ -6,7 +6,10 @@ use crate::{
     environment::Environment,
     process::{self, CommandResult, RunOptions},
     services::{UnitService, unit::state_of, uptime},
-    system::{Facts, systemd_units::UnitState},
+    system::{
+        Facts,
+        systemd_units::{self, UnitState},
+    },
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -46,6 +49,15 @@ async fn systemctl(facts: &Facts, arguments: &[&str]) -> Result<String, String> 
     } else {
         Err(format!("`systemctl {}` has failed ({})", arguments.join(" "), ran.end))
     }
+}
+
+/// Another unit whose files have changed since systemd has read them. `daemon-reload` reads all units.
+pub(super) async fn edited_unit(facts: &Facts, own: &[&String]) -> Result<Option<String>, String> {
+    let patterns = ["*.service", "*.timer", "*.socket", "*.mount"].map(str::to_owned);
+    let blocks =
+        systemd_units::show(facts.places(), &["--property=Id,NeedDaemonReload"], &patterns).await?;
+    let mut edited = blocks.into_iter().filter(|state| state.text("NeedDaemonReload") == "yes");
+    Ok(edited.find(|state| !own.contains(&&state.unit.name)).map(|state| state.unit.name))
 }
 
 /// The test that the unit itself runs. A guessed one might read another configuration.

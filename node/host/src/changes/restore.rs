@@ -1,20 +1,30 @@
-//! Replaces files with other versions. Each path changes in one step, and only if it is still as expected.
+//! Replaces files with other versions, but only if they are still as expected.
+//!
+//! It takes an edit back in the way that it was made. A file that was replaced is replaced again, in one step. One that
+//! was written in place is written in place, because a mount in a container shows that very inode.
 
 use super::{
     access::{self, Writer},
+    attributes::{self, CAPABILITIES},
     scan,
-    store::Store,
+    store::{Store, WRITING},
 };
+use crate::services::configuration::changed_at;
 use protocol_changes::{Kind, State, Undo};
-use rustix::fs::{XattrFlags, fgetxattr, flistxattr, fsetxattr};
+use rustix::fs::OFlags;
 use std::{
-    fs::{self, File, Permissions},
-    io::{self, Write},
-    os::unix::fs::{PermissionsExt, fchown, lchown, symlink},
+    fs::{self, File, Metadata, Permissions},
+    io::{self, Read, Write},
+    os::unix::fs::{FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
     path::Path,
+    time::Duration,
 };
 
 const SETUID_AND_SETGID: u32 = 0o6000;
+
+/// `chown -R` changes a folder and its entries within this time.
+const RECURSION_TAKES: Duration = Duration::from_secs(60);
+const ENTRIES_MAX: usize = 1_000;
 
 fn without_setuid(state: &State) -> State {
     let dropped = if state.kind == Kind::File { SETUID_AND_SETGID } else { 0 };
@@ -32,6 +42,56 @@ pub(super) fn is_unchanged(undo: &Undo) -> bool {
     // A file that can't be read may have any content.
     State::is_same(found.as_ref(), expected.as_ref())
         && found.is_none_or(|it| !has_content || !it.content.is_empty())
+}
+
+/// Whether both versions can be written exactly as they were, and no other path would change. This call blocks.
+pub(super) fn is_possible(store: &Store, undo: &Undo) -> bool {
+    let (path, both) = (Path::new(&undo.path), || undo.good.iter().chain(&undo.replaced));
+    let is_writable = match Writer::above(path) {
+        Writer::Agent => true,
+        Writer::User(uid) => both().all(|state| state.uid == uid),
+        Writer::Unclear => false,
+    };
+    let has_copy =
+        |state: &State| state.kind != Kind::Folder && store.content(Some(state)).is_some();
+    let is_privileged = |state: &State| {
+        without_setuid(state) != *state
+            || state.attributes.as_ref().is_some_and(|all| all.contains_key(CAPABILITIES))
+    };
+    is_writable
+        && path.parent().is_some_and(Path::is_dir)
+        && (undo.keeps_content() || both().all(has_copy))
+        && !both().any(is_privileged)
+        && path.symlink_metadata().ok().is_none_or(|file| keeps_all_of(path, &file, undo))
+}
+
+fn keeps_all_of(path: &Path, file: &Metadata, undo: &Undo) -> bool {
+    let Some(good) = undo.good.as_ref().filter(|good| good.kind != Kind::Link) else {
+        return file.nlink() == 1;
+    };
+    let knows_attributes = match &good.attributes {
+        Some(_) => true,
+        // A mode is also a part of the ACL.
+        None if undo.keeps_content() => !attributes::has_acl(path),
+        None => attributes::of_path(path).is_ok_and(|present| present.is_empty()),
+    };
+    // The question can't list the other names of a file.
+    knows_attributes
+        && if file.is_dir() { !was_recursive(path, file, good) } else { file.nlink() == 1 }
+}
+
+/// Whether the entries of a folder have got its new owner or mode too. They are not all recorded.
+fn was_recursive(path: &Path, folder: &Metadata, good: &State) -> bool {
+    let has_changed_with_it = |entry: Metadata| {
+        let is_alike = (entry.uid() == folder.uid() && folder.uid() != good.uid)
+            || (entry.gid() == folder.gid() && folder.gid() != good.gid)
+            || (entry.mode() ^ folder.mode()) & 0o666 == 0 && folder.mode() & 0o7777 != good.mode;
+        // A write changes both times of an inode, and a new owner only one.
+        let is_touched = entry.modified().is_ok_and(|written| written < changed_at(&entry));
+        is_alike && is_touched && changed_at(&entry) + RECURSION_TAKES > changed_at(folder)
+    };
+    let entries = fs::read_dir(path).into_iter().flatten().flatten().take(ENTRIES_MAX);
+    entries.filter_map(|entry| entry.metadata().ok()).any(has_changed_with_it)
 }
 
 /// Returns how many paths it has replaced, and the error that has stopped it. This call blocks.
@@ -53,6 +113,16 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
     }
     let check =
         || if is_unchanged(undo) { Ok(()) } else { Err(io::Error::other("it has changed again")) };
+    if let Some(state) = undo.good.as_ref().filter(|_| is_in_place(undo)) {
+        store.save(WRITING, &Some(undo))?;
+        let file = writer.run(|| check().and_then(|()| access::open_with(path, OFlags::RDWR)))?;
+        let written = writer.run(|| write_in_place(&file, &content, state));
+        if let (Err(_), Some(replaced)) = (&written, &undo.replaced) {
+            let content = store.content(Some(replaced)).ok_or(io::ErrorKind::NotFound)?;
+            writer.run(|| write_in_place(&file, &content, replaced))?;
+        }
+        return written.and(store.remove(WRITING));
+    }
     writer.run(|| {
         // Servers include no hidden file.
         let mut temporary = tempfile::Builder::new();
@@ -71,10 +141,9 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
             Some(state) => {
                 let mut new = temporary.tempfile_in(folder)?;
                 new.write_all(&content)?;
-                if let Ok(old) = access::open(path) {
-                    copy_attributes(&old, new.as_file())?;
-                }
-                set_access(new.as_file(), state)?;
+                // An earlier release has recorded none, and the file must inherit none.
+                let attributes = state.attributes.clone().or_else(|| Some(Default::default()));
+                set_access(new.as_file(), &State { attributes, ..state.clone() })?;
                 new.as_file().sync_all()?;
                 check()?;
                 new.persist(path)?;
@@ -84,20 +153,46 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
     })
 }
 
-fn set_access(file: &File, state: &State) -> io::Result<()> {
-    fchown(file, Some(state.uid), Some(state.gid))?;
-    file.set_permissions(Permissions::from_mode(without_setuid(state).mode))
+fn is_in_place(undo: &Undo) -> bool {
+    let is_same_file = |(good, replaced): (&State, &State)| {
+        [good.kind, replaced.kind] == [Kind::File; 2]
+            && (good.inode == replaced.inode || good.inode.min(replaced.inode) == 0)
+    };
+    !undo.keeps_content()
+        && undo.good.as_ref().zip(undo.replaced.as_ref()).is_some_and(is_same_file)
 }
 
-/// Keeps the ACL and the SELinux label. Capabilities are like setuid bits.
-fn copy_attributes(from: &File, to: &File) -> io::Result<()> {
-    let (mut names, mut value) = (vec![0_u8; 4_096], vec![0_u8; 65_536]);
-    let length = flistxattr(from, &mut names[..]).unwrap_or(0);
-    let is_kept =
-        |name: &&[u8]| [&b"system.posix_acl_access"[..], b"security.selinux"].contains(name);
-    for name in names[..length].split(|byte| *byte == 0).filter(is_kept) {
-        let length = fgetxattr(from, name, &mut value[..])?;
-        fsetxattr(to, name, &value[..length], XattrFlags::empty())?;
+fn write_in_place(file: &File, content: &[u8], state: &State) -> io::Result<()> {
+    file.write_all_at(content, 0)?;
+    file.set_len(u64::try_from(content.len()).map_err(io::Error::other)?)?;
+    set_access(file, state)?;
+    file.sync_all()
+}
+
+/// Completes the file that an earlier agent was writing in place when it ended. This call blocks.
+pub(super) fn finish(store: &Store) -> io::Result<()> {
+    let Some(undo) = store.load::<Option<Undo>>(WRITING) else { return Ok(()) };
+    let (path, writer) = (Path::new(&undo.path), Writer::above(Path::new(&undo.path)));
+    let contents = store.content(undo.good.as_ref()).zip(store.content(undo.replaced.as_ref()));
+    if let Some((state, (good, replaced))) = undo.good.as_ref().zip(contents) {
+        writer.run(|| {
+            let (mut file, mut found) = (access::open_with(path, OFlags::RDWR)?, Vec::new());
+            file.read_to_end(&mut found)?;
+            // Any other content is that of a later edit.
+            let written = found.iter().zip(&good).take_while(|(a, b)| a == b).count();
+            let is_half_written = found != replaced
+                && (found[written..] == *replaced.get(written..).unwrap_or_default()
+                    || found == good);
+            if is_half_written { write_in_place(&file, &good, state) } else { Ok(()) }
+        })?;
     }
-    Ok(())
+    store.remove(WRITING)
+}
+
+fn set_access(file: &File, state: &State) -> io::Result<()> {
+    fchown(file, Some(state.uid), Some(state.gid))?;
+    if let Some(wanted) = &state.attributes {
+        attributes::set(file, wanted)?;
+    }
+    file.set_permissions(Permissions::from_mode(without_setuid(state).mode))
 }

@@ -2,6 +2,7 @@
 
 use super::{
     access::{self, Writer},
+    attributes,
     store::{Store, hash_of},
 };
 use crate::services::configuration::changed_at;
@@ -106,7 +107,7 @@ impl Found {
         if let Some(file) = &self.file {
             (file.mode(), file.uid(), file.gid()).hash(&mut hasher);
             if self.has_content && !file.is_dir() {
-                (file.ino(), file.len(), changed_at(file)).hash(&mut hasher);
+                (file.ino(), file.nlink(), file.len(), changed_at(file)).hash(&mut hasher);
             }
         }
         hasher.finish()
@@ -314,17 +315,19 @@ pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, O
         return (state, None);
     }
     let content = Writer::above(path).run(|| {
-        let (mut opened, mut bytes) = (access::open(path)?.take(HASH_BYTES_MAX), Vec::new());
+        let opened = access::open(path)?;
+        let (attributes, mut bytes) = (Some(attributes::of_file(&opened)?), Vec::new());
         if file.len() <= COPY_BYTES_MAX {
             opened.take(COPY_BYTES_MAX).read_to_end(&mut bytes)?;
-            return Ok((hash_of(&bytes), Some(bytes)));
+            return Ok((hash_of(&bytes), attributes, Some(bytes)));
         }
         let mut hasher = Sha256::new();
-        io::copy(&mut opened, &mut hasher)?;
-        Ok((HEXLOWER.encode(&hasher.finalize()), None))
+        io::copy(&mut opened.take(HASH_BYTES_MAX), &mut hasher)?;
+        Ok((HEXLOWER.encode(&hasher.finalize()), attributes, None))
     });
     let content = content.inspect_err(|error| tracing::debug!(path = %path.display(), %error, "only the mode of a file is watched"));
-    let (hash, bytes) = content.unwrap_or_default();
+    let (hash, attributes, bytes) = content.unwrap_or_default();
+    (state.attributes, state.inode) = (attributes, file.ino());
     state.content = hash;
     (state, bytes)
 }

@@ -3,6 +3,7 @@
 
 use super::{
     access::Writer,
+    given::{commands, environment_files},
     scan::{self, Walk, is_packaged, is_script, is_setting},
 };
 use crate::{
@@ -150,15 +151,33 @@ impl Roots {
     }
 }
 
-/// Whether an interpreter gets this path as its script. Such a file often has no extension.
-fn is_script_in(command: &str, path: &str) -> bool {
-    let before = command.split(&format!(" {path}")).next().unwrap_or_default();
-    let program = before.rsplit(' ').find(|word| !word.starts_with('-')).unwrap_or_default();
-    let program = program.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-    before.len() < command.len()
-        && ["sh", "python", "perl", "ruby", "node", "php"]
-            .iter()
-            .any(|name| program.ends_with(name))
+/// The script in a command whose program is an interpreter. Such a file often has no extension.
+fn script_in<'a>(words: &[&'a str]) -> Option<&'a str> {
+    const INTERPRETERS: [&str; 9] =
+        ["sh", "bash", "dash", "python", "perl", "ruby", "node", "nodejs", "php"];
+    let is_interpreter = |word: &&str| {
+        let name = word.rsplit('/').next().unwrap_or(word);
+        INTERPRETERS.contains(&name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.'))
+    };
+    let arguments = &words[words.iter().position(is_interpreter)? + 1..];
+    let script = arguments.iter().position(|word| !word.starts_with('-'))?;
+    // A module or a text follows these options.
+    let has_file = !arguments[..script].iter().any(|option| ["-m", "-c", "-e"].contains(option));
+    has_file.then_some(arguments[script])
+}
+
+/// Learns what its processes could write, and what they have open for that.
+fn record_processes(service: &mut Service, proc: &Path, pids: &[i32]) {
+    let user = |pid: &i32| {
+        let status = members::text(proc, *pid, "status");
+        status
+            .lines()
+            .find_map(|line| line.strip_prefix("Uid:")?.split_whitespace().nth(1)?.parse().ok())
+    };
+    service.users = pids.iter().filter_map(user).collect();
+    let open = pids.iter().flat_map(|pid| members::written_files(proc, *pid));
+    let open = open.filter_map(|path| path.into_os_string().into_string().ok());
+    service.written = open.filter(|path| !service.only_accesses(path)).take(ROOTS_MAX).collect();
 }
 
 /// The path with the links above it resolved.
@@ -176,25 +195,31 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
             roots.0.insert(Root { path, scope: Scope::Tree, role: Role::Unit });
         }
     }
-    for line in state.all("EnvironmentFiles") {
-        roots.add(
-            line.rsplit_once(" (").map_or(line, |(path, _)| path),
-            Scope::Tree,
-            Role::Environment,
-        );
-    }
-    let commands =
-        ["ExecStartPre", "ExecStart", "ExecStartPost"].into_iter().flat_map(|key| state.all(key));
-    for line in commands.chain(state.all("Environment")) {
-        let program = line.split_once("path=").and_then(|(_, rest)| rest.split_once(" ; "));
-        program.into_iter().for_each(|(path, _)| roots.add(path, Scope::Tree, Role::Program));
-        let words = line.split([' ', '=', '"']).filter(|word| word.starts_with('/'));
-        for path in words.filter(|word| program.is_none_or(|(path, _)| path != *word)) {
-            let is_run = Path::new(path).is_file() && is_script_in(line, path);
-            roots.add_named(path, if is_run { Scope::Application } else { Scope::Access });
-        }
-    }
+    environment_files(state).for_each(|path| roots.add(path, Scope::Tree, Role::Environment));
     let folder = state.text("WorkingDirectory").trim_start_matches(['!', '-']);
+    service.programs.clear();
+    for words in commands(state) {
+        let script = script_in(&words).map(|script| Path::new(folder).join(script));
+        for program in script
+            .into_iter()
+            .chain([PathBuf::from(words[0])])
+            .filter(|it| it.is_absolute() && it.is_file())
+        {
+            roots.add(&program.to_string_lossy(), Scope::Tree, Role::Program);
+            let paths = program.canonicalize().into_iter().chain([program.components().collect()]);
+            service
+                .programs
+                .extend(paths.filter_map(|path| path.into_os_string().into_string().ok()));
+        }
+        let paths = words[1..].iter().flat_map(|word| word.split(['=', '"']));
+        paths
+            .filter(|word| word.starts_with('/'))
+            .for_each(|path| roots.add_named(path, Scope::Access));
+    }
+    let variables = state.all("Environment").flat_map(|line| line.split([' ', '=', '"']));
+    variables
+        .filter(|word| word.starts_with('/'))
+        .for_each(|path| roots.add_named(path, Scope::Access));
     let has_data = folder.starts_with("/var/lib/") || is_packaged(folder);
     roots.add(folder, if has_data { Scope::Access } else { Scope::Application }, Role::Program);
     roots.add_names(name);
@@ -211,10 +236,28 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
     );
     service.record_connections(crate::system::sockets::servers_of(proc, &pids));
     (service.roots, service.logs) = (roots.0, logs_of(proc, &pids));
+    record_processes(service, proc, &pids);
+    // As with `ProtectSystem=strict`. A folder may have a writable one below it.
+    let is_read_only = |path: &&String| {
+        let seen = pids
+            .first()
+            .map(|pid| proc.join(format!("{pid}/root{path}")))
+            .filter(|it| it.is_file());
+        let flags = seen.and_then(|seen| rustix::fs::statvfs(seen).ok()).map(|it| it.f_flag);
+        flags.is_some_and(|flags| flags.contains(rustix::fs::StatVfsMountFlags::RDONLY))
+    };
+    let loaded =
+        service.roots.iter().filter(|root| root.scope == Scope::Tree).map(|root| &root.path);
+    service.protected = loaded.filter(is_read_only).cloned().collect();
 }
 
 /// Like [`of_unit`]. Its files are the settings and scripts among its bind mounts.
-pub(super) fn of_container(service: &mut Service, container: &Container, private: &[PathBuf]) {
+pub(super) fn of_container(
+    service: &mut Service,
+    container: &Container,
+    proc: &Path,
+    private: &[PathBuf],
+) {
     let mut roots = Roots::default();
     for path in container.details.bind_mounts() {
         let is_folder = Path::new(path).is_dir();
@@ -228,6 +271,8 @@ pub(super) fn of_container(service: &mut Service, container: &Container, private
     let mut unused = Roots(roots.0.clone());
     unused.follow_mentions(service, private);
     service.roots = roots.0;
+    service.protected = container.details.protected_mounts().map(str::to_owned).collect();
+    record_processes(service, proc, &members::around(proc, container.details.state.pid));
     service.record_listeners(container.details.published_ports(), BTreeSet::new());
 }
 
@@ -242,4 +287,21 @@ fn logs_of(proc: &Path, pids: &[i32]) -> BTreeSet<String> {
     let all: BTreeSet<String> =
         open.filter_map(|path| path.into_os_string().into_string().ok()).filter(is_log).collect();
     all.into_iter().take(LOGS_MAX).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_argument_of_an_interpreter_is_its_script() {
+        for (command, script) in [
+            ("/usr/bin/python3.11 -u main.py /srv/state.py", Some("main.py")),
+            ("/usr/bin/env node /srv/a/index", Some("/srv/a/index")),
+            ("/usr/bin/python3 -m http.server", None),
+            ("/opt/shop/start.sh /srv/state.ini", None),
+        ] {
+            assert_eq!(script_in(&Vec::from_iter(command.split(' '))), script, "{command}");
+        }
+    }
 }

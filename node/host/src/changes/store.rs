@@ -1,9 +1,13 @@
 //! The folder `changes` of the data directory. Only the agent's user can read it.
 //!
 //! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
-//! by their hashes. `undone` has both versions of each file that a step has replaced. A damaged part counts as missing.
+//! by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
+//! file that a step writes in place. A damaged part counts as missing.
 
-use super::access::{Writer, name_in};
+use super::{
+    access::{self, Writer, name_in},
+    restore,
+};
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
 use protocol_changes::{History, Host, Kind, Role, Services, State, Undo};
@@ -20,6 +24,7 @@ use std::{
 pub(super) const HISTORY: &str = "history.json";
 pub(super) const SERVICES: &str = "services.json";
 pub(super) const INCIDENTS: &str = "incidents.json";
+pub(super) const WRITING: &str = "writing.json";
 
 const VERSION: u32 = 1;
 
@@ -79,6 +84,10 @@ impl Store {
         create(&self.0)?;
         let bytes = serde_json::to_vec(&Stored { version: VERSION, value })?;
         write_durably(&self.0.join(name), &bytes, PRIVATE)
+    }
+
+    pub(super) fn remove(&self, name: &str) -> io::Result<()> {
+        fs::remove_file(self.0.join(name))
     }
 
     /// The space that it takes on the disk.
@@ -199,16 +208,24 @@ impl Host for Lookup<'_> {
     }
 
     fn can_undo(&self, undo: &Undo) -> bool {
-        let both = || [&undo.good, &undo.replaced].into_iter().map(Option::as_ref);
-        let is_writable = match Writer::above(Path::new(&undo.path)) {
-            Writer::Agent => true,
-            Writer::User(uid) => both().flatten().all(|state| state.uid == uid),
-            Writer::Unclear => false,
+        restore::is_possible(self.0, undo)
+    }
+
+    fn is_writable_by(&self, users: &BTreeSet<u32>, path: &str, state: &State) -> bool {
+        let is_shared = state.kind != Kind::Link && state.mode & 0o022 != 0;
+        let by_folder = match Writer::above(Path::new(path)) {
+            Writer::Agent => false,
+            Writer::User(uid) => users.contains(&uid),
+            Writer::Unclear => true,
         };
-        let is_known = |state: Option<&State>| {
-            state.is_none_or(|it| it.kind != Kind::Folder) && self.0.content(state).is_some()
-        };
-        let has_folder = Path::new(&undo.path).parent().is_some_and(Path::is_dir);
-        is_writable && has_folder && (undo.keeps_content() || both().all(is_known))
+        is_shared || by_folder || users.contains(&0) || users.contains(&state.uid)
+    }
+
+    fn is_in_closed_folder(&self, path: &str) -> bool {
+        access::is_in_closed_folder(Path::new(path))
+    }
+
+    fn public_names(&self) -> BTreeSet<String> {
+        access::public_names()
     }
 }

@@ -144,14 +144,27 @@ fn kill_at_any_point_of_an_undo_loses_no_version() {
         return;
     }
     let versions =
-        [("main", "port 1\n", "port 2\n"), ("other", "port 1\n", ""), ("new", "", "on\n")];
+        [("main", "port 1\n", "port 2 and more\n"), ("other", "port 1\n", ""), ("new", "", "on\n")];
     let (mut kills, mut half_way) = (0, 0);
-    for calls in ["?mkdir,mkdirat", "write", "fchown", "fchmod", "fsync", "/^rename", "/^unlink"] {
+    for calls in [
+        "?mkdir,mkdirat",
+        "write",
+        "pwrite64",
+        "ftruncate",
+        "fchown",
+        "fchmod",
+        "fsync",
+        "/^rename",
+        "/^unlink",
+    ] {
         for when in 1.. {
             let mut folder = Folder::new(FILES);
-            let all =
-                [("main", "echo 'port 2' >main"), ("other", "rm other"), ("new", "echo on >new")]
-                    .map(|(name, edit)| folder.undo_of(name, edit));
+            let all = [
+                ("main", "echo 'port 2 and more' >main"),
+                ("other", "rm other"),
+                ("new", "echo on >new"),
+            ]
+            .map(|(name, edit)| folder.undo_of(name, edit));
             fs::write(folder.top.join("undo"), serde_json::to_vec(&all).unwrap()).unwrap();
             let ran = Command::new("strace")
                 .args(["-fqq", "-o/dev/null", "--inject=syncfs:retval=0"])
@@ -161,6 +174,7 @@ fn kill_at_any_point_of_an_undo_loses_no_version() {
                 .env(PLACE, &folder.top)
                 .output()
                 .expect("install Debian's package strace");
+            restore::finish(&folder.store).unwrap();
             let read = |path: String| fs::read_to_string(path).unwrap_or_default();
             let is_untouched =
                 versions.iter().all(|(name, _, bad)| read(folder.path(name)) == *bad);
@@ -186,6 +200,56 @@ fn kill_at_any_point_of_an_undo_loses_no_version() {
         }
     }
     assert!(kills > 30 && half_way > 10, "{kills} {half_way}");
+}
+
+#[test]
+fn edit_in_place_is_undone_in_place_and_a_later_edit_is_not_taken_for_half_of_it() {
+    let mut folder = Folder::new(FILES);
+    let inode = folder.shell("stat -c %i main");
+    let undo = folder.undo_of("main", "echo 'port 2' >main");
+    assert_eq!(restore::all(&folder.store, std::slice::from_ref(&undo)), (1, None));
+    assert_eq!(folder.shell("stat -c %i main; cat main"), format!("{inode}port 1\n"));
+    folder.store.save(super::store::WRITING, &Some(undo)).unwrap();
+    folder.shell("echo 'port 3' >main");
+    restore::finish(&folder.store).unwrap();
+    assert_eq!(folder.shell("cat main"), "port 3\n");
+}
+
+#[test]
+#[ignore = "needs root, acl and attr"]
+fn file_gets_its_own_attributes_back_and_inherits_none() {
+    const ALL: &str = "getfattr -d -m - -e hex main; stat -c '%a %u %g' main; cat main";
+    for edit in [
+        "echo b >../main; setfattr -n user.b -v b ../main; mv ../main main",
+        "rm main",
+        "setfacl -b main",
+    ] {
+        let mut folder = Folder::new(
+            "echo a >main; setfacl -m u:33:r main; setfattr -n user.a -v a main; setfacl -d -m u:65534:r .",
+        );
+        let good = folder.shell(ALL);
+        let undo = folder.undo_of("main", edit);
+        assert!(restore::is_possible(&folder.store, &undo), "{edit}");
+        assert_eq!(restore::all(&folder.store, &[undo]), (1, None), "{edit}");
+        assert_eq!(folder.shell(ALL), good, "{edit}");
+    }
+}
+
+#[test]
+#[ignore = "needs root and acl"]
+fn undo_is_declined_if_it_cannot_keep_everything() {
+    for (name, edit, is_possible) in [
+        ("conf/main", "echo b >conf/main", true),
+        ("conf", "chown 33 conf", true),
+        ("conf/main", "echo b >conf/main; ln conf/main ../other", false),
+        ("conf/main", "echo b >conf/main; setfacl -m u:33:rwx conf", false),
+        ("conf/main", "echo b >conf/main; chmod u+s conf/main", false),
+        ("conf", "chown -R 33 conf", false),
+    ] {
+        let mut folder = Folder::new("mkdir conf; echo a >conf/main");
+        let undo = folder.undo_of(name, edit);
+        assert_eq!(restore::is_possible(&folder.store, &undo), is_possible, "{edit}");
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::{
     service_watch::targets,
     services::{
         listeners::UnitSockets,
+        serving,
         unit::{record, state_of},
     },
     system::{Facts, systemd_units::UnitState},
@@ -34,11 +35,13 @@ pub(super) struct BoundRun {
     pub(super) is_suspicion: bool,
     /// A port is gone, so it doesn't matter whether the processes work.
     pub(super) lacks_port: bool,
+    /// The result comes from the sockets, and not from the probe.
+    pub(super) is_passive: bool,
 }
 
 impl BoundRun {
     pub(super) const fn new(probed: Probed, address: Option<String>) -> Self {
-        Self { probed, address, is_suspicion: false, lacks_port: false }
+        Self { probed, address, is_suspicion: false, lacks_port: false, is_passive: false }
     }
 }
 
@@ -74,6 +77,7 @@ pub(super) async fn run<F: Future<Output = Probed>>(
 ) -> Result<BoundRun, String> {
     let plain = |verdict, summary, address, is_suspicion| BoundRun {
         is_suspicion,
+        is_passive: true,
         ..BoundRun::new((CheckRun::new(verdict, summary), None), address)
     };
     let Some(unit) = active(facts, name).await? else {
@@ -82,6 +86,13 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     // Its `unit` check may run less often, and only a service that was seen to run is started.
     record(facts, &unit).await?;
     let (sockets, values) = bind(facts, check, &unit).await?;
+    let drained = sockets.tcp.iter().filter(|(_, waiting)| **waiting == 0);
+    serving::record_connections(
+        facts,
+        &unit,
+        &Vec::from_iter(drained.map(|(address, _)| address.port())),
+    )
+    .await?;
     let mut passive = match listener::examine(facts, &unit, &sockets) {
         PortFinding::Open(summary) => plain(Verdict::Pass, summary, None, false),
         PortFinding::Missing(summary) => {

@@ -14,7 +14,7 @@ use std::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpStream, UdpSocket, lookup_host},
+    net::{TcpStream, UdpSocket},
     time,
 };
 
@@ -86,9 +86,13 @@ async fn servers(written: Option<&str>) -> Result<Vec<SocketAddr>, String> {
             .ok_or_else(|| "/etc/resolv.conf names no server: set \"server\"".to_owned());
     };
     let has_port = server.contains(':') && !server.ends_with(']');
-    let found =
-        lookup_host(if has_port { server.to_owned() } else { format!("{server}:{PORT}") }).await;
-    Ok(found.map_err(|error| format!("{server}: {error}"))?.take(SERVERS_MAX).collect())
+    let found = node_net::internal::lookup(&if has_port {
+        server.to_owned()
+    } else {
+        format!("{server}:{PORT}")
+    })
+    .await;
+    Ok(found.map_err(|error| format!("{server}: {error}"))?.into_iter().take(SERVERS_MAX).collect())
 }
 
 /// The servers in a `resolv.conf`, without those that need the name of an interface.

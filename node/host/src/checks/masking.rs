@@ -38,7 +38,7 @@ pub(super) fn mask_and_cut(run: &mut CheckRun, mask: &Mask) {
         }
     }
     for finding in findings {
-        finding.text = mask.apply(take(&mut finding.text));
+        finding.text = mask.redact(&finding.text).into();
         finding.details = masked_object(take(&mut finding.details), mask);
     }
 }
@@ -49,7 +49,7 @@ fn masked_object(object: Map<String, Value>, mask: &Mask) -> Map<String, Value> 
 
 fn masked_value(value: Value, mask: &Mask) -> Value {
     match value {
-        Value::String(text) => Value::String(mask.apply(text)),
+        Value::String(text) => Value::String(mask.redact(&text).into()),
         Value::Array(all) => all.into_iter().map(|one| masked_value(one, mask)).collect(),
         Value::Object(object) => Value::Object(masked_object(object, mask)),
         plain @ (Value::Null | Value::Bool(_) | Value::Number(_)) => plain,

@@ -8,6 +8,7 @@
 //! - `site` asks the sites of a web server, and `listener` watches ports without a connection.
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
+//! - `resting` leaves out a request that would start a service.
 //! - `masking` removes secrets from the results.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
@@ -36,6 +37,7 @@ mod log_file;
 mod log_position;
 mod masking;
 pub(crate) mod processes;
+mod resting;
 pub(crate) mod result;
 mod service;
 mod site;
@@ -112,16 +114,22 @@ pub async fn run_with_details(
     facts.run_memory().expire();
     let may_quote = check.items().is_none() && check.probe.secrets().may_be_quoted;
     let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();
-    let Judged { mut run, mut observation, mut details } = match check.items() {
-        Some(items) => {
-            Judged::from(match time::timeout(check.timeout, items::list(facts, items)).await {
-                Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
-                Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
-                Err(_elapsed) => (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None),
-            })
+    let judged = async {
+        match check.items() {
+            Some(items) => {
+                Judged::from(match time::timeout(check.timeout, items::list(facts, items)).await {
+                    Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
+                    Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
+                    Err(_elapsed) => {
+                        (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None)
+                    }
+                })
+            }
+            None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
-        None => Box::pin(judge(check, environment, tools, &mask)).await,
     };
+    let Judged { mut run, mut observation, mut details } =
+        Box::pin(resting::unless_it_starts(facts, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
     }

@@ -186,7 +186,12 @@ fn judge(probe: &ProcessSpec, found: &[Process]) -> CheckRun {
         summary = format!("{summary}; wanted {wanted}");
     }
     let line = |one: &Process| {
-        format!("{} {} {}\n", one.pid, one.user, token::redacted(one.quotable_command()))
+        format!(
+            "{} {} {}\n",
+            one.pid,
+            one.user,
+            token::redacted(&protocol_changes::internal::shown_command(one.quotable_command()))
+        )
     };
     CheckRun {
         output: found.iter().take(NAMED_MAX).map(line).collect(),

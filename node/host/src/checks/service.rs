@@ -7,7 +7,9 @@ use super::{
 use crate::{
     containers::{Container, ContainerError},
     environment::Environment,
-    services::{ContainerService, UnitService, container::age, listeners::UnitSockets, uptime},
+    services::{
+        ContainerService, UnitService, container::age, listeners::UnitSockets, serving, uptime,
+    },
     system::{Facts, service_memory::wall_clock},
 };
 use protocol::{
@@ -22,7 +24,7 @@ use std::{path::Path, time::Duration};
 const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
 
 /// The result of a check, with all that it has found.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Judged {
     pub run: CheckRun,
     pub observation: Option<Observation>,
@@ -42,9 +44,17 @@ impl Judged {
         Self { details, ..probed.into() }
     }
 
+    /// A pass although nothing serves.
+    pub(super) fn absent(summary: String, service: &str) -> Self {
+        let mut judged = Self::new((CheckRun::new(Verdict::Pass, summary), None), service, None);
+        judged.details.is_absent = true;
+        judged
+    }
+
     /// `sample` decides the verdict, and its state replaces or explains the summary.
     fn of((mut run, observation): Probed, name: &str, sample: Sample) -> Self {
-        let (verdict, status) = sample.judge();
+        let ((verdict, status), is_blocked) =
+            (sample.judge(), sample.state == ServiceState::Blocked);
         match status {
             None | Some(ServiceStatus::Stopped)
                 if verdict != Verdict::Fail && sample.uptime.is_none() =>
@@ -54,6 +64,9 @@ impl Judged {
             Some(ServiceStatus::Stopped | ServiceStatus::Frozen | ServiceStatus::Busy) => {
                 run.summary = format!("{name} {}: {}", sample.state, run.summary);
             }
+            Some(ServiceStatus::AnswersWrongly) if is_blocked => {
+                run.summary = format!("{name} {}: {}", sample.state, run.summary);
+            }
             Some(_) | None => {}
         }
         let observation = match status {
@@ -61,7 +74,10 @@ impl Judged {
             Some(ServiceStatus::Crashed) => Some(Observation::Crash),
             Some(_) | None => observation.filter(|_| verdict == run.verdict),
         };
-        Self::new((CheckRun { verdict, ..run }, observation), name, status)
+        let mut judged = Self::new((CheckRun { verdict, ..run }, observation), name, status);
+        judged.details.is_absent = verdict == Verdict::Pass && status.is_none();
+        judged.details.is_blocked = is_blocked;
+        judged
     }
 }
 
@@ -77,7 +93,10 @@ pub(super) async fn of_unit(
     name: &str,
     bound: BoundRun,
 ) -> Result<Judged, String> {
-    let BoundRun { mut probed, address, is_suspicion, lacks_port } = bound;
+    let BoundRun { mut probed, address, is_suspicion, lacks_port, is_passive } = bound;
+    if probed.0.verdict == Verdict::Pass && !is_passive {
+        record_serving(facts, check, name, address.as_deref()).await?;
+    }
     let (is_written, is_unit) =
         (check.name.item().is_none(), matches!(check.probe, ProbeSpec::Unit(_)));
     let is_named = is_written || check.is_for_known_services();
@@ -112,14 +131,10 @@ pub(super) async fn of_unit(
                 expected.uninstalled_at = Some(wall_clock());
             });
         }
-        return Ok(Judged::new(
-            (CheckRun::new(Verdict::Pass, format!("{name} was uninstalled")), None),
-            name,
-            None,
-        ));
+        return Ok(Judged::absent(format!("{name} was uninstalled"), name));
     }
     let runs = matches!(unit.facts.phase, Phase::Running(_));
-    if is_suspicion && runs && state != ServiceState::Frozen {
+    if is_suspicion && runs && !matches!(state, ServiceState::Frozen | ServiceState::NeverServed) {
         probed.0 = CheckRun::new(
             Verdict::Pass,
             format!("connections wait for {name}, but it is not frozen"),
@@ -148,9 +163,32 @@ pub(super) async fn of_unit(
         uptime: runs.then(|| uptime().saturating_sub(unit.state.started())),
     };
     let mut judged = Judged::of(probed, name, sample);
+    // A job that has ended well has done its work.
+    judged.details.is_absent &= unit.facts.purpose != Purpose::Job || is_gone;
     judged.details.has_failed_start =
         state == ServiceState::Crashed && unit.history.may_retry_start();
     Ok(judged)
+}
+
+/// Learns from a probe that has passed.
+async fn record_serving(
+    facts: &Facts,
+    check: &CheckSpec,
+    name: &str,
+    address: Option<&str>,
+) -> Result<(), String> {
+    if let ProbeSpec::Tcp(tcp) = &check.probe
+        && tcp.expect.is_none()
+        && !tcp.has_tls()
+    {
+        let port = address.and_then(|address| address.rsplit(':').next()?.parse().ok());
+        if let Some((port, unit)) = port.zip(facts.active_unit(name, check.every).await?) {
+            serving::record_connections(facts, &unit, &[port]).await?;
+        }
+    } else if !matches!(check.probe, ProbeSpec::Unit(_) | ProbeSpec::Process(_)) {
+        serving::record_answer(facts, name);
+    }
+    Ok(())
 }
 
 /// Whether a unit whose check has passed is active. It then learns whether its stop would matter.
@@ -194,6 +232,9 @@ pub(super) async fn of_container(
     let socket =
         if let ProbeSpec::Container(probe) = &check.probe { probe.socket.as_deref() } else { None };
     let container = match Container::find(name, socket).await {
+        Err(ContainerError::Missing(_)) if probed.0.verdict == Verdict::Pass => {
+            return Ok(Judged::absent(probed.0.summary, name));
+        }
         Err(ContainerError::Missing(_)) => return Ok(Judged::new(probed, name, None)),
         found => found?,
     };

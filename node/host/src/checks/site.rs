@@ -12,7 +12,7 @@ use super::{
 use crate::{
     environment::Environment,
     http_client::{HttpClient, parse_url, root_cause},
-    services::{unit::state_of, uptime},
+    services::{serving, unit::state_of, uptime},
     sites::{self, Site},
     system::Facts,
 };
@@ -23,7 +23,7 @@ use protocol::{
     service::{SiteAnswer, SiteFinding},
     types::{time::format_span, verdict::Verdict},
 };
-use reqwest::{Url, header::LOCATION, tls::TlsInfo};
+use reqwest::{StatusCode, Url, header::LOCATION, tls::TlsInfo};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -44,6 +44,7 @@ struct Memory {
     passed: Option<(Duration, CheckRun)>,
     wrong_since: Option<Duration>,
     neighbor_due: Duration,
+    has_expired: bool,
 }
 
 /// The last answer to a request, after the redirects within the site.
@@ -72,27 +73,45 @@ pub(super) async fn probe(
         Ok(Judged::new((run, observation), &site.unit, status))
     };
     let pause = BETWEEN_REQUESTS.saturating_mul(all.len().try_into().unwrap_or(u32::MAX));
-    if let Some((_, run)) =
-        memory.passed.as_ref().filter(|(at, _)| pause > check.every && uptime() < *at + pause)
+    if let Some((_, run)) = memory
+        .passed
+        .as_ref()
+        .filter(|(at, _)| pause > check.every && uptime() < *at + pause && facts.changed_at() < *at)
     {
         return judged(CheckRun { data: Vec::new(), ..run.clone() }, Some(ServiceStatus::Serving));
     }
     let (began, is_accepted) = (Instant::now(), service::accept(facts, url, environment));
-    let Visit { answer, text, has_expired } = visit(site, check.timeout).await?;
+    let refusal = refusal(facts, check, site).await?;
+    let Visit { answer, text, has_expired } = match refusal {
+        Some((status, _)) => Visit {
+            answer: SiteAnswer::Status(status),
+            text: format!(
+                "answers {}",
+                StatusCode::from_u16(status).map_err(|error| error.to_string())?
+            ),
+            has_expired: memory.has_expired,
+        },
+        None => visit(site, check.timeout).await?,
+    };
+    memory.has_expired = has_expired;
     let took = began.elapsed();
     let (finding, history) = facts.services().update_site(url, |history| {
         if let (true, SiteAnswer::Status(status)) = (is_accepted, answer) {
             history.normal = Some(status);
         }
-        history.judge(answer)
+        let finding = history.judge(answer);
+        if refusal.is_none() {
+            history.record_request(answer, uptime());
+        }
+        finding
     });
+    if refusal.is_none() && matches!(answer, SiteAnswer::Status(_)) {
+        serving::record_answer(facts, &site.unit);
+    }
     memory.passed = None;
     let (problem, may_pass) = match finding {
         SiteFinding::CannotBeAsked => {
-            return judged(
-                CheckRun::new(Verdict::Pass, format!("{url} can't be asked: {text}")),
-                None,
-            );
+            return Ok(Judged::absent(format!("{url} can't be asked: {text}"), &site.unit));
         }
         SiteFinding::Unclear => {
             return judged(
@@ -119,8 +138,17 @@ pub(super) async fn probe(
         },
     };
     let Some(problem) = problem else {
-        let run = CheckRun::new(Verdict::Pass, format!("{url} {text}"))
-            .timed(took, Thresholds::default());
+        let run = match refusal {
+            Some((_, pause)) => CheckRun::new(
+                Verdict::Pass,
+                format!(
+                    "{url} {text}; because of that, it is asked only every {}",
+                    format_span(pause)
+                ),
+            ),
+            None => CheckRun::new(Verdict::Pass, format!("{url} {text}"))
+                .timed(took, Thresholds::default()),
+        };
         (memory.passed, memory.wrong_since) = (Some((uptime(), run.clone())), None);
         return judged(run, Some(ServiceStatus::Serving));
     };
@@ -131,6 +159,21 @@ pub(super) async fn probe(
         && history.may_be_restarting(wrong_for, is_starting(facts, since).await?);
     let status = if waits { ServiceStatus::Starting } else { ServiceStatus::AnswersWrongly };
     judged(CheckRun::new(status.verdict(), format!("{url} {problem}")), Some(status))
+}
+
+/// The status of a site that has refused us, and the pause until it is asked again.
+async fn refusal(
+    facts: &Facts,
+    check: &CheckSpec,
+    site: &Site,
+) -> Result<Option<(u16, Duration)>, String> {
+    let history = facts.services().get(&site.url).expected.site;
+    let since = |loaded| history.refusal(uptime(), loaded, facts.changed_at());
+    if since(Duration::ZERO).is_none() {
+        return Ok(None);
+    }
+    let server = facts.active_unit(&site.unit, check.every).await?;
+    Ok(server.and_then(|server| since(server.time("StateChange"))))
 }
 
 async fn runs(facts: &Facts, unit: &str) -> Result<bool, String> {
@@ -153,8 +196,7 @@ async fn without_site(
         );
         return service::of_unit(facts, check, unit, BoundRun::new(probed, None)).await;
     }
-    Ok((CheckRun::new(Verdict::Pass, format!("{url} is no longer in the configuration")), None)
-        .into())
+    Ok(Judged::absent(format!("{url} is no longer in the configuration"), ""))
 }
 
 /// Whether a service of the host has started around this time, or since.

@@ -12,7 +12,7 @@ use protocol::{document::network_probes::UNIX, types::time::format_span};
 use std::{io, net::SocketAddr, time::Duration};
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite},
-    net::{TcpStream, UnixStream, lookup_host},
+    net::{TcpStream, UnixStream},
     time,
 };
 
@@ -80,9 +80,8 @@ async fn to_socket(path: &str) -> Result<Connection, ConnectError> {
 async fn directly(address: &str, timeout: Duration) -> Result<Connection, ConnectError> {
     let unreachable = |why| ConnectError { kind: Obstacle::Unreachable, why };
     // The resolver knows the interface in `fe80::1%eth0`, but no brackets.
-    let addresses = lookup_host(address.replace(['[', ']'], "")).await;
-    let addresses =
-        Vec::from_iter(addresses.map_err(|error| unreachable(format!("{address}: {error}")))?);
+    let addresses = node_net::internal::lookup(&address.replace(['[', ']'], "")).await;
+    let addresses = addresses.map_err(|error| unreachable(format!("{address}: {error}")))?;
     if addresses.is_empty() {
         return Err(unreachable(format!("{address} does not resolve to an IP address")));
     }

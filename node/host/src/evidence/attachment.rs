@@ -100,8 +100,8 @@ fn copy(
     // The file may grow meanwhile, and those in `/proc` have no size.
     file.take(u64::try_from(FILE_MAX_BYTES + 1).unwrap_or(u64::MAX)).read_to_end(&mut content)?;
     let bytes = check(content.len()).map_err(io::Error::other)?;
-    let has_secret = private.secrets.overwrite(&mut content).map_err(io::Error::other)?;
-    let redacted = redaction.overwrite(&mut content) || has_secret;
+    let mask = private.secrets.clone().with_patterns(redaction.clone());
+    let redacted = mask.redact_file(&mut content).map_err(io::Error::other)?;
     let parts: Result<Vec<_>, _> = content.chunks(PART_BYTES).map(Bundle::pack).collect();
     let parts = parts.map_err(io::Error::other)?;
     let hashes = parts.iter().map(|part| Hex(part.hash)).collect();

@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     environment::Environment, evidence::safe_open::Private, process::bounded_output::Output,
+    secrets::passwords::Redacted,
 };
 use protocol::document::redaction::Redaction;
 use protocol::{
@@ -47,18 +48,23 @@ pub(super) async fn item(
     let (took, limit) = (format_span(began.elapsed()), format_span(item.timeout));
     let heading = format!("\n==== item {place}: {end} after {took} of {limit} ====\n");
     let what = describe(&item.collect);
-    let secrets = private.secrets.clone();
+    let mask = private.secrets.clone().with_patterns(redaction.clone());
     let redacted = blocking(move || {
-        let content = secrets.apply(content);
-        let content = redaction.apply(content.trim_end_matches('\n'));
-        let mut output = Output::new(max_bytes);
-        output.push(content.as_bytes());
-        Ok(format!("{}\n\n{}\n", redaction.apply(&what), output.into_text()))
+        let content = shortened(&mask.redact(content.trim_end_matches('\n')), max_bytes);
+        // The operator has written it, so all hosts have it already.
+        Ok(format!("{}\n\n{content}\n", redaction.apply(&what)))
     });
     match redacted.await {
         Ok(text) => Collected { is_whole, text: heading + &text },
         Err(error) => Collected { is_whole: false, text: format!("{heading}{error}\n") },
     }
+}
+
+/// Keeps the beginning and the end of a long text.
+pub(super) fn shortened(text: &Redacted, max_bytes: usize) -> String {
+    let mut output = Output::new(max_bytes);
+    output.push(text.as_bytes());
+    output.into_text()
 }
 
 async fn find(

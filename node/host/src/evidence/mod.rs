@@ -24,7 +24,7 @@ mod source;
 pub mod store;
 mod tables;
 
-use crate::{environment::Environment, process::bounded_output::Output, secrets::Mask};
+use crate::{environment::Environment, secrets::Mask};
 use protocol::{
     document::{Collect, EvidenceItem, redaction::Redaction},
     types::{id::IncidentId, time::Timestamp},
@@ -130,12 +130,13 @@ fn analysis_section(analysis: &str, items: &[EvidenceItem], secrets: &Mask) -> S
     }
     let patterns: Vec<String> = items.iter().flat_map(|item| item.redact.clone()).collect();
     let shown = match Redaction::new(&patterns) {
-        Ok(redaction) => redaction.apply(&secrets.apply(analysis.to_owned())),
+        Ok(redaction) => collect::shortened(
+            &secrets.clone().with_patterns(redaction).redact(analysis),
+            ITEM_MAX_BYTES,
+        ),
         Err(fault) => format!("left out: {fault}\n"),
     };
-    let mut output = Output::new(ITEM_MAX_BYTES);
-    output.push(shown.as_bytes());
-    format!("\n==== what the check's plugin says ====\n{}", output.into_text())
+    format!("\n==== what the check's plugin says ====\n{shown}")
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! the host can no longer start a process.
 
 use crate::system::{filesystems, processes, sockets};
+use protocol_changes::internal::shown_command;
 use std::{fmt::Write, fs, path::Path};
 
 const PROC: &str = "/proc";
@@ -19,7 +20,7 @@ pub(super) fn processes() -> Result<String, String> {
         // A kernel thread has no command line.
         let command = match process.command.as_str() {
             "" => format!("[{}]", process.name),
-            command => command.chars().take(COMMAND_CHARACTERS_MAX).collect(),
+            command => shown_command(command).chars().take(COMMAND_CHARACTERS_MAX).collect(),
         };
         let command = command.replace(char::is_control, " ");
         let processes::Process { pid, parent, user, state, threads, .. } = process;

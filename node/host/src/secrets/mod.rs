@@ -13,6 +13,7 @@
 //! operator then has to correct this.
 
 mod of_mesh;
+pub(crate) mod passwords;
 mod redact;
 
 pub use of_mesh::{MeshSecrets, Texts};
@@ -67,6 +68,8 @@ pub struct Secrets {
     path: PathBuf,
     #[serde(skip)]
     of_mesh: Option<MeshSecrets>,
+    #[serde(skip)]
+    of_services: Option<passwords::KnownPasswords>,
 }
 
 /// The content of the file when it was read.
@@ -88,7 +91,14 @@ impl Secrets {
 
     /// The file need not exist.
     pub const fn at(path: PathBuf) -> Self {
-        Self { path, of_mesh: None }
+        Self { path, of_mesh: None, of_services: None }
+    }
+
+    /// Its masks then also know the passwords of the services that this record has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_services(self, changes: &crate::changes::Changes) -> Self {
+        Self { of_services: Some(changes.known_passwords.clone()), ..self }
     }
 
     pub fn with_mesh(self, of_mesh: MeshSecrets) -> Self {
@@ -148,7 +158,8 @@ impl Secrets {
         let opened = self.file()?.map(|(file, _)| self.read(file)).transpose()?;
         let of_mesh = self.of_mesh();
         let of_mesh = of_mesh.values().map(|value| value.as_str());
-        Ok(Mask::of(opened.iter().flat_map(Opened::values).chain(of_mesh)))
+        let mask = Mask::of(opened.iter().flat_map(Opened::values).chain(of_mesh));
+        Ok(self.of_services.iter().fold(mask, |mask, known| known.add_to(mask)))
     }
 
     /// Opens the file. Returns `None` if there is none.

@@ -3,9 +3,12 @@
 //! A program may print a secret unchanged, encoded (for example in base64, in a URL or in a JSON
 //! string), or split over several lines. All these forms are found and replaced.
 
+use super::passwords::ServicePasswords;
 use crate::{escaping::ESCAPED_IN_URLS, process::bounded_output::beginning};
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER, HEXUPPER};
 use percent_encoding::percent_encode;
+use protocol::document::redaction::Redaction;
+use std::sync::Arc;
 use zeroize::Zeroizing;
 
 /// Replaces each secret.
@@ -30,21 +33,35 @@ const SEAM: (&str, &str) = ("\n[… ", " bytes left out …]\n");
 const SEAM_BYTES_MAX: usize = 64;
 const SEAMS_MAX: usize = 128;
 
+/// A longer password of a service may be cut before it is found.
+const PASSWORD_BYTES_MAX: usize = 256;
+
 /// A file is searched in windows, because the search needs ten times their memory.
 const WINDOW_BYTES: usize = 256 << 10;
 
 /// The secrets of a host in all their forms, longest first.
 #[derive(Debug, Clone, Default)]
 pub struct Mask {
-    forms: Vec<Zeroizing<Vec<u8>>>,
+    pub(super) forms: Vec<Zeroizing<Vec<u8>>>,
     /// Why the secrets are not known.
-    unknown: Option<String>,
+    pub(super) unknown: Option<String>,
+    /// Only [`Mask::redact`] uses these two.
+    pub(super) passwords: Vec<Arc<ServicePasswords>>,
+    pub(super) patterns: Option<Redaction>,
 }
 
 impl Mask {
     /// Replaces every text with this reason, because any part of it may be a secret.
-    pub(super) const fn everything(reason: String) -> Self {
-        Self { forms: Vec::new(), unknown: Some(reason) }
+    pub(super) fn everything(reason: String) -> Self {
+        Self { unknown: Some(reason), ..Self::default() }
+    }
+
+    /// Without the encoded forms. The longest value must come first.
+    pub(super) fn of_plain<'a>(values: impl Iterator<Item = &'a str>) -> Self {
+        Self {
+            forms: values.map(|value| without_line_ends(value.as_bytes()).into()).collect(),
+            ..Self::default()
+        }
     }
 
     pub fn of<'a>(values: impl Iterator<Item = &'a str>) -> Self {
@@ -60,7 +77,7 @@ impl Mask {
         forms.retain(|form| !form.is_empty());
         forms.sort_by(|a, b| b.len().cmp(&a.len()).then_with(|| a.as_slice().cmp(b)));
         forms.dedup();
-        Self { forms, unknown: None }
+        Self { forms, ..Self::default() }
     }
 
     /// Also masks these values.
@@ -69,7 +86,7 @@ impl Mask {
     pub fn and<'a>(&self, values: impl Iterator<Item = &'a str>) -> Self {
         let mut forms = [self.forms.clone(), Self::of(values).forms].concat();
         forms.sort_by_key(|form| std::cmp::Reverse(form.len()));
-        Self { forms, unknown: self.unknown.clone() }
+        Self { forms, ..self.clone() }
     }
 
     /// Replaces each secret with `***`.
@@ -101,17 +118,18 @@ impl Mask {
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
     }
 
-    /// Masks a text, and then cuts it to `max_bytes`. The rest of a long text is not searched.
+    /// Redacts a text, and then cuts it to `max_bytes`. The rest of a long text is not searched.
     pub(crate) fn apply_and_cut(&self, text: &str, max_bytes: usize) -> String {
         // A line break of two bytes can follow each byte of a secret.
-        let overlap = self.forms.first().map_or(0, |longest| 3 * longest.len());
+        let overlap =
+            self.forms.first().map_or(0, |longest| 3 * longest.len()) + PASSWORD_BYTES_MAX;
         let searched = beginning(text, max_bytes + overlap).to_owned();
-        let masked = if searched.len() < text.len() {
+        let masked = if searched.len() < text.len() && !self.hides_everything() {
             self.apply_to_unfinished(searched)
         } else {
-            self.apply(searched)
+            searched
         };
-        beginning(&masked, max_bytes).to_owned()
+        beginning(&self.redact(&masked), max_bytes).to_owned()
     }
 
     /// For the end of a longer line. It may begin with the rest of a secret, so that is left out.
@@ -189,7 +207,7 @@ impl Mask {
                 hidden[*first..=*last].fill(true);
             }
         };
-        for form in &self.forms {
+        for form in self.forms.iter().filter(|form| form.len() <= flat.len()) {
             for at in found(&flat, form) {
                 hide(at, at + form.len());
             }
@@ -238,7 +256,7 @@ fn seams(flat: &[u8]) -> Vec<(usize, usize)> {
         .collect()
 }
 
-fn without_line_ends(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn without_line_ends(bytes: &[u8]) -> Vec<u8> {
     bytes.iter().copied().filter(|byte| !matches!(byte, b'\n' | b'\r')).collect()
 }
 

@@ -251,7 +251,12 @@ impl Sources {
     }
 
     async fn wait_for_container(&self, probe: &ContainerSpec) -> Option<bool> {
-        let find = || Container::find(&probe.name, probe.socket.as_deref());
+        let find = || async {
+            if crate::containers::must_rest(&self.facts, probe.socket.as_deref()).await {
+                return Err(ContainerError::NoEngine);
+            }
+            Container::find(&probe.name, probe.socket.as_deref()).await
+        };
         let running = tokio::time::timeout(ANSWER_WITHIN, find()).await.ok()?.ok()?;
         let pid = running.details.state.pid;
         // Each stop of such a container ends with SIGKILL, which Podman may not log.
@@ -283,6 +288,9 @@ impl Sources {
             }
             sleep(ENGINE_RECORDS_WITHIN).await;
             // The engine soon forgets who has ended it.
+            if crate::containers::must_rest(&self.facts, probe.socket.as_deref()).await {
+                return Ok(false);
+            }
             record_removal(&self.facts, &running).await?;
             let container = find().await?;
             let history = record(&self.facts, &container).await?;

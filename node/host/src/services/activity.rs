@@ -10,11 +10,14 @@ use protocol::service::{Activity, Listener};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    io::ErrorKind,
+    net::{SocketAddr, TcpStream},
     path::Path,
     time::{Duration, Instant},
 };
 
 const OBSERVED_MIN: Duration = Duration::from_secs(3);
+const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 struct Sample {
@@ -42,16 +45,29 @@ pub(super) async fn observe(
     };
     let (began, before) = (Instant::now(), take().await?);
     let (has_answered, ()) = tokio::join!(passes, tokio::time::sleep(OBSERVED_MIN));
-    let after = take().await?;
+    let (after, observed_for) = (take().await?, began.elapsed());
+    let mut listener = after.listener;
+    if let Some(address) =
+        address.clone().filter(|_| listener == Listener::Drained && !has_answered)
+    {
+        let proc = proc.to_owned();
+        if run_blocking(move || is_blocked(&proc, &address))
+            .await
+            .map_err(|error| error.to_string())?
+        {
+            listener = Listener::Blocked;
+        }
+    }
     let used = after.cpu_times.iter().map(|(pid, time)| {
         time.saturating_sub(before.cpu_times.get(pid).copied().unwrap_or_default())
     });
     let [was, is] = [&before, &after].map(|sample| |state| sample.states.contains(&state));
     Ok(Activity {
         has_answered,
-        listener: after.listener,
+        has_never_served: false,
+        listener,
         uptime: Duration::ZERO,
-        observed_for: began.elapsed(),
+        observed_for,
         cpu_time: used.sum(),
         has_woken_up: before.context_switches != after.context_switches,
         is_suspended: was('T') && is('T'),
@@ -59,6 +75,38 @@ pub(super) async fn observe(
         waits_for_disk: was('D') || is('D'),
         connections: before.connections.max(after.connections),
     })
+}
+
+/// Whether no connection to this address arrives at its socket. This call blocks.
+fn is_blocked(proc: &Path, address: &str) -> bool {
+    let arrives = |target: SocketAddr| {
+        let client = match TcpStream::connect_timeout(&target, CONNECTS_WITHIN) {
+            Ok(client) => client,
+            // This host may be short of something.
+            Err(error) => {
+                return !matches!(
+                    error.kind(),
+                    ErrorKind::ConnectionRefused | ErrorKind::TimedOut | ErrorKind::HostUnreachable
+                );
+            }
+        };
+        let Ok(own) = client.local_addr() else { return true };
+        let is_other_end = |one: &sockets::Socket| {
+            (one.local.port(), one.remote.port()) == (target.port(), own.port())
+        };
+        // The kernel can skip a socket while its table changes, and a reset removes both ends.
+        let is_listed = |_| {
+            sockets::read(proc)
+                .is_ok_and(|all| all.len() >= sockets::SOCKETS_MAX || all.iter().any(is_other_end))
+        };
+        (0..3).any(is_listed) || client.peer_addr().is_err()
+    };
+    // The path of a Unix socket is no such address.
+    let mut targets = node_net::internal::resolve(address).into_iter().flatten().peekable();
+    // The server may have closed its port meanwhile.
+    targets.peek().is_some()
+        && !targets.any(arrives)
+        && !targets::sockets_at(proc, address).is_empty()
 }
 
 fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, String> {
@@ -107,7 +155,7 @@ fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::{TcpListener, TcpStream};
+    use std::net::TcpListener;
 
     #[test]
     fn client_is_in_the_queue_until_the_server_accepts_it() {
@@ -125,5 +173,6 @@ mod tests {
         assert!(shows(&own, Listener::Backlogged));
         let _accepted = server.accept().unwrap();
         assert!(shows(&own, Listener::Drained));
+        assert!(!is_blocked(Path::new("/proc"), &address));
     }
 }

@@ -3,6 +3,7 @@
 use crate::system::processes;
 use std::{
     fs,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
@@ -20,7 +21,7 @@ pub(super) fn in_cgroup(group: &str) -> Vec<i32> {
 }
 
 /// A process, and the others of its cgroup.
-pub(super) fn around(proc: &Path, pid: i32) -> Vec<i32> {
+pub(crate) fn around(proc: &Path, pid: i32) -> Vec<i32> {
     processes::cgroups(proc, pid)
         .iter()
         .map(|path| in_cgroup(path))
@@ -47,4 +48,12 @@ pub(crate) fn text(proc: &Path, pid: i32, file: &str) -> String {
 pub(crate) fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
     files.filter_map(|file| fs::read_link(file.path()).ok())
+}
+
+/// The files that a process has open for writing.
+pub(crate) fn written_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {
+    let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
+    let written =
+        files.take(256).filter(|file| file.metadata().is_ok_and(|link| link.mode() & 0o200 != 0));
+    written.filter_map(|file| fs::read_link(file.path()).ok())
 }

@@ -14,6 +14,7 @@ pub(crate) mod journal;
 mod late_stops;
 pub(crate) mod listeners;
 pub(crate) mod members;
+pub(crate) mod serving;
 pub(crate) mod unit;
 
 pub use crate::system::service_memory::uptime;

@@ -132,6 +132,7 @@ impl UnitService {
         if let Phase::Running(found) = &mut later.facts.phase {
             *found = Some(Activity {
                 uptime: uptime().saturating_sub(later.state.started()),
+                has_never_served: !later.history.has_served_since(later.state.started()),
                 ..activity
             });
         }

@@ -1,6 +1,6 @@
 //! The virtual hosts of Apache, and its main server on the ports that have none.
 
-use super::files::{Files, Port, WrittenSite, host_name, words};
+use super::files::{Files, Port, WrittenSite, backends, host_name, words};
 use std::path::{Path, PathBuf};
 
 pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
@@ -47,12 +47,18 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             ("sslengine", [on]) => {
                 site.ports.iter_mut().for_each(|port| port.has_tls = on.eq_ignore_ascii_case("on"))
             }
+            ("proxypass", [path, ..]) if path.len() > 1 && path.starts_with('/') => {}
+            (
+                "proxypass" | "proxypassmatch" | "sethandler" | "balancermember" | "rewriterule",
+                words,
+            ) => site.backends.extend(backends(words)),
             ("errorlog", [path]) => site.error_log = log_file(&root, path),
             _ => {}
         }
     }
     for host in &mut hosts {
         host.error_log = host.error_log.take().or_else(|| server.error_log.clone());
+        host.backends.extend(server.backends.iter().cloned());
         server.ports.retain(|port| host.ports.iter().all(|own| own.number != port.number));
     }
     hosts.push(server);

@@ -1,6 +1,6 @@
 //! The site blocks of a Caddyfile.
 
-use super::files::{Files, Port, WrittenSite, host_name, words};
+use super::files::{Files, Port, WrittenSite, backends, host_name, words};
 use std::path::Path;
 
 pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
@@ -13,7 +13,8 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
         // Any other name is that of a snippet.
         Some(file.parent()?.join(path)).filter(|found| path.contains('*') || found.is_file())
     });
-    let (mut sites, mut nesting, mut has_seen_line) = (Vec::new(), 0_usize, false);
+    let (mut sites, mut nesting, mut has_seen_line) = (Vec::<WrittenSite>::new(), 0_usize, false);
+    let mut first_of_block = 0;
     let (mut http_port, mut https_port, mut continues) = (80, 443, false);
     for line in &lines {
         let words = words(line);
@@ -22,11 +23,17 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             ["http_port", number] => http_port = number.parse().unwrap_or(http_port),
             ["https_port", number] => https_port = number.parse().unwrap_or(https_port),
             ["import", ..] => continue,
+            ["reverse_proxy" | "php_fastcgi" | "to", arguments @ ..] => {
+                sites[first_of_block..]
+                    .iter_mut()
+                    .for_each(|site| site.backends.extend(backends(arguments)));
+            }
             // A file with one site needs no braces.
             [.., last]
                 if nesting == 0
                     && (*last == "{" || last.ends_with(',') || continues || !has_seen_line) =>
             {
+                first_of_block = if continues { first_of_block } else { sites.len() };
                 let addresses = words
                     .iter()
                     .flat_map(|word| word.split(','))
@@ -64,5 +71,9 @@ fn site(address: &str, [http_port, https_port]: [u16; 2]) -> Option<WrittenSite>
             && (!host.is_empty() || number == Some(https_port)));
     let number = number.unwrap_or(if has_tls { https_port } else { http_port });
     let name = if host.is_empty() { None } else { Some(host_name(host)?) };
-    Some(WrittenSite { name, ports: vec![Port { ip: None, number, has_tls }], error_log: None })
+    Some(WrittenSite {
+        name,
+        ports: vec![Port { ip: None, number, has_tls }],
+        ..WrittenSite::default()
+    })
 }

@@ -1,6 +1,9 @@
 //! Reads the files of a configuration, and has the parts of a site that all servers share.
 
-use crate::{evidence::safe_open, system::places::why};
+use crate::{
+    evidence::safe_open,
+    system::{activation::Target, places::why},
+};
 use rustix::process::geteuid;
 use std::{
     ffi::OsString,
@@ -24,6 +27,7 @@ pub(super) struct WrittenSite {
     pub(super) name: Option<String>,
     pub(super) ports: Vec<Port>,
     pub(super) error_log: Option<PathBuf>,
+    pub(super) backends: Vec<Target>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +69,15 @@ pub(super) fn host_name(text: &str) -> Option<String> {
     let is_name =
         text.len() <= 200 && text.split('.').all(is_label) && text.contains(char::is_alphabetic);
     is_name.then(|| text.to_ascii_lowercase())
+}
+
+/// The addresses among the arguments of a directive that passes requests on.
+pub(super) fn backends<T: AsRef<str>>(arguments: &[T]) -> impl Iterator<Item = Target> {
+    // Any other path is a part of a URL.
+    let addresses = arguments.iter().map(AsRef::as_ref).filter(|word| {
+        !word.starts_with('/') || word.starts_with("/run/") || word.contains(".sock")
+    });
+    addresses.filter_map(Target::parse)
 }
 
 /// The words of a line, without quotes and without its comment.

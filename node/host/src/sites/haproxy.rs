@@ -1,6 +1,6 @@
 //! The frontends of HAProxy in the mode `http`. Any other port may not speak HTTP.
 
-use super::files::{Files, Port, WrittenSite, host_name, words};
+use super::files::{Files, Port, WrittenSite, backends, host_name, words};
 use std::path::Path;
 
 const SECTIONS: [&str; 14] = [
@@ -66,7 +66,20 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
         // Without a backend for other names, it answers them with 503.
         let takes_all = with("default_backend").chain(with("server")).next().is_some();
         let names = named.map(Some).chain(takes_all.then_some(None));
-        sites.extend(names.map(|name| WrittenSite { name, ports: ports.clone(), error_log: None }));
+        let used = Vec::from_iter(
+            with("default_backend").chain(with("use_backend")).filter_map(|words| words.get(1)),
+        );
+        let sections = lines.chunk_by(|_, next| !SECTIONS.contains(&next[0]));
+        let groups =
+            sections.filter(|other| other[0].get(1).is_some_and(|name| used.contains(&name)));
+        let servers = groups.flatten().chain(section).filter(|words| words[0] == "server");
+        let backends = Vec::from_iter(servers.flat_map(|words| backends(words)));
+        sites.extend(names.map(|name| WrittenSite {
+            name,
+            ports: ports.clone(),
+            error_log: None,
+            backends: backends.clone(),
+        }));
     }
     sites
 }

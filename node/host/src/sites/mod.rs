@@ -21,7 +21,7 @@ use crate::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
-    system::{Facts, Found},
+    system::{Facts, Found, activation::Target},
 };
 use files::{Files, WrittenSite};
 use std::{
@@ -77,6 +77,8 @@ pub(crate) struct Site {
     pub(crate) error_log: Option<PathBuf>,
     /// Whether a neighbor connects to its port. That is true for one site of each port that is open to all.
     pub(crate) stands_for_port: bool,
+    /// Where its server may pass a request on to.
+    pub(crate) backends: Vec<Target>,
 }
 
 #[derive(Debug, Default)]
@@ -143,7 +145,7 @@ impl Server {
 impl Sites {
     /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
     fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
-        for WrittenSite { name, ports, mut error_log } in written {
+        for WrittenSite { name, ports, mut error_log, backends } in written {
             for port in ports {
                 let Some(address) = sockets.local_address(port.ip, port.number) else { continue };
                 let url = port.url(name.as_deref().unwrap_or("localhost"));
@@ -162,6 +164,7 @@ impl Sites {
                     unit: unit.to_owned(),
                     error_log: error_log.take(),
                     stands_for_port: is_public && is_first,
+                    backends: backends.clone(),
                 });
             }
         }

@@ -1,6 +1,7 @@
 //! The `server` blocks of nginx.
 
-use super::files::{Files, Port, WrittenSite, host_name};
+use super::files::{Files, Port, WrittenSite, backends, host_name};
+use crate::system::activation::Target;
 use std::{
     iter::Peekable,
     path::{Path, PathBuf},
@@ -56,13 +57,48 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             let error_log = logs.filter_map(<[String]>::first).next().map(PathBuf::from);
             let error_log =
                 error_log.filter(|path| path.is_absolute() && !path.starts_with("/dev"));
-            sites.push(WrittenSite { name, ports, error_log });
+            sites.push(WrittenSite {
+                name,
+                ports,
+                error_log,
+                backends: backends_of(&server.block, &http.block),
+            });
         }
     }
     sites
 }
 
+/// Where a request for the first page may go.
+fn backends_of(block: &[Directive], http: &[Directive]) -> Vec<Target> {
+    let mut found = Vec::new();
+    for one in block {
+        if let Some(address) = one.passes_to() {
+            let name = address
+                .rsplit("://")
+                .next()
+                .and_then(|rest| rest.split('/').next())
+                .unwrap_or_default();
+            let groups = http.iter().filter(|group| group.words == ["upstream", name]);
+            found.extend(
+                groups.flat_map(|group| arguments(&group.block, "server")).flat_map(backends),
+            );
+            found.extend(Target::parse(address));
+        } else if !one.is("location")
+            || one.words.last().is_some_and(|path| {
+                path == "/" || !path.starts_with('/') || path.starts_with("/index")
+            })
+        {
+            found.extend(backends_of(&one.block, http));
+        }
+    }
+    found
+}
+
 impl Directive {
+    fn passes_to(&self) -> Option<&String> {
+        self.words.get(1).filter(|_| self.words[0].ends_with("_pass"))
+    }
+
     fn is(&self, name: &str) -> bool {
         self.words.first().is_some_and(|first| first == name)
     }
@@ -119,7 +155,11 @@ fn with_includes(
                 all.extend(load(files, prefix, &prefix.join(path), depth + 1))
             }
             // The includes of other blocks, such as `map`, can be long, and have no site.
-            [name] if name == "http" || name == "server" => {
+            [name, ..]
+                if ["http", "server", "upstream"].contains(&name.as_str())
+                    || (name == "location"
+                        && block.iter().all(|one| one.passes_to().is_none())) =>
+            {
                 all.push(Directive { block: with_includes(files, prefix, block, depth), words });
             }
             _ => all.push(Directive { words, block }),

@@ -119,7 +119,7 @@ fn only_ports_that_the_server_has_open_are_asked() {
     let site = |name: &str, address| WrittenSite {
         name: Some(name.to_owned()),
         ports: Vec::from_iter(files::Port::parse(address, false)),
-        error_log: None,
+        ..WrittenSite::default()
     };
     let mut found = Sites::default();
     let written =
@@ -172,4 +172,24 @@ fn nginx_server_of_an_api_is_a_site_although_it_refuses_its_first_page() {
     let api = "location /v1 { proxy_pass http://127.0.0.1:1; }";
     assert_eq!(sites("return 404", api), ["http://api"]);
     assert!(sites("return 404", "").is_empty() && sites("return 503", api).is_empty());
+}
+
+#[test]
+fn site_knows_where_its_first_page_comes_from() {
+    for (server, text) in [
+        (
+            "nginx",
+            "http { upstream app { server unix:/run/app.sock; } server { location /admin { proxy_pass http://127.0.0.1:1; }
+                location / { try_files $uri @app; } location @app { proxy_pass http://app; } } }",
+        ),
+        ("apache2", "<VirtualHost *:80>\nProxyPass /admin http://127.0.0.1:1/\nProxyPass / unix:/run/app.sock|http://app/\n</VirtualHost>"),
+        ("caddy", "a.example {\nreverse_proxy /* unix//run/app.sock\n}\nb.example {\nreverse_proxy :1\n}"),
+        ("haproxy", "frontend a\nmode http\nbind :80\ndefault_backend app\nbackend app\nserver one /run/app.sock\nbackend b\nserver one :1"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("main");
+        fs::write(&path, text).unwrap();
+        let read = SERVERS.iter().find(|one| one.units[0] == server).unwrap().read;
+        assert_eq!(read(&mut Files::default(), &path)[0].backends, [Target::Unix("/run/app.sock".into())], "{server}");
+    }
 }

@@ -9,6 +9,7 @@
 //! [`processes`], [`systemd_units`], [`filesystems`] and [`sockets`] collect the facts. `cached`
 //! stores them.
 
+pub(crate) mod activation;
 mod cached;
 pub mod filesystems;
 pub(crate) mod mounts;
@@ -69,6 +70,9 @@ struct Inner {
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
     recent: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
+    activators: Shared<Result<activation::Activators, String>>,
+    known_activators: Mutex<activation::Activators>,
+    paused_until: Mutex<Option<Instant>>,
     spaces: Slots<Space>,
     usages: Slots<mounts::Usage>,
     files: Slots<FileFacts>,
@@ -100,6 +104,22 @@ impl Facts {
     /// Marks all cached facts as outdated. Call this after a change to the host.
     pub fn forget(&self) {
         *self.0.changed.lock() = Some(Instant::now());
+    }
+
+    /// Says how much longer this host is paused.
+    #[doc(hidden)]
+    pub fn pause_for(&self, left: Duration) {
+        *self.0.paused_until.lock() = Instant::now().checked_add(left);
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.0.paused_until.lock().is_some_and(|end| Instant::now() < end)
+    }
+
+    /// The time from the boot to the latest [`Self::forget`].
+    pub(crate) fn changed_at(&self) -> Duration {
+        self.changed()
+            .map_or(Duration::ZERO, |at| service_memory::uptime().saturating_sub(at.elapsed()))
     }
 
     pub(crate) fn has_just_changed(&self) -> bool {

@@ -140,6 +140,12 @@ pub(crate) fn cpu_time(proc: &Path, pid: i32) -> Option<std::time::Duration> {
     ))
 }
 
+/// The time from the boot to the start of a process.
+pub(crate) fn started_after(proc: &Path, pid: i32) -> Option<std::time::Duration> {
+    let ticks = stat(&proc.join(pid.to_string()))?.starttime;
+    Some(std::time::Duration::from_millis(ticks.saturating_mul(1_000) / ticks_per_second()))
+}
+
 /// The status of a process that has ended, as `wait` returns it. It is known until the parent has fetched it.
 pub(crate) fn exit_status(proc: &Path, pid: i32) -> Option<u32> {
     u32::try_from(stat(&proc.join(pid.to_string()))?.exit_code?).ok()

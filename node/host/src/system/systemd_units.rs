@@ -50,13 +50,13 @@ pub async fn one(places: &Places, name: &str) -> Result<Option<Unit>, String> {
 }
 
 const LISTED: &str = "--property=Id,LoadState,ActiveState,SubState,Job,InvocationID,NRestarts,ControlGroup,MainPID,UnitFileState,\
-    KillMode,Delegate,ReloadResult,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
+    KillMode,Delegate,ReloadResult,TriggeredBy,ActiveExitTimestampMonotonic,StateChangeTimestampMonotonic,InactiveExitTimestampMonotonic,ExecMainStartTimestampMonotonic";
 const IN_USE: &str = "--state=active,activating,deactivating,reloading,refreshing,maintenance";
-const DETAILS: &str = "Result,Restart,TriggeredBy,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
+const DETAILS: &str = "Result,Restart,Type,RemainAfterExit,FreezerState,RuntimeMaxUSec,\
     ExecMainCode,ExecMainStatus,RestartPreventExitStatus,RefuseManualStart,\
     Wants,BoundBy,Requires,Requisite,BindsTo,Conflicts,ConflictedBy,FragmentPath,DropInPaths,ExecStart,Environment,EnvironmentFiles,\
     ExecStartPre,ExecStartPost,WorkingDirectory,User,CanReload,\
-    ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,ActiveExitTimestampMonotonic,InactiveEnterTimestampMonotonic";
+    ExecMainExitTimestampMonotonic,ActiveEnterTimestampMonotonic,InactiveEnterTimestampMonotonic";
 
 /// After so many restarts by systemd, a short run is part of a crash loop.
 const LOOP_AFTER: u64 = 3;
@@ -173,7 +173,7 @@ fn property<'a>(block: &'a str, key: &str) -> &'a str {
     block.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('=')).unwrap_or("").trim()
 }
 
-async fn show(
+pub(crate) async fn show(
     places: &Places,
     options: &[&str],
     patterns: &[String],

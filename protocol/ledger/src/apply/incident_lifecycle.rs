@@ -392,9 +392,12 @@ pub(crate) fn skip_step(
             .next_step()
             .is_some_and(|step| step.is_for_some_neighbors() || incident.needs_the_host_back(step));
     let returning = matches!(refusal, Refusal::Returning { .. }) && incident.trigger.is_silence();
-    // Only the affected host knows whether it has something to undo.
-    let is_needless = ledger.format >= protocol_types::internal::since::CHANGES
-        && incident.next_step().is_some_and(|step| step.is_undo());
+    // Only the affected host knows whether it has something to undo, and whether a restart could help.
+    let is_needless = incident.next_step().is_some_and(|step| {
+        use protocol_types::internal::since::{CHANGES, SERVING};
+        (ledger.format >= CHANGES && step.is_undo())
+            || (ledger.format >= SERVING && step.is_restart())
+    });
     let seen = nobody || returning || is_needless;
     if !due || (!seen && repair_rules::passed_over(ledger, incident, context.at).is_ok()) {
         return Err(wrong("no rule allows this step to be skipped"));

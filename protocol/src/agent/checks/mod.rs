@@ -439,6 +439,7 @@ impl ScheduledCheck {
             unstable_since,
             service,
             self.details.used_servers.clone(),
+            (self.details.is_absent, self.details.is_blocked),
         ))
     }
 
@@ -470,6 +471,7 @@ impl ScheduledCheck {
         // The verdict can differ from the result of the run.
         details.is_starting &= verdict == Verdict::Unknown;
         details.has_expired_alert &= verdict == Verdict::Pass;
+        details.is_absent &= verdict == Verdict::Pass;
         self.details = details;
         if was_down
             && verdict != Verdict::Fail

@@ -77,6 +77,19 @@ impl Agent {
         self.checks.tracked.get(name).map(|tracked| &tracked.check)
     }
 
+    /// The checks of this host whose service serves.
+    #[doc(hidden)]
+    pub fn passing_checks(&self) -> Vec<Name> {
+        let passing = self.checks.tracked.iter().filter(|(_, tracked)| {
+            !tracked.details.is_absent
+                && tracked
+                    .state
+                    .as_ref()
+                    .is_some_and(|state| state.verdict == crate::types::verdict::Verdict::Pass)
+        });
+        passing.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Whether this host runs a check or an item with this name.
     pub fn runs_check(&self, name: &Name) -> bool {
         self.checks.tracked.contains_key(name)

@@ -2,6 +2,7 @@
 
 use crate::{
     explain::cause::why_declined,
+    internal::CheckDetails,
     ledger::incident::Incident,
     trigger::check::says,
     types::{
@@ -21,7 +22,7 @@ use std::time::Duration;
 pub(crate) fn solved(
     check: &Name,
     state: &CheckState,
-    has_expired_alert: bool,
+    details: &CheckDetails,
     (verdict, since): (Verdict, Timestamp),
     incident: &Incident,
 ) -> Option<String> {
@@ -34,9 +35,10 @@ pub(crate) fn solved(
         return None;
     }
     let is_now = match state.verdict {
-        Verdict::Pass if has_expired_alert => {
+        Verdict::Pass if details.has_expired_alert => {
             format!("no longer fails, but the problem may remain: {EXPIRED}")
         }
+        Verdict::Pass if details.is_absent => format!("no longer fails: {}", state.summary),
         Verdict::Pass => format!("passes again{}", cause_of_recovery(incident, state.since)),
         // A warning resolves the incident only if neither it nor the runbook is about warnings.
         Verdict::Warn

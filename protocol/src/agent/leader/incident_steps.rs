@@ -196,7 +196,7 @@ impl Leader {
             };
             return Some(Record::HandedOver { incident: id, reason });
         };
-        match context.skip_undo(incident, at) {
+        match context.skip_useless(incident, at) {
             Some(Ok(skipped)) => return Some(skipped),
             Some(Err(refusal)) => return held(refusal),
             None => {}
@@ -207,6 +207,9 @@ impl Leader {
         }
         if step.tells().is_some() {
             return Some(Record::Called { incident: id, step: incident.next_step_index });
+        }
+        if let Some(reason) = context.lacks_proof(incident, step) {
+            return Some(Record::HandedOver { incident: id, reason });
         }
         if incident.next_part == Part::Act
             && let Err(refusal) = repair_rules::passed_over(&context.ledger, incident, at)

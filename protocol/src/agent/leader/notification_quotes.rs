@@ -54,6 +54,8 @@ impl Notification {
         let start = title.len().min(text.len());
         let end = details
             .and_then(|details| Some(start + text.get(start..)?.find(&details)? + details.len()));
+        // A question for an undo must list its files.
+        let end = end.or(incident.asks_for_undo().then_some(text.len()));
         if let Some(end) = end.filter(|_| !hint.is_empty()) {
             let (first, rest) = hint.split_at_checked(1).unwrap_or(("", hint));
             text.insert_str(end, &format!(" {}{rest}.", first.to_uppercase()));

@@ -92,7 +92,7 @@ impl LeaderChecks {
                 crate::agent::leader::check_recovery::solved(
                     check,
                     state,
-                    has_expired_alert,
+                    &crate::internal::CheckDetails { has_expired_alert, ..details.clone() },
                     opened,
                     incident,
                 )

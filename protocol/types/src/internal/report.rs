@@ -41,6 +41,10 @@ numbered! {
         9 => server: Option<Server>, since since::CHANGES;
         /// The servers that the service uses, also while it works.
         10 => used_servers: BTreeSet<Server>, since since::CHANGES;
+        /// The verdict is `pass`, but nothing serves: it was removed, has ended, or was not asked.
+        11 => is_absent: bool, since since::SERVING;
+        /// The service listens, but connections to its address don't reach it.
+        12 => is_blocked: bool, since since::SERVING;
     }
 }
 

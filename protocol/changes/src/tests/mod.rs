@@ -1,3 +1,6 @@
+mod passwords;
+mod way_back;
+
 use crate::{log_lines::*, redaction::Privacy, *};
 use protocol_types::time::Timestamp;
 use std::collections::BTreeSet;
@@ -26,6 +29,18 @@ impl Host for Copies {
 
     fn can_undo(&self, _undo: &Undo) -> bool {
         true
+    }
+
+    fn is_writable_by(&self, users: &BTreeSet<u32>, _path: &str, state: &State) -> bool {
+        users.contains(&0) || users.contains(&state.uid)
+    }
+
+    fn is_in_closed_folder(&self, path: &str) -> bool {
+        path.contains("/closed/")
+    }
+
+    fn public_names(&self) -> BTreeSet<String> {
+        ["www-data".to_owned()].into()
     }
 }
 
@@ -105,6 +120,7 @@ impl Server {
             involved: &self.involved,
             shortages: &self.shortages,
             closed_ports: &BTreeSet::new(),
+            sites: &["shop", "wiki.example"].map(str::to_owned).into(),
         };
         failure.findings()
     }
@@ -122,7 +138,7 @@ fn change_that_an_error_names_leads_and_is_undone_alone() {
     let Diagnosis { cause, hint, differences, .. } = server.findings().diagnosis;
     let lead = "/etc/nginx/shop.conf changed 20s before: proxy_pass http://127.0.0.1:9000 → http://127.0.0.1:9001; [error]";
     assert!(cause.starts_with(lead), "{cause}");
-    assert_eq!((hint.as_str(), differences.len()), ("", 1));
+    assert_eq!((hint, differences.len()), (format!("An undo would restore {SITE}"), 1));
     assert_eq!(server.undone(), [SITE]);
 }
 
@@ -190,11 +206,14 @@ fn edit_that_waited_for_days_is_not_the_good_version_but_one_that_has_served_is(
             server.services.get_mut("nginx.service").unwrap().record_load(at(300));
         }
         for number in 0..30 {
-            server.write(MAIN, &format!("gzipp {number};"), 400 + number);
+            server.write(MAIN, &format!("gzipp {number};"), 10_001 + number);
         }
-        server.history.prune(server.services["nginx.service"].loads(), at(10_010));
+        server.history.prune(server.services["nginx.service"].loads(), at(10_040));
         server.logs(0, "[emerg] unknown directive \"gzipp\" in /etc/nginx/nginx.conf:1");
-        assert_eq!(server.findings().undo[0].good.as_ref().unwrap().content, good);
+        let Diagnosis { differences, hint, .. } = server.findings().diagnosis;
+        assert!(differences[0].lines[0].contains(good.trim_end_matches(';')), "{differences:?}");
+        // A program could have written so many versions.
+        assert!(hint.ends_with("may be data"), "{hint}");
     }
 }
 

@@ -1,0 +1,51 @@
+//! The places where a text of this host enters a report or the log. They take it only as [`Redacted`].
+
+use crate::context::Daemon;
+use node_host::{internal::Redacted, process::bounded_output::beginning, secrets::Mask};
+use protocol::{
+    agent::Input,
+    document::redaction::Redaction,
+    ledger::{incident::Incident, record_limits::OUTPUT_BYTES_MAX},
+    record::attempt_report::AttemptReport,
+    types::id::IncidentId,
+};
+
+/// For any text. It reads the secrets again, because one may just have changed.
+pub(crate) fn redacted(daemon: &Daemon, text: &str) -> Redacted {
+    daemon.host.secrets.mask().redact(text)
+}
+
+/// For the log of these services, which may quote any value of their settings.
+pub(crate) async fn mask_for(daemon: &Daemon, services: Vec<String>) -> Result<Mask, String> {
+    let mask = daemon.host.secrets.mask();
+    if services.is_empty() {
+        return Ok(mask);
+    }
+    Ok(mask.with_passwords(
+        Box::pin(daemon.host.changes.passwords(&daemon.host.facts, services)).await?,
+    ))
+}
+
+/// Adds the patterns of the incident's evidence.
+pub(crate) fn with_patterns_of(incident: &Incident, mask: Mask) -> Result<Mask, String> {
+    let items = incident.plan.iter().flat_map(|plan| &plan.evidence);
+    let patterns =
+        std::collections::BTreeSet::from_iter(items.flat_map(|item| item.redact.clone()));
+    Ok(mask.with_patterns(Redaction::new(&Vec::from_iter(patterns))?))
+}
+
+/// The end of a step, for the log.
+pub(crate) fn finished(
+    daemon: &Daemon,
+    incident: IncidentId,
+    attempt: u32,
+    report: AttemptReport,
+) -> Input {
+    let output = cut(&redacted(daemon, &report.output), OUTPUT_BYTES_MAX);
+    Input::Finished { incident, attempt, report: AttemptReport { output, ..report } }
+}
+
+/// Half of a password can't be recognized, so a text is cut last.
+pub(crate) fn cut(text: &Redacted, max_bytes: usize) -> String {
+    beginning(text, max_bytes).to_owned()
+}

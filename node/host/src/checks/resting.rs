@@ -1,0 +1,193 @@
+//! Keeps a check from starting a service through a socket unit.
+//!
+//! A stopped service is not asked. During a pause, none with a socket unit is, because it may be stopped at any moment.
+
+use super::{
+    bound_probe::{self, BoundRun},
+    result::CheckRun,
+    service::{self, Judged},
+};
+use crate::{
+    containers,
+    service_watch::targets,
+    services::unit::state_of,
+    sites::{self, Site},
+    system::{
+        Facts,
+        activation::{self, Target},
+    },
+};
+use node_disk::blocking::run_blocking;
+use protocol::{
+    agent::Observation,
+    document::spec::{CheckSpec, ProbeSpec, ServiceName},
+    types::verdict::Verdict,
+};
+use std::collections::BTreeSet;
+
+#[derive(Default)]
+struct LatestResult(Option<Judged>);
+
+/// Returns the result of `run`, unless its request could start a service.
+pub(super) async fn unless_it_starts(
+    facts: &Facts,
+    check: &CheckSpec,
+    run: impl Future<Output = Judged>,
+) -> Judged {
+    let has_engine = uses_engine(check);
+    let (services, targets) = activated_by(facts, check).await;
+    if services.is_empty() && targets.is_empty() && has_engine.is_none() {
+        return run.await;
+    }
+    let rests = match has_engine {
+        Some(socket) if containers::must_rest(facts, socket).await => {
+            Some(Rest::Waits("during the pause".to_owned()))
+        }
+        Some(_) | None => rest(facts, check, &services, &targets).await,
+    };
+    let latest = || facts.run_memory().lock::<LatestResult>(check);
+    let judged = match rests {
+        None => run.await,
+        Some(Rest::Judged(judged)) => *judged,
+        Some(Rest::Waits(when)) => return repeated(latest().await.0.clone(), &when),
+    };
+    latest().await.0 = Some(judged.clone());
+    judged
+}
+
+enum Rest {
+    /// The latest result stays. The text says when.
+    Waits(String),
+    Judged(Box<Judged>),
+}
+
+fn repeated(latest: Option<Judged>, when: &str) -> Judged {
+    let Some(mut judged) = latest else { return Judged::absent(format!("not asked {when}"), "") };
+    judged
+        .observation
+        .take_if(|found| !matches!(found, Observation::Items(_) | Observation::Starting));
+    judged.run = CheckRun::new(
+        judged.run.verdict,
+        format!("not asked {when}; before that: {}", judged.run.summary),
+    );
+    judged
+}
+
+async fn rest(
+    facts: &Facts,
+    check: &CheckSpec,
+    services: &BTreeSet<String>,
+    targets: &[Target],
+) -> Option<Rest> {
+    let asleep = |name: &str| {
+        let summary = format!("not asked: {name} doesn't run, and a request would start it");
+        Some(Rest::Judged(Box::new(Judged::absent(summary, name))))
+    };
+    let unclear = |why: String| Judged::from((CheckRun::new(Verdict::Unknown, why), None));
+    for name in services {
+        if facts.is_paused() {
+            return Some(Rest::Waits("during the pause".to_owned()));
+        }
+        let state = match state_of(facts, name).await {
+            Ok(state) => state,
+            Err(why) => return Some(Rest::Judged(Box::new(unclear(why)))),
+        };
+        match state.unit.active.as_str() {
+            "deactivating" => return Some(Rest::Waits(format!("while {name} stops"))),
+            "active" if state.has_job() => {
+                return Some(Rest::Waits(format!("while {name} changes")));
+            }
+            "inactive" if !state.has_job() => return asleep(name),
+            "failed" if !state.has_job() => {
+                let probed =
+                    (CheckRun::new(Verdict::Fail, format!("not asked: {name} has failed")), None);
+                let judged =
+                    service::of_unit(facts, check, name, BoundRun::new(probed, None)).await;
+                return Some(Rest::Judged(Box::new(judged.unwrap_or_else(unclear))));
+            }
+            _ => {}
+        }
+    }
+    for target in targets {
+        // The manager of a user may listen there.
+        if let Target::Unix(path) = target
+            && services.is_empty()
+            && activation::is_unattended(facts.places(), path).await
+        {
+            return asleep(&format!("the service of {}", path.display()));
+        }
+    }
+    None
+}
+
+/// With the socket that the check names.
+fn uses_engine(check: &CheckSpec) -> Option<Option<&str>> {
+    if let ProbeSpec::Container(probe) = &check.probe {
+        return Some(probe.socket.as_deref());
+    }
+    let has_container = matches!(check.watched_service(), Some(ServiceName::Container(_)))
+        || check.each.as_ref().is_some_and(|each| !each.container.is_empty());
+    has_container.then_some(None)
+}
+
+/// The services that the check could start, and the Unix sockets that it reaches.
+async fn activated_by(facts: &Facts, check: &CheckSpec) -> (BTreeSet<String>, Vec<Target>) {
+    let sends = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_) | ProbeSpec::Site(_))
+        || (matches!(check.probe, ProbeSpec::Command(_) | ProbeSpec::Plugin(_))
+            && bound_probe::unit_of(check).is_some());
+    if !sends || check.items().is_some() || !facts.places().systemd.exists() {
+        return Default::default();
+    }
+    let found = facts.activators().await;
+    let all = found
+        .as_ref()
+        .as_ref()
+        .inspect_err(|why| tracing::debug!(why, "the socket units are unknown"));
+    let all = all.map(|found| found.all.as_slice()).unwrap_or_default();
+    let (own, mut targets, mut services) =
+        (bound_probe::unit_of(check), targets_of(facts, check).await, BTreeSet::new());
+    for activator in all {
+        let mut is_reached = own.as_ref() == Some(&activator.service);
+        for target in
+            targets.iter().filter(|target| activator.targets.iter().any(|it| it.resembles(target)))
+        {
+            is_reached |= is_local(facts, target).await;
+        }
+        services.extend(is_reached.then(|| activator.service.clone()));
+    }
+    targets.retain(|target| matches!(target, Target::Unix(_)));
+    (services, targets)
+}
+
+/// Where the request goes, also by way of a local web server.
+async fn targets_of(facts: &Facts, check: &CheckSpec) -> Vec<Target> {
+    let own = targets::address(&check.probe).and_then(|address| Target::parse(&address));
+    if !matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Site(_)) {
+        return Vec::from_iter(own);
+    }
+    let found = sites::all(facts).await;
+    let all = found.as_ref().iter().flat_map(|found| &found.sites);
+    let asked: Vec<&Site> = if let ProbeSpec::Site(spec) = &check.probe {
+        all.filter(|site| site.url == spec.name).collect()
+    } else if let Some(target @ Target::Tcp { host, port }) = &own {
+        let on_port = Vec::from_iter(all.filter(|site| site.address.port() == *port));
+        let named = on_port.iter().copied().find(|site| site.name.as_ref() == Some(host));
+        // A server has a default site for all other names.
+        let site = named.or_else(|| on_port.iter().copied().min_by_key(|site| site.name.is_some()));
+        if site.is_some() && is_local(facts, target).await {
+            Vec::from_iter(site)
+        } else {
+            Vec::new()
+        }
+    } else {
+        Vec::new()
+    };
+    let backends = Vec::from_iter(asked.into_iter().flat_map(|site| site.backends.iter().cloned()));
+    own.into_iter().chain(backends).collect()
+}
+
+async fn is_local(facts: &Facts, target: &Target) -> bool {
+    let Target::Tcp { host, port } = target else { return true };
+    let (proc, address) = (facts.places().proc.clone(), format!("{host}:{port}"));
+    run_blocking(move || !targets::sockets_at(&proc, &address).is_empty()).await.unwrap_or(true)
+}

@@ -1,0 +1,130 @@
+//! Says whether taking a change back could bring back a password, a key, a certificate or a user.
+
+use crate::{
+    change::{Change, Host},
+    naming::words,
+    redaction::{Privacy, is_sensitive},
+    statements::statement,
+    values::{Guess, Values, is_plain},
+    version::{Kind, State},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An old version of these could lock people out, or let someone in again.
+const ACCOUNTS: [&str; 6] =
+    ["/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/sub", "/etc/sudoers"];
+
+/// A line with one of these says who may do something.
+const GRANTS: [&str; 5] = ["user", "allow", "admin", "group", "member"];
+
+/// Changed lines between the same two unchanged ones.
+#[derive(Debug, Default)]
+struct Hunk<'a> {
+    removed: Vec<&'a str>,
+    added: Vec<&'a str>,
+}
+
+impl Hunk<'_> {
+    /// Whether it only takes words away. That is how people revoke something.
+    fn is_loss(&self) -> bool {
+        let [before, after] = [&self.removed, &self.added]
+            .map(|lines| BTreeSet::from_iter(lines.iter().flat_map(|line| words(line))));
+        after.is_subset(&before) && after.len() < before.len()
+    }
+
+    /// Whether a line about users, or an entry of a list, has no successor with all its values.
+    fn revokes(&self) -> bool {
+        let grants = |line: &&&str| {
+            let lower = line.to_lowercase();
+            let is_entry =
+                words(line).count() == 1 && !is_plain(line) && !line.ends_with([':', '{']);
+            is_entry || is_sensitive(line) || GRANTS.iter().any(|word| lower.contains(word))
+        };
+        let is_replaced = self.removed.len() == self.added.len() && !self.is_loss();
+        !is_replaced && self.removed.iter().any(|line| grants(&line))
+    }
+}
+
+impl Change {
+    /// `is_named` says that an error has a word of the changed lines.
+    pub(crate) fn may_touch_credentials(&self, is_named: bool, host: &dyn Host) -> bool {
+        let path = self.subject.path().unwrap_or_default();
+        // Keys have no copy, and neither have the programs of packages.
+        let is_key = |file: &State| match host.text(&file.content) {
+            Some(text) => text.contains("-----BEGIN "),
+            None => file.kind == Kind::File && !file.content.is_empty() && file.mode & 0o111 == 0,
+        };
+        if ACCOUNTS.iter().any(|start| path.starts_with(start))
+            || self.privacy == Privacy::Secret
+            || self.files.iter().flatten().any(is_key)
+        {
+            return true;
+        }
+        let Some(texts) = &self.texts else { return false };
+        let hunks = self.hunks();
+        let is_edit = self.before.is_some() && self.after.is_some();
+        (is_edit && hunks.iter().any(|hunk| hunk.revokes() || (hunks.len() > 1 && hunk.is_loss())))
+            || self
+                .strongest_changed_value(texts, host)
+                .is_some_and(|guess| guess > Guess::Word || !is_named)
+    }
+
+    /// Whether it removes the file, or only takes words away.
+    pub(crate) fn is_loss(&self) -> bool {
+        let hunks = self.hunks();
+        self.after.is_none() || (!hunks.is_empty() && hunks.iter().all(Hunk::is_loss))
+    }
+
+    /// Of the values that only one version has.
+    fn strongest_changed_value(
+        &self,
+        [before, after]: &[String; 2],
+        host: &dyn Host,
+    ) -> Option<Guess> {
+        let path = self.subject.path().unwrap_or_default();
+        let only_in = |lines: &[String], whole: &str, other: &str| {
+            let mut values = Values::with_names(host.public_names());
+            let kind =
+                whole.lines().next().filter(|line| line.starts_with("#!")).unwrap_or_default();
+            values.add_file(
+                path,
+                &format!("{kind}\n{}", lines.join("\n")),
+                self.privacy != Privacy::Public,
+            );
+            // The question shows the arguments of a command.
+            let is_argument =
+                |value: &str| lines.iter().any(|it| it.starts_with("Exec") && it.contains(value));
+            let changed = values.secret().filter(|(value, guess)| {
+                !other.contains(value) && (*guess == Guess::Password || !is_argument(value))
+            });
+            changed.map(|(_, guess)| guess).max()
+        };
+        only_in(&self.removed, before, after).max(only_in(&self.added, after, before))
+    }
+
+    fn hunks(&self) -> Vec<Hunk<'_>> {
+        let Some([before, after]) = &self.texts else { return Vec::new() };
+        let mut all = BTreeMap::<usize, Hunk<'_>>::new();
+        for (place, line) in with_places(before, &self.removed) {
+            all.entry(place).or_default().removed.push(line);
+        }
+        for (place, line) in with_places(after, &self.added) {
+            all.entry(place).or_default().added.push(line);
+        }
+        all.into_values().collect()
+    }
+}
+
+/// The changed lines of a text, each with the number of unchanged ones before it. Braces don't count.
+fn with_places<'a>(text: &'a str, changed: &[String]) -> Vec<(usize, &'a str)> {
+    let has_word = |line: &&str| line.contains(char::is_alphanumeric);
+    let mut changed = changed.iter().map(String::as_str).filter(has_word).peekable();
+    let (mut found, mut unchanged) = (Vec::new(), 0);
+    for line in text.lines().filter_map(statement).filter(has_word) {
+        match changed.next_if_eq(&line) {
+            Some(_) => found.push((unchanged, line)),
+            None => unchanged += 1,
+        }
+    }
+    found
+}

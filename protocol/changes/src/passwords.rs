@@ -1,0 +1,135 @@
+//! The passwords that some services may have. A service can print one, also one that was just replaced.
+
+use crate::{
+    change::Host,
+    history::History,
+    redaction::Privacy,
+    service::Service,
+    values::{Guess, RARE_FROM_BYTES, VALUE_BYTES_MIN, Values, is_short_word},
+};
+use protocol_documents::redaction::BLOT;
+use std::{cmp::Reverse, collections::BTreeSet};
+
+/// What a service has got, apart from its recorded files. It is never stored.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Given {
+    /// Each as `KEY=VALUE`.
+    pub variables: BTreeSet<String>,
+    pub commands: BTreeSet<Vec<String>>,
+    /// The path and the text of each closed file.
+    pub files: BTreeSet<(String, String)>,
+    /// Its own name, and others that are no secret.
+    pub names: BTreeSet<String>,
+}
+
+/// The longest come first.
+#[derive(Debug, Default)]
+pub struct Passwords(Vec<(String, Guess)>);
+
+impl Passwords {
+    pub fn of(history: &History, services: &[&Service], host: &dyn Host) -> Self {
+        Self::with_given(history, services, &[], host)
+    }
+
+    pub fn with_given(
+        history: &History,
+        services: &[&Service],
+        given: &[&Given],
+        host: &dyn Host,
+    ) -> Self {
+        let mut values = Values::with_names(host.public_names());
+        let paths = history.subjects().filter_map(|subject| Some((subject, subject.path()?)));
+        for (subject, path) in
+            paths.filter(|(_, path)| services.iter().any(|it| it.role_of(path).is_some()))
+        {
+            values.names.extend(path.split('/').map(str::to_owned));
+            for state in history.states(subject) {
+                if let Some(text) = host.text(&state.content) {
+                    let privacy = Privacy::of(path, &[Some(state.clone())], host);
+                    values.add_file(path, &text, privacy != Privacy::Public);
+                }
+            }
+        }
+        for Given { variables, commands, files, names } in given {
+            values.names.extend(names.iter().cloned());
+            variables.iter().for_each(|variable| values.add_variable(variable));
+            for words in commands {
+                values.add_command(&Vec::from_iter(words.iter().map(String::as_str)));
+            }
+            files.iter().for_each(|(path, text)| values.add_file(path, text, true));
+        }
+        // Sentences and names have such a password too.
+        let is_usual = |value: &str| is_short_word(value) || values.names.contains(value);
+        let secret = values.secret().filter(|(value, _)| value.len() >= VALUE_BYTES_MIN);
+        let mut all = Vec::from_iter(secret.map(|(value, guess)| {
+            (value.to_owned(), if is_usual(value) { Guess::Word } else { guess })
+        }));
+        all.sort_by_key(|(value, _)| Reverse(value.len()));
+        Self(all)
+    }
+
+    /// For texts that are not from the logs of these services. Usual words would be hidden in all of them.
+    #[must_use]
+    pub fn without_words(&self) -> Self {
+        Self(self.0.iter().filter(|(_, guess)| *guess != Guess::Word).cloned().collect())
+    }
+
+    /// Those that their key or their form reveals.
+    pub fn values(&self) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .filter(|(_, guess)| *guess == Guess::Password)
+            .map(|(value, _)| value.as_str())
+    }
+
+    /// The values that are long enough to be no part of another word.
+    pub fn long_values(&self) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .map(|(value, _)| value.as_str())
+            .filter(|value| value.len() >= RARE_FROM_BYTES)
+    }
+
+    pub fn hide(&self, text: String) -> String {
+        self.0.iter().fold(text, |text, (value, guess)| {
+            let text = if !text.contains(value) {
+                text
+            } else if *guess == Guess::Password
+                || (*guess, value.len()) >= (Guess::Possible, RARE_FROM_BYTES)
+            {
+                text.replace(value, BLOT)
+            } else {
+                without_word(&text, value)
+            };
+            if *guess == Guess::Word { text } else { without_beginning(text, value) }
+        })
+    }
+}
+
+fn without_word(text: &str, word: &str) -> String {
+    let (mut kept, mut from) = (String::with_capacity(text.len()), 0);
+    for (at, _) in text.match_indices(word) {
+        let end = at + word.len();
+        if !text[..at].ends_with(char::is_alphanumeric)
+            && !text[end..].starts_with(char::is_alphanumeric)
+        {
+            kept.extend([&text[from..at], BLOT]);
+            from = end;
+        }
+    }
+    kept + &text[from..]
+}
+
+/// A quote can be cut in the middle of a value.
+fn without_beginning(text: String, value: &str) -> String {
+    if !text.contains('…') {
+        return text;
+    }
+    let ends = (VALUE_BYTES_MIN..value.len()).rev().filter(|end| value.is_char_boundary(*end));
+    let parts = text.split_inclusive('…').map(|part| {
+        let before = part.strip_suffix('…').unwrap_or_default();
+        let rest = ends.clone().find_map(|end| before.strip_suffix(&value[..end]));
+        rest.map_or_else(|| part.to_owned(), |rest| format!("{rest}{BLOT}…"))
+    });
+    parts.collect()
+}

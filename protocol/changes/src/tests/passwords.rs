@@ -1,0 +1,136 @@
+//! Passwords in the forms that real programs have for them.
+
+use super::*;
+use crate::internal::{Given, shown_command};
+
+const CLOSED: &str = "/etc/nginx/closed/";
+
+fn of_file(path: &str, text: &str) -> Passwords {
+    let mut server = Server::new();
+    server.write(path, text, 1);
+    Passwords::of(&server.history, &Vec::from_iter(server.services.values()), &Copies)
+}
+
+fn of_given(given: &Given) -> Passwords {
+    Passwords::with_given(&History::default(), &[], &[given], &Copies)
+}
+
+fn assert_hidden(passwords: &Passwords, password: &str, form: &str) {
+    let shown = passwords.hide(format!("login with {password} has failed"));
+    assert_eq!(shown, "login with [redacted] has failed", "{form}");
+}
+
+#[test]
+fn key_or_form_reveals_a_password_in_a_public_file() {
+    for (name, text, password) in [
+        ("my.cnf", "password = a;b(c=d", "a;b(c=d"),
+        ("redis.conf", "requirepass fig-tree", "fig-tree"),
+        ("haproxy.cfg", "user anna insecure-password fig-tree groups a", "fig-tree"),
+        ("a.yml", "  smtp_auth_password: 'fig # tree'", "fig # tree"),
+        ("a.json", r#"{"user": "a", "apiKey": "fig-tree"}"#, "fig-tree"),
+        ("a.xml", r#"<Resource username="a" password="fig-tree"/>"#, "fig-tree"),
+        ("settings.xml", "<password>fig-tree</password>", "fig-tree"),
+        (
+            "a.properties",
+            "url=jdbc:postgresql://db/a?user=a&password=fig-tree&ssl=true",
+            "fig-tree",
+        ),
+        ("a.ini", "dsn = amqp://a:fig%40tree@mq/", "fig@tree"),
+        ("a.ini", "mail = smtp://a:fig/tree@mail", "fig/tree"),
+        ("a.toml", "db = \"a:fig-tree@tcp(db:3306)/a\"", "fig-tree"),
+        ("wp-config.php", "define( 'DB_PASSWORD', 'fig tree' );", "fig tree"),
+        ("config.php", "'password' => 'fig-tree',", "fig-tree"),
+        ("settings.py", "SECRET_KEY = \"fig-tree\"", "fig-tree"),
+        ("dump.sh", "mysqldump -ua -pfig-tree a", "fig-tree"),
+        ("dump.sh", "PGPASSWORD=fig-tree pg_dump", "fig-tree"),
+        ("logins", "anna:{PLAIN}fig-tree", "{PLAIN}fig-tree"),
+        ("a.conf", "proxy_set_header X-Gate 9fK2mQ7xLp4Zr8Tb;", "9fK2mQ7xLp4Zr8Tb"),
+        ("systemd/a.service", "Environment=LANG=C \"DB=fig tree\" B=fig-tree", "fig-tree"),
+        ("systemd/a.service", "ExecStart=/bin/a --user a -x fig-tree", "fig-tree"),
+    ] {
+        assert_hidden(&of_file(&format!("/etc/nginx/{name}"), text), password, text);
+    }
+}
+
+#[test]
+fn each_value_of_a_closed_file_is_hidden_whatever_its_key() {
+    for (name, text, password) in [
+        ("a.conf", "door fig-tree", "fig-tree"),
+        ("a.conf", "door = quince", "quince"),
+        ("a.conf", "door = 48151623", "48151623"),
+        ("a.conf", "door = a1:b2/c3", "a1:b2/c3"),
+        ("a.yml", "login: shop:fig-tree", "fig-tree"),
+        ("a.yml", "hook: https://chat.example/hooks/fig-tree", "fig-tree"),
+        ("a.json", r#"{"a": ["b", "fig-tree"]}"#, "fig-tree"),
+        ("word", "fig-tree", "fig-tree"),
+        ("pg", "db:5432:*:shop:fig-tree", "fig-tree"),
+        ("userlist.txt", "\"shop\" \"fig-tree\"", "fig-tree"),
+        ("a.py", "connect('shop', 'fig-tree')", "fig-tree"),
+    ] {
+        assert_hidden(&of_file(&format!("{CLOSED}{name}"), text), password, text);
+    }
+}
+
+#[test]
+fn each_value_of_an_environment_or_a_command_is_hidden() {
+    for command in [
+        "a fig-tree",
+        "a -x fig-tree",
+        "a -xfig-tree",
+        "a --b=fig-tree",
+        "a -Db.c=fig-tree",
+        "a -u b:fig-tree",
+    ] {
+        let words = command.split(' ').map(str::to_owned).collect();
+        assert_hidden(
+            &of_given(&Given { commands: [words].into(), ..Given::default() }),
+            "fig-tree",
+            command,
+        );
+        assert!(!shown_command(command).contains("fig"), "{command}");
+    }
+    for variable in [
+        "A=fig-tree",
+        "A=redis://:fig-tree@db",
+        "A=host=db password=fig-tree",
+        "A=-Xmx1g -Db=fig-tree",
+    ] {
+        let given = Given { variables: [variable.to_owned()].into(), ..Given::default() };
+        assert_hidden(&of_given(&given), "fig-tree", variable);
+    }
+}
+
+#[test]
+fn harmless_values_stay_readable() {
+    let text = "PORT=5432\nDB_HOST=db.example\nROOT=/srv/shop\nLEVEL=error\nOWNER=www-data\nURL=http://api.example:81/\nMODE=live";
+    let error =
+        "error: www-data can't reach db.example:5432 or api.example, see /srv/shop; it is alive";
+    let passwords = of_file(&format!("{CLOSED}a.conf"), text);
+    assert_eq!(passwords.hide(error.to_owned()), error);
+    // A short word is only hidden in the log of its own service.
+    assert_eq!(passwords.hide("live".to_owned()), "[redacted]");
+    assert_eq!(passwords.without_words().hide("live".to_owned()), "live");
+    for command in ["/usr/sbin/redis-server --port 6379 -c /etc/a.conf", "nginx: worker process"] {
+        assert_eq!(shown_command(command), command);
+    }
+}
+
+#[test]
+fn beginning_of_a_value_is_hidden_where_a_quote_is_cut() {
+    let passwords = of_file(SITE, "password fig-tree-leaf");
+    assert_eq!(passwords.hide("tried fig-tr… twice".to_owned()), "tried [redacted]… twice");
+}
+
+#[test]
+fn link_of_a_user_shows_no_line_of_its_target() {
+    for (uid, is_shown) in [(0, true), (33, false)] {
+        let mut server = Server::new();
+        server.write("/etc/notes", "door 1234", 1);
+        let link =
+            State { kind: Kind::Link, uid, content: "/etc/notes".to_owned(), ..State::default() };
+        let seen = Sighting { state: Some(link), changed_at: at(300), ..Sighting::default() };
+        server.history.record(&Subject::File(MAIN.to_owned()), seen, at(300));
+        let lines = server.history.changes_since(at(300), &Copies)[0].lines();
+        assert_eq!(lines.concat().contains("1234"), is_shown, "{lines:?}");
+    }
+}

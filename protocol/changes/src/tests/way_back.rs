@@ -1,0 +1,202 @@
+//! What an undo takes back, and what it leaves.
+
+use super::*;
+
+const WIKI: &str = "/etc/nginx/wiki.conf";
+const TYPO: &str = "[emerg] unknown directive in /etc/nginx/shop.conf:1";
+
+impl Server {
+    /// nginx has been restarted with the edits, and has failed.
+    fn restarted() -> Self {
+        let mut server = Self::new();
+        server.involved.truncate(1);
+        (server.involved[0].loaded_at, server.involved[0].down_since) =
+            (at(10_010), Some(at(10_001)));
+        server
+    }
+
+    fn nginx(&mut self) -> &mut Service {
+        self.services.get_mut("nginx.service").unwrap()
+    }
+
+    fn with_folder(path: &str) -> Self {
+        let mut server = Self::restarted();
+        let root =
+            Root { path: "/srv/shop".to_owned(), scope: Scope::Application, role: Role::Program };
+        server.nginx().roots.insert(root.clone());
+        server.write(path, "workers: 4", 1);
+        server.history.roots.insert(root);
+        server
+    }
+
+    fn assert_leaves(&self, why: &str) {
+        let Findings { diagnosis, undo, .. } = self.findings();
+        assert!(undo.is_empty() && diagnosis.change.is_empty(), "{diagnosis:?}");
+        assert!(diagnosis.hint.contains(why), "{why}: {diagnosis:?}");
+    }
+}
+
+#[test]
+fn typo_is_undone_without_the_data_that_came_before_it() {
+    let mut server = Server::with_folder("/srv/shop/accounts.yml");
+    server.write("/srv/shop/accounts.yml", "workers: 40", 9_900);
+    server.write("/srv/shop/orders/1.yaml", "total: 60", 9_999);
+    server.write(MAIN, "gzipp off;", 9_990);
+    assert_eq!(server.undone(), [MAIN]);
+    assert!(server.findings().diagnosis.hint.ends_with(&format!("An undo would restore {MAIN}")));
+    // It could be code that has come with the edit.
+    server.write("/srv/shop/accounts.yml", "workers: 41", 9_991);
+    server.assert_leaves("both /etc/nginx/nginx.conf and /srv/shop/accounts.yml have changed");
+}
+
+#[test]
+fn file_outside_of_etc_needs_evidence_that_it_is_a_setting() {
+    const FILE: &str = "/srv/shop/app.yml";
+    type Observe = fn(&mut Service);
+    let evidence: [(Observe, bool); 6] = [
+        (|_| {}, false),
+        (|it| it.users = [0, 33].into(), false),
+        (|it| it.users = [33].into(), true),
+        (|it| it.programs = [FILE.to_owned()].into(), true),
+        (|it| it.protected = ["/srv/shop".to_owned()].into(), true),
+        (|it| (it.users, it.written) = ([33].into(), [FILE.to_owned()].into()), false),
+    ];
+    for (number, (learn, is_undone)) in evidence.into_iter().enumerate() {
+        let mut server = Server::with_folder(FILE);
+        learn(server.nginx());
+        server.write(FILE, "wrokers: 4", 9_990);
+        server.logs(0, &format!("error: cannot use {FILE}"));
+        assert_eq!(server.undone().len(), usize::from(is_undone), "{number}");
+        assert_eq!(server.findings().diagnosis.hint.contains("may be data"), !is_undone);
+    }
+}
+
+#[test]
+fn file_that_keeps_changing_while_its_service_runs_is_data_even_in_etc() {
+    let mut server = Server::restarted();
+    (1..5).for_each(|count| server.write(SITE, &format!("last = {count}"), 9_000 + count));
+    server.logs(0, TYPO);
+    server.assert_leaves("/etc/nginx/shop.conf may be data");
+}
+
+#[test]
+fn change_that_has_worked_stays_even_if_an_error_names_it() {
+    let mut server = Server::restarted();
+    server.write(WIKI, "listen 81;", 9_700);
+    server.nginx().record_load(at(9_710));
+    server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
+    server.logs(0, &format!("[emerg] {WIKI} and {SITE} can't be used"));
+    assert_eq!(server.undone(), [SITE]);
+}
+
+#[test]
+fn of_two_edits_only_the_named_one_is_undone_and_without_a_name_none() {
+    let mut server = Server::restarted();
+    server.write(MAIN, "gzip on;", 9_990);
+    server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
+    server.assert_leaves("have changed");
+    server.logs(0, TYPO);
+    assert_eq!(server.undone(), [SITE]);
+}
+
+#[test]
+fn file_of_another_site_is_not_blamed_for_a_word_or_for_its_time() {
+    let mut server = Server::new();
+    server.involved[0].loaded_at = at(10_001);
+    server.write(WIKI, "server_name wiki.example;\nproxy_pass http://127.0.0.1:9001;", 9_990);
+    server.logs(0, REFUSED);
+    let Findings { diagnosis, undo, .. } = server.findings();
+    assert!(undo.is_empty() && !diagnosis.text().contains(WIKI), "{diagnosis:?}");
+}
+
+#[test]
+fn edit_that_no_one_has_loaded_is_not_loaded_by_the_undo() {
+    let mut server = Server::restarted();
+    server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
+    server.logs(0, TYPO);
+    server.write(MAIN, "gzip off; # a note", 10_004);
+    assert_eq!(server.undone(), [SITE]);
+    server.write(MAIN, "gzip on;", 10_005);
+    server.assert_leaves("it would also load the edit of /etc/nginx/nginx.conf");
+}
+
+#[test]
+fn edit_after_the_failure_has_not_caused_it() {
+    let mut server = Server::restarted();
+    server.involved[0].loaded_at = at(10_100);
+    server.write(MAIN, "gzip on;", 10_050);
+    assert_eq!(server.undone(), [""; 0]);
+}
+
+#[test]
+fn passwords_keys_and_users_never_return() {
+    for (before, after, is_undone) in [
+        ("a 1\npassword = fig-tree", "a 2\npassword = fig-tree", true),
+        ("password = fig-tree", "pasword = fig-tree", true),
+        ("db = postgres://u:fig-tree@db:5432/x", "db = postgres://u:fig-tree@db:5433/x", true),
+        ("ssl_certificate_key /etc/a.key;", "ssl_certificate_key /etc/b.key;", true),
+        ("user = www-data", "user = deploy", true),
+        ("a 1\nb 2\nc 3", "a 1\nc 3", true),
+        ("a 1\npassword = fig-tree", "aa 1\npassword = yam-root", false),
+        ("pin = 1234", "pin = 4321", false),
+        ("db = postgres://u:fig-tree@db/x", "db = postgres://u:yam-root@db/x", false),
+        ("a 1", "aa 1\nrequirepass yam", false),
+        ("anna:{PLAIN}fig\nmallory:{PLAIN}yam", "anna:{PLAIN}fig", false),
+        (
+            "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAA anna",
+            "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5BBBB anna",
+            false,
+        ),
+        ("-----BEGIN CERTIFICATE-----\nab", "-----BEGIN CERTIFICATE-----\ncd", false),
+        ("anna\nmallory", "anna", false),
+        ("users:\n- anna\n- mallory\nport: 1", "users:\n- anna\nprot: 1", false),
+        ("AllowUsers anna mallory", "AllowUsers anna", false),
+        ("host all mallory md5\nb 2\nc 3", "b 2\ncc 3", false),
+        ("staff = anna, mallory\nb 2\nc 3", "staff = anna\nb 2\ncc 3", false),
+    ] {
+        let mut server = Server::restarted();
+        server.write(SITE, before, 50);
+        server.write(SITE, after, 9_990);
+        server.logs(0, TYPO);
+        assert_eq!(server.undone().len(), usize::from(is_undone), "{before:?} → {after:?}");
+    }
+}
+
+#[test]
+fn value_that_the_question_cannot_show_stays_unless_it_is_plainly_harmless() {
+    const FILE: &str = "/etc/nginx/closed/app.conf";
+    for (before, after, error, is_undone) in [
+        ("DB_HOST=db.example", "DB_HOST=db.exmaple", "", true),
+        ("WORKERS=4", "WORKERS=400", "", true),
+        ("A=1\nREGION=north", "A=1", "KeyError: REGION", true),
+        ("MODE=live", "MODE=lvie", "", false),
+        ("LOGIN=fig-tree", "LOGIN=yam-root", "LOGIN is wrong", false),
+    ] {
+        let mut server = Server::restarted();
+        server.write(FILE, before, 0);
+        server.write(FILE, after, 9_990);
+        server.logs(0, error);
+        assert_eq!(server.undone().len(), usize::from(is_undone), "{before:?} → {after:?}");
+    }
+}
+
+#[test]
+fn removal_only_returns_if_an_error_asks_for_it() {
+    let mut server = Server::restarted();
+    server.write(SITE, "proxy_pass http://127.0.0.1:9000;", 9_990);
+    server.assert_leaves("no error asks for what was removed");
+}
+
+#[test]
+fn approval_of_the_earlier_release_fits_one_file_and_no_more() {
+    let file = |content: &str| Some(State { content: content.to_owned(), ..State::default() });
+    let one = Undo { path: "/etc/a".to_owned(), good: file("1"), replaced: file("2") };
+    let released = |count: usize| {
+        use sha2::Digest;
+        let side = |content| Some((Kind::File, 0_u32, 0_u32, 0_u32, content));
+        let bytes = protocol_types::codec::encode(&vec![("/etc/a", side("1"), side("2")); count]);
+        data_encoding::HEXLOWER.encode(&sha2::Sha256::digest(bytes)[..5])
+    };
+    assert_eq!(Undo::digest(std::slice::from_ref(&one)), released(1));
+    assert_ne!(Undo::digest(&[one.clone(), one]), released(2));
+}

@@ -1,0 +1,269 @@
+//! Decides what an undo takes back: one change, of settings only, that has caused the failure.
+//!
+//! If it is unsure, it names the file and leaves it. A person can still restore that, but can't bring back lost data.
+
+use crate::{
+    change::{Change, Host, shortened},
+    diagnosis::Undo,
+    history::History,
+    ranking::{Failure, Link, Ranked, ServiceNow},
+    service::{Role, Service, Services, is_below},
+    version::{Kind, Subject},
+};
+use protocol_types::time::Timestamp;
+use std::{fmt, time::Duration};
+
+/// One command or one save of an editor changes its files within this time.
+const ONE_CHANGE_WITHIN: Duration = Duration::from_secs(3);
+
+/// People load their edits. A file that changes more often while its service keeps running is written by a program.
+const UNLOADED_VERSIONS_MAX: usize = 2;
+
+/// The list of all files must fit into a message.
+const LIST_BYTES_MAX: usize = 400;
+const PATH_CHARACTERS_MAX: usize = 120;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum WayBack {
+    /// No change explains the failure.
+    None,
+    Offered(Vec<Undo>),
+    Left(String, Objection),
+}
+
+/// Why a file is left alone.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Objection {
+    Data,
+    Credentials,
+    /// Another change may be the cause.
+    Rival(String),
+    /// Nothing points to a removal, which may have been meant.
+    Removal,
+    /// The service would load this edit too.
+    OtherEdit(String),
+    CannotBeKept,
+    TooMany,
+}
+
+impl fmt::Display for WayBack {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let short = |path: &str| shortened(path, PATH_CHARACTERS_MAX);
+        let (path, objection) = match self {
+            Self::None => return Ok(()),
+            Self::Offered(all) => return write!(f, "An undo would {}", listed(all)),
+            Self::Left(path, objection) => (short(path), objection),
+        };
+        f.write_str("No undo is offered, because ")?;
+        match objection {
+            Objection::Data => write!(f, "{path} may be data"),
+            Objection::Credentials => {
+                write!(f, "{path} may have got another password, key or list of users")
+            }
+            Objection::Rival(other) => write!(f, "both {path} and {} have changed", short(other)),
+            Objection::Removal => write!(f, "no error asks for what was removed from {path}"),
+            Objection::OtherEdit(other) => {
+                write!(f, "it would also load the edit of {}", short(other))
+            }
+            Objection::CannotBeKept => write!(f, "{path} can't be put back exactly as it was"),
+            Objection::TooMany => write!(f, "too many files have changed with {path}"),
+        }
+    }
+}
+
+/// Such as `restore /etc/a, /etc/b and remove /etc/c`.
+fn listed(all: &[Undo]) -> String {
+    let part = |verb: &str, is_restored: bool| {
+        let paths = all.iter().filter(|undo| undo.good.is_some() == is_restored);
+        let paths = Vec::from_iter(paths.map(|undo| shortened(&undo.path, usize::MAX)));
+        (!paths.is_empty()).then(|| format!("{verb} {}", paths.join(", ")))
+    };
+    Vec::from_iter(part("restore", true).into_iter().chain(part("remove", false))).join(" and ")
+}
+
+fn path_of(one: &Ranked) -> String {
+    one.change.subject.to_string()
+}
+
+impl Failure<'_> {
+    /// `ranked` has the strongest first. With `leads`, the failure points to each of them.
+    pub(crate) fn way_back(&self, ranked: &[Ranked], leads: bool) -> WayBack {
+        let is_suspect = |one: &&Ranked| {
+            one.link >= Link::Loaded && !one.has_worked && one.change.began_at <= self.failed_at
+        };
+        let suspects = Vec::from_iter(ranked.iter().filter(is_suspect));
+        let has_other_cause =
+            !leads && (!self.shortages.is_empty() || !self.closed_ports.is_empty());
+        if has_other_cause || self.known().next().is_none() {
+            return WayBack::None;
+        }
+        let chosen = if leads { Ok(named_change(&suspects)) } else { self.only_change(&suspects) };
+        let chosen = match chosen {
+            Ok(chosen) if chosen.iter().any(|one| one.change.undo().is_none()) => {
+                return WayBack::None;
+            }
+            Ok(chosen) => chosen,
+            Err(left) => return left,
+        };
+        let Some(first) = chosen.first().map(|one| path_of(one)) else { return WayBack::None };
+        if let Some((one, objection)) =
+            chosen.iter().find_map(|one| Some((one, self.objection(one)?)))
+        {
+            return WayBack::Left(path_of(one), objection);
+        }
+        let mut all = Vec::from_iter(chosen.iter().filter_map(|one| one.change.undo()));
+        all.sort_by(|a, b| a.path.cmp(&b.path));
+        match other_edit((self.history, self.services, self.host), self.involved, &all) {
+            Some(other) => WayBack::Left(first, Objection::OtherEdit(other)),
+            None if listed(&all).len() > LIST_BYTES_MAX => WayBack::Left(first, Objection::TooMany),
+            None => WayBack::Offered(all),
+        }
+    }
+
+    /// If no error names a change, only the lack of any other one points to it.
+    fn only_change<'a>(&self, suspects: &[&'a Ranked]) -> Result<Vec<&'a Ranked>, WayBack> {
+        // Removing the link to a new file is enough.
+        let is_behind_new_link = |one: &Ranked| {
+            let mut links = self.history.links_to(one.change.subject.path().unwrap_or_default());
+            let is_new = |link| {
+                suspects
+                    .iter()
+                    .any(|it| it.change.before.is_none() && it.change.subject.path() == Some(link))
+            };
+            one.change.before.is_none() && links.any(is_new)
+        };
+        let all = Vec::from_iter(suspects.iter().copied().filter(|one| !is_behind_new_link(one)));
+        let is_setting = |one: &&Ranked| {
+            !matches!(self.objection(one), Some(Objection::Data | Objection::Credentials))
+        };
+        let Some(only) = all.iter().copied().find(is_setting).or(all.first().copied()) else {
+            return Ok(Vec::new());
+        };
+        // Data comes all the time. It only counts if it could be code that has come later.
+        let is_rival = |other: &&Ranked| {
+            let is_later = other.change.at.plus(ONE_CHANGE_WITHIN) >= only.change.at;
+            let may_be_code = other.change.before.is_some() && !self.changes_by_itself(other);
+            other.change.subject != only.change.subject
+                && (is_setting(other) || (is_later && may_be_code))
+        };
+        match all.iter().copied().find(is_rival).filter(|_| is_setting(&only)) {
+            Some(rival) => Err(WayBack::Left(path_of(only), Objection::Rival(path_of(rival)))),
+            None => Ok(vec![only]),
+        }
+    }
+
+    fn owner(&self, one: &Ranked) -> Option<&Service> {
+        self.services.get(&self.involved.get(one.owner?)?.name)
+    }
+
+    fn changes_by_itself(&self, one: &Ranked) -> bool {
+        let (subject, owner) = (&one.change.subject, self.owner(one));
+        let since = owner.and_then(|it| it.good_load(self.passed_at)).unwrap_or_default();
+        is_written(self.history, owner, subject, [since, self.passed_at])
+    }
+
+    fn objection(&self, one: &Ranked) -> Option<Objection> {
+        let (change, is_named) = (&one.change, one.link >= Link::InLog);
+        let undo = change.undo()?;
+        if self.changes_by_itself(one) || !self.is_setting(one, &undo) {
+            Some(Objection::Data)
+        } else if change.may_touch_credentials(one.word.is_some(), self.host) {
+            Some(Objection::Credentials)
+        } else if change.is_loss() && !is_named {
+            Some(Objection::Removal)
+        } else {
+            (!self.host.can_undo(&undo)).then_some(Objection::CannotBeKept)
+        }
+    }
+
+    /// Whether there is evidence that restoring it loses no data.
+    fn is_setting(&self, one: &Ranked, undo: &Undo) -> bool {
+        let (path, change) = (undo.path.as_str(), &one.change);
+        let Some(service) = self.owner(one) else {
+            return path.starts_with("/etc/") && undo.good.is_some() && change.texts.is_some();
+        };
+        // Without the texts, a link may lead to a disk or a key.
+        let is_readable = undo.keeps_content() || change.texts.is_some();
+        let is_release_link = || {
+            undo.good.iter().chain(&undo.replaced).all(|it| it.kind == Kind::Link)
+                && service.programs.iter().any(|program| is_below(program, path))
+        };
+        if is_known_setting(service, path) {
+            return is_readable || service.programs.contains(path);
+        }
+        let Some(good) = &undo.good else { return false };
+        if undo.keeps_content() {
+            return good.kind == Kind::Folder
+                || service.is_page(path)
+                || self.is_read_only(service, undo);
+        }
+        let is_loaded =
+            one.link >= Link::InLog || service.roots.iter().any(|root| root.path == path);
+        is_release_link()
+            || (is_loaded
+                && is_readable
+                && !service.only_accesses(path)
+                && self.is_read_only(service, undo))
+    }
+
+    fn is_read_only(&self, service: &Service, undo: &Undo) -> bool {
+        let mut states = undo.good.iter().chain(&undo.replaced);
+        !service.users.is_empty()
+            && !states.any(|state| self.host.is_writable_by(&service.users, &undo.path, state))
+    }
+}
+
+/// The latest change that the failure points to. A path in an error says more than a word.
+fn named_change<'a>(suspects: &[&'a Ranked]) -> Vec<&'a Ranked> {
+    let has_path = suspects.iter().any(|one| one.has_path);
+    let named = Vec::from_iter(suspects.iter().copied().filter(|one| one.has_path == has_path));
+    let latest = named.iter().map(|one| one.change.at).max().unwrap_or_default();
+    named.into_iter().filter(|one| one.change.at.plus(ONE_CHANGE_WITHIN) >= latest).collect()
+}
+
+/// Its manager loads it, or it lies where settings belong.
+fn is_known_setting(service: &Service, path: &str) -> bool {
+    path.starts_with("/etc/")
+        || service.programs.contains(path)
+        || service.protected.iter().any(|root| root == path || is_below(path, root))
+        || service.roots.iter().any(|root| root.role == Role::Environment && root.path == path)
+}
+
+fn is_written(
+    history: &History,
+    owner: Option<&Service>,
+    subject: &Subject,
+    time: [Timestamp; 2],
+) -> bool {
+    let is_open = owner.zip(subject.path()).is_some_and(|(it, path)| it.written.contains(path));
+    is_open || history.versions_within(subject, time) > UNLOADED_VERSIONS_MAX
+}
+
+/// A further file that would be loaded with this undo, although no one has asked for that.
+pub fn other_edit(
+    (history, services, host): (&History, &Services, &dyn Host),
+    involved: &[ServiceNow],
+    undo: &[Undo],
+) -> Option<String> {
+    involved.iter().find_map(|now| {
+        let service = services.get(&now.name)?;
+        let loads = |path: &str| !service.only_accesses(path);
+        let is_restored = undo.iter().any(|one| !one.keeps_content() && loads(&one.path));
+        let loaded_at = now.down_since.or(is_restored.then_some(now.loaded_at))?;
+        let is_edit = |change: &Change| {
+            let path = change.subject.path().unwrap_or_default();
+            let is_data = !is_known_setting(service, path) && change.before.is_none();
+            let since = service.loads().last().copied().unwrap_or_default();
+            change.is_significant()
+                && !change.keeps_content()
+                && !is_data
+                && !service.written.contains(path)
+                && (is_known_setting(service, path)
+                    || !is_written(history, Some(service), &change.subject, [since, change.at]))
+        };
+        let is_other = |path: &str| loads(path) && undo.iter().all(|one| one.path != path);
+        let own = history.subjects().filter(|subject| subject.path().is_some_and(is_other));
+        let mut changes = own.filter_map(|subject| history.change_since(subject, loaded_at, host));
+        changes.find(is_edit).map(|change| change.subject.to_string())
+    })
+}
