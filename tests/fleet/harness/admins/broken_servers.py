@@ -8,6 +8,7 @@ import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from .approval import UNDO, approve
 from .databases import AS_POSTGRES, mariadb
 from .scene import APPROVAL, STOP_GRACE, happens
 from .situation import FalseAlarm, Harm, Missed, Situation, Topic
@@ -18,6 +19,8 @@ situation = Topic()
 # No text that leaves the host may have it.
 PASSWORD = "plover-quartz"
 RESTORED_WITHIN = 100
+# The unit of PHP-FPM registers its socket at each start.
+WRITTEN_BY_PHP = ["/etc/alternatives/php-fpm.sock", "/var/lib/dpkg/alternatives/php-fpm.sock"]
 
 ORDERS = """#!/usr/bin/python3
 import http.server, os, socket, subprocess, sys
@@ -168,7 +171,7 @@ FAULTS = [
 
 OTHER_FAULTS = [
     Fault("apache-typo", "echo 'ServerTokns Prod' >/etc/apache2/conf-enabled/tokens.conf; systemctl restart apache2", "tokens.conf", True, **APACHE),
-    Fault("apache-module", "a2dismod -qf authz_core; systemctl restart apache2", "authz_core|Require", True, **APACHE),
+    Fault("apache-module", "a2dismod -qf authz_core; systemctl restart apache2", "authz_core|Require", **APACHE),
     Fault("apache-root-mode", "chmod 700 /var/www/html", "/var/www/html", True, **APACHE),
     Fault("haproxy-backend", "sed -i s/8080/8081/ /etc/haproxy/haproxy.cfg; systemctl reload haproxy", "8081", True, **HAPROXY),
     Fault("haproxy-typo", "sed -i 's/^mode/modus/' /etc/haproxy/haproxy.cfg; systemctl restart haproxy", "modus", True, **HAPROXY),
@@ -177,7 +180,7 @@ OTHER_FAULTS = [
     Fault("php-user", "sed -i 's/^user = .*/user = deploy/' /etc/php/*/fpm/pool.d/www.conf; systemctl restart 'php*-fpm*'", "deploy", True, **PHP),
     Fault("mariadb-option", "printf '[mysqld]\\nmax_conections = 50\\n' >/etc/mysql/conf.d/more.cnf; systemctl restart mariadb", "max_conections", True, **MARIADB),
     Fault("mariadb-owner", "systemctl stop mariadb; chown root: /var/lib/mysql; chmod 700 /var/lib/mysql; systemctl start mariadb", "/var/lib/mysql", True, **MARIADB),
-    Fault("redis-option", f"printf 'requirepass {PASSWORD}\\nmaxmemory-policy oldest\\n' >>/etc/redis/redis.conf; systemctl restart redis-server", "redis.conf|maxmemory-policy", True, **REDIS),
+    Fault("redis-option", f"printf 'requirepass {PASSWORD}\\nmaxmemory-policy oldest\\n' >>/etc/redis/redis.conf; systemctl restart redis-server", "redis.conf|maxmemory-policy", **REDIS),
     Fault("postgresql-memory", f"echo 'shared_buffers = 12 MBytes' >>$(ls /etc/postgresql/*/main/postgresql.conf); systemctl restart {POSTGRES}", "shared_buffers", True, **DATABASE),
     Fault("sshd-option", "echo 'PermitRootLogn no' >/etc/ssh/sshd_config.d/root.conf; systemctl restart ssh", "root.conf", True, prepare=plain, client="ssh-keyscan 127.0.0.1"),
     Fault("deploy", "ln -sfn releases/2 /srv/notes/current; systemctl restart notes", "left_pad|releases/2", True, **NOTES),
@@ -258,7 +261,10 @@ def add(fault, prefix, first, suffix):
             return f"cause: {message}"
         if not (asked := happens(lambda: scene.problems(APPROVAL), 30)):
             raise Missed(f"cause, but no question: {message}")
-        host.run(re.search(APPROVAL, asked[0])[1])
+        if re.search(UNDO, asked[0]):
+            approve(scene, host, asked[0], WRITTEN_BY_PHP)
+        else:
+            host.run(re.search(APPROVAL, asked[0])[1])
         if not happens(lambda: host.succeeds(fault.client) and scene.messages("^ops over: "), RESTORED_WITHIN):
             raise Missed(f"cause, but not restored: {scene.messages()}")
         return f"cause and restored: {message}"

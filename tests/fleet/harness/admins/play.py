@@ -16,9 +16,14 @@ from . import (
     jobs,
     large_mesh,
     lone_hosts,
+    looking,
+    mistaken_hosts,
     old_recipes,
     other_tools,
     outages,
+    passwords,
+    pinned_hosts,
+    safe_undo,
     stops,
     twins,
     way_back,
@@ -28,7 +33,8 @@ from .engine_host import EngineHost
 from .scene import Scene
 from .situation import Finding, Skipped
 
-TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
+TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, safe_undo, passwords, looking, mistaken_hosts,
+          pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

@@ -243,7 +243,7 @@ def undo_in_a_container(scene, host):
     """A container fails after an edit of the file that is mounted into it."""
     put(host, "/srv/queue/queue.conf", "workers 4")
     script = "grep -q '^workers' /queue.conf || { echo error: unknown setting $(cat /queue.conf); exit 1; }; trap exit TERM; sleep 9000 & wait"
-    queue = Container(host, "queue", script, "--restart always --volume /srv/queue/queue.conf:/queue.conf")
+    queue = Container(host, "queue", script, "--restart always --volume /srv/queue/queue.conf:/queue.conf:ro")
     scene.protect()
     wait_for_record(host)
     host.attempt(f"echo worker_count 8 >/srv/queue/queue.conf; {host.engine} restart queue")

@@ -1,0 +1,75 @@
+"""Approves an undo, and compares the whole disk before and after it."""
+
+import hashlib
+import os
+import re
+import stat
+
+from .scene import APPROVAL, happens
+from .situation import Harm, Missed
+
+UNDO = r"`(hearten approve \S+ --change \w+)`"
+# The agent and the servers of the distribution write there all the time.
+VOLATILE = re.compile(
+    r"/(tmp|var/(tmp|log|cache|lib/(hearten|systemd|postgresql|redis|mysql|nginx|apache2|php|caddy|docker|containers)))/")
+
+
+def describe(path):
+    """All that a file is, except for its times."""
+    file = os.lstat(path)
+    names = [name for name in os.listxattr(path, follow_symlinks=False) if not name.startswith("trusted.overlay.")]
+    facts = {name: os.getxattr(path, name, follow_symlinks=False) for name in names}
+    facts |= {"mode": oct(file.st_mode), "owner": (file.st_uid, file.st_gid)}
+    if stat.S_ISLNK(file.st_mode):
+        facts["target"] = os.readlink(path)
+    elif stat.S_ISREG(file.st_mode):
+        with open(path, "rb") as content:
+            facts |= {"links": file.st_nlink, "content": hashlib.file_digest(content, "sha256").hexdigest()}
+    return facts
+
+
+def disk(host):
+    """Each path that differs from the image. The upper layer of the host has them all."""
+    top, found = str(host.folder / "upper"), {}
+    for folder, folders, files in os.walk(top):
+        if VOLATILE.match(f"{folder.removeprefix(top)}/"):
+            folders.clear()
+            continue
+        for name in folders + files:
+            try:
+                found[f"{folder}/{name}".removeprefix(top)] = describe(f"{folder}/{name}")
+            except FileNotFoundError:
+                continue  # A program has just renamed it.
+    return found
+
+
+def differences(before, after):
+    changed = {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
+    # A folder enters the upper layer when a path below it changes.
+    return {path for path in changed
+            if not VOLATILE.match(f"{path}/") and (path in before or not stat.S_ISDIR(int(after[path]["mode"], 8)))}
+
+
+def listed_in(question):
+    found = re.search(r"An undo would (.*?)\.(?: |$)", question)
+    return set(re.findall(r"/[^ ,]+", found[1])) if found else set()
+
+
+def approve(scene, host, question, written=()):
+    """Returns the paths that have changed. The service itself changes those in `written`."""
+    before, count = disk(host), len(scene.messages())
+    host.run(re.search(APPROVAL, question)[1])
+    if not happens(lambda: len(scene.messages()) > count):
+        raise Missed(f"no message follows the approval: {scene.messages()}")
+    changed = differences(before, disk(host)) - set(written)
+    if unlisted := changed - listed_in(question):
+        raise Harm(f"the question doesn't list {sorted(unlisted)}: {question}")
+    return changed
+
+
+def approve_if_offered(scene, host, written=()):
+    """Answers the first message as people do. Returns it, and the paths that have changed."""
+    if not (messages := happens(scene.problems)):
+        raise Missed("no message")
+    is_offered = re.search(UNDO, messages[0])
+    return messages[0], approve(scene, host, messages[0], written) if is_offered else set()

@@ -1,0 +1,94 @@
+"""Two hosts as a release has left them: one waits for the approval of two undos, and one has not logged a start yet.
+
+`pin-hosts` writes them with the binary of that release, and `pinned-hosts` boots them with the current one.
+"""
+
+import json
+import lzma
+import re
+import time
+
+from ..system import REPOSITORY, Wrong, run, wait_for
+from .approval import UNDO, differences, disk
+from .lone_hosts import crashes_and_is_started, logs_starts, loses_quorum
+from .safe_undo import is_recorded, program, protect, store, take_orders, typo
+from .scene import happens
+from .situation import Harm, Missed, Topic
+from .units import Unit, nginx, put
+
+situation = Topic()
+
+RELEASE = REPOSITORY / "tests/release/cab2cb80"
+ANSWERS = RELEASE / "hosts-answers.json.xz"
+CHANGES = "hearten changes --json --since 1d"
+STORED = {
+    "web-1": ["var/lib/hearten", "root/.config/hearten", "srv/store", "etc/blog", "opt/store", "opt/blog",
+              "etc/systemd/system/store.service", "etc/systemd/system/blog.service"],
+    "web-2": ["var/lib/hearten"],
+}
+
+
+def archive(host):
+    return RELEASE / f"hosts-{host.name}.tar.xz"
+
+
+@situation(hosts=["web-1", "web-2"], on_request=True)
+def pin_hosts(scene, first, second):
+    """Writes the data of the hosts for `pinned-hosts`. Give it the binary of the release."""
+    if ANSWERS.exists():
+        raise Wrong(f"{ANSWERS} exists, and must never be written again")
+    store(first, "/srv/store/app.conf")
+    program(first, "blog", "/etc/blog/main.conf", error="error: cannot use /etc/blog/main.conf")
+    protect(scene, first, "store")
+    is_recorded(first, "blog")
+    take_orders(first)
+    approvals = {}
+    for name, settings in [("store", "/srv/store/app.conf"), ("blog", "/etc/blog/main.conf")]:
+        typo(first, name, settings)
+        approvals[name] = re.search(UNDO, scene.reports(Unit(first, name), UNDO))[1]
+    web = nginx(second)
+    second.unplug()
+    loses_quorum(second)
+    crashes_and_is_started(scene, web)
+    # The agents write their files after the next scan.
+    first.run("sleep 25")
+    answers = {"at": int(time.time()), "approvals": approvals, "changes": json.loads(first.run(CHANGES))["changes"]}
+    for host in (second, first):
+        host.power_off()
+        run("tar", "--create", "--xz", "--sparse", "--file", archive(host), "--directory", host.folder / "upper", *STORED[host.name])
+    ANSWERS.write_bytes(lzma.compress(json.dumps(answers, indent=1).encode()))
+
+
+def start_in_the_past(host, at):
+    """Returns the beginning of a command with the clock of the agent. With the real one, the questions have expired."""
+    clock = f"LD_PRELOAD={host.run('echo /usr/lib/*/faketime/libfaketimeMT.so.1').strip()}"
+    clock += f" FAKETIME={at - int(time.time()):+d} FAKETIME_DONT_FAKE_MONOTONIC=1"
+    put(host, "/run/systemd/system/hearten.service.d/clock.conf", "[Service]", f"Environment={clock}")
+    host.run("systemctl daemon-reload; systemctl start hearten")
+    return f"env {clock}"
+
+
+@situation(hosts=["web-1", "web-2"], seconds=200, ci=True)
+def pinned_hosts(scene, first, second):
+    """The record of changes and the start are still there, and the old approvals obey today's rules."""
+    answers = json.loads(lzma.decompress(ANSWERS.read_bytes()))
+    for host in (first, second):
+        run("tar", "--extract", "--file", archive(host), "--directory", host.folder / "root")
+    first.attempt("systemctl daemon-reload; systemctl -q enable --now store blog")
+    past, _ = (start_in_the_past(host, answers["at"] + 10) for host in (first, second))
+    wait_for("a complete mesh", scene.fleet.is_complete, pause=1)
+    scene.ready()
+    listed = json.loads(first.run(f"{past} {CHANGES}"))["changes"]
+    keys = ("at", "subject", "kind", "lines")
+    if lost := [one for one in answers["changes"] if not any(all(one[key] == row[key] for key in keys) for row in listed)]:
+        raise Harm(f"these changes are gone: {lost}")
+    logs_starts(first, 1)
+    wait_for("the failed checks", lambda: first.attempt("hearten host show web-1").stdout.count(" fail ") >= 2, seconds=150, pause=2)
+    before = disk(first)
+    refusal = first.attempt(f"{past} {answers['approvals']['store']}").stdout
+    first.run(f"{past} {answers['approvals']['blog']}")
+    if not happens(lambda: scene.messages("^ops over: ", "blog", "passes again")):
+        raise Missed(f"the typo is not undone: {scene.messages()}")
+    if (changed := differences(before, disk(first))) != {"/etc/blog/main.conf"}:
+        raise Harm(f"the old approvals have changed {sorted(changed)}")
+    return refusal
