@@ -12,7 +12,12 @@ use protocol::{
     agent::output::Variables,
     document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
-    types::{id::IncidentId, verdict::Verdict},
+    internal::NewInput,
+    ledger::incident::Incident,
+    types::{
+        id::{IncidentId, Name},
+        verdict::Verdict,
+    },
 };
 use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
@@ -90,6 +95,23 @@ pub(crate) async fn run(
         format!("not all is put back ({why})")
     });
     Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}"))
+}
+
+/// The earlier result of a check whose undo is under way. A pass says nothing yet, because the files may be put back.
+pub(crate) fn earlier_result(daemon: &Daemon, check: &Name) -> Option<NewInput> {
+    let agent = daemon.agent();
+    let state =
+        agent.view().check(daemon.me, check).filter(|state| state.verdict == Verdict::Fail)?;
+    let is_undone = |one: &Incident| {
+        one.peer == daemon.me && one.trigger.check() == Some(check) && one.is_undoing()
+    };
+    let is_under_way = agent.ledger().open_incidents().any(is_undone);
+    is_under_way.then(|| NewInput::CheckRan {
+        check: check.clone(),
+        verdict: state.verdict,
+        summary: state.summary.clone(),
+        details: agent.view().details(daemon.me, check),
+    })
 }
 
 /// Returns what was done to the services, as the end of a sentence.

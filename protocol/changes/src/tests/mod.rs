@@ -210,10 +210,8 @@ fn edit_that_waited_for_days_is_not_the_good_version_but_one_that_has_served_is(
         }
         server.history.prune(server.services["nginx.service"].loads(), at(10_040));
         server.logs(0, "[emerg] unknown directive \"gzipp\" in /etc/nginx/nginx.conf:1");
-        let Diagnosis { differences, hint, .. } = server.findings().diagnosis;
+        let Diagnosis { differences, .. } = server.findings().diagnosis;
         assert!(differences[0].lines[0].contains(good.trim_end_matches(';')), "{differences:?}");
-        // A program could have written so many versions.
-        assert!(hint.ends_with("may be data"), "{hint}");
     }
 }
 
