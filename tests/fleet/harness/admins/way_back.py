@@ -60,8 +60,11 @@ def undo_after_another_edit(scene, host):
     for command in [re.search(APPROVAL, message)[1], f"hearten approve {incident_of(message)}"]:
         if host.succeeds(command):
             raise Harm(f"`{command}` was accepted")
-    explained = host.run(f"hearten incident explain {incident_of(message)}")
-    command, digest = re.search("(hearten approve .* --change (.*))", explained).groups()
+    # A new offer needs an error that names the new edit.
+    explain = f"hearten incident explain {incident_of(message)}"
+    if not (offer := happens(lambda: re.search("(hearten approve .* --change (.*))", host.run(explain)), 60)):
+        raise Missed(f"no new offer: {host.run(explain)}")
+    command, digest = offer.groups()
     if not happens(lambda: f'name="change" value="{digest}"' in (host.page(f"/incidents/{incident_of(message)}") or ""), 30):
         raise Missed("the button of the page doesn't name the change")
     host.run(f"hearten freeze --reason test; {command}")
