@@ -307,7 +307,7 @@ def join_tokens(agent):
         return token[12:40] in text.lower()
 
     listing = texts.pop("evidence of processes")
-    assert "hearten up" in listing, listing
+    assert all(f" {process.pid} " in listing for process in processes), listing
     for name, token in tokens.items():
         yield Case(f"evidence of processes has the token of {name}", stored(token, listing), False)
     for name, text in texts.items():
