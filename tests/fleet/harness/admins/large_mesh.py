@@ -4,6 +4,7 @@ import re
 
 from ..host import GATEWAY
 from ..system import wait_for
+from .safe_undo import is_recorded
 from .scene import APPROVAL, happens, has_all_verdicts
 from .situation import Missed, Topic
 from .units import SITE, Unit, nginx, wait_until
@@ -35,6 +36,7 @@ def member_with_a_slice(scene, voter, gossiping, host):
     # A request to the HTTP API of the member would fetch the whole state.
     wait_for("a verdict of each check", lambda: has_all_verdicts(host), pause=2)
     wait_until(host, "hearten host show web-3 | grep -w passing")
+    is_recorded(host, "nginx")
 
     shop.stop()
     web.crash()
