@@ -16,6 +16,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         print("request", flush=True)
         self.send_response(int(sys.argv[1]))
         self.end_headers()
+        self.wfile.write(b"[]")
     def log_message(self, *_):
         pass
 listener = socket.socket(fileno=3) if "LISTEN_FDS" in os.environ else socket.create_server(("127.0.0.1", 8300))
@@ -43,7 +44,8 @@ def on_demand(host):
     put(host, "/etc/systemd/system/app.socket", "[Socket]", "ListenStream=/run/app.sock")
     host.run("systemctl daemon-reload; systemctl start app.socket")
     behind_nginx(host, "unix:/run/app.sock")
-    wait_until(host, f"{CURL} 127.0.0.1/")
+    # A worker from before the reload may still answer.
+    wait_until(host, f"{CURL} 127.0.0.1/; systemctl is-active app")
     return app
 
 
@@ -86,6 +88,21 @@ def pause_stops_requests_to_a_socket(scene, host):
     if not happens(lambda: requests(host) > before):
         raise Missed("the check has not resumed")
     scene.has_been_quiet()
+
+
+@situation(seconds=140)
+def stopped_engine_behind_a_socket(scene, host):
+    """The application imitates a Docker without containers. It is stopped, and its socket stays."""
+    engine = server(host)
+    put(host, "/etc/systemd/system/app.socket", "[Socket]", "ListenStream=/run/docker.sock")
+    host.run("systemctl daemon-reload; systemctl start app.socket app")
+    scene.protect()
+    scene.fleet.apply('check = [{ name = "engine", container = "*", every = "2s" }]')
+    if not happens(lambda: requests(host) > 3, 30):
+        raise Missed("the engine is not asked while it runs")
+    engine.stop()
+    host.run("hearten discover; hearten check run engine")
+    scene.ignores(engine, 40)
 
 
 @situation()
