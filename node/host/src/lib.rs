@@ -30,7 +30,7 @@ pub mod evidence;
 pub mod fence;
 pub mod http_client;
 pub mod http_request;
-/// What came after release 0.3.0. Only Hearten's own crates use it.
+/// Items for Hearten's own crates. Only Hearten's own crates use it.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{name_resolver::NameResolver, secrets::passwords::Redacted};

@@ -58,7 +58,7 @@ mod transport_config;
 pub mod twin;
 mod upkeep;
 
-/// What came after release 0.3.0. Only Hearten's own crates use it.
+/// Items for Hearten's own crates. Only Hearten's own crates use it.
 #[doc(hidden)]
 pub mod internal {
     pub use crate::names::{lookup, resolve};

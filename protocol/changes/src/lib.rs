@@ -29,7 +29,7 @@ mod values;
 mod version;
 mod way_back;
 
-/// What came after release 0.3.0.
+/// Items for Hearten's own crates.
 pub mod internal {
     pub use crate::{passwords::Given, values::shown_command, way_back::other_edit};
 }

@@ -10,7 +10,7 @@ use crate::{
 use protocol_documents::redaction::BLOT;
 use std::{cmp::Reverse, collections::BTreeSet};
 
-/// What a service has got, apart from its recorded files. It is never stored.
+/// The environment, arguments and closed files of a service. It is never stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Given {
     /// Each as `KEY=VALUE`.
@@ -74,7 +74,7 @@ impl Passwords {
         Self(self.0.iter().filter(|(_, guess)| *guess != Guess::Word).cloned().collect())
     }
 
-    /// Those that their key or their form reveals.
+    /// The values whose key or form shows that they are passwords.
     pub fn values(&self) -> impl Iterator<Item = &str> {
         self.0
             .iter()

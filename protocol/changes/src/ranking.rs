@@ -45,7 +45,7 @@ pub struct ServiceNow {
     /// Its new lines, and the part of them that says most.
     pub lines: Vec<String>,
     pub quote: Option<String>,
-    /// What it has got in its latest runs.
+    /// The environment and arguments of its latest runs.
     pub given: Vec<Given>,
 }
 

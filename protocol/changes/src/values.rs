@@ -87,7 +87,7 @@ pub(crate) enum Guess {
 #[derive(Debug, Default)]
 pub(crate) struct Values {
     pub(crate) all: BTreeMap<String, Guess>,
-    /// Of settings, users, hosts and files. They are no secret.
+    /// The names of settings, users, hosts and files. They are no secret.
     pub(crate) names: BTreeSet<String>,
 }
 

@@ -27,7 +27,7 @@ const SERVICES_MAX: usize = 400;
 pub(super) struct Runs(BTreeMap<String, Vec<Given>>);
 
 impl Runs {
-    /// Returns whether it is news.
+    /// Returns whether it is new.
     pub(super) fn record(&mut self, service: &str, given: Given) -> bool {
         if self.0.len() >= SERVICES_MAX && !self.0.contains_key(service) {
             self.0.pop_first();

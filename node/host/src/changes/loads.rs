@@ -112,7 +112,7 @@ async fn update_unit(
     Ok(Some((name.clone(), run)))
 }
 
-/// What a unit or a container has got in its latest run, also if that has failed at once.
+/// The environment and arguments of a service's latest run, even if it failed at once.
 pub(super) async fn latest_run(
     facts: &Facts,
     name: &str,

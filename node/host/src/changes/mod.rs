@@ -75,7 +75,7 @@ pub struct Changes {
     /// The time of the latest edit that was tested, for each service.
     tested: Mutex<BTreeMap<String, Timestamp>>,
     runs: Mutex<Runs>,
-    /// Those of all services.
+    /// The passwords of all services.
     pub(crate) known_passwords: KnownPasswords,
 }
 

@@ -71,7 +71,7 @@ impl fmt::Debug for ServicePasswords {
     }
 }
 
-/// Those of all recorded services. Clones share them.
+/// The passwords of all recorded services. Clones share them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct KnownPasswords(Arc<RwLock<Option<Arc<ServicePasswords>>>>);
 

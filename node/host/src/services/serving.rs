@@ -1,4 +1,4 @@
-//! Looks for proof that a service has served since its start. An open port is none: the kernel accepts connections for it.
+//! Looks for proof that a service has served since its start. An open port proves nothing: the kernel accepts connections for it.
 
 use crate::system::{
     Facts,
