@@ -23,7 +23,7 @@ pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
 pub fn read_text_from(mut source: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     source.read_to_end(&mut bytes)?;
-    text::decode(&bytes).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
+    Ok(text::decode(&bytes)?)
 }
 
 #[derive(Debug)]

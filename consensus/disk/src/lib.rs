@@ -2,3 +2,5 @@
 
 pub mod blocking;
 pub mod durable_file;
+#[doc(hidden)]
+pub mod user_text;

@@ -181,7 +181,7 @@ fn unusable(path: &Path, why: impl ToString) -> SetupError {
 fn ask(key: &Path, prompt: &str) -> Result<Option<Zeroizing<String>>, SetupError> {
     if let Some(file) = std::env::var_os("HEARTEN_PASSPHRASE_FILE").map(PathBuf::from) {
         let text = Zeroizing::new(
-            simulator::user_files::read_text(&file).map_err(SetupError::file(&file))?,
+            node_disk::user_text::read_text(&file).map_err(SetupError::file(&file))?,
         );
         return Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned().into()));
     }

@@ -14,6 +14,12 @@ pub struct NotText {
     pub line: usize,
 }
 
+impl From<NotText> for std::io::Error {
+    fn from(error: NotText) -> Self {
+        Self::new(std::io::ErrorKind::InvalidData, error)
+    }
+}
+
 /// Returns the text with `\n` at the end of each line, and without byte order marks.
 ///
 /// # Errors

@@ -48,9 +48,8 @@ impl Backup {
             ledger.mesh().is_some() && !ledger.is_slice(),
             "this host has not received the log yet: try again later"
         );
-        let text = |path: PathBuf| {
-            simulator::user_files::read_text(&path).map_err(SetupError::file(&path))
-        };
+        let text =
+            |path: PathBuf| node_disk::user_text::read_text(&path).map_err(SetupError::file(&path));
         let secrets = data_dir::secrets_path(data);
         let backup = Self {
             taken_at,

@@ -85,7 +85,7 @@ impl Authenticator {
                 })
                 .collect();
         };
-        match simulator::user_files::read_text(file) {
+        match node_disk::user_text::read_text(file) {
             Ok(known) => {
                 lines(&known).filter_map(|line| line.access().err()).map(|e| at(file, &e)).collect()
             }
@@ -241,7 +241,7 @@ impl Authenticator {
         match &self.tokens {
             Some(file) => {
                 let closed = |why| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, why);
-                let known = simulator::user_files::read_text(file).map_err(|error| {
+                let known = node_disk::user_text::read_text(file).map_err(|error| {
                     let file = file.display();
                     closed(format!(
                         "requests are not accepted now: cannot read the token file: {file}: {error}"
