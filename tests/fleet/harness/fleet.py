@@ -10,7 +10,7 @@ HOSTS = ["web-1", "web-2", "web-3", "db-1"]
 
 
 class Fleet:
-    def __init__(self, image_folder, cgroup, names=HOSTS, labels=None):
+    def __init__(self, image_folder, cgroup, names=HOSTS, labels=None, kind=Host):
         self.image, self.cgroup = image_folder, f"{image.cgroup(image_folder)}/{cgroup}"
         self.folder = image_folder / cgroup
         self.folder.mkdir()
@@ -20,7 +20,7 @@ class Fleet:
         run("ip", "-batch", "-", input=f"""link set lo up
             link add switch address 52:54:00:00:00:fe up type bridge
             address add {GATEWAY}/24 dev switch\n""")
-        self.hosts = {name: Host(self, name, number) for number, name in enumerate(names, 1)}
+        self.hosts = {name: kind(self, name, number) for number, name in enumerate(names, 1)}
         self.labels = labels or {}
         # This host has the operator's key.
         self.admin = self.hosts[names[0]]

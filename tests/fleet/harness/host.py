@@ -66,6 +66,16 @@ class Host:
     def plug(self):
         run("ip", "link", "set", self.name, "up")
 
+    def cgroup(self):
+        return f"{self.fleet.cgroup}/{self.name}-{self.boots}"
+
+    def launcher(self):
+        return image.in_cgroup(self.cgroup())
+
+    def options(self):
+        """More options for systemd-nspawn."""
+        return []
+
     def start_container(self):
         self.boots += 1
         run("ip", "-batch", "-", input=f"""netns add {self.name}
@@ -78,11 +88,10 @@ class Host:
         uptime = f"-{int(time.monotonic()) - 1}"
         with open(self.fleet.folder / f"{self.name}.console", "a") as console:
             self.container = subprocess.Popen(
-                [*image.in_cgroup(f"{self.fleet.cgroup}/{self.name}-{self.boots}"),
-                 "unshare", "--time", f"--boottime={uptime}", f"--monotonic={uptime}",
+                [*self.launcher(), "unshare", "--time", f"--boottime={uptime}", f"--monotonic={uptime}",
                  *image.NSPAWN, "--console=passive", "--capability=CAP_NET_ADMIN", "--machine", self.name,
                  "--network-namespace-path", f"/run/netns/{self.name}", "--directory", self.folder / "root",
-                 "--boot", "systemd.unit=multi-user.target"],
+                 *self.options(), "--boot", "systemd.unit=multi-user.target"],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         self.init = int(wait_for(f"systemd on {self.name}", self.find_init, pause=0.1))
 

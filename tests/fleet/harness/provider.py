@@ -4,6 +4,7 @@ import http.server
 import json
 import shlex
 import threading
+import time
 import urllib.parse
 
 from .host import GATEWAY
@@ -15,6 +16,8 @@ class Provider:
         self.fleet = fleet
         # One line for each notification, such as `hook problem: TEXT`.
         self.notifications = []
+        # The same with their times, such as `(1767225600.0, True, TEXT)` for the end of a problem.
+        self.received = []
         # One line for each call of a program or a power switch, such as `balancer drain web-2`.
         self.calls = []
         # The calls that fail.
@@ -32,6 +35,7 @@ class Provider:
         else:
             message = json.loads(body)
             is_over, text = message["event"] in ("resolved", "repaired", "closed"), message["text"]
+        self.received.append((time.time(), is_over, " ".join(text.split())))
         self.notifications.append(f"{topic} {'over' if is_over else 'problem'}: {' '.join(text.split())}")
 
     def power(self, host, wanted):

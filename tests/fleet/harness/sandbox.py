@@ -36,6 +36,7 @@ def call(module, image, order):
         line = child.stdout.readline()
     with child:
         result = child.stdout.readline() if line == READY else line
+    CHILDREN.remove(child)
     if child.returncode != 0:
         raise Wrong(f"the harness ended with {child.returncode}; see its message above")
     return json.loads(result)
@@ -44,14 +45,14 @@ def call(module, image, order):
 def stop(pool):
     """Ends the fleets that the threads of a pool still run, for example after Ctrl-C."""
     STOPPING.set()
-    for child in CHILDREN:
+    for child in CHILDREN[:]:
         child.kill()
     pool.shutdown(cancel_futures=True)
 
 
 def main(module, image, name, order):
-    def fleet_of(hosts, labels):
-        return Fleet(Path(image), name, hosts, labels)
+    def fleet_of(hosts, labels, **options):
+        return Fleet(Path(image), name, hosts, labels, **options)
 
     def ready():
         print(READY, end="", flush=True)

@@ -1,0 +1,81 @@
+"""The visitors of a site. They notice when it doesn't serve, and give it data that must not get lost."""
+
+import itertools
+import threading
+import time
+
+from ..system import Wrong, wait_for
+
+EVERY = 3
+# The service works if so many visits in a row have succeeded.
+IN_A_ROW = 2
+# Matches each record that a client writes.
+RECORD = r"order\d{4,}"
+
+
+def attempt(function, *arguments):
+    """Returns the result and the error. The client of a broken server can fail in any way."""
+    try:
+        return function(*arguments), ""
+    except Exception as error:  # noqa: BLE001
+        return None, " ".join(f"{type(error).__name__}: {error}".split())[-200:]
+
+
+class Clients:
+    def __init__(self, site):
+        self.site, self.over, stack = site, threading.Event(), site.stack
+        self.functions = {**stack.clients, **({"write": self.write} if stack.write else {})}
+        # For each client, the time of each visit and its error.
+        self.visits = {name: [] for name in self.functions}
+        # The time at which each record was confirmed.
+        self.records = {}
+        self.numbers = itertools.count(int(time.time()) % 10_000_000 * 1000)
+        self.threads = [threading.Thread(target=self.browse, args=item, daemon=True) for item in self.functions.items()]
+        for thread in self.threads:
+            thread.start()
+
+    def write(self, site):
+        text = f"order{next(self.numbers)}"
+        site.stack.write(site, text)
+        self.records[text] = time.time()
+        return True
+
+    def browse(self, name, function):
+        while not self.over.is_set():
+            began = time.time()
+            result, error = attempt(function, self.site)
+            self.visits[name].append((began, "" if result else error or "the answer is wrong"))
+            self.over.wait(began + EVERY - time.time())
+
+    def are_served(self, since=0):
+        recent = [[error for at, error in visits[-IN_A_ROW:] if at >= since] for visits in self.visits.values()]
+        return all(errors == [""] * IN_A_ROW for errors in recent)
+
+    def wait_until_served(self, seconds=150):
+        began = time.time()
+        try:
+            wait_for("the clients", lambda: self.are_served(began), seconds, pause=0.5)
+        except Wrong as wrong:
+            errors = [f"{name}: {visits[-1][1]}" for name, visits in self.visits.items() if visits and visits[-1][1]]
+            raise Wrong(f"the stack doesn't serve: {'; '.join(errors)}") from wrong
+
+    def rush(self, seconds, visitors=8):
+        def hurry():
+            while time.time() < end and not self.over.wait(0.2):
+                attempt(next(iter(self.functions.values())), self.site)
+
+        end = time.time() + seconds
+        crowd = [threading.Thread(target=hurry, daemon=True) for _ in range(visitors)]
+        for step in (threading.Thread.start, threading.Thread.join):
+            for thread in crowd:
+                step(thread)
+
+    def stop(self):
+        self.over.set()
+        for thread in self.threads:
+            thread.join()
+
+    def lost_records(self, confirmed_by):
+        """`None` if the records can't be read."""
+        text, error = attempt(self.site.stack.read, self.site) if self.site.stack.read else ("", "")
+        return None if error else [record for record, at in self.records.items() if at < confirmed_by and record not in text]
