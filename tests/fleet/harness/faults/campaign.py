@@ -1,0 +1,143 @@
+"""Plays many rounds side by side, as many as the machine can take."""
+
+import collections
+import concurrent.futures
+import contextlib
+import dataclasses
+import itertools
+import os
+import shutil
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from .. import image, sandbox
+from ..system import Wrong, attempt, isolate, remove_cgroup, run, wait_for
+from .generator import Generator
+from .hosts import PROCESSORS
+from .machine import Machine
+from .rounds import Round
+from .side import WATCHED
+from .site import Site
+
+# So many seeds in a row share one installation of a stack.
+SEEDS_PER_SITE = 12
+# The seconds between two starts, so that the load shows the first.
+STARTS_EVERY = 2
+# So many rounds run even on a busy machine, and so many sites are set up before they are needed.
+AT_ONCE_MIN, SITES_AHEAD = 2, 3
+# For a void round, and for a site that could not be set up.
+ATTEMPTS = 2
+
+
+def site_number(seed):
+    return seed // SEEDS_PER_SITE
+
+
+def stack_of(seed, stacks):
+    return stacks[site_number(seed) % len(stacks)]
+
+
+@contextlib.contextmanager
+def workplace(binary):
+    """Moves this process into its own namespaces, and yields a folder in memory. It has a layer with the binary."""
+    with tempfile.TemporaryDirectory(prefix="hearten-faults-") as name:
+        folder = Path(name, "image")
+        folder.mkdir()
+        isolate()
+        run("mount", "-t", "tmpfs", "none", folder)
+        try:
+            run("install", "-D", binary, folder / "agent/usr/bin/hearten")
+            yield folder
+        finally:
+            run("umount", "--recursive", folder)
+            remove_cgroup(image.cgroup(folder))
+            if (limits := PROCESSORS / image.cgroup(folder)).exists():
+                wait_for("the end of the hosts", lambda: attempt("find", limits, "-type", "d", "-delete").returncode == 0)
+
+
+class Installation:
+    """The saved disks of a site, from which its rounds start."""
+
+    def __init__(self, folder, stack, layers, number):
+        self.folder, self.stack, self.number = folder, stack, number
+        self.disks = folder / f"{stack.name}-{number}"
+        self.order = {"stack": str(stack.path), "number": number, "disks": str(self.disks), "layers": [str(folder / "agent"), *map(str, layers)]}
+        self.world = None
+
+    def call(self, module, **order):
+        try:
+            return sandbox.call(f"faults.{module}", self.folder, self.order | order)
+        except Wrong as wrong:
+            return {"void": str(wrong)}
+
+    def prepare(self, has_agent=True):
+        for _ in range(ATTEMPTS):
+            if self.disks.exists():
+                shutil.rmtree(self.disks)
+            self.world = self.call("world", has_agent=has_agent)
+            if "void" not in self.world:
+                return
+
+    def side(self, plan, guard, seconds=WATCHED, decisions=None):
+        # An argument of a program can't be long.
+        with tempfile.NamedTemporaryFile("w", dir=self.folder) as file:
+            file.write(plan.as_json())
+            file.flush()
+            return self.call("side", plan=file.name, guard=guard, seconds=seconds, decisions=str(decisions), passwords=self.world["passwords"])
+
+    def play(self, played, machine, decisions):
+        played.world = self.world
+        if played.void:
+            return played
+        plan = Generator(played.seed, Site(self.stack, self.number), self.world).plan()
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            twin = pool.submit(self.side, plan, None)
+            played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", decisions=decisions), twin.result()
+        played.load = 0 if played.void else max(machine.load(side["began"], side["ended"]) for side in (played.side, played.twin))
+        return played
+
+
+def play_all(binary, wanted, results):
+    """`wanted` has the seed, the stack and the command of each round. Yields each round when it is over."""
+    if os.geteuid() != 0:
+        raise Wrong("the hosts need root")
+    if missing := [name for name in ("systemd-nspawn", "debootstrap", "ip", "pgrep", "zstd") if not shutil.which(name)]:
+        raise Wrong(f"{', '.join(missing)} can't be found; install systemd-container, debootstrap, iproute2, procps and zstd")
+    layers = {stack.name: stack.layers() for _, stack, _ in wanted}
+    with workplace(binary) as folder:
+        waiting = {Installation(folder, stack, layers[stack.name], number): collections.deque(group)
+                   for (number, stack), group in itertools.groupby(wanted, lambda one: (site_number(one[0]), one[1]))}
+        pool = concurrent.futures.ThreadPoolExecutor(len(wanted) + len(waiting) or 1)
+        try:
+            yield from schedule(waiting, pool, results)
+        finally:
+            sandbox.stop(pool)
+
+
+def schedule(waiting, pool, results):
+    machine, preparing, running, attempts = Machine(), {}, {}, collections.Counter()
+    while waiting or running:
+        for future in [future for future in running if future.done()]:
+            site, played = running.pop(future), future.result()
+            attempts[played.seed] += 1
+            if played.void and played.plan and attempts[played.seed] < ATTEMPTS:
+                print(f"Round {played.seed} is played again: {played.void}", file=sys.stderr, flush=True)
+                waiting = {site: collections.deque()} | waiting
+                waiting[site].append((played.seed, site.stack, played.command))
+                continue
+            if site not in waiting and site not in running.values() and site.disks.exists():
+                shutil.rmtree(site.disks)
+            yield played
+        if machine.has_room() or len(running) + sum(not one.done() for one in preparing.values()) < AT_ONCE_MIN:
+            if site := next((site for site in itertools.islice(waiting, SITES_AHEAD) if site not in preparing), None):
+                print(f"Setting up {site.stack.name} ...", file=sys.stderr, flush=True)
+                preparing[site] = pool.submit(site.prepare)
+            elif site := next((site for site in waiting if site in preparing and preparing[site].done()), None):
+                preparing[site].result()
+                seed, stack, command = waiting[site].popleft()
+                if not waiting[site]:
+                    del waiting[site]
+                running[pool.submit(site.play, Round(seed, stack.name, command), machine, results.file(seed, stack.name, "decisions"))] = site
+        time.sleep(STARTS_EVERY)

@@ -1,0 +1,84 @@
+"""The events of a round, as both of its sides play them."""
+
+import json
+import re
+from dataclasses import asdict, dataclass, field
+
+
+@dataclass
+class Action:
+    """`do` names a function in `actions`."""
+    do: str
+    host: str
+    script: str = ""
+    input: str = ""
+    # The role of a process, and a number whose meaning depends on the action.
+    role: str = ""
+    number: int = 0
+
+
+@dataclass
+class Event:
+    kind: str
+    text: str
+    actions: list
+    # Patterns for the things that it touches. A message that names the cause has one of them.
+    names: list = field(default_factory=list)
+    # The paths that an undo may put back, and those that it creates and no one may remove.
+    touched: list = field(default_factory=list)
+    kept: list = field(default_factory=list)
+    # Whether it leaves the host in a bad state, even if no client notices.
+    does_damage: bool = False
+
+
+@dataclass
+class Plan:
+    event: Event
+    # Ordinary work before the event, and the seconds between them.
+    work: Event | None = None
+    pause: int = 0
+    is_busy: bool = False
+
+    @classmethod
+    def of(cls, stored):
+        def event(one):
+            return one and Event(**{**one, "actions": [Action(**action) for action in one["actions"]]})
+
+        return cls(**{**stored, "event": event(stored["event"]), "work": event(stored["work"])})
+
+    def as_json(self):
+        return json.dumps(asdict(self))
+
+    def __str__(self):
+        return f"{'while busy, ' * self.is_busy}{self.event.text}" + (f" (after: {self.work.text})" if self.work else "")
+
+
+# These patterns mean the same in Python and in Rust.
+
+def escaped(text):
+    return re.sub(r"[\\.+*?()|\[\]{}^$]", r"\\\g<0>", text)
+
+
+END = r"(?:[^\w.-]|\.(?:\s|$)|$)"
+
+
+def word(text):
+    return rf"(?:^|[^\w-]){escaped(text)}(?:[^\w-]|$)"
+
+
+def path_names(path):
+    """The whole path, the same name in another folder, or the name alone. The last two must be distinctive."""
+    name = path.rpartition("/")[2]
+    found = [escaped(path) + END]
+    if "." in name.strip("."):
+        found.append(rf"\w/{escaped(name)}{END}")
+        if not name.endswith((".service", ".socket", ".example")):
+            found.append(rf"""(?:^|[\s"'`(]){escaped(name)}{END}""")
+    elif path.count("/") > 3:
+        # Such as a link in `sites-enabled` to a file in `sites-available`.
+        found.append(rf"{escaped(path.rsplit('/', 2)[0])}/[^/\s]+/{escaped(name)}{END}")
+    return found
+
+
+def is_within(path, places):
+    return any(path == place or path.startswith(f"{place}/") for place in places)

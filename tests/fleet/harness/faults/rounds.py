@@ -1,0 +1,103 @@
+"""A round that was played, and the folder that keeps the rounds of a run."""
+
+import dataclasses
+import functools
+import hashlib
+import json
+import shlex
+import time
+from pathlib import Path
+
+from ..system import Wrong
+from . import judge
+from .machine import WAITING_MAX
+from .plan import Plan
+
+
+@dataclasses.dataclass
+class Round:
+    seed: int
+    stack: str
+    # The command that plays it again.
+    command: str
+    plan: dict | None = None
+    world: dict = dataclasses.field(default_factory=dict)
+    side: dict = dataclasses.field(default_factory=dict)
+    twin: dict = dataclasses.field(default_factory=dict)
+    load: float = 0
+
+    @property
+    def void(self):
+        """Why it doesn't count."""
+        overload = self.load > WAITING_MAX and f"the machine was overloaded, with {self.load} processes for each processor"
+        return self.world.get("void") or self.side.get("void") or self.twin.get("void") or overload or None
+
+    @functools.cached_property
+    def verdict(self):
+        return judge.judge(Plan.of(self.plan), self.world, self.side, self.twin)
+
+    def result(self):
+        return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
+
+    def line(self):
+        text = f"{self.seed:<7}{self.stack:<12}{'' if self.void else self.verdict.truth:<10}{self.result():<24}"
+        text += " ".join((self.void or str(Plan.of(self.plan))).split())[:400]
+        return text if self.result() == "right" else f"{text}\n{'':7}{self.command}"
+
+    def summary(self):
+        found = {"void": self.void} if self.void else {"event": str(Plan.of(self.plan)), **dataclasses.asdict(self.verdict)}
+        return {"seed": self.seed, "stack": self.stack, "result": self.result(), **found, "command": self.command}
+
+    def story(self):
+        """What each side has seen, in the order of time."""
+        lines = [self.line()]
+        for title, side in [("With Hearten", self.side), ("Without", self.twin)] * (not self.void):
+            entries = [(at, f"{'over' if is_over else 'message'}: {text}") for at, is_over, text in side["messages"]]
+            entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
+            entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in [side["approval"]] if one]
+            for name, visits in side["visits"].items():
+                entries += [(at, f"{name}: {error or 'works'}") for (at, error), (_, earlier) in zip(visits, [(0, ""), *visits], strict=False)
+                            if bool(error) != bool(earlier)]
+            entries.append((side["ended"], "end"))
+            lines += [f"{title}:", *(f"{at - side['began']:6.0f} s  {text}" for at, text in sorted(entries))]
+        return "\n".join(lines + [f"Harm: {harm}" for harm in ([] if self.void else self.verdict.harm)]) + "\n"
+
+
+def command(script, binary, seed, stack, folder):
+    return shlex.join(map(str, [script, binary, "--seeds", seed, "--stack", stack, *(["--stacks", folder] if folder else [])]))
+
+
+class Results:
+    def __init__(self, folder):
+        self.folder = Path(folder).resolve()
+
+    def begin(self, binary):
+        """A score must come from one program."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        with open(binary, "rb") as file:
+            digest = hashlib.file_digest(file, "sha256").hexdigest()
+        if (known := self.folder / "binary.sha256").exists() and known.read_text() != digest:
+            raise Wrong(f"{self.folder} has rounds of another binary; name a new folder with --results")
+        known.write_text(digest)
+
+    def file(self, seed, stack, ending):
+        return self.folder / f"{seed}-{stack}.{ending}"
+
+    def add(self, played):
+        journals = played.side.pop("journals", {}) | {f"twin-{name}": text for name, text in played.twin.pop("journals", {}).items()}
+        for name, text in (journals | played.world.get("journals", {})).items():
+            self.file(played.seed, played.stack, f"{name}.journal").write_text(text)
+        self.file(played.seed, played.stack, "txt").write_text(played.story())
+        # The run may be killed at any time.
+        (new := self.file(played.seed, played.stack, "new")).write_text(json.dumps(dataclasses.asdict(played)))
+        new.rename(self.file(played.seed, played.stack, "round"))
+
+    def add_time(self, began):
+        with open(self.folder / "seconds", "a") as file:
+            print(round(time.time() - began), file=file)
+
+    def seconds(self):
+        return sum(map(int, file.read_text().split())) if (file := self.folder / "seconds").exists() else 0
+
+    def rounds(self):
+        return sorted((Round(**json.loads(file.read_text())) for file in self.folder.glob("*.round")), key=lambda one: one.seed)
