@@ -24,7 +24,7 @@ from .site import Site
 # So many seeds in a row share one installation of a stack.
 SEEDS_PER_SITE = 12
 # The seconds between two starts, so that the load shows the first.
-STARTS_EVERY = 2
+STARTS_EVERY = 3
 # So many rounds run even on a busy machine, and so many sites are set up before they are needed.
 AT_ONCE_MIN, SITES_AHEAD = 2, 3
 # For a void round, and for a site that could not be set up.

@@ -26,8 +26,8 @@ class Machine:
             rows = {name: values for name, *values in map(str.split, Path("/proc/stat").read_text().splitlines())}
             ticks = list(map(int, rows["cpu"][:8]))
             with self.lock:
-                # Work with a low priority gives way.
-                self.samples.append((time.time(), int(rows["procs_running"][0]) - 1, ticks[1] + ticks[3] + ticks[4], sum(ticks)))
+                # Work with a low priority is no room, because it doesn't give way to other cgroups.
+                self.samples.append((time.time(), int(rows["procs_running"][0]) - 1, ticks[3] + ticks[4], sum(ticks)))
             time.sleep(SAMPLE_EVERY)
 
     def between(self, start, end):
@@ -39,7 +39,8 @@ class Machine:
             return False
         (*_, free_before, all_before), (*_, free, total) = recent[0], recent[-1]
         memory = dict(line.split()[:2] for line in Path("/proc/meminfo").read_text().splitlines())
-        return free - free_before >= FREE_SHARE * (total - all_before) and int(memory["MemAvailable:"]) > FREE_KILOBYTES
+        is_calm = self.load(time.time() - 20, time.time()) <= WAITING_MAX / 2
+        return is_calm and free - free_before >= FREE_SHARE * (total - all_before) and int(memory["MemAvailable:"]) > FREE_KILOBYTES
 
     def load(self, start, end):
         """The processes that have wanted to run, for each processor."""
