@@ -95,7 +95,9 @@ class Installation:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             twin = pool.submit(self.side, plan, None)
             played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", decisions=decisions), twin.result()
-        played.load = 0 if played.void else max(machine.load(side["began"], side["ended"]) for side in (played.side, played.twin))
+        if not played.void:
+            times = [(side["began"], side["ended"]) for side in (played.side, played.twin)]
+            played.load, played.idle = max(machine.load(*one) for one in times), min(machine.idle(*one) for one in times)
         return played
 
 

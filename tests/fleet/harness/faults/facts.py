@@ -70,13 +70,16 @@ def walk(top):
                 yield f"{folder}/{name}".removeprefix(str(top)), os.lstat(f"{folder}/{name}")
 
 
-def stamps(host):
-    """A value for each path that differs from the installed software. Any write or change of attributes changes it."""
-    def stamp(file):
-        if stat.S_ISCHR(file.st_mode) and file.st_rdev == 0:
-            return None  # The overlay marks a removed path so.
-        return file.st_mode, file.st_uid, file.st_gid, 0 if stat.S_ISDIR(file.st_mode) else file.st_ctime_ns
+def stamp(file):
+    """Any change of the content or of the attributes changes it. To open an empty lock file doesn't."""
+    if stat.S_ISCHR(file.st_mode) and file.st_rdev == 0:
+        return None  # The overlay marks a removed path so.
+    has_content = file.st_size and not stat.S_ISDIR(file.st_mode)
+    return file.st_mode, file.st_uid, file.st_gid, file.st_ctime_ns if has_content else 0
 
+
+def stamps(host):
+    """A value for each path that differs from the installed software."""
     return {path: stamp(file) for path, file in walk(host.folder / "upper")}
 
 
@@ -84,7 +87,7 @@ def changes(host, before, after):
     """Says of each path whether it was `added`, `changed` or `removed`."""
     def installed(path):
         files = (os.lstat(f"{layer}{path}") for layer in host.layers if os.path.lexists(f"{layer}{path}"))
-        return next(((file.st_mode, file.st_uid, file.st_gid, 0) for file in files), None)
+        return next((stamp(file) for file in files), None)
 
     found = {}
     for path in before.keys() | after.keys():

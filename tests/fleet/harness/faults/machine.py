@@ -9,9 +9,9 @@ from pathlib import Path
 
 SAMPLE_EVERY = 0.25
 # A new round needs this share of the processors, and this much memory.
-FREE_SHARE, FREE_KILOBYTES = 0.12, 3 << 20
-# A machine is overloaded if so many processes wait for each processor, on average.
-WAITING_MAX = 4
+FREE_SHARE, FREE_KILOBYTES = 0.1, 3 << 20
+# A machine is overloaded if it is hardly ever idle, and so many processes want each processor.
+IDLE_MIN, WAITING_MAX = 0.03, 4
 
 
 class Machine:
@@ -34,13 +34,16 @@ class Machine:
         with self.lock:
             return [sample for sample in self.samples if start <= sample[0] <= end]
 
+    def idle(self, start, end):
+        """The share of the processors that no one has used."""
+        if len(samples := self.between(start, end)) < 2:
+            return 0
+        (*_, free_before, all_before), (*_, free, total) = samples[0], samples[-1]
+        return round((free - free_before) / (total - all_before), 2)
+
     def has_room(self):
-        if len(recent := self.between(time.time() - 3, time.time())) < 2:
-            return False
-        (*_, free_before, all_before), (*_, free, total) = recent[0], recent[-1]
-        memory = dict(line.split()[:2] for line in Path("/proc/meminfo").read_text().splitlines())
-        is_calm = self.load(time.time() - 20, time.time()) <= WAITING_MAX / 2
-        return is_calm and free - free_before >= FREE_SHARE * (total - all_before) and int(memory["MemAvailable:"]) > FREE_KILOBYTES
+        memory, now = dict(line.split()[:2] for line in Path("/proc/meminfo").read_text().splitlines()), time.time()
+        return all(self.idle(now - seconds, now) >= FREE_SHARE for seconds in (3, 15)) and int(memory["MemAvailable:"]) > FREE_KILOBYTES
 
     def load(self, start, end):
         """The processes that have wanted to run, for each processor."""

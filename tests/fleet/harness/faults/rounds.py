@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..system import Wrong
 from . import judge
-from .machine import WAITING_MAX
+from .machine import IDLE_MIN, WAITING_MAX
 from .plan import Plan
 
 
@@ -25,11 +25,13 @@ class Round:
     side: dict = dataclasses.field(default_factory=dict)
     twin: dict = dataclasses.field(default_factory=dict)
     load: float = 0
+    idle: float = 0
 
     @property
     def void(self):
         """Why it doesn't count."""
-        overload = self.load > WAITING_MAX and f"the machine was overloaded, with {self.load} processes for each processor"
+        is_overloaded = self.idle < IDLE_MIN and self.load > WAITING_MAX
+        overload = is_overloaded and f"the machine was overloaded, with {self.load} processes for each processor"
         return self.world.get("void") or self.side.get("void") or self.twin.get("void") or overload or None
 
     @functools.cached_property

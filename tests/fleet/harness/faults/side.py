@@ -42,7 +42,9 @@ def watch(fleet, clients, guard, seconds):
 
 def state_of(host):
     running = facts.processes(host)
-    return {"units": {one.unit: one.pid for one in reversed(running)}, "roles": sorted({one.role for one in running if not one.is_suspended})}
+    # Only their programs tell containers apart.
+    units = {one.role if one.unit == "container" else one.unit: one.pid for one in reversed(running) if not one.role.startswith("container: a child")}
+    return {"units": units, "roles": sorted({one.role for one in running if not one.is_suspended})}
 
 
 def play(fleet, order, ready):
