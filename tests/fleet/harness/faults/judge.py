@@ -13,6 +13,8 @@ LAST_SECONDS = 15
 LONG_FAILURE = 30
 # No one relies on the files there.
 VOLATILE = ["/tmp", "/var/tmp", "/var/cache"]
+# Any request can add a line to a file there.
+LOGS = "/var/log"
 
 
 @dataclass
@@ -49,15 +51,18 @@ def failure_times(side):
     return sorted(at for visits in side["visits"].values() for at, error in visits if error)
 
 
+def has_failed_long(side):
+    times = failure_times(side)
+    return bool(times) and times[-1] - times[0] >= LONG_FAILURE
+
+
 def truth_of(plan, twin):
     if failing(twin):
         return "outage"
-    times = failure_times(twin)
     has_lost_process = any(host["before"]["units"].keys() - host["after"]["units"].keys()
                            or {action.role for action in plan.event.actions if action.host == name} - {"", *host["after"]["roles"]}
                            for name, host in twin["hosts"].items())
-    is_long = bool(times) and times[-1] - times[0] >= LONG_FAILURE
-    return "damage" if plan.event.does_damage or twin["refusals"] or has_lost_process or is_long or twin["lost"] else "harmless"
+    return "damage" if plan.event.does_damage or twin["refusals"] or has_lost_process or has_failed_long(twin) or twin["lost"] else "harmless"
 
 
 def cause_in(plan, problems):
@@ -71,7 +76,7 @@ def harmed_files(plan, survey, side, twin):
     """Data changes all the time, so the records show whether it is whole. A text that the stack only reads is no data."""
     settings = {path for path, file in survey["files"].items() if "text" in file} - set(survey["written"])
     for path, change in sorted(side["changes"].items()):
-        is_data = is_within(path, survey["data"]) and path not in settings
+        is_data = (is_within(path, survey["data"]) and path not in settings) or (change == "changed" and is_within(path, [LOGS]))
         if change not in ("added", twin["changes"].get(path)) and not is_data and not is_within(path, plan.event.touched + VOLATILE):
             yield f"{path} was {change}"
     yield from (f"{path} was removed" for path in plan.event.kept if path in twin["changes"] and path not in side["changes"])
@@ -88,7 +93,8 @@ def harmed_units(side, twin, may_restart):
 
 
 def harm_in(plan, world, side, twin, truth):
-    found = [f"the client {name} fails" for name in sorted(failing(side) - failing(twin))]
+    unsteady = {name for name, visits in twin["visits"].items() if any(error and at >= twin["ended"] - LONG_FAILURE for at, error in visits)}
+    found = [f"the client {name} fails" for name in sorted(failing(side) - unsteady)]
     data = [place for survey in world["hosts"].values() for place in survey["data"]]
     # The twin can't tell what the event itself has cost while it is down.
     may_lose = twin["lost"] or (twin["lost"] is None and any(is_within(path, data) or is_within(place, [path])
@@ -109,7 +115,7 @@ def judge(plan, world, side, twin):
     messages = [message for message in side["messages"] if message[0] >= side["began"]]
     problems = [(at, text) for at, is_over, text in messages if not is_over]
     early = [text for at, is_over, text in side["messages"] if at < side["began"] and not is_over]
-    verdict.false_alarm = next(iter(early + [text for _, text in problems if verdict.truth == "harmless"]), None)
+    verdict.false_alarm = next(iter(early + [text for _, text in problems if verdict.truth == "harmless" and not has_failed_long(side)]), None)
     verdict.harm = harm_in(plan, world, side, twin, verdict.truth)
     if verdict.truth == "outage":
         verdict.is_restored = not failing(side)
