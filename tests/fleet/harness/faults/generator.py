@@ -40,7 +40,7 @@ class Generator:
         if event.kind != "work" and self.dice.random() < 0.5:
             work = self.dice.choice([self.new_setting, self.new_setting, self.new_name, *self.routines()])()
             # A message about the event may rightly name a thing that both have touched.
-            if (work.touched and event.kind == "release") or any(is_within(path, event.touched) for path in work.touched):
+            if any(is_within(path, event.touched) for path in work.touched):
                 work.names = []
             if work.text.startswith("deploy") and (event.kind == "release" or is_within(self.site.folder, event.touched)
                                                    or any(is_within(path, [self.site.folder]) for path in event.touched)):
