@@ -10,6 +10,7 @@
 //! - [`service_watch`]: notices at once when the service of a check ends.
 //! - `services`: who has ended a unit or a container, and what its processes do.
 //! - `changes`: the last good state of each service, the cause of a failure, and the way back.
+//! - `recording`: the inputs of those decisions, which the test `corpus` replays.
 //! - `sites`: the sites in the configuration of web servers.
 //! - `survey`: how busy the host is, and what no check sees.
 //! - `connection` and [`http_client`]: how checks, steps and notifiers reach a server.
@@ -24,6 +25,8 @@ pub mod changes;
 pub mod checks;
 mod connection;
 pub mod containers;
+#[cfg(test)]
+mod corpus;
 pub mod environment;
 mod escaping;
 pub mod evidence;
@@ -40,6 +43,7 @@ mod name_resolver;
 pub mod notifiers;
 pub mod plugins;
 pub mod process;
+mod recording;
 mod released;
 pub mod secrets;
 pub mod service_watch;

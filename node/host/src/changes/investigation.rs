@@ -2,7 +2,7 @@
 
 use super::{
     given::Runs,
-    holders,
+    holders, inputs,
     loads::{RUNS_FOR, before_now, loaded},
     logs::{LogSizes, Logged, recent_since},
     store::{Lookup, Store},
@@ -13,6 +13,7 @@ use crate::{
     system::{Facts, filesystems::Filesystem, service_memory::wall_clock, sockets},
 };
 use node_disk::blocking::run_blocking;
+use parking_lot::Mutex;
 use protocol::{
     internal::{Server, SharedCause},
     types::time::Timestamp,
@@ -23,7 +24,7 @@ use protocol_changes::{
     log_lines::{ports_in, server_in},
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 const INVOLVED_MAX: usize = 6;
 
@@ -65,6 +66,8 @@ pub(super) struct Investigation {
     pub(super) failed_at: Timestamp,
     /// Whether to search a full disk for its largest file.
     pub(super) is_thorough: bool,
+    /// The logs that it has read, by service.
+    pub(super) logs: Mutex<BTreeMap<String, Logged>>,
 }
 
 impl Investigation {
@@ -143,6 +146,7 @@ impl Investigation {
                 sites: &sites,
             };
             let findings = failure.findings();
+            inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
             // Without a change of its own, a service that has ended may have lost its server.
@@ -271,9 +275,10 @@ impl Investigation {
         let (sizes, summary) = (self.sizes.clone(), self.symptom.summary.clone());
         let read = run_blocking(move || {
             sizes.add_to(&mut logged, &service, since);
-            logged.new_lines(&summary, down_for.is_some())
+            (logged.new_lines(&summary, down_for.is_some()), logged)
         });
-        let (lines, quote) = read.await.ok()?;
+        let ((lines, quote), logged) = read.await.ok()?;
+        self.logs.lock().insert(name.to_owned(), logged);
         let loaded_at = if down_for.is_some() { wall_clock() } else { before_now(loaded_for) };
         Some(ServiceNow {
             name: name.to_owned(),

@@ -3,6 +3,7 @@
 use crate::{containers::Container, evidence::safe_open, services::journal};
 use protocol::{explain::cause, types::time::Timestamp};
 use protocol_changes::{Service, Services, log_lines};
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, VecDeque},
     fs,
@@ -23,7 +24,7 @@ const STARTS_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, Default)]
 pub(super) struct LogSizes(BTreeMap<String, VecDeque<(Timestamp, u64)>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Logged {
     recent: String,
     usual: String,

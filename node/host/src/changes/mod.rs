@@ -4,7 +4,8 @@
 //!
 //! - `loads` and `service_files` find the files of each service. `recorder`, `scan` and `host_texts` put their
 //!   versions into the `store`, and `listing` reads it.
-//! - `investigation` explains a failure, with `logs` and `holders`. `incidents` remembers the result.
+//! - `investigation` explains a failure, with `logs` and `holders`. `incidents` remembers the result, and
+//!   `inputs` records what it has read.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
 //! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
 //! - `access` keeps other users from directing any of this.
@@ -17,6 +18,7 @@ mod given;
 mod holders;
 mod host_texts;
 mod incidents;
+pub(crate) mod inputs;
 mod investigation;
 pub mod listing;
 mod loads;
@@ -198,6 +200,7 @@ impl Changes {
             passed_at,
             failed_at,
             is_thorough: false,
+            logs: Mutex::default(),
         })
     }
 

@@ -1,10 +1,13 @@
 //! Translates the properties of a systemd unit into facts about a service.
 
 use super::{activity, configuration, data_space, databases, journal, late_stops, members};
-use crate::system::{
-    Facts,
-    service_memory::uptime,
-    systemd_units::{self, UnitState},
+use crate::{
+    recording,
+    system::{
+        Facts,
+        service_memory::uptime,
+        systemd_units::{self, UnitState},
+    },
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -14,6 +17,7 @@ use protocol::{
         ServiceHistory, ServiceRun,
     },
 };
+use serde::{Deserialize, Serialize};
 use std::{
     net::Ipv4Addr,
     path::{Path, PathBuf},
@@ -79,6 +83,24 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
     Ok(memory.get(name))
 }
 
+/// All that decides the state of a unit. The corpus has it as JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct UnitInputs {
+    properties: String,
+    is_named: bool,
+    history: ServiceHistory,
+    now: Duration,
+}
+
+#[cfg(test)]
+impl UnitInputs {
+    pub(crate) fn replay(&self) -> (String, protocol::service::ServiceState) {
+        let state = UnitState::of(self.properties.clone()).expect("systemd has written it");
+        let facts = facts_of(&state, self.is_named, self.now);
+        (state.unit.name, facts.state(&self.history, self.now))
+    }
+}
+
 /// A unit right before a step.
 #[derive(Debug)]
 pub struct UnitService {
@@ -106,13 +128,14 @@ impl UnitService {
                 .find(|(program, _)| processes.iter().any(|one| one.is_called(program)));
             facts.purpose = found.map_or(facts.purpose, |(_, manager)| Purpose::ManagedBy(manager));
         }
-        Ok(Self {
-            facts,
-            history: record(host, &state).await?,
-            host: host.clone(),
-            state,
-            companions: Vec::new(),
-        })
+        let history = record(host, &state).await?;
+        if recording::is_on() {
+            let (properties, history) = (state.properties().to_owned(), history.clone());
+            let inputs = UnitInputs { properties, is_named, history, now: uptime() };
+            let added = run_blocking(move || recording::add("unit", &inputs));
+            added.await.map_err(|error| error.to_string())?;
+        }
+        Ok(Self { facts, history, host: host.clone(), state, companions: Vec::new() })
     }
 
     /// Watches a running unit while its check connects to `address`, and reads it again afterward.

@@ -74,6 +74,10 @@ impl UnitState {
         Some(Self { unit: parse(&properties).into_iter().next()?, properties })
     }
 
+    pub(crate) fn properties(&self) -> &str {
+        &self.properties
+    }
+
     pub(crate) fn text(&self, key: &str) -> &str {
         property(&self.properties, key)
     }

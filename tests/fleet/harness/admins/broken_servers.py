@@ -5,9 +5,12 @@ The kinds of faults are from public exercises, such as those of SadServers.
 
 import re
 import shlex
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
+from ..faults import agent, corpus
 from .approval import UNDO, approve
 from .databases import AS_POSTGRES, mariadb
 from .scene import APPROVAL, STOP_GRACE, happens
@@ -221,8 +224,19 @@ def wait_for_record(host):
     wait_until(host, "hearten changes | grep /etc/marker")
 
 
+def record(scene, host, fault, first, began):
+    """Saves the inputs of the agent's decisions until its first message."""
+    name = f"known-{fault.name}{'-amid-changes' * bool(first)}"
+    truth = {"name": name, "event": fault.script, "cause": fault.cause, "other_work": NAMES_HARMLESS, "touched": None, "failed": [], "sound": []}
+    told_at = next((at for at, is_over, _ in scene.fleet.provider.received if at >= began and not is_over), time.time())
+    line = corpus.entry(truth, {host.name: agent.decisions(host)}, began, told_at, [PASSWORD])
+    Path(scene.records, f"{name}.entry").write_text(line or "")
+
+
 def break_server(scene, host, fault, first=""):
     """Returns the first message."""
+    if scene.records:
+        agent.record_decisions(host)
     fault.prepare(host)
     wait_until(host, fault.client)
     scene.protect()
@@ -230,8 +244,12 @@ def break_server(scene, host, fault, first=""):
     wait_for_record(host)
     scene.has_been_quiet()
     host.run(first or "true")
+    began = time.time()
     host.attempt(f"set +e; {fault.script}")
-    if not (found := happens(scene.problems, fault.seconds)):
+    found = happens(scene.problems, fault.seconds)
+    if scene.records:
+        record(scene, host, fault, first, began)
+    if not found:
         raise Missed("no message")
     return found[0].split(": ", 1)[1]
 

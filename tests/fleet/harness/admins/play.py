@@ -58,7 +58,7 @@ def main(fleet_of, order, ready):
     """Returns the result and its details."""
     situation, start = SITUATIONS[order["name"]], time.monotonic()
     fleet = fleet_of(situation.hosts, {})
-    scene = Scene(fleet, ready, order["old"])
+    scene = Scene(fleet, ready, order["old"], order["records"])
     try:
         boot(fleet, situation, order)
         remark = situation.play(scene, *fleet.hosts.values())

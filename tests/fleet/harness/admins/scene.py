@@ -49,8 +49,10 @@ def is_shown_as_stopped(host, service):
 class Scene:
     """A `service` below is a `Unit` or a `Container`."""
 
-    def __init__(self, fleet, ready, old_binary):
+    def __init__(self, fleet, ready, old_binary, records=None):
         self.fleet, self.ready, self.old_binary = fleet, ready, old_binary
+        # A folder for the inputs of the agent's decisions.
+        self.records = records
 
     def form_mesh(self):
         admin, *others = self.fleet.hosts.values()

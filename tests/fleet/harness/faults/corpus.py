@@ -19,7 +19,8 @@ KEY = re.compile(r"(?<![\w/+])(?=[A-Za-z+/]*\d)(?=[\d+/a-z]*[A-Z])[A-Za-z\d+/]{4
 def without_comments(text):
     """Each line keeps its number."""
     def is_comment(line):
-        return line.lstrip().startswith(COMMENTS) and not line.startswith("#!") and ";" not in line[1:]
+        # A semicolon at the end belongs to a statement, or is a typo.
+        return line.lstrip().startswith(COMMENTS) and not line.startswith("#!") and ";" not in line[1:] and line != ";"
 
     return "\n".join("" if is_comment(line) else line for line in text.split("\n"))
 
