@@ -16,14 +16,31 @@ jobs:
   checks:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [lints, simulator, tests, fleet]
+    env:
+      HEARTEN_CACHE: /var/cache/hearten
     # The hosts of the fleet are views of this system, so it must be Debian 12. They need namespaces, mounts and cgroups.
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
-      - run: .ci/run
+      - uses: actions/cache@v5
+        with:
+          # An archive would lose the attributes of the layers of Debian 13.
+          path: |
+            /var/cache/hearten/target
+            /var/cache/hearten/apt
+            /var/cache/hearten/npm
+            /var/cache/hearten/pip
+            /usr/local/cargo/registry
+          key: ${{ matrix.part }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', '.ci/**') }}
+          restore-keys: ${{ matrix.part }}-
+      - run: .ci/run ${{ matrix.part }}

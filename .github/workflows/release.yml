@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 60
     container: rust:1.95-bookworm
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: apt-get update && apt-get install --yes --no-install-recommends rpm
@@ -24,7 +24,7 @@ jobs:
       - run: node/packaging/build-release
       - name: The tag names this version
         run: mv "target/hearten-${GITHUB_REF_NAME#v}" release
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.runner }}
           path: release/hearten*
@@ -36,7 +36,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           merge-multiple: true
       - run: sha256sum -- hearten* >SHA256SUMS
