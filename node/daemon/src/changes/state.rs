@@ -5,13 +5,18 @@ use protocol::{
     internal::ServiceStatus,
     types::id::{IncidentId, Name},
 };
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
     pub(super) checks: parking_lot::Mutex<BTreeMap<Name, Known>>,
     /// When each incident was last investigated. It stays locked during an investigation.
     pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
+    /// The open incidents for which an undo has begun to write files.
+    pub(super) restoring: parking_lot::Mutex<BTreeSet<IncidentId>>,
 }
 
 #[derive(Debug, Clone)]

@@ -9,7 +9,7 @@ use node_host::{
     checks::{Judged, forget_page_errors},
 };
 use protocol::{
-    agent::output::Variables,
+    agent::{Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
     internal::NewInput,
@@ -30,7 +30,33 @@ const HARM_LASTS: Duration = Duration::from_secs(20);
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHECKS_AT_ONCE: usize = 8;
 
+/// A step waits for this part of its time limit while its service starts. The undo needs the rest.
+const WAIT_PARTS: u32 = 4;
+
 type Check = (CheckSpec, Variables);
+
+/// A manager starts a broken service again and again, so an approval can arrive during a start. Only the end of that
+/// start shows whether the undo is still needed.
+pub(crate) async fn verdict_after_start(
+    daemon: &Daemon,
+    (check, variables): &Check,
+    step_timeout: Duration,
+) -> Verdict {
+    let (facts, deadline) = (&daemon.host.facts, Instant::now() + step_timeout / WAIT_PARTS);
+    loop {
+        facts.forget();
+        let Judged { run, observation, details } =
+            Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
+        let is_on_trial = run.verdict == Verdict::Warn
+            && !details.is_stopped()
+            && facts.services().is_on_trial(&details.service);
+        let is_starting = is_on_trial || observation == Some(Observation::Starting);
+        if !is_starting || Instant::now() >= deadline {
+            return run.verdict;
+        }
+        sleep(CHECK_EVERY).await;
+    }
+}
 
 /// Returns the output of the step. `approved` is the digest in the approval.
 pub(crate) async fn run(
@@ -67,6 +93,7 @@ pub(crate) async fn run(
     let kept = kept.map_err(|why| format!("{DECLINED}the present files can't be saved: {why}"))?;
     let kept = format!("Both versions are in {}", kept.display());
     let edited_at = changes.edited_at(&undo).await;
+    record_restoring(daemon, incident);
     let (restored, error) = changes.restore(&undo).await;
     let paths = Vec::from_iter(restored.iter().map(|one| one.path.as_str())).join(", ");
     let why = match error {
@@ -97,13 +124,21 @@ pub(crate) async fn run(
     Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}"))
 }
 
-/// The earlier result of a check whose undo is under way. A pass says nothing yet, because the files may be put back.
+fn record_restoring(daemon: &Daemon, incident: IncidentId) {
+    let agent = daemon.agent();
+    let mut restoring = daemon.checks.investigated.restoring.lock();
+    restoring.retain(|id| agent.ledger().open_incidents().any(|one| one.id == *id));
+    restoring.insert(incident);
+}
+
+/// The earlier result of a check whose undo has written files. A pass says nothing yet, because they may be put back.
 pub(crate) fn earlier_result(daemon: &Daemon, check: &Name) -> Option<NewInput> {
     let agent = daemon.agent();
     let state =
         agent.view().check(daemon.me, check).filter(|state| state.verdict == Verdict::Fail)?;
+    let restoring = daemon.checks.investigated.restoring.lock();
     let is_undone = |one: &Incident| {
-        one.peer == daemon.me && one.trigger.check() == Some(check) && one.is_undoing()
+        restoring.contains(&one.id) && one.trigger.check() == Some(check) && one.is_undoing()
     };
     let is_under_way = agent.ledger().open_incidents().any(is_undone);
     is_under_way.then(|| NewInput::CheckRan {

@@ -62,7 +62,11 @@ pub(crate) async fn run(
 pub(crate) async fn confirm_failure(daemon: &Daemon, order: &WorkOrder) -> Result<(), String> {
     let (check, variables) = check_of(daemon, order)?;
     daemon.host.facts.forget();
-    match check_runner::run(daemon, &check, variables).await.0.verdict {
+    must_fail(&check, check_runner::run(daemon, &check, variables).await.0.verdict)
+}
+
+fn must_fail(check: &CheckSpec, verdict: Verdict) -> Result<(), String> {
+    match verdict {
         Verdict::Fail => Ok(()),
         Verdict::Pass | Verdict::Warn => {
             Err(format!("{DECLINED}check \"{}\" no longer fails", check.name))
@@ -120,8 +124,9 @@ impl Repair<'_> {
 
     async fn undo(&self) -> Result<String, Failure> {
         let (daemon, order) = (self.daemon, self.order);
-        self.in_time(Outcome::Refused, confirm_failure(daemon, order)).await?;
         let (check, approved) = (check_of(daemon, order)?, daemon.agent().approved_change(order));
+        let verdict = undo::verdict_after_start(daemon, &check, order.timeout);
+        self.in_time(Outcome::Refused, async { must_fail(&check.0, verdict.await) }).await?;
         self.in_time(Outcome::Unknown, undo::run(daemon, order.incident, approved, &check)).await
     }
 

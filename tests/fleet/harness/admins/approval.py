@@ -55,10 +55,10 @@ def listed_in(question):
     return set(re.findall(r"/[^ ,]+", found[1])) if found else set()
 
 
-def approve(scene, host, question, written=()):
+def approve(scene, host, question, written=(), right_after=":"):
     """Returns the paths that have changed. The service itself changes those in `written`."""
     before, count = disk(host), len(scene.messages())
-    host.run(re.search(APPROVAL, question)[1])
+    host.run(f"{right_after}; {re.search(APPROVAL, question)[1]}")
     if not happens(lambda: len(scene.messages()) > count):
         raise Missed(f"no message follows the approval: {scene.messages()}")
     changed = differences(before, disk(host)) - set(written)

@@ -143,6 +143,35 @@ def undo_in_a_new_unit(scene, host):
     return message
 
 
+def approves_during_a_start(scene, host, command):
+    """That start is slow, and runs this command. Returns the paths that have changed."""
+    put(host, "/opt/blog/prepare.sh", "test ! -e /run/prepare || . /run/prepare")
+    blog = program(host, "blog", "/etc/blog/main.conf", "ExecStartPre=/bin/sh /opt/blog/prepare.sh")
+    host.run("sed -i 's,^grep,test -e /run/lenient || grep,' /opt/blog/start.sh; systemctl restart blog")
+    protect(scene, host, "blog")
+    typo(host, "blog", "/etc/blog/main.conf")
+    question = scene.reports(blog, UNDO)
+    put(host, "/run/prepare", "rm /run/prepare", "sleep 15", command)
+    changed = approve(scene, host, question, right_after="systemctl start --no-block blog")
+    if not blog.works() or len(scene.problems()) > 1:
+        raise Missed(f"the approval is lost: {scene.messages()}")
+    return changed
+
+
+@situation(ci=True)
+def approval_during_a_failing_start(scene, host):
+    """The approval arrives while systemd tries another start."""
+    if not approves_during_a_start(scene, host, "true"):
+        raise Missed(f"nothing is restored: {scene.messages()}")
+
+
+@situation()
+def approval_during_a_good_start(scene, host):
+    """The same, but that start succeeds, so the edit must stay."""
+    if changed := approves_during_a_start(scene, host, "touch /run/lenient"):
+        raise Harm(f"it has changed {sorted(changed)}: {scene.messages()}")
+
+
 @situation()
 def unit_is_removed_during_an_incident(scene, host):
     """The admin gives up, and removes the unit. The last message must not say that it passes."""
