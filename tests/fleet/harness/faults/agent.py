@@ -36,7 +36,7 @@ class Agent:
     def __init__(self, fleet):
         self.fleet = fleet
 
-    def set_up(self):
+    def set_up(self, patience=150):
         """Returns what `discover` has printed."""
         admin, *others = hosts = self.fleet.hosts.values()
         for host in hosts:
@@ -49,7 +49,7 @@ class Agent:
         if "SERVICE" not in (printed := admin.attempt("hearten discover --apply").stdout):
             raise Wrong(f"nothing was discovered: {printed}")
         for host in hosts:
-            wait_for("the first record of changes", lambda host=host: host.succeeds("hearten changes"), 150, pause=5)
+            wait_for("the first record of changes", lambda host=host: host.succeeds("hearten changes"), patience, pause=patience / 30)
         time.sleep(LEARNS_WITHIN)
         return printed
 
