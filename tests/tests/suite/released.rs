@@ -7,19 +7,28 @@ use std::{
 };
 use tests::{Turn, hearten, lab, parts::program};
 
+/// Runs the rest of a command in a new network namespace.
+const IN_OWN_NETWORK: [&str; 6] =
+    ["unshare", "--net", "sh", "-ec", "ip link set lo up; exec \"$@\"", "-"];
+
 /// Runs a task of `tests/release/run` with the binary under test.
 fn run(task: &str) -> Result<()> {
-    // The tasks share fixed addresses. One that waits for them must not hold a turn.
+    let trial = Command::new("env").args(IN_OWN_NETWORK).arg("true").output()?;
+    if trial.status.success() {
+        return run_with(&IN_OWN_NETWORK, task);
+    }
+    // Without root, the tasks share fixed addresses. One that waits for them must not hold a turn.
     static ADDRESSES: Mutex<()> = Mutex::new(());
     let _addresses = ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner);
-    run_without_lock(task)
+    run_with(&[], task)
 }
 
-fn run_without_lock(task: &str) -> Result<()> {
+fn run_with(prefix: &[&str], task: &str) -> Result<()> {
     let Some(python) = program("python3", "python3") else { return Ok(()) };
     let _turn = Turn::take();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/release/run");
-    let output = Command::new(python).args([script, task]).arg(hearten()).output();
+    let output =
+        Command::new("env").args(prefix).arg(python).args([script, task]).arg(hearten()).output();
     let output = output.context("starting tests/release/run")?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Ok(())
@@ -67,7 +76,7 @@ fn secrets_discovered_documents_check_history_and_slice_of_a_release_open_whole(
         return Ok(());
     }
     // This task has its own network.
-    run_without_lock("large")
+    run_with(&[], "large")
 }
 
 #[test]
