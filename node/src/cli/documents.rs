@@ -28,7 +28,7 @@ use protocol::{
         problem::Problem,
         signatures::Terms,
         source_text::removal,
-        validate::read_bundle,
+        validate::{impossible_steps, read_bundle},
     },
     record::proposal::Proposal,
     types::{
@@ -49,6 +49,7 @@ const ADDED_NAMED_MAX: usize = 10;
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
     let mut sources = read(&options.files)?;
+    refuse(&impossible_steps(&sources, &BTreeMap::new()), 0, "nothing was applied")?;
     let LaterApplyOptions { check, rehearse, allow_empty } = session.later.options();
     options.change.dry_run |= check || rehearse.is_some() && !options.change.propose;
     let operator = session.operator_unless_dry(&options.change)?;
@@ -264,6 +265,7 @@ pub(super) fn refuse(problems: &[Problem], more: usize, therefore: &str) -> Resu
 pub(super) fn validate(session: &Session, files: &[PathBuf]) -> Result<(), Failure> {
     let sources = read(files)?;
     let files = sources.len();
+    let impossible = impossible_steps(&sources, &BTreeMap::new());
     let query = Query::Preview { sources: sources.clone() };
     let (problems, more) = match session.ask_for::<PreviewView>(query) {
         Ok(preview) => (preview.problems, preview.more_problems),
@@ -287,7 +289,7 @@ pub(super) fn validate(session: &Session, files: &[PathBuf]) -> Result<(), Failu
         }
         Err(failure) => return Err(failure),
     };
-    refuse(&problems, more, "fix them and validate again")?;
+    refuse(&[problems, impossible].concat(), more, "fix them and validate again")?;
     format::data(&format!("valid: {files} {}\n", if files == 1 { "file" } else { "files" }))
 }
 

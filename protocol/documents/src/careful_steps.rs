@@ -1,6 +1,10 @@
 //! Which steps leave a service alone that someone has stopped.
 
-use crate::{By, Mode, Runbook, Step, command::Command};
+use crate::{
+    By, Mode, Runbook, Step,
+    command::Command,
+    repair::{Repair, RepairCommand},
+};
 use std::time::Duration;
 
 /// The agent carries out a command that begins like this. It looks at the service first.
@@ -13,16 +17,14 @@ pub const START_WITH: [&str; 3] = [REPAIR[0], REPAIR[1], "start-with"];
 /// The program and its arguments, if this command begins with [`START_WITH`].
 #[doc(hidden)]
 pub fn start_program(command: &Command) -> Option<&[String]> {
-    let Command::Argv(words) = command else { return None };
-    let (prefix, program) = words.split_at_checked(START_WITH.len())?;
-    (prefix == START_WITH && !program.is_empty()).then_some(program)
+    let command = RepairCommand::of(command).filter(|it| it.repair() == Some(Repair::StartWith))?;
+    Some(command.arguments).filter(|program| !program.is_empty())
 }
 
 /// Whether the agent carries it out with the manager of the service, which knows who has ended it.
 #[doc(hidden)]
 pub fn is_built_in(command: &Command) -> bool {
-    matches!(command, Command::Argv(words) if words.iter().take(REPAIR.len()).eq(REPAIR))
-        && start_program(command).is_none()
+    RepairCommand::of(command).is_some() && start_program(command).is_none()
 }
 
 impl Step {
@@ -35,19 +37,17 @@ impl Step {
     /// Whether it is `hearten repair undo`.
     #[doc(hidden)]
     pub fn is_undo(&self) -> bool {
-        self.is_repair("undo")
+        self.repair() == Some(Repair::Undo)
     }
 
     /// Whether it is `hearten repair restart`.
     #[doc(hidden)]
     pub fn is_restart(&self) -> bool {
-        self.is_repair("restart")
+        self.repair() == Some(Repair::Restart)
     }
 
-    fn is_repair(&self, verb: &str) -> bool {
-        let has_verb =
-            |command: &Command| command.texts().nth(REPAIR.len()).is_some_and(|it| it == verb);
-        self.is_built_in_repair() && self.action.command().is_some_and(has_verb)
+    fn repair(&self) -> Option<Repair> {
+        RepairCommand::of(self.action.command()?)?.repair()
     }
 
     #[doc(hidden)]
@@ -70,12 +70,10 @@ impl Runbook {
     #[doc(hidden)]
     pub fn starts_after_a_crash(&self) -> bool {
         let Some(step) = self.steps.first() else { return false };
-        let verb = step.action.command().and_then(|command| command.texts().nth(REPAIR.len()));
         let is_plain =
             step.approve.is_none() && step.verify.is_none() && step.undo.is_none() && !step.reboot;
         let is_own = step.by == By::Affected && step.selector.0.is_empty() && !step.without_quorum;
-        let is_start = step.is_built_in_repair()
-            && verb.is_some_and(|verb| ["start", "start-container"].contains(&verb.as_str()));
+        let is_start = matches!(step.repair(), Some(Repair::Start | Repair::StartContainer));
         (is_start || step.has_start_program())
             && is_plain
             && is_own

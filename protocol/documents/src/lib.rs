@@ -39,6 +39,8 @@ pub mod problem;
 pub mod redaction;
 pub mod regex;
 mod released;
+#[doc(hidden)]
+pub mod repair;
 pub mod runbook;
 pub mod schema;
 mod scope;

@@ -4,8 +4,9 @@
 //! older than the agent. An agent that doesn't know the command fails the step, which does no harm.
 
 use crate::document::{
-    careful_steps::{REPAIR, is_built_in},
+    careful_steps::is_built_in,
     command::Command,
+    repair::{Repair, RepairCommand},
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,29 +36,25 @@ impl ServiceStep {
 
     /// Whether these words are `hearten repair undo`, which has no target.
     pub fn is_undo(words: &[String]) -> bool {
-        words.iter().skip(REPAIR.len()).eq(["undo"])
+        RepairCommand::of_words(words).checked() == Ok(Repair::Undo)
     }
 
     /// Reads the words of such a command, after its variables are replaced.
     pub fn parse(words: &[String]) -> Result<Self, String> {
-        let words: Vec<&str> = words.iter().skip(REPAIR.len()).map(String::as_str).collect();
-        let (action, target) = match words[..] {
-            ["start-container"] => (ServiceAction::Start, StepTarget::Container),
-            [verb @ ("start" | "restart"), name, ref paths @ ..]
-                if !name.contains(['*', '?', '['])
-                    && paths.iter().all(|path| path.starts_with('/')) =>
-            {
-                let configuration = paths.iter().map(|path| (*path).to_owned()).collect();
-                let action =
-                    if verb == "start" { ServiceAction::Start } else { ServiceAction::Restart };
-                (action, StepTarget::Unit { name: name.to_owned(), configuration })
+        let command = RepairCommand::of_words(words);
+        let refusal = |why| format!("{why}; see `hearten help recipes`");
+        let action = match command.checked() {
+            Ok(Repair::Start | Repair::StartContainer) => ServiceAction::Start,
+            Ok(Repair::Restart) => ServiceAction::Restart,
+            Ok(Repair::StartWith | Repair::Undo) => {
+                return Err(refusal(format!("{words:?} names no unit or container")));
             }
-            _ => {
-                return Err(format!(
-                    "`hearten repair` can't use {words:?}: write start or restart, one unit, and absolute paths, or only undo; see `hearten help recipes`"
-                ));
-            }
+            Err(error) => return Err(refusal(format!("{error} ({})", error.hint()))),
         };
+        let target =
+            command.arguments.split_first().map_or(StepTarget::Container, |(name, paths)| {
+                StepTarget::Unit { name: name.clone(), configuration: paths.to_vec() }
+            });
         Ok(Self { action, target })
     }
 }

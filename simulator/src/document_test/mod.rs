@@ -16,8 +16,9 @@ use crate::{user_files::DocumentFiles, world::state::World};
 use events::History;
 use protocol::document::{
     bundle::{Bundle, Source},
+    problem::Problems,
     test::{Test, reference::read_tests},
-    validate::read_bundle,
+    validate::{impossible_steps, read_bundle},
 };
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use suite::Suite;
@@ -34,7 +35,10 @@ impl Suite {
     pub(crate) fn read(paths: &[PathBuf]) -> Result<Self, String> {
         let files = DocumentFiles::read(paths).map_err(|error| error.to_string())?;
         files.note().inspect(|note| crate::output::note(note));
-        Self::of(files.sources)
+        match Problems::of(impossible_steps(&files.sources, &BTreeMap::new())) {
+            Some(problems) => Err(problems.to_string()),
+            None => Self::of(files.sources),
+        }
     }
 
     /// Reads documents from memory.

@@ -54,6 +54,11 @@ fn texts() -> Vec<Case> {
     let answers = r#"check = "web-alive""#;
     vec![
         ("broken TOML", "[[check\nname = \"a\"\n".into(), &[":1: not valid TOML"]),
+        (
+            "a misspelled repair",
+            runbook("operator = true", r#"run = ["hearten", "repair", "strat", "nginx"]"#),
+            &[":5:", "did you mean \"start\"?"],
+        ),
         ("a broken string", "[[check]]\nname = \"web\n".into(), &[":2: not valid TOML"]),
         (
             "an unknown kind",

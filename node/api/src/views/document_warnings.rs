@@ -9,6 +9,7 @@ use protocol::{
         parse::parse,
         problem::nearest,
         spec::{CheckSpec, CommandSpec, ProbeSpec, Spec},
+        validate::impossible_steps,
     },
     ledger::{Ledger, change_impact::touched, step_facts::check_step},
     types::{
@@ -33,7 +34,8 @@ pub(super) fn warnings(
     sources: &[Source],
     after: &BTreeMap<DocumentKey, Document>,
 ) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let mut warnings =
+        Vec::from_iter(impossible_steps(sources, after).iter().map(ToString::to_string));
     if !after.keys().any(|key| key.kind == DocumentKind::Notifier) {
         warnings.push(NO_NOTIFIER.to_owned());
     }

@@ -10,8 +10,12 @@
 pub mod change;
 mod checks;
 mod cycles;
+mod impossible_steps;
 mod notifiers;
 mod single_results;
+
+#[doc(hidden)]
+pub use impossible_steps::impossible_steps;
 
 use crate::{
     Document, Runbook,
