@@ -12,6 +12,9 @@ const START_FAILS_WITHIN: Duration = Duration::from_secs(5);
 /// A job that fails each time would otherwise run forever.
 const SECOND_ERROR_WITHIN: Duration = Duration::from_secs(86_400);
 
+/// The start after a crash has this time before further checks report it.
+const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceFacts {
     pub phase: Phase,
@@ -30,6 +33,8 @@ pub enum Phase {
     Changing,
     Paused,
     Ended(End),
+    /// Its manager waits for the next restart, although several have not helped.
+    Retrying,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +56,8 @@ pub enum Exit {
     Signal,
     /// The manager doesn't know the main process.
     Unknown,
+    /// The manager has ended it at a time limit. The signal may be that of a stop.
+    TimedOut,
 }
 
 impl Exit {
@@ -111,12 +118,34 @@ impl ServiceFacts {
         match &self.phase {
             _ if self.is_masked => ServiceState::Masked,
             Phase::Ended(end) => self.after(end, history, now),
+            Phase::Retrying => ServiceState::Looping,
             Phase::Paused => ServiceState::Paused,
             Phase::Running(_) | Phase::Changing if loops => ServiceState::Looping,
             Phase::Changing => ServiceState::Starting,
             Phase::Running(activity) => {
                 activity.as_ref().map_or(ServiceState::Serving, Activity::state)
             }
+        }
+    }
+
+    /// For a check that asks the service, and not its manager. Only the history makes restarts a loop for it. A recipe
+    /// also checks the unit, and leaves a new crash to that check.
+    pub fn state_for_probe(
+        &self,
+        is_of_recipe: bool,
+        history: &ServiceHistory,
+        now: Duration,
+    ) -> ServiceState {
+        match (&self.phase, self.state(history, now)) {
+            (Phase::Ended(end), ServiceState::Crashed)
+                if is_of_recipe && end.age < REPAIRED_WITHIN =>
+            {
+                ServiceState::Starting
+            }
+            (Phase::Retrying, _) => {
+                Self { phase: Phase::Changing, ..self.clone() }.state(history, now)
+            }
+            (_, state) => state,
         }
     }
 
@@ -129,7 +158,9 @@ impl ServiceFacts {
             _ if self.is_disabled && (history.was_enabled || !self.is_named) => {
                 ServiceState::Disabled
             }
-            Purpose::NoRestart if end.exit != Exit::Clean => ServiceState::NoRestart,
+            Purpose::NoRestart if !matches!(end.exit, Exit::Clean | Exit::TimedOut) => {
+                ServiceState::NoRestart
+            }
             _ if end.was_requested.max(history.was_stopped) == Some(true)
                 || end.exit == Exit::Clean =>
             {

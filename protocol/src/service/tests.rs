@@ -207,6 +207,19 @@ fn restart_ends_a_loop_only_if_it_lasts() {
 }
 
 #[test]
+fn probe_of_a_recipe_reports_only_a_crash_that_lasts() {
+    for (phase, expected) in [
+        (Phase::Ended(End { age: s(2), ..CRASH }), [Crashed, Crashed, Starting]),
+        (Phase::Ended(End { age: s(40), ..CRASH }), [Crashed, Crashed, Crashed]),
+        (Phase::Retrying, [Looping, Starting, Starting]),
+    ] {
+        let facts = daemon(phase);
+        let probe = |is_of_recipe| facts.state_for_probe(is_of_recipe, &seen(), s(0));
+        assert_eq!([facts.state(&seen(), s(0)), probe(false), probe(true)], expected);
+    }
+}
+
+#[test]
 fn step_names_one_unit_and_absolute_paths() {
     let parse =
         |line: &str| ServiceStep::parse(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());

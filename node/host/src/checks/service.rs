@@ -19,9 +19,7 @@ use protocol::{
     service::{Phase, Purpose, Sample, ServiceState},
     types::{id::IncidentId, verdict::Verdict},
 };
-use std::{path::Path, time::Duration};
-
-const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
+use std::path::Path;
 
 /// The result of a check, with all that it has found.
 #[derive(Debug, Clone)]
@@ -116,11 +114,11 @@ pub(super) async fn of_unit(
         (&unit.history.expected, matches!(unit.facts.phase, Phase::Ended(_)));
     let is_gone = unit.state.unit.load == "not-found"
         || expected.program.as_ref().is_some_and(|program| !Path::new(program).exists());
-    let mut state = unit.facts.state(&unit.history, uptime());
-    // systemd ends a job at its time limit with the signal of a stop.
-    if unit.facts.purpose == Purpose::Job && has_ended && unit.state.text("Result") == "timeout" {
-        state = ServiceState::FailedJob;
-    }
+    let state = if is_unit {
+        unit.facts.state(&unit.history, uptime())
+    } else {
+        unit.facts.state_for_probe(!is_written, &unit.history, uptime())
+    };
     let is_stopped =
         matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::Masked);
     if has_ended && is_stopped && is_gone && !is_written {
@@ -139,18 +137,6 @@ pub(super) async fn of_unit(
             Verdict::Pass,
             format!("connections wait for {name}, but it is not frozen"),
         );
-    }
-    if is_unit
-        && probed.0.verdict == Verdict::Fail
-        && state == ServiceState::Starting
-        && unit.state.is_crash_loop()
-    {
-        state = ServiceState::Looping;
-    }
-    // The check of the unit repairs a crash, and a run that has begun before it must not report it too.
-    let is_new_crash = matches!(unit.facts.phase, Phase::Ended(end) if end.age < REPAIRED_WITHIN);
-    if !is_unit && !is_written && state == ServiceState::Crashed && is_new_crash {
-        state = ServiceState::Starting;
     }
     // Another check reports the end of a service that nobody misses.
     if !is_unit && !is_written && has_ended && is_stopped && !expected.should_run {

@@ -308,6 +308,7 @@ pub(crate) async fn state_of(host: &Facts, name: &str) -> Result<UnitState, Stri
 
 fn facts_of(state: &UnitState, is_named: bool, now: Duration) -> ServiceFacts {
     let phase = match state.unit.active.as_str() {
+        _ if state.is_crash_loop() => Phase::Retrying,
         _ if state.has_job() => Phase::Changing,
         "active" if !matches!(state.text("FreezerState"), "" | "running") => Phase::Paused,
         "active" => Phase::Running(None),
@@ -328,10 +329,13 @@ fn end_of(state: &UnitState, now: Duration) -> End {
         ["InactiveExit", "ActiveEnter", "ActiveExit"].map(|event| state.time(event));
     let (has_started, was_retried) = (entered >= began, state.restarts() > 0);
     let status = state.text("ExecMainStatus").parse().unwrap_or(0);
+    // The main process may be unknown, or may have outlived the time limit of its stop.
+    let is_late = state.text("Result") == "timeout";
     let exit = match state.text("ExecMainCode") {
         _ if state.unit.active == "inactive" => Exit::Clean,
         _ if matches!(state.text("Result"), "oom-kill" | "watchdog") => Exit::Signal,
         _ if !has_started => Exit::Error,
+        _ if is_late => Exit::TimedOut,
         "1" => Exit::of_code(status),
         "2" | "3" => Exit::of_code(128 + status),
         _ => Exit::Unknown,
@@ -339,8 +343,6 @@ fn end_of(state: &UnitState, now: Duration) -> End {
     // A stop right after the crash cancels the restart.
     let is_canceled =
         has_started && !was_retried && matches!(state.text("Restart"), "always" | "on-failure");
-    // The main process may be unknown, or may have outlived the time limit of its stop.
-    let is_late = state.text("Result") == "timeout";
     End {
         was_requested: Some(is_canceled || (has_started && (is_late || state.was_stopped()))),
         exit,
@@ -414,6 +416,10 @@ mod tests {
             ("UnitFileState=transient", FailedJob),
             ("UnitFileState=static", FailedJob),
             ("RuntimeMaxUSec=40s", FailedJob),
+            ("RuntimeMaxUSec=40s Result=timeout ExecMainStatus=15", FailedJob),
+            ("RuntimeMaxUSec=40s ExecMainStatus=15", Stopped),
+            ("ActiveState=activating SubState=auto-restart NRestarts=3", Looping),
+            ("ActiveState=activating SubState=auto-restart NRestarts=1", Starting),
             ("UnitFileState=disabled", Disabled),
             ("ExecMainCode=1 RestartPreventExitStatus=9", NoRestart),
             ("DropInPaths=/run/a.service.d/50-pacemaker.conf", ManagedBy("Pacemaker")),
