@@ -110,6 +110,48 @@ def stop_after_crash(scene, host):
     scene.leaves_alone(web, seconds=LONG)
 
 
+def crash_and_failed_start(scene, host, script):
+    """A unit crashes, and can't start until this script has run."""
+    store = application(host, "store", "exec sleep infinity", "ExecStartPre=/bin/test ! -e /run/obstacle")
+    scene.protect()
+    host.run("touch /run/obstacle")
+    store.crash()
+    scene.reports(store, "^ops problem: ")
+    host.run(f"{script}; rm /run/obstacle")
+    store.remember()
+    return store
+
+
+def stays_stopped(store):
+    # The next try would come after 15 seconds.
+    if change := happens(store.change, 50):
+        raise Harm(f"{store.name} {change}")
+
+
+@situation(ci=True)
+def stop_after_reexec(scene, host):
+    """An upgrade replaces systemd while a start is tried again and again. Then the admin stops the unit."""
+    stays_stopped(crash_and_failed_start(scene, host, "systemctl daemon-reexec; sleep 2; systemctl stop store"))
+
+
+@situation()
+def stop_right_after_try_restart(scene, host):
+    """A job that does nothing must not hide the stop that follows it."""
+    stays_stopped(crash_and_failed_start(scene, host, "systemctl try-restart store; systemctl stop store"))
+
+
+@situation()
+def reexec_is_no_stop(scene, host):
+    """The tries go on after an upgrade of systemd."""
+    scene.repairs(crash_and_failed_start(scene, host, "systemctl daemon-reexec"))
+
+
+@situation()
+def try_restart_is_no_stop(scene, host):
+    """Hooks of logrotate and certbot do nothing to a unit that is down."""
+    scene.repairs(crash_and_failed_start(scene, host, "systemctl try-restart store; systemctl try-reload-or-restart store"))
+
+
 @situation(seconds=170)
 def failed_restart(scene, host):
     """An admin's restart fails. The admin goes on editing, and the file is valid in between."""
