@@ -144,11 +144,12 @@ impl Visitor<'_> {
         let lines = table.get(chain).filter(|_| !all.diverts).into_iter().flatten();
         for line in lines.flat_map(|line| without_map(line)) {
             let words = words(&line);
-            let is_verdict = |word: &&str| {
-                ["accept", "drop", "reject", "return", "jump", "goto"].contains(word)
-                    || DIVERSIONS.contains(word)
+            let is_verdict = |at: &usize| {
+                let is_status = matches!(words[..*at], [.., "status"] | [.., "status", "!="]);
+                ["accept", "drop", "reject", "return", "jump", "goto"].contains(&words[*at])
+                    || (DIVERSIONS.contains(&words[*at]) && !is_status)
             };
-            let Some(at) = words.iter().position(is_verdict) else { continue };
+            let Some(at) = (0..words.len()).find(is_verdict) else { continue };
             let fits = self.fits(&words[..at]);
             if fits == Some(false) {
                 continue;
@@ -188,6 +189,8 @@ impl Visitor<'_> {
                 }
                 ["tcp" | "th", "dport", rest @ ..] => (Key::Port, rest),
                 ["iif" | "iifname", rest @ ..] => (Key::Word(self.interface), rest),
+                // Only a diversion gives a connection this status, and then the port counts as open anyway.
+                ["ct", "status", "dnat", ..] => return Some(false),
                 ["ct", "state", rest @ ..] => (Key::Word("new"), rest),
                 ["meta", "l4proto", rest @ ..] | ["ip", "protocol", rest @ ..] => {
                     (Key::Word("tcp"), rest)
@@ -283,6 +286,7 @@ mod tests {
             ),
             ("accept", "jump user||tcp dport != 22 drop"),
             ("drop", USUAL),
+            ("accept", "ct status dnat accept|jump user|reject||tcp dport 22 accept"),
             (
                 "drop",
                 "ct state vmap { invalid : drop, established : accept }|jump user||limit rate 3/minute return",
@@ -310,6 +314,11 @@ mod tests {
             ("accept", "goto user|drop||tcp dport 22 drop"),
             ("drop", "jump user||tcp dport 80 ct state new accept"),
             ("drop", "tcp dport @open accept"),
+            ("drop", "ct status != dnat accept"),
+            (
+                "drop",
+                "ct status dnat accept||type nat hook prerouting priority 0;|tcp dport 80 dnat to :8080",
+            ),
             ("drop", "tcp dport > 22 accept"),
             ("drop", "ip saddr . tcp dport { 10.0.0.1 . 80 } accept"),
             ("drop", "iifname vmap { \"lo\" : accept, \"eth0\" : jump user }||tcp dport 80 accept"),
