@@ -1,6 +1,7 @@
 //! Recipes: checks, runbooks and their tests for one kind of service, with a rule that recognizes it.
 //!
-//! - `recipe` reads them, and fills in their placeholders. Ours are the files in `shipped`.
+//! - `recipe` reads them, and fills in their placeholders. Ours are the files in `shipped`, and `template`
+//!   adds the repairs that the services among them share.
 //! - `finding` applies their rules to the inventory of a host.
 //! - `mesh_wide` writes them as rules that each host binds, and `mesh_wide_plan` decides which the mesh lacks.
 //! - `plan` writes documents for single hosts instead, and `conversion` decides whether those can be replaced.
@@ -22,6 +23,7 @@ mod plan;
 mod recipe;
 #[doc(hidden)]
 pub mod replacement;
+mod template;
 #[cfg(test)]
 mod tests;
 mod version_marks;

@@ -108,7 +108,7 @@ pub(crate) type Values = BTreeMap<&'static str, String>;
 pub fn load(folder: Option<&Path>) -> Result<Vec<Recipe>, RecipeError> {
     let mut all = BTreeMap::new();
     for (name, text) in SHIPPED {
-        all.insert((*name).to_owned(), Recipe::new(name, None, (*text).to_owned())?);
+        all.insert((*name).to_owned(), Recipe::built_in(name, text)?);
     }
     let path = folder.unwrap_or(Path::new(FOLDER));
     let unreadable =
@@ -149,6 +149,14 @@ impl Rule {
 }
 
 impl Recipe {
+    pub(crate) fn built_in(name: &str, text: &str) -> Result<Self, RecipeError> {
+        let text = crate::template::expand(text).map_err(|error| RecipeError::Invalid {
+            file: format!("recipe {name}"),
+            why: error.to_string(),
+        })?;
+        Self::new(name, None, text)
+    }
+
     pub(crate) fn new(
         name: &str,
         file: Option<PathBuf>,

@@ -42,7 +42,7 @@ pub(crate) static RELEASED: LazyLock<Vec<Recipe>> = LazyLock::new(|| {
 });
 
 fn built_in((name, text): (&str, &str)) -> Recipe {
-    Recipe::new(name, None, text.to_owned()).expect("the tests read each built-in recipe")
+    Recipe::built_in(name, text).expect("the tests read each built-in recipe")
 }
 
 type Documents = BTreeMap<DocumentKey, Written>;
