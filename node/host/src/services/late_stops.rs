@@ -88,8 +88,8 @@ async fn connect(socket: &Path) -> io::Result<Signals> {
     Ok(stream)
 }
 
-/// Skips the empty job that `try-restart` makes for a unit that doesn't run. systemd sends the properties of a unit
-/// right before its new job, and they name any job but an empty one. Without that proof, the job counts.
+/// Skips the empty job that `try-restart` makes for a unit that doesn't run. Right before a new job, systemd sends
+/// the properties of its unit. If they name no job, the new one is empty. Without that proof, the job counts.
 async fn next_job(signals: &mut Signals, unit: &str, run: &[u8]) -> io::Result<()> {
     let mut without_job_at: Option<Instant> = None;
     loop {
