@@ -80,15 +80,20 @@ class Fleet:
 
     def wait_for_checks(self, names):
         """Waits until these hosts have the newest documents, and pass all their checks."""
-        revision = self.admin.api("status")["revision"]
+        # Any host may have taken the documents, and the others learn of them later.
+        revision = max(status["revision"] for host in self.hosts.values() if (status := host.api("status")))
 
         def passes(host):
             status = host.api("status")
             health = {row["name"]: row["health"] for row in status["hosts"]} if status else {}
-            return status and status["revision"] == revision and all(health[name] == "passing" for name in names)
+            return status and status["revision"] >= revision and all(health[name] == "passing" for name in names)
 
         for host in self.hosts.values():
-            wait_for(f"passing checks on {', '.join(names)}", lambda: passes(host))
+            try:
+                wait_for(f"passing checks on {', '.join(names)}", lambda: passes(host))
+            except Wrong as wrong:
+                seen = host.attempt(f"hearten status; for name in {' '.join(names)}; do hearten host show $name; done").stdout
+                raise Wrong(f"{wrong}, with revision {revision}. {host.name} says:\n{seen}") from wrong
 
     def observer(self):
         """A host that knows the state of the mesh, or None. The last hosts are disturbed least often."""
