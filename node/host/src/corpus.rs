@@ -2,7 +2,7 @@
 //!
 //! `tests/faults.md` says how the rounds get into `tests/corpus`.
 
-use crate::{changes::inputs::CauseInputs, services::unit::UnitInputs};
+use crate::{changes::inputs::CauseInputs, managers::systemd::service::UnitInputs};
 use protocol::service::ServiceState;
 use regex::Regex;
 use serde::Deserialize;

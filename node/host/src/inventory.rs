@@ -1,8 +1,8 @@
 //! Lists this host's services, for `hearten discover`. Taking the inventory changes nothing.
 
 use crate::{
-    containers,
     fence::FOLDERS,
+    managers::engines,
     sites,
     system::{Facts, processes, sockets},
 };
@@ -75,15 +75,15 @@ pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {
         }
     }
     let running = async {
-        if containers::must_rest(facts, None).await {
+        if engines::must_rest(facts, None).await {
             Ok(Vec::new())
         } else {
-            containers::running(None).await
+            engines::running(None).await
         }
     };
     match tokio::time::timeout(ENGINE_WITHIN, running).await {
         Ok(Ok(names)) => inventory.containers.extend(names),
-        Ok(Err(containers::ContainerError::NoEngine)) => {}
+        Ok(Err(engines::ContainerError::NoEngine)) => {}
         Ok(Err(error)) => inventory.problems.push(format!("containers: {error}")),
         Err(_elapsed) => {
             inventory.problems.push("containers: the engine does not answer".to_owned())

@@ -8,13 +8,13 @@
 //! - [`steps`]: runs the command of a step with its privileges and secrets, outside the agent.
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
-//! - `services`: who has ended a unit or a container, and what its processes do.
+//! - `managers`: the facts, events and actions of systemd and of the container engines.
+//! - `services`: what the processes of a service do.
 //! - `changes`: the last good state of each service, the cause of a failure, and the way back.
 //! - `recording`: the inputs of those decisions, which the test `corpus` replays.
 //! - `sites`: the sites in the configuration of web servers.
 //! - `survey`: how busy the host is, and what no check sees.
 //! - `connection` and [`http_client`]: how checks, steps and notifiers reach a server.
-//! - [`containers`]: the API of Docker and Podman.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
 //! - [`http_request`], [`ssh`], [`fence`], [`wake_on_lan`]: actions on other hosts, with [`secrets`].
@@ -24,7 +24,10 @@ pub mod attempt_journal;
 pub mod changes;
 pub mod checks;
 mod connection;
-pub mod containers;
+/// The containers of Docker and Podman.
+pub mod containers {
+    pub use crate::managers::engines::{Container, ContainerError};
+}
 #[cfg(test)]
 mod corpus;
 pub mod environment;
@@ -39,6 +42,7 @@ pub mod internal {
     pub use crate::{name_resolver::NameResolver, secrets::passwords::Redacted};
 }
 pub mod inventory;
+mod managers;
 mod name_resolver;
 pub mod notifiers;
 pub mod plugins;

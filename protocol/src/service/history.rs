@@ -47,6 +47,9 @@ pub struct ServiceHistory {
     pub loaded: Option<Duration>,
     /// Whether someone has asked the latest run to end. Engines forget that.
     pub was_stopped: Option<bool>,
+    /// What the events of its manager have shown about the end of the latest run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ending: Option<Ending>,
     /// Whether someone has sent it the signal that ended it.
     pub was_killed: bool,
     /// When the latest run has crashed, if the engine has then removed the container.
@@ -71,6 +74,17 @@ pub struct ServiceHistory {
     seen: Duration,
     #[serde(skip)]
     replicas_due: Duration,
+}
+
+/// Who has ended a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ending {
+    /// No one has asked the manager for it.
+    ByItself,
+    Stopped,
+    WithDependency,
+    /// Events were missed while it was down, and a stop may be among them.
+    Unheard,
 }
 
 /// Whether a full disk explains why the latest start of a database has failed.
@@ -162,7 +176,19 @@ impl ServiceHistory {
             self.restarts.drain(..self.restarts.len().saturating_sub(kept));
         }
         (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
-        (self.run, self.space) = (Some(run), DataSpace::NoCause);
+        (self.run, self.space, self.ending) = (Some(run), DataSpace::NoCause, None);
+    }
+
+    /// A stop holds until the next run.
+    pub fn record_ending(&mut self, ending: Ending) {
+        if self.ending != Some(Ending::Stopped) || ending == Ending::WithDependency {
+            self.ending = Some(ending);
+        }
+    }
+
+    /// Whether a start is worth a try although a step has failed or declined.
+    pub fn awaits_start(&self) -> bool {
+        self.may_retry_start() || self.ending == Some(Ending::WithDependency)
     }
 
     pub fn crash_loop(&self, now: Duration) -> Option<CrashLoop> {

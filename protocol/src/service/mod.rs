@@ -25,7 +25,7 @@ mod tests;
 
 pub use activity::{Activity, Listener};
 pub use expectations::Expectations;
-pub use history::{CrashLoop, DataSpace, ServiceHistory, ServiceRun};
+pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use repair::{CRASH_IS_NEW_FOR, Circumstances, Objection, may_restart, may_start};
 pub use site::{PageErrors, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};

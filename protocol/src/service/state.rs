@@ -15,6 +15,13 @@ const SECOND_ERROR_WITHIN: Duration = Duration::from_secs(86_400);
 /// The start after a crash has this time before further checks report it.
 const REPAIRED_WITHIN: Duration = Duration::from_secs(30);
 
+/// After so many restarts by the manager, a short run is part of a crash loop.
+const FUTILE_AFTER: u32 = 3;
+const SHORT_RUN: Duration = Duration::from_secs(60);
+
+/// A failed dependency has this time to return, before the services that fell with it are reported too.
+const DEPENDENCY_RETURNS_WITHIN: Duration = Duration::from_secs(90);
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceFacts {
     pub phase: Phase,
@@ -58,6 +65,25 @@ pub enum Exit {
     Unknown,
     /// The manager has ended it at a time limit. The signal may be that of a stop.
     TimedOut,
+    /// The manager has ended it, or could not restart it, because a service that it needs had failed.
+    WithDependency {
+        is_back: bool,
+    },
+}
+
+impl Phase {
+    /// For a service that its manager will restart. A manager that doesn't count restarts may have made many.
+    pub fn before_restart(restarts: Option<u32>, ran_for: Duration) -> Self {
+        let is_futile = restarts.is_none_or(|count| count >= FUTILE_AFTER) && ran_for < SHORT_RUN;
+        if is_futile { Self::Retrying } else { Self::Changing }
+    }
+}
+
+impl End {
+    /// Whether it has surely failed without anyone's wish. One run of a check is then enough.
+    pub fn is_failure(self) -> bool {
+        self.was_requested == Some(false) && self.exit != Exit::Clean
+    }
 }
 
 impl Exit {
@@ -107,6 +133,8 @@ pub enum ServiceState {
     /// It would be frozen if it had served since its start.
     NeverServed,
     Blocked,
+    /// It has fallen with a service that is still down.
+    LacksDependency,
 }
 
 impl ServiceFacts {
@@ -149,6 +177,13 @@ impl ServiceFacts {
         }
     }
 
+    /// For a container whose check fails. Between two runs of a loop, an engine can show any phase.
+    pub fn state_while_failing(&self, history: &ServiceHistory, now: Duration) -> ServiceState {
+        let state = self.state(history, now);
+        let loops = state != ServiceState::Stopped && history.crash_loop(now).is_some();
+        if loops { ServiceState::Looping } else { state }
+    }
+
     fn after(&self, end: &End, history: &ServiceHistory, now: Duration) -> ServiceState {
         let has_started = !end.ran_for.is_zero()
             && (end.exit != Exit::Error || end.ran_for >= START_FAILS_WITHIN);
@@ -166,6 +201,12 @@ impl ServiceFacts {
             {
                 ServiceState::Stopped
             }
+            _ if let Exit::WithDependency { is_back } = end.exit => match is_back {
+                _ if !history.was_seen_running => ServiceState::OldFailure,
+                true => ServiceState::Crashed,
+                false if end.age < DEPENDENCY_RETURNS_WITHIN => ServiceState::Starting,
+                false => ServiceState::LacksDependency,
+            },
             _ if !has_started && !end.was_retried && !history.may_retry_start() => {
                 ServiceState::CannotStart
             }
@@ -226,6 +267,7 @@ impl fmt::Display for ServiceState {
                 "was not seen serving since its start, so it may still be starting"
             }
             Self::Blocked => "listens, but a firewall or a NAT rule keeps connections from it",
+            Self::LacksDependency => "is down, because a service that it needs has failed",
             Self::Idle => "sleeps, but the check may not reach it",
             Self::AnswersWrongly => {
                 "is not frozen; the check may not fit it, or a firewall blocks it"

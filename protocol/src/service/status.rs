@@ -59,7 +59,7 @@ impl Sample {
                 ServiceStatus::Stopped
             }
             State::Crashed => ServiceStatus::Crashed,
-            State::OldFailure | State::UnknownEnd | State::CannotStart => {
+            State::OldFailure | State::UnknownEnd | State::CannotStart | State::LacksDependency => {
                 ServiceStatus::CannotStart
             }
             State::Looping => ServiceStatus::Looping,

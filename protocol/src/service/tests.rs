@@ -47,6 +47,12 @@ fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
         (End { was_requested: Some(true), ..CRASH }, Stopped),
         (End { exit: Exit::of_code(0), ..CRASH }, Stopped),
         (End { exit: Exit::of_code(143), ..CRASH }, Stopped),
+        (End { exit: Exit::WithDependency { is_back: true }, ran_for: s(0), ..CRASH }, Crashed),
+        (End { exit: Exit::WithDependency { is_back: false }, age: s(9), ..CRASH }, Starting),
+        (
+            End { exit: Exit::WithDependency { is_back: false }, age: s(99), ..CRASH },
+            LacksDependency,
+        ),
         (End { exit: Exit::Unknown, ..CRASH }, UnknownEnd),
         (End { was_requested: None, ..CRASH }, UnknownEnd),
         (End { ran_for: s(0), ..CRASH }, CannotStart),

@@ -48,7 +48,11 @@ pub(crate) async fn run_scheduled(
     };
     let Judged { mut run, observation, details } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
-    if run.verdict == Verdict::Fail && daemon.checks.service_watch.take_end(&check.name) {
+    // The start of a recipe needs no supervisor.
+    if run.verdict == Verdict::Fail
+        && daemon.checks.service_watch.take_end(&check.name)
+        && check.each.is_none()
+    {
         supervised_steps::expect_step(daemon);
     }
     daemon.checks.service_watch.follow(&check, run.verdict);

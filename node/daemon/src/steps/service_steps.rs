@@ -5,7 +5,7 @@ use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervi
 use node_host::{
     checks::address_of,
     environment::Environment,
-    services::{ContainerService, UnitService, uptime},
+    services::{ContainerService, Unfinished, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
 use protocol::{
@@ -104,20 +104,30 @@ impl Repair<'_> {
         let (unit, around) =
             self.in_time(Outcome::Refused, self.judge_unit(action, &name, &configuration)).await?;
         unit.record_start();
-        let step = StepOrder { command: unit.command(action), ..step };
-        let Some(report) = supervised_steps::run(self.daemon, step).await else { return Ok(None) };
-        match report.outcome {
+        let (outcome, output) = match Box::pin(unit.carry_out(action)).await {
+            Ok(()) => (Outcome::Succeeded, String::new()),
+            Err(Unfinished::Failed(why)) => (Outcome::Failed, why),
+            Err(Unfinished::Continues(command)) => {
+                let report =
+                    supervised_steps::run(self.daemon, StepOrder { command, ..step }).await;
+                let Some(report) = report else { return Ok(None) };
+                // The job goes on even if its supervisor could not start.
+                let is_lost = report.outcome == Outcome::Refused;
+                (if is_lost { Outcome::Unknown } else { report.outcome }, report.output)
+            }
+        };
+        match outcome {
             Outcome::Succeeded if unit.stays_up().await? => {
                 Ok(Some(self.announce(&name, &unit.facts, &around)))
             }
             Outcome::Succeeded | Outcome::Failed => {
                 let cause = self.excerpt(&name, unit.last_lines().await).await;
                 Err(cause
-                    .unwrap_or_else(|| format!("{name} has failed at its start\n{}", report.output))
+                    .unwrap_or_else(|| format!("{name} has failed at its start\n{output}"))
                     .into())
             }
             Outcome::TimedOut | Outcome::Refused | Outcome::Unknown => {
-                Err(Failure(report.outcome, report.output))
+                Err(Failure(outcome, output))
             }
         }
     }

@@ -5,8 +5,8 @@ use super::access::is_in_closed_folder;
 use crate::{
     containers::Container,
     evidence::safe_open,
+    managers::systemd::UnitState,
     services::{listeners::oldest_members, members},
-    system::systemd_units::UnitState,
 };
 use protocol_changes::{Scope, Service, internal::Given};
 use std::{
@@ -56,25 +56,6 @@ impl Runs {
     }
 }
 
-/// The commands of a unit, such as those of `ExecStart`.
-pub(super) fn commands(state: &UnitState) -> impl Iterator<Item = Vec<&str>> {
-    let lines =
-        ["ExecStartPre", "ExecStart", "ExecStartPost"].into_iter().flat_map(|key| state.all(key));
-    lines.filter_map(|line| {
-        let (_, rest) = line.split_once(" ; argv[]=")?;
-        Some(
-            rest.rsplit_once(" ; ignore_errors=")
-                .map_or(rest, |(words, _)| words)
-                .split(' ')
-                .collect(),
-        )
-    })
-}
-
-pub(super) fn environment_files(state: &UnitState) -> impl Iterator<Item = &str> {
-    state.all("EnvironmentFiles").map(|line| line.rsplit_once(" (").map_or(line, |(path, _)| path))
-}
-
 /// This call blocks.
 pub(super) fn of_unit(
     state: &UnitState,
@@ -82,29 +63,21 @@ pub(super) fn of_unit(
     proc: &Path,
     private: &[PathBuf],
 ) -> Given {
-    let name = &state.unit.name;
+    let name = &state.name;
     let mut given = Given {
-        variables: state.words("Environment").into_iter().collect(),
+        variables: state.environment.iter().cloned().collect(),
         names: [name, name.trim_end_matches(".service")].map(str::to_owned).into(),
         ..Given::default()
     };
-    // systemd prints no quotes, so the script of a shell would look like many arguments.
-    for words in commands(state) {
-        let script =
-            words.iter().position(|word| *word == "-c").filter(|_| words[0].ends_with("sh"));
-        let (own, script) = words.split_at(script.map_or(words.len(), |at| at + 1));
-        given
-            .commands
-            .insert(own.iter().map(|word| (*word).to_owned()).chain([script.join(" ")]).collect());
-    }
-    let mut pids = oldest_members(proc, state.text("ControlGroup"));
+    given.commands.extend(state.commands().map(|command| command.words.clone()));
+    let mut pids = oldest_members(proc, &state.control_group);
     // The others are sessions and jobs.
-    pids.truncate(if state.text("KillMode") == "process" { 1 } else { pids.len() });
+    pids.truncate(if state.spares_children() { 1 } else { pids.len() });
     add_processes(&mut given, proc, &pids);
-    for path in environment_files(state) {
+    for path in state.environment_files() {
         given.files.extend(read(Path::new(path), private, true));
     }
-    let folder = state.text("WorkingDirectory").trim_start_matches(['!', '-']);
+    let folder = state.working_directory();
     let home = given.variables.iter().find_map(|variable| variable.strip_prefix("HOME="));
     let hidden =
         home.into_iter().flat_map(entries).filter(|it| it.to_string_lossy().contains("/."));

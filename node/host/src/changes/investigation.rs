@@ -9,7 +9,8 @@ use super::{
 };
 use crate::{
     containers::Container,
-    services::{container::age, unit::state_of, uptime},
+    managers::{engines::service::age, systemd::ActiveState},
+    services::uptime,
     system::{Facts, filesystems::Filesystem, service_memory::wall_clock, sockets},
 };
 use node_disk::blocking::run_blocking;
@@ -248,14 +249,17 @@ impl Investigation {
         let good_load = service.good_load(self.passed_at);
         let since = recent_since(Failure::began_at(self.passed_at), good_load);
         let (down_for, loaded_for, mut logged) = if name.contains('.') && !service.is_container {
-            let state = state_of(facts, name)
+            let state = facts
+                .systemd()
+                .unit(name)
                 .await
-                .inspect_err(|why| tracing::debug!(why, "no state"))
+                .inspect_err(|why| tracing::debug!(%why, "no state"))
                 .ok()?;
             let is_young =
                 state.restarts() > 0 && uptime().saturating_sub(state.started()) < RUNS_FOR;
             let loops = is_young || facts.services().get(name).crash_loop(uptime()).is_some();
-            let is_down = loops || !matches!(state.unit.active.as_str(), "active" | "reloading");
+            let is_down = loops
+                || !matches!(state.active_state, ActiveState::Active | ActiveState::Reloading);
             let changed_for = uptime().saturating_sub(loaded(&facts.places().proc, &state));
             (
                 is_down.then_some(changed_for),

@@ -2,9 +2,10 @@
 
 use super::{given, service_files};
 use crate::{
-    containers::{self, Container},
-    services::{container::age, listeners::oldest_members, unit::state_of, uptime},
-    system::{Facts, processes, service_memory::wall_clock, systemd_units::UnitState},
+    containers::Container,
+    managers::{engines, engines::service::age, systemd::UnitState},
+    services::{listeners::oldest_members, uptime},
+    system::{Facts, processes, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::time::Timestamp;
@@ -12,6 +13,7 @@ use protocol_changes::{Service, Services, Subject, internal::Given};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -32,10 +34,10 @@ pub(super) fn before_now(age: Duration) -> Timestamp {
 /// The time from the boot to the latest start or reload of an active unit.
 pub(super) fn loaded(proc: &Path, state: &UnitState) -> Duration {
     // `nginx -s reload` bypasses systemd, but replaces all workers.
-    let is_nginx = ["nginx.service", "openresty.service"].contains(&state.unit.name.as_str());
-    let pids = if is_nginx { oldest_members(proc, state.text("ControlGroup")) } else { Vec::new() };
+    let is_nginx = ["nginx.service", "openresty.service"].contains(&state.name.as_str());
+    let pids = if is_nginx { oldest_members(proc, &state.control_group) } else { Vec::new() };
     let by_worker = pids.get(1).and_then(|pid| processes::started_after(proc, *pid));
-    by_worker.unwrap_or_default().max(state.time("StateChange"))
+    by_worker.unwrap_or_default().max(state.state_change)
 }
 
 /// Returns the texts that describe the containers which have started. `given` gets each new run.
@@ -47,9 +49,9 @@ pub(super) async fn update(
 ) -> Result<BTreeMap<Subject, String>, String> {
     if facts.places().systemd.exists() {
         let all = facts.recent_unit_states().await;
-        let is_watched = |state: &&UnitState| {
-            let name = &state.unit.name;
-            state.unit.active == "active"
+        let is_watched = |state: &&Arc<UnitState>| {
+            let name = &state.name;
+            state.is_active()
                 && !name.starts_with("hearten")
                 && facts.services().get(name).was_seen_running
         };
@@ -58,11 +60,8 @@ pub(super) async fn update(
         }
     }
     let mut texts = BTreeMap::new();
-    let engines = if containers::must_rest(facts, None).await {
-        Vec::new()
-    } else {
-        containers::keys("", None)
-    };
+    let engines =
+        if engines::must_rest(facts, None).await { Vec::new() } else { engines::keys("", None) };
     for name in engines.iter().flat_map(|key| facts.services().expected(key)) {
         let Ok(container) = Container::find(&name, None).await else { continue };
         let ran_for = age(container.details.state.times()[0]);
@@ -91,16 +90,16 @@ async fn update_unit(
     listed: &UnitState,
     private: &[PathBuf],
 ) -> Result<Option<(String, Given)>, String> {
-    let (name, proc) = (&listed.unit.name, facts.places().proc.clone());
+    let (name, proc) = (&listed.name, facts.places().proc.clone());
     let loaded = loaded(&proc, listed);
-    let run = format!("{} {}", listed.text("InvocationID"), loaded.as_secs());
+    let run = format!("{} {}", listed.run_id(), loaded.as_secs());
     let due = due(services, name, run, uptime().saturating_sub(loaded));
-    let Some(mut service) = due.filter(|_| listed.text("ReloadResult") == "success") else {
+    let Some(mut service) = due.filter(|_| !listed.has_failed_reload()) else {
         return Ok(None);
     };
-    let (state, private) = (state_of(facts, name).await?, private.to_vec());
+    let (state, private) = (facts.systemd().unit(name).await?, private.to_vec());
     // The list can be older than the end of this run.
-    if state.unit.active != "active" || state.time("StateChange") != listed.time("StateChange") {
+    if !state.is_active() || state.state_change != listed.state_change {
         return Ok(None);
     }
     let found = run_blocking(move || {
@@ -122,8 +121,12 @@ pub(super) async fn latest_run(
     let (proc, private) = (facts.places().proc.clone(), private.to_vec());
     let is_unit = facts.places().systemd.exists() && name.contains('.') && !service.is_container;
     let found = if is_unit {
-        let state =
-            state_of(facts, name).await.inspect_err(|why| tracing::debug!(why, "no state")).ok()?;
+        let state = facts
+            .systemd()
+            .unit(name)
+            .await
+            .inspect_err(|why| tracing::debug!(%why, "no state"))
+            .ok()?;
         run_blocking(move || given::of_unit(&state, &service, &proc, &private)).await
     } else {
         let container = Container::find(name, None).await.ok()?;

@@ -1,6 +1,6 @@
 //! Reads what a service has logged since a failure began, and what it logged before while it was well.
 
-use crate::{containers::Container, evidence::safe_open, services::journal};
+use crate::{containers::Container, evidence::safe_open, managers::systemd::journal};
 use protocol::{explain::cause, types::time::Timestamp};
 use protocol_changes::{Service, Services, log_lines};
 use serde::{Deserialize, Serialize};

@@ -257,7 +257,7 @@ impl Changes {
         if file.is_some() || units.is_empty() {
             Ok(file)
         } else {
-            reload::edited_unit(facts, &units).await
+            Ok(facts.systemd().edited_unit(&units).await?)
         }
     }
 
@@ -355,7 +355,7 @@ impl Changes {
             else {
                 continue;
             };
-            if facts.active_unit(&name, Duration::ZERO).await?.is_some()
+            if facts.active_unit(&name).await?.is_some()
                 && let Some(error) = reload::test(facts, &name, &service).await?
             {
                 warnings.push(format!("{name} still runs, but would not start again: {error}. The last file that changed is {subject}."));

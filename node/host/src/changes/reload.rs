@@ -4,12 +4,10 @@ use super::{access::Writer, scan::Walk};
 use crate::{
     containers::Container,
     environment::Environment,
+    managers::systemd::{JobKind, UnitState},
     process::{self, CommandResult, RunOptions},
-    services::{UnitService, unit::state_of, uptime},
-    system::{
-        Facts,
-        systemd_units::{self, UnitState},
-    },
+    services::{UnitService, uptime},
+    system::Facts,
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -25,11 +23,10 @@ use std::{
 use tokio_util::sync::CancellationToken;
 
 const TEST_WITHIN: Duration = Duration::from_secs(20);
-const LOAD_WITHIN: Duration = Duration::from_secs(120);
 
 /// The programs that can test their configuration, each with the option for that.
-const TESTS: [(&str, &str); 4] =
-    [("nginx", "-t"), ("openresty", "-t"), ("sshd", "-t"), ("haproxy", "-c")];
+const TESTS: [(&str, &str); 5] =
+    [("nginx", "-t"), ("openresty", "-t"), ("sshd", "-t"), ("httpd", "-t"), ("haproxy", "-c")];
 
 async fn run(words: Vec<String>, within: Duration) -> CommandResult {
     process::run(
@@ -41,63 +38,44 @@ async fn run(words: Vec<String>, within: Duration) -> CommandResult {
     .await
 }
 
-async fn systemctl(facts: &Facts, arguments: &[&str]) -> Result<String, String> {
-    let words = [&[facts.places().systemctl.as_str()], arguments].concat();
-    let ran = run(words.into_iter().map(str::to_owned).collect(), LOAD_WITHIN).await;
-    if ran.end.is_success() {
-        Ok(ran.output)
-    } else {
-        Err(format!("`systemctl {}` has failed ({})", arguments.join(" "), ran.end))
+/// The test that the unit itself runs, or else its own start with the option for a test. Both read the right files.
+fn test_command(state: &UnitState, variables: &[String]) -> Option<Vec<String>> {
+    let start = state.exec_start.first()?;
+    let name = start.program.rsplit('/').next()?;
+    if name == "apachectl" && !start.words.iter().any(|word| word == "-f") {
+        return Some(vec![start.program.clone(), "-t".to_owned()]);
     }
-}
-
-/// Another unit whose files have changed since systemd has read them. `daemon-reload` reads all units.
-pub(super) async fn edited_unit(facts: &Facts, own: &[&String]) -> Result<Option<String>, String> {
-    let patterns = ["*.service", "*.timer", "*.socket", "*.mount"].map(str::to_owned);
-    let blocks =
-        systemd_units::show(facts.places(), &["--property=Id,NeedDaemonReload"], &patterns).await?;
-    let mut edited = blocks.into_iter().filter(|state| state.text("NeedDaemonReload") == "yes");
-    Ok(edited.find(|state| !own.contains(&&state.unit.name)).map(|state| state.unit.name))
-}
-
-/// The test that the unit itself runs. A guessed one might read another configuration.
-fn test_command(state: &UnitState, unit_file: &str) -> Option<Vec<String>> {
-    let (_, rest) = state.text("ExecStart").split_once("path=")?;
-    let program = rest.split(' ').next()?;
-    let name = program.rsplit('/').next()?;
-    if name == "apachectl" && !rest.contains(" -f ") {
-        return Some(vec![program.to_owned(), "-t".to_owned()]);
-    }
-    let (_, option) = TESTS.iter().find(|(known, _)| *known == name)?;
-    let variables = state.words("Environment");
-    let expanded = |word: String| match word.strip_prefix('$') {
-        Some(key) => {
-            let key = format!("{}=", key.trim_matches(['{', '}']));
-            Some(
-                variables
-                    .iter()
-                    .find_map(|it| it.strip_prefix(&key))?
-                    .split(' ')
-                    .map(str::to_owned)
-                    .collect(),
-            )
-        }
-        None => (!word.contains(['%', '$'])).then(|| vec![word]),
+    let option = TESTS.iter().find(|(known, _)| *known == name)?.1.to_owned();
+    let mut others = state.exec_start_pre.iter().chain(&state.exec_reload);
+    let own = others.find(|it| it.program == start.program && it.words.contains(&option));
+    let value = |key: &str| {
+        let mut all = variables.iter().rev();
+        all.find_map(|it| it.strip_prefix(key)?.strip_prefix('=')).unwrap_or_default()
     };
-    ["ExecStartPre=", "ExecReload="].iter().find_map(|key| {
-        let lines: Vec<&str> =
-            unit_file.lines().filter_map(|line| line.trim().strip_prefix(key)).collect();
-        // An empty value removes the earlier ones.
-        let mut lines = lines
-            .rsplit(|line| line.is_empty())
-            .next()?
-            .iter()
-            .filter_map(|line| shlex::split(line));
-        let words = lines.find(|words| {
-            words.first().is_some_and(|it| it == program) && words.iter().any(|it| it == option)
-        })?;
-        Some(words.into_iter().map(expanded).collect::<Option<Vec<Vec<String>>>>()?.concat())
-    })
+    // The option comes first, so that no other one takes it for its value.
+    let mut words =
+        Vec::from_iter([start.program.clone()].into_iter().chain(own.is_none().then_some(option)));
+    for word in own.unwrap_or(start).words.iter().skip(1) {
+        match word.strip_prefix('$') {
+            Some(key) if key.starts_with('{') => {
+                words.push(value(key[1..].strip_suffix('}')?).to_owned())
+            }
+            Some(key) => words.extend(shlex::split(value(key))?),
+            None if word.contains('$') => return None,
+            None => words.push(word.clone()),
+        }
+    }
+    Some(words)
+}
+
+/// The variables that its next start would get. `None` if a user could choose them. This call blocks.
+fn variables_of(state: &UnitState) -> Option<Vec<String>> {
+    let mut all = state.environment.clone();
+    for path in state.environment_files().map(Path::new).filter(|path| path.exists()) {
+        let text = std::fs::read_to_string(Writer::is_trusted(path).then_some(path)?).ok()?;
+        all.extend(text.lines().filter_map(|line| Some(shlex::split(line)?.join(" "))));
+    }
+    Some(all)
 }
 
 /// Returns the error if the unit has a test, and that fails. If a user can write its files, it runs as that user.
@@ -106,10 +84,11 @@ pub(super) async fn test(
     unit: &str,
     service: &Service,
 ) -> Result<Option<String>, String> {
-    let (state, roots) = (state_of(facts, unit).await?, service.roots.clone());
-    let command =
-        test_command(&state, &systemctl(facts, &["cat", "--no-pager", "--", unit]).await?);
-    let Some(command) = command.filter(|_| state.text("User").is_empty()) else { return Ok(None) };
+    let (state, roots) = (facts.systemd().unit(unit).await?, service.roots.clone());
+    let command = run_blocking(move || {
+        test_command(&state, &variables_of(&state)?).filter(|_| state.user.is_empty())
+    });
+    let Some(command) = command.await.map_err(|error| error.to_string())? else { return Ok(None) };
     let writers = run_blocking(move || {
         let walk = Walk::of(&roots, &[]);
         let files =
@@ -165,7 +144,7 @@ pub(super) async fn load(
         return container.restart().await.map(Some).map_err(|error| error.to_string());
     }
     if role == Some(Role::Unit) {
-        systemctl(facts, &["daemon-reload"]).await?;
+        facts.systemd().reload().await?;
     }
     let unit = UnitService::read(facts, name, true).await?;
     let state = unit.facts.state(&unit.history, uptime());
@@ -186,17 +165,15 @@ pub(super) async fn load(
     let runs_for = uptime().saturating_sub(unit.state.started());
     let has_started_since =
         edited_at.and_then(|at| at.elapsed().ok()).is_some_and(|age| runs_for <= age);
-    let reloads = runs
-        && !has_started_since
-        && role == Some(Role::Configuration)
-        && unit.state.text("CanReload") == "yes";
+    let reloads =
+        runs && !has_started_since && role == Some(Role::Configuration) && unit.state.can_reload;
     if !reloads {
-        // The limit for starts would refuse a unit that systemd has given up.
-        systemctl(facts, &["reset-failed", "--", name]).await?;
+        facts.systemd().reset_failed(name).await?;
         unit.record_start();
     }
-    let verb = if reloads { "reload" } else { "restart" };
-    systemctl(facts, &[verb, "--job-mode=ignore-requirements", "--", name]).await?;
+    let (job, verb) =
+        if reloads { (JobKind::Reload, "reload") } else { (JobKind::Restart, "restart") };
+    facts.systemd().run(job, name).await?;
     Ok(Some(format!("{verb}ed {name}")))
 }
 
@@ -205,24 +182,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_test_that_the_unit_has_for_its_own_program_is_used() {
-        for (program, file, expected) in [
-            (
-                "nginx",
-                "ExecStartPre=/bin/nginx -t -g 'daemon on;'",
-                Some("/bin/nginx|-t|-g|daemon on;"),
-            ),
-            ("nginx", "ExecStartPre=/bin/nginx -t\nExecStartPre=", None),
-            ("nginx", "ExecStartPre=/bin/docker stop -t 5 old", None),
-            ("haproxy", "ExecReload=/bin/haproxy -f $CONFIG -c", Some("/bin/haproxy|-f|/etc/a|-c")),
-            ("haproxy", "ExecReload=/bin/haproxy -f $OTHER -c", None),
-            ("shop", "ExecStartPre=/bin/shop -t", None),
+    fn test_has_the_program_and_the_arguments_of_the_unit() {
+        for (start, other, expected) in [
+            ("/nginx", "/nginx -t -g 'daemon on;'", Some("/nginx|-t|-g|daemon on;")),
+            ("/nginx -c /etc/b", "/docker stop -t 5 old", Some("/nginx|-t|-c|/etc/b")),
+            ("/haproxy", "/haproxy $OPTIONS -c", Some("/haproxy|-f|/etc/a|-c")),
+            ("/sshd -D $OPTIONS $UNSET", "/kill -HUP $MAINPID", Some("/sshd|-t|-D|-f|/etc/a")),
+            ("/sshd -f ${FOLDER}/a", "/true", None),
+            ("/shop", "/shop -t", None),
         ] {
-            let properties = format!(
-                "Id=a.service\nEnvironment=CONFIG=/etc/a\nExecStart={{ path=/bin/{program} ; }}"
+            let [start, other] = [start, other].map(|line| shlex::split(line).unwrap());
+            let state = serde_json::json!({ "ExecStart": [[start[0], start]], "ExecReload": [[other[0], other]] });
+            let found = test_command(
+                &serde_json::from_value(state).unwrap(),
+                &["OPTIONS=-f /etc/a".to_owned()],
             );
-            let found = test_command(&UnitState::of(properties).unwrap(), file);
-            assert_eq!(found.map(|words| words.join("|")).as_deref(), expected, "{file}");
+            assert_eq!(found.map(|words| words.join("|")).as_deref(), expected, "{start:?}");
         }
     }
 }

@@ -3,16 +3,15 @@
 
 use super::{
     access::Writer,
-    given::{commands, environment_files},
     scan::{self, Walk, is_packaged, is_script, is_setting},
 };
 use crate::{
     containers::Container,
+    managers::systemd::UnitState,
     services::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
-    system::systemd_units::UnitState,
 };
 use protocol_changes::{Mentions, Role, Root, Scope, Service};
 use std::{
@@ -187,18 +186,19 @@ fn real_parent(path: &Path) -> Option<PathBuf> {
 
 /// Replaces what is known about the files and the sockets of a unit. This call blocks.
 pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, private: &[PathBuf]) {
-    let (mut roots, name) = (Roots::default(), &state.unit.name);
+    let (mut roots, name) = (Roots::default(), &state.name);
     let own = [format!("/etc/systemd/system/{name}"), format!("/etc/systemd/system/{name}.d")];
-    for path in own.into_iter().chain(state.words("FragmentPath")).chain(state.words("DropInPaths"))
-    {
+    for path in own.into_iter().chain(state.files().cloned()) {
         if path.starts_with("/etc/") {
             roots.0.insert(Root { path, scope: Scope::Tree, role: Role::Unit });
         }
     }
-    environment_files(state).for_each(|path| roots.add(path, Scope::Tree, Role::Environment));
-    let folder = state.text("WorkingDirectory").trim_start_matches(['!', '-']);
+    state.environment_files().for_each(|path| roots.add(path, Scope::Tree, Role::Environment));
+    let folder = state.working_directory();
     service.programs.clear();
-    for words in commands(state) {
+    for command in state.commands().filter(|command| !command.words.is_empty()) {
+        // The script of a shell names files too.
+        let words = Vec::from_iter(command.words.iter().flat_map(|word| word.split([' ', '\n'])));
         let script = script_in(&words).map(|script| Path::new(folder).join(script));
         for program in script
             .into_iter()
@@ -216,14 +216,14 @@ pub(super) fn of_unit(service: &mut Service, state: &UnitState, proc: &Path, pri
             .filter(|word| word.starts_with('/'))
             .for_each(|path| roots.add_named(path, Scope::Access));
     }
-    let variables = state.all("Environment").flat_map(|line| line.split([' ', '=', '"']));
+    let variables = state.environment.iter().flat_map(|line| line.split([' ', '=', '"']));
     variables
         .filter(|word| word.starts_with('/'))
         .for_each(|path| roots.add_named(path, Scope::Access));
     let has_data = folder.starts_with("/var/lib/") || is_packaged(folder);
     roots.add(folder, if has_data { Scope::Access } else { Scope::Application }, Role::Program);
     roots.add_names(name);
-    let pids = oldest_members(proc, state.text("ControlGroup"));
+    let pids = oldest_members(proc, &state.control_group);
     if let Some(Ok(folder)) = pids.first().map(|pid| proc.join(format!("{pid}/cwd")).read_link()) {
         roots.add(&folder.to_string_lossy(), Scope::Access, Role::Configuration);
     }

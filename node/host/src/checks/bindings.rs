@@ -3,8 +3,9 @@
 //! Only the system's units count, and paths with plain characters. So a user can't choose what a step gets.
 
 use crate::{
-    containers::{self, ContainerError},
+    containers::ContainerError,
     inventory,
+    managers::engines,
     system::{Facts, systemd_units::Unit},
 };
 use node_disk::blocking::run_blocking;
@@ -17,7 +18,7 @@ pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> Result<Vec<Str
         return Ok(Vec::new());
     }
     if !each.container.is_empty() {
-        return match containers::running(None).await {
+        return match engines::running(None).await {
             Err(ContainerError::NoEngine) => Ok(Vec::new()),
             found => {
                 Ok(with_known_containers(facts, None, found.map_err(|error| error.to_string())?))
@@ -34,7 +35,8 @@ pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> Result<Vec<Str
         return Ok(Vec::new());
     }
     let all = facts.recent_unit_states().await;
-    let all = all.as_ref().as_ref()?.iter().map(|state| &state.unit);
+    let all = Vec::from_iter(all.as_ref().as_ref()?.iter().map(|state| state.summary()));
+    let all = all.iter();
     let (mut names, kind) = if each.timer.is_empty() {
         (units(all), ".service")
     } else {
@@ -57,7 +59,7 @@ pub(super) fn with_known_containers(
     socket: Option<&str>,
     mut names: Vec<String>,
 ) -> Vec<String> {
-    for engine in containers::keys("", socket) {
+    for engine in engines::keys("", socket) {
         names.extend(facts.services().expected(&engine));
         names.extend(facts.services().that_should_run(&engine));
     }

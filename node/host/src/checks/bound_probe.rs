@@ -9,13 +9,11 @@ use super::{
 };
 use crate::{
     environment::Environment,
+    managers::systemd::UnitState,
+    managers::systemd::service::record,
     service_watch::targets,
-    services::{
-        listeners::UnitSockets,
-        serving,
-        unit::{record, state_of},
-    },
-    system::{Facts, systemd_units::UnitState},
+    services::{listeners::UnitSockets, serving},
+    system::Facts,
 };
 use protocol::{
     agent::Observation,
@@ -58,17 +56,6 @@ pub(super) fn unit_of(check: &CheckSpec) -> Option<String> {
     if let ServiceName::Unit(name) = check.watched_service().or(item)? { Some(name) } else { None }
 }
 
-/// `None` unless it is active. A recent list is enough to say that it is.
-pub(super) async fn active(facts: &Facts, name: &str) -> Result<Option<UnitState>, String> {
-    let all = facts.recent_unit_states().await;
-    let listed = all.as_ref().as_ref()?.iter().find(|state| state.unit.name == name);
-    let state = match listed.filter(|state| state.unit.active == "active") {
-        Some(state) => state.clone(),
-        None => state_of(facts, name).await?,
-    };
-    Ok(Some(state).filter(|state| state.unit.active == "active"))
-}
-
 pub(super) async fn run<F: Future<Output = Probed>>(
     facts: &Facts,
     (check, name): (&CheckSpec, &str),
@@ -80,7 +67,7 @@ pub(super) async fn run<F: Future<Output = Probed>>(
         is_passive: true,
         ..BoundRun::new((CheckRun::new(verdict, summary), None), address)
     };
-    let Some(unit) = active(facts, name).await? else {
+    let Some(unit) = facts.active_unit(name).await? else {
         return Ok(plain(Verdict::Fail, format!("{name} doesn't run"), None, false));
     };
     // Its `unit` check may run less often, and only a service that was seen to run is started.
@@ -154,7 +141,7 @@ pub async fn address_of(facts: &Facts, check: &CheckSpec) -> Result<Option<Strin
     let Some(name) = unit_of(check).filter(|_| is_bound(check)) else {
         return Ok(targets::address(&check.probe));
     };
-    let Some(unit) = active(facts, &name).await? else { return Ok(None) };
+    let Some(unit) = facts.active_unit(&name).await? else { return Ok(None) };
     let (sockets, values) = bind(facts, check, &unit).await?;
     let fullest = sockets
         .tcp

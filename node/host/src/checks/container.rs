@@ -2,19 +2,17 @@
 
 use crate::{
     checks::result::CheckRun,
-    containers::{self, Container, ContainerError},
-    services::{container::record, uptime},
+    containers::{Container, ContainerError},
+    managers::{engines, engines::service::record},
+    services::uptime,
     system::Facts,
 };
 use protocol::{
     agent::Observation,
     document::spec::{CheckSpec, ContainerSpec},
-    service::CrashLoop,
+    service::{CrashLoop, Phase},
     types::verdict::Verdict,
 };
-
-/// After so many restarts by the engine, they don't help.
-const LOOP_AFTER: u32 = 3;
 
 /// A container that was removed after its crash may never return under that name.
 const MISSED_FOR: std::time::Duration = std::time::Duration::from_secs(86_400);
@@ -29,7 +27,7 @@ pub(super) async fn probe(
     let run = match judge(facts, check, probe).await {
         Ok(found) => return found,
         Err(error @ ContainerError::Missing(_)) => {
-            let keys = containers::keys(&probe.name, probe.socket.as_deref());
+            let keys = engines::keys(&probe.name, probe.socket.as_deref());
             if keys
                 .iter()
                 .filter_map(|key| facts.services().get(key).vanished)
@@ -75,6 +73,8 @@ async fn judge(
         }
         None => {}
     }
+    let restarts = Some(container.details.restart_count);
+    let is_retrying = Phase::before_restart(restarts, std::time::Duration::ZERO) == Phase::Retrying;
     let (verdict, summary) =
         match (state.status.as_str(), state.health.as_ref().map_or("", |health| &health.status)) {
             ("running", "starting") => return Ok(starting(format!("{name} is not healthy yet"))),
@@ -92,7 +92,7 @@ async fn judge(
             }
             ("running", "healthy") => (Verdict::Pass, format!("{name} runs and is healthy")),
             ("running", _) => (Verdict::Pass, format!("{name} runs")),
-            ("restarting", _) if container.details.restart_count >= LOOP_AFTER => (
+            ("restarting", _) if is_retrying => (
                 Verdict::Fail,
                 format!(
                     "{name} was restarted {} times, and exited with {}",

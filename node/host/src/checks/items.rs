@@ -6,7 +6,9 @@ use crate::{
         listener,
         result::CheckRun,
     },
-    containers, sites,
+    managers::engines,
+    managers::systemd::one_offs,
+    sites,
     system::{Facts, mounts},
 };
 use protocol::{
@@ -24,7 +26,7 @@ pub(super) async fn list(
         ("items", bindings::candidates(facts, each).await?)
     } else if let ProbeSpec::Container(probe) = items.probe {
         let socket = probe.socket.as_deref();
-        let names = containers::running(socket).await.map_err(|error| error.to_string())?;
+        let names = engines::running(socket).await.map_err(|error| error.to_string())?;
         ("containers", bindings::with_known_containers(facts, socket, names))
     } else if let ProbeSpec::Unit(_) | ProbeSpec::Listener(_) = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?.iter()))
@@ -41,6 +43,9 @@ pub(super) async fn list(
         )
     };
     names.retain(|name| items.covers(name));
+    if items.pattern == "*" && matches!(items.probe, ProbeSpec::Unit(_)) && !names.is_empty() {
+        names = one_offs::without(facts.systemd(), names).await?;
+    }
     if let ProbeSpec::Listener(_) = items.probe {
         names = listener::with_ports(facts, names).await?;
     }

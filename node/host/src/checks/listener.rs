@@ -1,8 +1,9 @@
 //! The `listener` check: watches the ports of a unit without a connection, so no log gets a line.
 
 use crate::{
+    managers::systemd::UnitState,
     services::{listeners::UnitSockets, uptime},
-    system::{Facts, systemd_units::UnitState},
+    system::Facts,
 };
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -16,16 +17,16 @@ pub(super) enum PortFinding {
 }
 
 pub(super) fn examine(facts: &Facts, unit: &UnitState, sockets: &UnitSockets) -> PortFinding {
-    let (name, open) = (&unit.unit.name, sockets.tcp.keys().map(SocketAddr::port).collect());
+    let (name, open) = (&unit.name, sockets.tcp.keys().map(SocketAddr::port).collect());
     let fullest = sockets
         .tcp
         .iter()
         .max_by_key(|(_, waiting)| **waiting)
         .filter(|(_, waiting)| **waiting > 0);
     // The ports of engines and of sshd belong to containers and sessions, which come and go.
-    let has_guests = unit.text("Delegate") == "yes" || unit.text("KillMode") == "process";
+    let has_guests = unit.delegate || unit.spares_children();
     let (missing, is_stuck) = facts.services().expect(name, |expected| {
-        let loaded = Some(unit.time("StateChange"));
+        let loaded = Some(unit.state_change);
         let missing =
             if has_guests { Vec::new() } else { expected.ports.record(&open, loaded, uptime()) };
         (missing, expected.ports.record_queue(fullest.map_or(0, |(_, waiting)| *waiting)))
@@ -54,11 +55,11 @@ pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> Result<Vec<
         return Ok(names);
     }
     let (all, mut found) = (facts.recent_unit_states().await, Vec::new());
-    let active = all.as_ref().as_ref()?.iter().filter(|state| state.unit.active == "active");
-    for state in active.filter(|state| names.contains(&state.unit.name)) {
-        let had_ports = !facts.services().get(&state.unit.name).expected.ports.is_empty();
+    let active = all.as_ref().as_ref()?.iter().filter(|state| state.is_active());
+    for state in active.filter(|state| names.contains(&state.name)) {
+        let had_ports = !facts.services().get(&state.name).expected.ports.is_empty();
         if had_ports || !UnitSockets::read(facts, state, false).await?.tcp.is_empty() {
-            found.push(state.unit.name.clone());
+            found.push(state.name.clone());
         }
     }
     Ok(found)

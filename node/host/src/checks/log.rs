@@ -5,7 +5,6 @@ use crate::{
     checks::result::CheckRun,
     environment::Environment,
     process::{self, RunOptions, bounded_output::beginning},
-    services::unit::state_of,
     system::{Facts, places::why},
 };
 use node_net::identity::token;
@@ -125,7 +124,7 @@ async fn is_unknown(facts: &Facts, unit: &str, check: &CheckSpec) -> bool {
     let argv = ["journalctl", "--no-pager", "--quiet", "--lines=1", &format!("--unit={unit}")];
     let (command, options) =
         (Command::Argv(argv.map(str::to_owned).into()), RunOptions::new(check.timeout));
-    state_of(facts, unit).await.is_ok_and(|state| state.unit.load == "not-found")
+    facts.systemd().unit(unit).await.is_ok_and(|state| state.is_missing())
         && process::run(&command, &Environment::default(), options, &CancellationToken::new())
             .await
             .output

@@ -240,7 +240,7 @@ async fn probe(
         ProbeSpec::Unit(unit) => {
             // A slow systemd says nothing about the unit.
             let late = |_elapsed| {
-                (CheckRun::new(Verdict::Unknown, format!("systemctl {}", timed_out(limit))), None)
+                (CheckRun::new(Verdict::Unknown, format!("systemd {}", timed_out(limit))), None)
             };
             return time::timeout(
                 limit,

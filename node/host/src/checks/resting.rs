@@ -8,14 +8,11 @@ use super::{
     service::{self, Judged},
 };
 use crate::{
-    containers,
+    managers::systemd::activation::{self, Target},
+    managers::{engines, systemd::ActiveState},
     service_watch::targets,
-    services::unit::state_of,
     sites::{self, Site},
-    system::{
-        Facts,
-        activation::{self, Target},
-    },
+    system::Facts,
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -40,7 +37,7 @@ pub(super) async fn unless_it_starts(
         return run.await;
     }
     let rests = match has_engine {
-        Some(socket) if containers::must_rest(facts, socket).await => {
+        Some(socket) if engines::must_rest(facts, socket).await => {
             Some(Rest::Waits("during the pause".to_owned()))
         }
         Some(_) | None => rest(facts, check, &services, &targets).await,
@@ -88,17 +85,19 @@ async fn rest(
         if facts.is_paused() {
             return Some(Rest::Waits("during the pause".to_owned()));
         }
-        let state = match state_of(facts, name).await {
+        let state = match facts.systemd().unit(name).await {
             Ok(state) => state,
-            Err(why) => return Some(Rest::Judged(Box::new(unclear(why)))),
+            Err(why) => return Some(Rest::Judged(Box::new(unclear(why.into())))),
         };
-        match state.unit.active.as_str() {
-            "deactivating" => return Some(Rest::Waits(format!("while {name} stops"))),
-            "active" if state.has_job() => {
+        match (state.active_state, state.has_job()) {
+            (ActiveState::Deactivating, _) => {
+                return Some(Rest::Waits(format!("while {name} stops")));
+            }
+            (ActiveState::Active, true) => {
                 return Some(Rest::Waits(format!("while {name} changes")));
             }
-            "inactive" if !state.has_job() => return asleep(name),
-            "failed" if !state.has_job() => {
+            (ActiveState::Inactive, false) => return asleep(name),
+            (ActiveState::Failed, false) => {
                 let probed =
                     (CheckRun::new(Verdict::Fail, format!("not asked: {name} has failed")), None);
                 let judged =
@@ -138,15 +137,10 @@ async fn activated_by(facts: &Facts, check: &CheckSpec) -> (BTreeSet<String>, Ve
     if !sends || check.items().is_some() || !facts.places().systemd.exists() {
         return Default::default();
     }
-    let found = facts.activators().await;
-    let all = found
-        .as_ref()
-        .as_ref()
-        .inspect_err(|why| tracing::debug!(why, "the socket units are unknown"));
-    let all = all.map(|found| found.all.as_slice()).unwrap_or_default();
+    let all = activation::activators(facts.systemd()).await;
     let (own, mut targets, mut services) =
         (bound_probe::unit_of(check), targets_of(facts, check).await, BTreeSet::new());
-    for activator in all {
+    for activator in &all {
         let mut is_reached = own.as_ref() == Some(&activator.service);
         for target in
             targets.iter().filter(|target| activator.targets.iter().any(|it| it.resembles(target)))

@@ -7,9 +7,8 @@ use super::{
 use crate::{
     containers::{Container, ContainerError},
     environment::Environment,
-    services::{
-        ContainerService, UnitService, container::age, listeners::UnitSockets, serving, uptime,
-    },
+    managers::engines::service::age,
+    services::{ContainerService, UnitService, listeners::UnitSockets, serving, uptime},
     system::{Facts, service_memory::wall_clock},
 };
 use protocol::{
@@ -65,6 +64,9 @@ impl Judged {
             Some(ServiceStatus::AnswersWrongly) if is_blocked => {
                 run.summary = format!("{name} {}: {}", sample.state, run.summary);
             }
+            Some(_) if sample.state == ServiceState::LacksDependency => {
+                run.summary = format!("{name} {}", sample.state);
+            }
             Some(_) | None => {}
         }
         let observation = match status {
@@ -106,13 +108,14 @@ pub(super) async fn of_unit(
         let matters = !is_unit || is_written || facts.services().get(name).expected.should_run;
         return Ok(Judged::new(probed, name, matters.then_some(ServiceStatus::Serving)));
     }
-    let mut unit = UnitService::read(facts, name, is_named).await?;
+    let mut unit =
+        UnitService::of(facts, facts.systemd().known_unit(name).await?, is_named).await?;
     if probed.0.verdict == Verdict::Fail && !is_unit && !lacks_port {
         unit = unit.observe(address, async { false }).await?;
     }
     let (expected, has_ended) =
         (&unit.history.expected, matches!(unit.facts.phase, Phase::Ended(_)));
-    let is_gone = unit.state.unit.load == "not-found"
+    let is_gone = unit.state.is_missing()
         || expected.program.as_ref().is_some_and(|program| !Path::new(program).exists());
     let state = if is_unit {
         unit.facts.state(&unit.history, uptime())
@@ -151,8 +154,7 @@ pub(super) async fn of_unit(
     let mut judged = Judged::of(probed, name, sample);
     // A job that has ended well has done its work.
     judged.details.is_absent &= unit.facts.purpose != Purpose::Job || is_gone;
-    judged.details.has_failed_start =
-        state == ServiceState::Crashed && unit.history.may_retry_start();
+    judged.details.has_failed_start = state == ServiceState::Crashed && unit.history.awaits_start();
     Ok(judged)
 }
 
@@ -168,7 +170,7 @@ async fn record_serving(
         && !tcp.has_tls()
     {
         let port = address.and_then(|address| address.rsplit(':').next()?.parse().ok());
-        if let Some((port, unit)) = port.zip(facts.active_unit(name, check.every).await?) {
+        if let Some((port, unit)) = port.zip(facts.active_unit(name).await?) {
             serving::record_connections(facts, &unit, &[port]).await?;
         }
     } else if !matches!(check.probe, ProbeSpec::Unit(_) | ProbeSpec::Process(_)) {
@@ -187,17 +189,16 @@ async fn is_active(
     if verdict != Verdict::Pass {
         return Ok(false);
     }
-    let Some(state) = facts.active_unit(name, check.every).await? else { return Ok(false) };
-    // The details of a unit take another process, so they are read once for each run.
+    let Some(state) = facts.active_unit(name).await? else { return Ok(false) };
+    // Its sockets are only read once for each run.
     let expected = facts.services().get(name).expected;
-    let now =
-        (state.text("InvocationID").to_owned(), expected.ports.is_empty(), expected.should_run);
+    let now = (state.run_id(), expected.ports.is_empty(), expected.should_run);
     let mut examined = facts.run_memory().lock::<(String, bool, bool)>(check).await;
     if *examined != now {
-        let unit = UnitService::read(facts, name, check.is_for_known_services()).await?;
+        let unit = UnitService::of(facts, state.clone(), check.is_for_known_services()).await?;
         let has_port = !UnitSockets::read(facts, &state, false).await?.tcp.is_empty();
         // systemd starts it again when it is needed.
-        let is_on_demand = !unit.state.text("TriggeredBy").is_empty();
+        let is_on_demand = !unit.state.triggered_by.is_empty();
         let should_run =
             !is_on_demand && (check.is_for_known_services() || unit.is_application(has_port));
         facts.services().expect(name, |expected| {
@@ -238,16 +239,12 @@ pub(super) async fn of_container(
         matches!(found.phase, Phase::Running(_)) && !matches!(check.probe, ProbeSpec::Container(_));
     let sample = Sample {
         result: probed.0.verdict,
-        state: found.state(&history, uptime()),
+        state: match probed.0.verdict == Verdict::Fail {
+            true => found.state_while_failing(&history, uptime()),
+            false => found.state(&history, uptime()),
+        },
         should_run: check.name.item().is_none() || history.expected.should_run,
         uptime: runs.then(|| age(container.details.state.times()[0])),
     };
-    // Between two runs of a loop, an engine can show any state.
-    if sample.result == Verdict::Fail
-        && history.crash_loop(uptime()).is_some()
-        && sample.state != ServiceState::Stopped
-    {
-        return Ok(Judged::new(probed, name, Some(ServiceStatus::Looping)));
-    }
     Ok(Judged::of(probed, name, sample))
 }

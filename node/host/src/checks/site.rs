@@ -12,7 +12,8 @@ use super::{
 use crate::{
     environment::Environment,
     http_client::{HttpClient, parse_url, root_cause},
-    services::{serving, unit::state_of, uptime},
+    managers::systemd::ActiveState,
+    services::{serving, uptime},
     sites::{self, Site},
     system::Facts,
 };
@@ -81,7 +82,7 @@ pub(super) async fn probe(
         return judged(CheckRun { data: Vec::new(), ..run.clone() }, Some(ServiceStatus::Serving));
     }
     let (began, is_accepted) = (Instant::now(), service::accept(facts, url, environment));
-    let refusal = refusal(facts, check, site).await?;
+    let refusal = refusal(facts, site).await?;
     let Visit { answer, text, has_expired } = match refusal {
         Some((status, _)) => Visit {
             answer: SiteAnswer::Status(status),
@@ -162,22 +163,18 @@ pub(super) async fn probe(
 }
 
 /// The status of a site that has refused us, and the pause until it is asked again.
-async fn refusal(
-    facts: &Facts,
-    check: &CheckSpec,
-    site: &Site,
-) -> Result<Option<(u16, Duration)>, String> {
+async fn refusal(facts: &Facts, site: &Site) -> Result<Option<(u16, Duration)>, String> {
     let history = facts.services().get(&site.url).expected.site;
     let since = |loaded| history.refusal(uptime(), loaded, facts.changed_at());
     if since(Duration::ZERO).is_none() {
         return Ok(None);
     }
-    let server = facts.active_unit(&site.unit, check.every).await?;
-    Ok(server.and_then(|server| since(server.time("StateChange"))))
+    let server = facts.active_unit(&site.unit).await?;
+    Ok(server.and_then(|server| since(server.state_change)))
 }
 
 async fn runs(facts: &Facts, unit: &str) -> Result<bool, String> {
-    Ok(state_of(facts, unit).await?.unit.active == "active")
+    Ok(facts.systemd().unit(unit).await?.is_active())
 }
 
 /// Either its server is down, or the site was removed.
@@ -206,10 +203,10 @@ async fn is_starting(facts: &Facts, since: Duration) -> Result<bool, String> {
         .as_ref()
         .as_ref()?
         .iter()
-        .filter(|state| facts.services().get(&state.unit.name).expected.should_run);
+        .filter(|state| facts.services().get(&state.name).expected.should_run);
     Ok(wanted.any(|state| {
-        state.unit.name.ends_with(".service")
-            && state.unit.active.starts_with("activ")
+        state.name.ends_with(".service")
+            && matches!(state.active_state, ActiveState::Active | ActiveState::Activating)
             && state.started() + STARTED_BEFORE >= since
     }))
 }

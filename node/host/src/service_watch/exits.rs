@@ -5,8 +5,8 @@ use super::kill_events::{KillEvents, is_fatal};
 use crate::system::{
     Facts,
     processes::{self, Process},
-    systemd_units,
 };
+use protocol::service::End;
 use rustix::{
     io::Errno,
     process::{Pid, PidfdFlags, pidfd_open},
@@ -65,9 +65,9 @@ impl Watched {
             .filter(|unit| places.systemd.exists() && Some(unit) != own.as_ref());
         let mut is_systemds = false;
         if let Some(unit) = &unit {
-            let state = systemd_units::state(places, unit).await.ok().flatten();
+            let state = facts.systemd().unit(unit).await.ok();
             is_systemds = state.is_none_or(|state| {
-                [0, pid, process.parent].contains(&state.main_pid()) && state.unit.sub != "exited"
+                [0, pid, process.parent].contains(&state.main_pid) && !state.has_exited()
             });
         }
         Ok(Some(Self { pid, handle, unit, is_systemds, is_supervised }))
@@ -89,12 +89,12 @@ impl Watched {
         };
         let Some(unit) = &self.unit else { return was_killed().await };
         for pause in PAUSES {
-            let Ok(Some(state)) = systemd_units::state(facts.places(), unit).await else {
+            let Ok(state) = facts.systemd().unit(unit).await else {
                 return false;
             };
-            let is_steady = state.unit.active == "active" && !state.has_job();
-            if !is_steady || state.main_pid() != self.pid {
-                return state.has_crashed()
+            let is_steady = state.is_active() && !state.has_job();
+            if !is_steady || state.main_pid != self.pid {
+                return state.final_end().is_some_and(End::is_failure)
                     || (is_steady && !self.is_systemds && was_killed().await);
             }
             tokio::time::sleep(Duration::from_millis(pause)).await;

@@ -5,19 +5,19 @@
 //!
 //! - `targets` finds the processes behind a check.
 //! - `exits` waits for a process, and `kill_events` learns whether a signal has killed it.
-//! - `unit_events` hears when systemd has stopped a unit.
 
 mod descriptor;
 mod exits;
 mod kill_events;
 pub(crate) mod targets;
-mod unit_events;
 
 use crate::{
     checks::CheckRun,
     containers::{Container, ContainerError},
-    services::container::{record, record_removal},
-    system::{Facts, systemd_units},
+    managers::engines::service::{record, record_removal},
+    managers::systemd::{Event, unit::Unit},
+    managers::{engines, systemd::ActiveState},
+    system::Facts,
 };
 use exits::Watched;
 use kill_events::KillEvents;
@@ -25,6 +25,7 @@ use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
     document::spec::{CheckSpec, ContainerSpec, ProbeSpec, UnitSpec},
+    service::End,
     types::{health_report::STARTING, id::Name, verdict::Verdict},
 };
 use std::{
@@ -34,7 +35,6 @@ use std::{
 };
 use tokio::{sync::mpsc, time::sleep};
 use tokio_util::task::AbortOnDropHandle;
-use unit_events::UnitEvents;
 
 /// Searching for a listener is expensive, and most that are not found are on another host.
 const SEARCH_AGAIN: Duration = Duration::from_secs(600);
@@ -68,7 +68,6 @@ struct Sources {
     /// When the service of each check has last ended.
     ends: Mutex<BTreeMap<Name, Instant>>,
     kills: OnceLock<KillEvents>,
-    units: OnceLock<Option<UnitEvents>>,
 }
 
 struct Watch {
@@ -90,13 +89,7 @@ struct Service {
 impl ServiceWatch {
     pub fn new(facts: Facts) -> (Self, mpsc::UnboundedReceiver<Ended>) {
         let (ended, receiver) = mpsc::unbounded_channel();
-        let sources = Sources {
-            facts,
-            ended,
-            ends: Mutex::default(),
-            kills: OnceLock::new(),
-            units: OnceLock::new(),
-        };
+        let sources = Sources { facts, ended, ends: Mutex::default(), kills: OnceLock::new() };
         (Self { sources: Arc::new(sources), watches: Arc::default() }, receiver)
     }
 
@@ -164,16 +157,18 @@ impl ServiceWatch {
             .get(&check.name)
             .and_then(|watch| watch.service.lock().unit.clone());
         let unit = unit.filter(|_| run.verdict == Verdict::Fail)?;
-        let state = systemd_units::state(self.sources.facts.places(), &unit).await.ok()??;
-        if (state.has_job() || state.unit.active == "activating") && !state.is_crash_loop() {
-            let (active, sub) = (&state.unit.active, &state.unit.sub);
+        let state = self.sources.facts.systemd().unit(&unit).await.ok()?;
+        if (state.has_job() || (state.active_state == ActiveState::Activating && !state.is_down()))
+            && !state.is_retrying()
+        {
+            let Unit { active, sub, .. } = state.summary();
             (run.verdict, run.summary) = (
                 Verdict::Unknown,
                 format!("{STARTING}{unit} is {active} ({sub}); {}", run.summary),
             );
             return Some(Observation::Starting);
         }
-        state.has_crashed().then_some(Observation::Crash)
+        state.final_end().is_some_and(End::is_failure).then_some(Observation::Crash)
     }
 }
 
@@ -222,21 +217,22 @@ impl Sources {
 
     /// The check itself finds out whether a unit has crashed.
     async fn follow_units(&self, check: &CheckSpec) -> Option<bool> {
-        let places = self.facts.places();
-        let mut stops = self.units.get_or_init(|| UnitEvents::listen(places)).as_ref()?.subscribe();
+        let mut stops = self.facts.systemd().events();
         let (items, mut name) = (check.items(), check.name.item().map(str::to_owned));
         if let (ProbeSpec::Unit(UnitSpec { name: written, .. }), None, None) =
             (&check.probe, items, &name)
         {
             // The name can be an alias, or lack its type.
-            name = Some(systemd_units::state(places, written).await.ok()??.unit.name);
+            name = Some(self.facts.systemd().known_unit(written).await.ok()?.name.clone());
         }
         loop {
             let is_concerned = match stops.recv().await {
-                Ok(unit) => items.map_or(Some(&unit) == name.as_ref(), |items| {
-                    items.covers(&unit) && !unit.ends_with(".scope")
-                }),
-                Err(tokio::sync::broadcast::error::RecvError::Lagged(_)) => true,
+                Ok(Event::Ended(unit)) => {
+                    items.map_or(Some(&unit) == name.as_ref(), |items| items.covers(&unit))
+                }
+                Ok(Event::JobEnded { .. }) => false,
+                Ok(Event::Reconnected)
+                | Err(tokio::sync::broadcast::error::RecvError::Lagged(_)) => true,
                 Err(tokio::sync::broadcast::error::RecvError::Closed) => return None,
             };
             if is_concerned && items.is_some() {
@@ -252,7 +248,7 @@ impl Sources {
 
     async fn wait_for_container(&self, probe: &ContainerSpec) -> Option<bool> {
         let find = || async {
-            if crate::containers::must_rest(&self.facts, probe.socket.as_deref()).await {
+            if engines::must_rest(&self.facts, probe.socket.as_deref()).await {
                 return Err(ContainerError::NoEngine);
             }
             Container::find(&probe.name, probe.socket.as_deref()).await
@@ -288,7 +284,7 @@ impl Sources {
             }
             sleep(ENGINE_RECORDS_WITHIN).await;
             // The engine soon forgets who has ended it.
-            if crate::containers::must_rest(&self.facts, probe.socket.as_deref()).await {
+            if engines::must_rest(&self.facts, probe.socket.as_deref()).await {
                 return Ok(false);
             }
             record_removal(&self.facts, &running).await?;

@@ -29,7 +29,7 @@ struct Sample {
     listener: Listener,
 }
 
-pub(super) async fn observe(
+pub(crate) async fn observe(
     proc: &Path,
     members: impl Fn() -> Vec<i32> + Clone + Send + 'static,
     address: Option<String>,

@@ -29,7 +29,7 @@ const NEVER_LOADED: [&str; 9] = [
 const INCLUDES: [&str; 4] = ["include", "includeoptional", "include_dir", "import"];
 
 /// Returns a changed file, or else a folder in which one was added or removed. This call blocks.
-pub(super) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<PathBuf>, String> {
+pub(crate) fn changed(patterns: &[String], since: SystemTime) -> Result<Option<PathBuf>, String> {
     let mut open: Vec<PathBuf> = patterns.iter().flat_map(|pattern| expanded(pattern)).collect();
     let (mut visited, mut folder) = (BTreeSet::new(), None);
     let is_new = |file: &fs::Metadata| changed_at(file) > since;

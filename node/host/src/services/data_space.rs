@@ -17,7 +17,7 @@ const FREE_BYTES_MIN: u64 = 32 << 20;
 const PATHS_MAX: usize = 200_000;
 
 /// Updates the history of a unit that has been failed for this time.
-pub(super) async fn record(facts: &Facts, unit: &str, failed_for: Duration) -> Result<(), String> {
+pub(crate) async fn record(facts: &Facts, unit: &str, failed_for: Duration) -> Result<(), String> {
     let history = facts.services().get(unit);
     let has_failed_start = history.was_begun_by_step();
     let ServiceHistory { data_folder: Some(folder), space, .. } = history else { return Ok(()) };

@@ -17,7 +17,7 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 const FILES_MAX: usize = 1_024;
 
 /// Updates the history of a running service. `ip` reaches it if it listens on all its addresses.
-pub(super) async fn record(
+pub(crate) async fn record(
     facts: &Facts,
     service: &str,
     ip: Option<IpAddr>,

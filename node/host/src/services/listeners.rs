@@ -3,7 +3,8 @@
 use super::members;
 use crate::{
     inventory::Listeners,
-    system::{Facts, sockets, systemd_units::UnitState},
+    managers::systemd::UnitState,
+    system::{Facts, sockets},
 };
 use nix::ifaddrs::getifaddrs;
 use node_disk::blocking::run_blocking;
@@ -32,7 +33,7 @@ impl UnitSockets {
         unit: &UnitState,
         with_unix: bool,
     ) -> Result<Self, String> {
-        let (proc, group) = (facts.places().proc.clone(), unit.text("ControlGroup").to_owned());
+        let (proc, group) = (facts.places().proc.clone(), unit.control_group.clone());
         let read = move || Self::of(&proc, &oldest_members(&proc, &group), with_unix);
         run_blocking(read).await.map_err(|error| error.to_string())
     }

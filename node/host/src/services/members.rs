@@ -11,7 +11,7 @@ use std::{
 const HIERARCHIES: [&str; 3] =
     ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"];
 
-pub(super) fn in_cgroup(group: &str) -> Vec<i32> {
+pub(crate) fn in_cgroup(group: &str) -> Vec<i32> {
     // The root would be the whole host.
     let Some(group) = group.strip_prefix('/').filter(|group| !group.is_empty()) else {
         return Vec::new();

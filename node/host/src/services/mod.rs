@@ -1,23 +1,21 @@
-//! Collects the facts about units and containers that `protocol::service` judges.
+//! Examines the processes of a service, whichever manager runs it.
 //!
-//! - `unit` and `container` translate the reports of systemd and of the engines.
-//! - `members` finds the processes of a service. `activity`, `databases` and `listeners` examine them.
+//! - `members` finds the processes of a service. `activity`, `databases`, `listeners` and `serving` examine them.
 //! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
-//! - `journal` reads what a unit has logged. `late_stops` hears a stop that follows a crash.
 
-mod activity;
+pub(crate) mod activity;
 pub(crate) mod configuration;
-pub(crate) mod container;
-mod data_space;
-mod databases;
-pub(crate) mod journal;
-mod late_stops;
+pub(crate) mod data_space;
+pub(crate) mod databases;
 pub(crate) mod listeners;
 pub(crate) mod members;
 pub(crate) mod serving;
-pub(crate) mod unit;
 
-pub use crate::system::service_memory::uptime;
-pub use container::ContainerService;
+pub use crate::{
+    managers::{
+        engines::service::ContainerService,
+        systemd::service::{Unfinished, UnitService},
+    },
+    system::service_memory::uptime,
+};
 pub use listeners::BoundAddress;
-pub use unit::UnitService;

@@ -1,10 +1,10 @@
 //! Looks for proof that a service has served since its start. An open port proves nothing: the kernel accepts connections for it.
 
+use crate::managers::systemd::UnitState;
 use crate::system::{
     Facts,
     service_memory::uptime,
     sockets::{self, Socket},
-    systemd_units::UnitState,
 };
 use std::{collections::BTreeSet, time::Duration};
 
@@ -46,14 +46,14 @@ pub(crate) async fn record_connections(
     unit: &UnitState,
     ports: &[u16],
 ) -> Result<(), String> {
-    let name = &unit.unit.name;
+    let name = &unit.name;
     if ports.is_empty() || facts.services().get(name).has_served_since(unit.started()) {
         return Ok(());
     }
     let proc = facts.places().proc.clone();
     let used = facts.recent(move || Ok(UsedPorts::of(&sockets::read(&proc)?, uptime()))).await;
     let used = used.as_ref().as_ref()?;
-    let earlier_end = unit.time("ActiveExit");
+    let earlier_end = unit.active_exit;
     let counts_closed = earlier_end.is_zero() || used.at > earlier_end + TIME_WAIT;
     if ports
         .iter()

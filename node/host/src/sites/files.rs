@@ -1,9 +1,6 @@
 //! Reads the files of a configuration, and has the parts of a site that all servers share.
 
-use crate::{
-    evidence::safe_open,
-    system::{activation::Target, places::why},
-};
+use crate::{evidence::safe_open, managers::systemd::activation::Target, system::places::why};
 use rustix::process::geteuid;
 use std::{
     ffi::OsString,

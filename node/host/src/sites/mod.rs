@@ -17,11 +17,12 @@ mod nginx;
 mod tests;
 
 use crate::{
+    managers::systemd::activation::Target,
     services::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
-    system::{Facts, Found, activation::Target},
+    system::{Facts, Found},
 };
 use files::{Files, WrittenSite};
 use std::{
@@ -96,28 +97,23 @@ pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
     facts
         .recent(move || {
             let mut found = Sites::default();
-            for state in
-                units.as_ref().as_ref()?.iter().filter(|state| state.unit.active != "inactive")
-            {
-                let name = state
-                    .unit
-                    .name
-                    .strip_suffix(".service")
-                    .and_then(|name| name.split('@').next());
+            for state in units.as_ref().as_ref()? {
+                let name =
+                    state.name.strip_suffix(".service").and_then(|name| name.split('@').next());
                 let Some(server) =
                     SERVERS.iter().find(|server| name.is_some_and(|it| server.units.contains(&it)))
                 else {
                     continue;
                 };
-                let pids = oldest_members(&proc, state.text("ControlGroup"));
+                let pids = oldest_members(&proc, &state.control_group);
                 let Some(first) = pids.first() else { continue };
                 let mut files = Files::default();
                 let paths = server.files(&members::text(&proc, *first, "cmdline"));
                 let written =
                     paths.iter().flat_map(|path| (server.read)(&mut files, path)).collect();
-                found.add(&state.unit.name, written, &UnitSockets::of(&proc, &pids, false));
+                found.add(&state.name, written, &UnitSockets::of(&proc, &pids, false));
                 found.problems.extend(
-                    files.problems.iter().map(|why| format!("sites of {}: {why}", state.unit.name)),
+                    files.problems.iter().map(|why| format!("sites of {}: {why}", state.name)),
                 );
             }
             Ok(found)

@@ -1,7 +1,7 @@
 //! The `server` blocks of nginx.
 
 use super::files::{Files, Port, WrittenSite, backends, host_name};
-use crate::system::activation::Target;
+use crate::managers::systemd::activation::Target;
 use std::{
     iter::Peekable,
     path::{Path, PathBuf},

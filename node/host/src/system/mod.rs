@@ -9,7 +9,6 @@
 //! [`processes`], [`systemd_units`], [`filesystems`] and [`sockets`] collect the facts. `cached`
 //! stores them.
 
-pub(crate) mod activation;
 mod cached;
 pub mod filesystems;
 pub(crate) mod mounts;
@@ -24,6 +23,7 @@ mod socket_diagnostics;
 pub mod sockets;
 pub mod systemd_units;
 
+use crate::managers::systemd::{Systemd, UnitState};
 use cached::Shared;
 use filesystems::{Filesystem, Space};
 use parking_lot::Mutex;
@@ -43,7 +43,7 @@ use std::{
     },
     time::{Duration, SystemTime},
 };
-use systemd_units::{Unit, UnitState};
+use systemd_units::Unit;
 use tokio::time::Instant;
 
 pub use places::Places;
@@ -65,13 +65,12 @@ pub struct Facts(Arc<Inner>);
 struct Inner {
     places: Places,
     processes: Shared<Result<Vec<Process>, String>>,
-    units: Shared<Result<Vec<UnitState>, String>>,
-    services_in_use: Shared<Result<Vec<UnitState>, String>>,
+    systemd: Systemd,
+    units: Shared<Result<Vec<Unit>, String>>,
+    services_in_use: Shared<Result<Vec<Arc<UnitState>>, String>>,
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
     recent: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
-    activators: Shared<Result<activation::Activators, String>>,
-    known_activators: Mutex<activation::Activators>,
     paused_until: Mutex<Option<Instant>>,
     spaces: Slots<Space>,
     usages: Slots<mounts::Usage>,
@@ -94,7 +93,7 @@ pub struct FileFacts {
 
 impl Facts {
     pub fn of(places: Places) -> Self {
-        Self(Arc::new(Inner { places, ..Inner::default() }))
+        Self(Arc::new(Inner { systemd: Systemd::new(places.clone()), places, ..Inner::default() }))
     }
 
     pub fn places(&self) -> &Places {
@@ -122,8 +121,8 @@ impl Facts {
             .map_or(Duration::ZERO, |at| service_memory::uptime().saturating_sub(at.elapsed()))
     }
 
-    pub(crate) fn has_just_changed(&self) -> bool {
-        self.changed().is_some_and(|at| at.elapsed() < FRESH)
+    pub(crate) fn systemd(&self) -> &Systemd {
+        &self.0.systemd
     }
 
     pub(crate) fn run_memory(&self) -> &run_memory::RunMemory {
@@ -158,42 +157,31 @@ impl Facts {
     }
 
     pub async fn units(&self) -> Found<Vec<Unit>> {
-        let states = self.unit_states().await;
-        let states = states.as_ref().as_ref().map_err(String::clone);
-        Arc::new(states.map(|all| all.iter().map(|state| state.unit.clone()).collect()))
-    }
-
-    pub(crate) async fn unit_states(&self) -> Found<Vec<UnitState>> {
-        let (places, count) = (self.0.places.clone(), Arc::clone(&self.0.collections));
+        let facts = self.clone();
         let collect = move || async move {
-            count.fetch_add(1, Ordering::Relaxed);
-            systemd_units::read(&places).await
+            facts.0.collections.fetch_add(1, Ordering::Relaxed);
+            Ok(facts.systemd().list().await?.to_vec())
         };
         or_why(self.0.units.get(FRESH, self.changed(), collect).await)
     }
 
-    /// For the many checks that only need to know which services and timers run, and what has failed.
-    pub(crate) async fn recent_unit_states(&self) -> Found<Vec<UnitState>> {
-        self.services_within(RECENT).await
+    /// The services and timers that are not inactive, and all units that have failed.
+    pub(crate) async fn recent_unit_states(&self) -> Found<Vec<Arc<UnitState>>> {
+        let facts = self.clone();
+        let collect = move || async move {
+            facts.0.collections.fetch_add(1, Ordering::Relaxed);
+            let is_in_use = |unit: &Unit| {
+                let runs = unit.name.ends_with(".service") || unit.name.ends_with(".timer");
+                unit.active == "failed" || (runs && unit.active != "inactive")
+            };
+            Ok(facts.systemd().known_units(is_in_use).await?)
+        };
+        or_why(self.0.services_in_use.get(RECENT, self.changed(), collect).await)
     }
 
-    /// The state of a unit if it is active. A list as old as `every` does while the run that it shows goes on.
-    pub(crate) async fn active_unit(
-        &self,
-        name: &str,
-        every: Duration,
-    ) -> Result<Option<UnitState>, String> {
-        let find = |all: Found<Vec<UnitState>>| {
-            let mut active =
-                all.as_ref().as_ref()?.iter().filter(|one| one.unit.active == "active");
-            let is_named = |it: &str| it == name || it.strip_suffix(".service") == Some(name);
-            Ok::<_, String>(active.find(|one| is_named(&one.unit.name)).cloned())
-        };
-        match find(self.services_within(every.clamp(FRESH, RECENT)).await)? {
-            Some(state) if state.still_runs(self.places()) => Ok(Some(state)),
-            Some(_) => find(self.services_within(FRESH).await),
-            None => find(self.unit_states().await),
-        }
+    /// The state of a unit if it is active.
+    pub(crate) async fn active_unit(&self, name: &str) -> Result<Option<Arc<UnitState>>, String> {
+        Ok(Some(self.systemd().known_unit(name).await?).filter(|state| state.is_active()))
     }
 
     /// Shares the result of a search that takes long.
@@ -210,16 +198,6 @@ impl Facts {
         };
         let slot = slot.downcast().unwrap_or_else(|_other| unreachable!("the key is its type"));
         self.collect(&slot, RECENT, read).await
-    }
-
-    async fn services_within(&self, fresh: Duration) -> Found<Vec<UnitState>> {
-        let places = self.0.places.clone();
-        let count = Arc::clone(&self.0.collections);
-        let collect = move || async move {
-            count.fetch_add(1, Ordering::Relaxed);
-            systemd_units::read_services(&places).await
-        };
-        or_why(self.0.services_in_use.get(fresh, self.changed(), collect).await)
     }
 
     /// Returns how full the file system is that contains this path. Not cached.

@@ -53,9 +53,6 @@ struct Stored {
     services: BTreeMap<String, ServiceHistory>,
     #[serde(skip)]
     used: BTreeMap<String, Duration>,
-    /// The crashed run of each unit for whose stop a task listens.
-    #[serde(skip)]
-    listening: BTreeMap<String, String>,
 }
 
 impl ServiceMemory {
@@ -82,14 +79,13 @@ impl ServiceMemory {
         service: &str,
         change: impl FnOnce(&mut ServiceHistory),
     ) -> ServiceHistory {
-        let Stored { services, used, listening, .. } = &mut *self.stored.lock();
+        let Stored { services, used, .. } = &mut *self.stored.lock();
         used.insert(service.to_owned(), uptime());
         if services.len() > SERVICES_MAX
             && let Some(oldest) = services.keys().min_by_key(|name| used.get(*name)).cloned()
         {
             services.remove(&oldest);
             used.remove(&oldest);
-            listening.remove(&oldest);
         }
         let history = services.entry(service.to_owned()).or_default();
         let before = protocol::codec::encode(history);
@@ -98,15 +94,6 @@ impl ServiceMemory {
             self.changed.notify_one();
         }
         history.clone()
-    }
-
-    /// Returns whether this is the first call for this run.
-    pub(crate) fn claim_listening(&self, unit: &str, run: &str) -> bool {
-        self.stored
-            .lock()
-            .listening
-            .insert(unit.to_owned(), run.to_owned())
-            .is_none_or(|known| known != run)
     }
 
     /// Notes that a container has ended on purpose, or is gone.

@@ -147,30 +147,3 @@ fn bad_line_hides_no_other_socket() {
     assert_eq!(found, [("listen", 53, 99), ("open", 53, 99)]);
     assert_eq!(sockets::listeners(proc.path()), [(all[0].clone(), 3)]);
 }
-
-#[tokio::test]
-async fn old_list_of_units_counts_only_while_the_run_goes_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let [systemd, units, systemctl] =
-        ["system", "units", "systemctl"].map(|it| folder.path().join(it));
-    for path in [&systemd, &units] {
-        fs::create_dir(path).unwrap();
-    }
-    let link = units.join("invocation:a.service");
-    std::os::unix::fs::symlink("one", &link).unwrap();
-    let script = format!(
-        "#!/bin/sh\necho Id=a.service; echo InvocationID=one; echo MainPID={}\n\
-         if test -L {}; then echo ActiveState=active; else echo ActiveState=failed; fi\n",
-        std::process::id(),
-        link.display()
-    );
-    test_support::write_script(&systemctl, &script).unwrap();
-    let systemctl = systemctl.display().to_string();
-    let facts = Facts::of(Places { systemd, systemctl, ..Places::default() });
-    let is_active = async || facts.active_unit("a", RECENT).await.unwrap().is_some();
-    assert!(is_active().await);
-    tokio::time::sleep(FRESH).await;
-    assert_eq!((is_active().await, facts.collections()), (true, 1));
-    fs::remove_file(link).unwrap();
-    assert_eq!((is_active().await, facts.collections()), (false, 2));
-}

@@ -161,6 +161,7 @@ const SYSTEMCTL: &str = r#"#!/bin/sh
 show() { printf 'Id=%s\nLoadState=%s\nActiveState=%s\nSubState=%s\n\n' "$@"; }
 case "$5" in
 '*') show good.service loaded active running; show loop.service loaded activating auto-restart ;;
+good.service) show good.service loaded active running ;;
 loop.service) show loop.service loaded activating auto-restart ;;
 once.service) show once.service loaded inactive dead ;;
 broken.service) echo "Failed to connect to bus" >&2; exit 1 ;;

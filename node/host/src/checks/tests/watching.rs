@@ -1,7 +1,7 @@
 //! Tests with real processes: their limits, and how their end is noticed.
 
 use super::*;
-use crate::{service_watch::ServiceWatch, system::systemd_units::UnitState};
+use crate::{managers::systemd::systemctl, service_watch::ServiceWatch};
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::{Child, Command};
 
@@ -98,7 +98,7 @@ fn unit_has_crashed_only_if_no_one_has_stopped_it_and_nothing_starts_it() {
              ExecMainExitTimestampMonotonic={exit}\nActiveExitTimestampMonotonic={left_active}\n{more}"
         );
         assert_eq!(
-            UnitState::of(properties.clone()).unwrap().has_crashed(),
+            systemctl::parse(&properties).unwrap().final_end().is_some_and(|end| end.is_failure()),
             has_crashed,
             "{properties}"
         );

@@ -1,20 +1,15 @@
 //! Finds the sockets on which systemd listens for a service. A connection to one starts that service.
 
-use super::{
-    Facts, Found, Places, or_why, sockets,
-    systemd_units::{self, UnitState},
-};
+use super::{client::Systemd, error::SystemdError, unit::UnitState};
+use crate::system::{Places, sockets};
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
 };
 
-const FRESH: Duration = Duration::from_secs(5);
 const ATTENDANTS_MAX: usize = 256;
 
 /// The socket that a path led to, and the process that took its connections. It saves a search of all processes.
@@ -71,61 +66,27 @@ pub(crate) struct Activator {
 
 impl Activator {
     fn of(socket: &UnitState) -> Option<Self> {
-        let service = socket
-            .words("Triggers")
-            .into_iter()
-            .next()
-            .filter(|_| socket.text("Accept") != "yes")?;
-        let targets =
-            socket.all("Listen").filter_map(|line| Target::parse(line.strip_suffix(" (Stream)")?));
-        Some(Self { service, targets: targets.collect() })
+        let service = socket.triggers.first().filter(|_| !socket.accept)?.clone();
+        let streams = socket.listen.iter().filter(|(kind, _)| kind == "Stream");
+        Some(Self {
+            service,
+            targets: streams.filter_map(|(_, address)| Target::parse(address)).collect(),
+        })
     }
 }
 
-/// The activators, and the sockets that systemd had when it was asked for them.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Activators {
-    pub(crate) all: Vec<Activator>,
-    held: BTreeSet<u64>,
-}
-
-impl Facts {
-    /// systemd is only asked again when its sockets have changed.
-    pub(crate) async fn activators(&self) -> Found<Activators> {
-        let facts = self.clone();
-        let collect = move || async move {
-            let proc = facts.places().proc.clone();
-            let held = run_blocking(move || listening_for_systemd(&proc))
-                .await
-                .map_err(|error| error.to_string())?;
-            let mut known = facts.0.known_activators.lock().clone();
-            // A user can't see the sockets of systemd.
-            if held.is_empty() || held != known.held {
-                let options = ["--property=Id,Listen,Triggers,Accept", "--state=active"];
-                let sockets =
-                    systemd_units::show(facts.places(), &options, &["*.socket".to_owned()]).await?;
-                known =
-                    Activators { all: sockets.iter().filter_map(Activator::of).collect(), held };
-                facts.0.known_activators.lock().clone_from(&known);
-            }
-            Ok(known)
-        };
-        if !self.places().systemd.exists() {
-            return Arc::new(Ok(Activators::default()));
+pub(crate) async fn activators(systemd: &Systemd) -> Vec<Activator> {
+    match systemd
+        .known_units(|unit| unit.name.ends_with(".socket") && unit.active == "active")
+        .await
+    {
+        Ok(sockets) => sockets.iter().filter_map(|socket| Activator::of(socket)).collect(),
+        Err(SystemdError::Absent) => Vec::new(),
+        Err(error) => {
+            tracing::debug!(%error, "the socket units are unknown");
+            Vec::new()
         }
-        or_why(self.0.activators.get(FRESH, self.changed(), collect).await)
     }
-}
-
-fn listening_for_systemd(proc: &Path) -> BTreeSet<u64> {
-    let files = fs::read_dir(proc.join("1/fd")).into_iter().flatten().flatten();
-    let held = BTreeSet::from_iter(
-        files.filter_map(|file| sockets::inode_of(&fs::read_link(file.path()).ok()?)),
-    );
-    let tcp = sockets::listeners(proc).into_iter().map(|(one, _)| one.inode);
-    tcp.chain(sockets::listening_paths(proc).into_keys())
-        .filter(|inode| held.contains(inode))
-        .collect()
 }
 
 /// Whether only systemd, or the manager of a user, has this socket open. A server closes it early in its stop.

@@ -1,17 +1,19 @@
 //! Translates what Docker or Podman reports about a container into facts about a service.
 
-use super::{databases, members};
+use super::{
+    answers::{Details, Event},
+    client::ContainerError,
+    container::Container,
+    quadlets::{self, LOGGED_WITHIN},
+};
 use crate::{
-    containers::{Container, ContainerError, Details, Event},
     environment::Environment,
+    services::{databases, members},
     system::{Facts, service_memory::uptime},
 };
 use jiff::Timestamp;
 use protocol::service::{End, Exit, Phase, Purpose, ServiceFacts, ServiceHistory, ServiceRun};
 use std::time::Duration;
-
-/// Engines log a stop after the end of the container. A step waits this long for that.
-const LOGGED_WITHIN: Duration = Duration::from_secs(3);
 
 /// A signal that was sent this long before the end of a container may have caused it.
 const STOP_TAKES: Duration = Duration::from_secs(120);
@@ -25,7 +27,7 @@ const MANAGERS: [(&str, &str); 5] = [
     ("io.kubernetes.pod.name", "Kubernetes"),
     ("com.hashicorp.nomad.alloc_id", "Nomad"),
     ("com.amazonaws.ecs.task-arn", "ECS"),
-    ("PODMAN_SYSTEMD_UNIT", "systemd"),
+    (quadlets::UNIT, "systemd"),
 ];
 
 pub(crate) fn age(at: Timestamp) -> Duration {
@@ -53,7 +55,11 @@ pub(crate) async fn record(
         clean_exits = events.iter().filter(|event| event.exit_code() == Some(0)).count();
     }
     let (runs, pid) = (details.state.status == "running", details.state.pid);
+    if details.state.status == "stopping" {
+        quadlets::record_stopping(facts, details);
+    }
     if runs {
+        container.follow_events();
         let members = move |proc: &_| members::around(proc, pid);
         databases::record(facts, &key, container.ip(), members)
             .await

@@ -1,0 +1,198 @@
+//! What an engine says about its containers.
+
+use jiff::Timestamp;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct Details {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(crate) state: State,
+    pub(crate) restart_count: u32,
+    pub(crate) config: Config,
+    pub(crate) host_config: HostConfig,
+    pub(super) network_settings: Option<NetworkSettings>,
+    /// The ID of its image.
+    image: String,
+    mounts: Option<Vec<Mount>>,
+    /// Its program, and the arguments of that.
+    path: String,
+    args: Option<Vec<String>>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct Mount {
+    r#type: String,
+    source: String,
+    destination: String,
+    #[serde(rename = "RW")]
+    is_writable: Option<bool>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct State {
+    pub(crate) status: String,
+    pub(crate) pid: i32,
+    pub(crate) exit_code: i32,
+    #[serde(rename = "OOMKilled")]
+    pub(crate) is_out_of_memory: bool,
+    /// Only in the answers of Podman's own API, and not in version 4.3.
+    pub(super) stopped_by_user: bool,
+    started_at: String,
+    finished_at: String,
+    pub(crate) health: Option<Health>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct Health {
+    pub(crate) status: String,
+    pub(crate) log: Option<Vec<HealthRun>>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct HealthRun {
+    pub(crate) output: String,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct Config {
+    pub(crate) attach_stdin: bool,
+    pub(super) labels: Labels,
+    image: String,
+    env: Option<Vec<String>>,
+    pub(super) tty: bool,
+    pub(super) stop_timeout: Option<i64>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct HostConfig {
+    pub(crate) auto_remove: bool,
+    pub(crate) port_bindings: Option<BTreeMap<String, serde_json::Value>>,
+    pub(super) network_mode: String,
+    restart_policy: Option<RestartPolicy>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct RestartPolicy {
+    pub(super) name: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub(super) struct Listed {
+    pub(super) names: Vec<String>,
+    pub(super) labels: Labels,
+}
+
+#[derive(Clone, Deserialize)]
+pub(crate) struct Event {
+    #[serde(rename = "Action")]
+    pub(crate) action: String,
+    #[serde(rename = "timeNano")]
+    pub(crate) nanos: i64,
+    #[serde(rename = "Actor")]
+    actor: Option<Actor>,
+}
+
+#[derive(Clone, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Actor {
+    #[serde(default, rename = "ID")]
+    id: String,
+    attributes: Labels,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(super) struct NetworkSettings {
+    pub(super) networks: Option<BTreeMap<String, Network>>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Network {
+    #[serde(default, rename = "IPAddress")]
+    pub(super) address: String,
+}
+
+type Labels = Option<BTreeMap<String, String>>;
+
+pub(super) fn label<'a>(labels: &'a Labels, key: &str) -> Option<&'a str> {
+    labels.as_ref()?.get(key).map(String::as_str)
+}
+
+impl Event {
+    pub(super) fn is_about(&self, container: &str) -> bool {
+        self.actor.as_ref().is_some_and(|actor| actor.id == container)
+    }
+
+    pub(crate) fn attribute(&self, key: &str) -> Option<&str> {
+        label(&self.actor.as_ref()?.attributes, key)
+    }
+
+    /// `None` unless this is the end of the container.
+    pub(crate) fn exit_code(&self) -> Option<i32> {
+        self.attribute("exitCode").filter(|_| self.action == "die")?.parse().ok()
+    }
+}
+
+impl Details {
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        label(&self.config.labels, key)
+    }
+
+    pub(crate) fn bind_mounts(&self) -> impl Iterator<Item = &str> {
+        self.mounts.iter().flatten().filter(|it| it.r#type == "bind").map(|it| it.source.as_str())
+    }
+
+    /// The bind mounts that it can't write, or that it sees where settings belong.
+    pub(crate) fn protected_mounts(&self) -> impl Iterator<Item = &str> {
+        let is_protected =
+            |it: &&Mount| it.is_writable == Some(false) || it.destination.starts_with("/etc/");
+        self.mounts.iter().flatten().filter(is_protected).map(|it| it.source.as_str())
+    }
+
+    pub(crate) fn environment_and_command(&self) -> (&[String], Vec<String>) {
+        let command = [&self.path].into_iter().chain(self.args.iter().flatten()).cloned();
+        (self.config.env.as_deref().unwrap_or_default(), command.collect())
+    }
+
+    pub(crate) fn published_ports(&self) -> std::collections::BTreeSet<u16> {
+        let bindings = self.host_config.port_bindings.iter().flat_map(BTreeMap::values);
+        let bindings = bindings.filter_map(serde_json::Value::as_array).flatten();
+        bindings.filter_map(|it| it["HostPort"].as_str()?.parse().ok()).collect()
+    }
+
+    /// Its image, the keys of its variables and its mounts, each in a line.
+    pub(crate) fn description(&self) -> String {
+        let id: String = self.image.trim_start_matches("sha256:").chars().take(8).collect();
+        let keys = self
+            .config
+            .env
+            .iter()
+            .flatten()
+            .filter_map(|it| Some(format!("{}=\n", it.split_once('=')?.0)));
+        let mounts = self.bind_mounts().map(|path| format!("mount {path}\n"));
+        let lines: std::collections::BTreeSet<String> = keys.chain(mounts).collect();
+        format!("image {} {id}\n{}", self.config.image, String::from_iter(lines))
+    }
+
+    pub(crate) fn restart_policy(&self) -> &str {
+        self.host_config.restart_policy.as_ref().map_or("", |policy| &policy.name)
+    }
+}
+
+impl State {
+    /// The latest start and the latest end.
+    pub(crate) fn times(&self) -> [Timestamp; 2] {
+        [&self.started_at, &self.finished_at].map(|at| at.parse().unwrap_or_default())
+    }
+}

@@ -1,0 +1,18 @@
+//! All that the agent knows about Docker and Podman, which share one API.
+//!
+//! - `client` calls an engine, and `answers` has the types. `podman_socket` reaches a Podman without its socket.
+//! - `events` follows the events of each engine.
+//! - `container` is one container, and `service` translates it for the judge.
+//! - `quadlets` finds out who has ended a container that systemd runs.
+
+mod answers;
+mod client;
+mod container;
+mod events;
+mod podman_socket;
+pub(super) mod quadlets;
+pub(crate) mod service;
+
+pub use client::ContainerError;
+pub(crate) use client::{keys, must_rest, running};
+pub use container::Container;

@@ -1,0 +1,26 @@
+//! All that the agent knows about systemd.
+//!
+//! - `unit` has the properties of a unit, and `facts` translates them for the judge.
+//! - `client` reads units and queues jobs. `connection` is its task, and `bus` carries the messages.
+//! - `endings` learns from the signals who has ended a unit.
+//! - `systemctl` stands in where systemd has no socket.
+//! - `service` is a unit with its history, right before a step.
+//! - `one_offs` finds the units that are no services.
+//! - `activation` finds the sockets that start a service, and `journal` reads what a unit has logged.
+
+pub(crate) mod activation;
+mod bus;
+mod client;
+mod connection;
+mod endings;
+mod error;
+mod facts;
+pub(crate) mod journal;
+pub(crate) mod one_offs;
+pub(crate) mod service;
+pub(crate) mod systemctl;
+pub(crate) mod unit;
+
+pub(crate) use client::{JobKind, Systemd};
+pub(crate) use connection::Event;
+pub(crate) use unit::{ActiveState, UnitState};

@@ -1,0 +1,275 @@
+//! The properties of a unit; see org.freedesktop.systemd1(5). One that its type or version lacks has its default.
+
+use protocol::service::Ending;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::time::Duration;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Unit {
+    /// With its type, such as `nginx.service`.
+    pub name: String,
+    /// Whether the unit file could be read: `loaded`, `not-found`, `masked` and so on.
+    pub load: String,
+    /// `active`, `failed`, `inactive`, `activating` and so on.
+    pub active: String,
+    /// The state in more detail: `running`, `dead`, `auto-restart` and so on.
+    pub sub: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub(crate) struct UnitState {
+    #[serde(rename = "Id")]
+    pub(crate) name: String,
+    pub(super) load_state: String,
+    pub(crate) active_state: ActiveState,
+    pub(super) sub_state: String,
+    pub(super) freezer_state: String,
+    /// The number of the queued job, or 0, and its path.
+    pub(super) job: (u32, String),
+    #[serde(rename = "InvocationID")]
+    pub(super) invocation: Vec<u8>,
+    pub(super) n_restarts: Option<u32>,
+    pub(crate) control_group: String,
+    #[serde(rename = "MainPID")]
+    pub(crate) main_pid: i32,
+    pub(super) result: RunResult,
+    pub(super) reload_result: RunResult,
+    pub(super) exec_main_code: i32,
+    pub(super) exec_main_status: i32,
+
+    // The times since the boot. Zero means that it has not happened.
+    #[serde(rename = "StateChangeTimestampMonotonic", with = "micros")]
+    pub(crate) state_change: Duration,
+    #[serde(rename = "InactiveExitTimestampMonotonic", with = "micros")]
+    pub(super) inactive_exit: Duration,
+    #[serde(rename = "ActiveEnterTimestampMonotonic", with = "micros")]
+    pub(super) active_enter: Duration,
+    #[serde(rename = "ActiveExitTimestampMonotonic", with = "micros")]
+    pub(crate) active_exit: Duration,
+    #[serde(rename = "InactiveEnterTimestampMonotonic", with = "micros")]
+    pub(super) inactive_enter: Duration,
+    #[serde(rename = "ExecMainStartTimestampMonotonic", with = "micros")]
+    pub(super) main_start: Duration,
+    #[serde(rename = "ExecMainExitTimestampMonotonic", with = "micros")]
+    pub(super) main_exit: Duration,
+
+    pub(super) unit_file_state: String,
+    pub(super) fragment_path: String,
+    pub(super) drop_in_paths: Vec<String>,
+    pub(super) need_daemon_reload: bool,
+    pub(super) r#type: String,
+    pub(super) restart: String,
+    /// Exit codes, and signals.
+    pub(super) restart_prevent_exit_status: (Vec<i32>, Vec<i32>),
+    pub(super) success_exit_status: (Vec<i32>, Vec<i32>),
+    #[serde(rename = "RuntimeMaxUSec")]
+    pub(super) runtime_max_micros: Option<u64>,
+    pub(super) remain_after_exit: bool,
+    pub(super) refuse_manual_start: bool,
+    pub(super) kill_mode: String,
+    pub(crate) delegate: bool,
+    pub(crate) can_reload: bool,
+    pub(crate) user: String,
+    pub(super) working_directory: String,
+    pub(crate) environment: Vec<String>,
+    pub(super) environment_files: Vec<(String, bool)>,
+    pub(crate) exec_start_pre: Vec<UnitCommand>,
+    pub(crate) exec_start: Vec<UnitCommand>,
+    pub(super) exec_start_post: Vec<UnitCommand>,
+    pub(crate) exec_reload: Vec<UnitCommand>,
+
+    pub(super) wants: Vec<String>,
+    pub(super) requires: Vec<String>,
+    pub(super) requisite: Vec<String>,
+    pub(super) binds_to: Vec<String>,
+    pub(super) part_of: Vec<String>,
+    pub(super) bound_by: Vec<String>,
+    pub(super) conflicts: Vec<String>,
+    pub(super) conflicted_by: Vec<String>,
+    pub(crate) triggered_by: Vec<String>,
+    pub(super) triggers: Vec<String>,
+
+    /// The kind and the address of each socket.
+    pub(super) listen: Vec<(String, String)>,
+    pub(super) accept: bool,
+
+    /// What the signals have shown about its latest run.
+    #[serde(skip)]
+    pub(super) ending: Option<Ending>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum ActiveState {
+    Active,
+    Reloading,
+    Refreshing,
+    Activating,
+    Deactivating,
+    Maintenance,
+    Inactive,
+    Failed,
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum RunResult {
+    #[default]
+    Success,
+    Timeout,
+    Watchdog,
+    OomKill,
+    #[serde(other)]
+    Failure,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(try_from = "Vec<Value>", into = "(String, Vec<String>)")]
+pub(crate) struct UnitCommand {
+    pub(crate) program: String,
+    /// They begin with the name of the program. Variables are not replaced.
+    pub(crate) words: Vec<String>,
+}
+
+impl UnitState {
+    pub(crate) fn summary(&self) -> Unit {
+        Unit {
+            name: self.name.clone(),
+            load: self.load_state.clone(),
+            active: format!("{:?}", self.active_state).to_lowercase(),
+            sub: self.sub_state.clone(),
+        }
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        self.active_state == ActiveState::Active
+    }
+
+    /// If a dependency fails, systemd drops the queued restart of a unit, but may leave it in that state.
+    pub(crate) fn is_down(&self) -> bool {
+        matches!(self.active_state, ActiveState::Inactive | ActiveState::Failed)
+            || (self.sub_state == "auto-restart-queued" && !self.has_job())
+    }
+
+    pub(crate) fn is_missing(&self) -> bool {
+        self.load_state == "not-found"
+    }
+
+    /// Whether systemd has queued a job for the unit, such as a start.
+    pub(crate) const fn has_job(&self) -> bool {
+        self.job.0 != 0
+    }
+
+    pub(super) fn waits_for_restart(&self) -> bool {
+        self.sub_state.starts_with("auto-restart") && !self.is_down()
+    }
+
+    /// Whether it stays active without a process.
+    pub(crate) fn has_exited(&self) -> bool {
+        self.sub_state == "exited"
+    }
+
+    /// Whether this timer will start its unit again.
+    pub(crate) fn will_elapse(&self) -> bool {
+        self.is_active() && self.sub_state != "elapsed"
+    }
+
+    pub(crate) fn has_failed_reload(&self) -> bool {
+        self.reload_result != RunResult::Success
+    }
+
+    /// Whether its stop only ends the main process. The others are sessions or jobs.
+    pub(crate) fn spares_children(&self) -> bool {
+        self.kill_mode == "process"
+    }
+
+    /// Empty if it has not run.
+    pub(crate) fn run_id(&self) -> String {
+        data_encoding::HEXLOWER.encode(&self.invocation)
+    }
+
+    /// When its latest run began. The wait for a restart also counts as leaving the state "inactive".
+    pub(crate) fn started(&self) -> Duration {
+        let main = self.main_start;
+        if self.waits_for_restart() && !main.is_zero() {
+            main
+        } else {
+            main.max(self.inactive_exit)
+        }
+    }
+
+    pub(crate) fn restarts(&self) -> u32 {
+        self.n_restarts.unwrap_or(0)
+    }
+
+    pub(crate) fn timers(&self) -> Vec<&str> {
+        self.triggered_by
+            .iter()
+            .map(String::as_str)
+            .filter(|unit| unit.ends_with(".timer"))
+            .collect()
+    }
+
+    /// The units without which it doesn't start.
+    pub(super) fn requirements(&self) -> impl Iterator<Item = &String> {
+        let all = self.requires.iter().chain(&self.requisite).chain(&self.binds_to);
+        all.filter(|unit| !unit.ends_with(".slice"))
+    }
+
+    /// Whether it is a command that has succeeded, and isn't meant to stay active.
+    pub(super) fn is_done(&self) -> bool {
+        self.r#type == "oneshot" && !self.remain_after_exit && self.result == RunResult::Success
+    }
+
+    /// Its unit file and the drop-ins.
+    pub(crate) fn files(&self) -> impl Iterator<Item = &String> {
+        [&self.fragment_path].into_iter().chain(&self.drop_in_paths)
+    }
+
+    pub(crate) fn environment_files(&self) -> impl Iterator<Item = &str> {
+        self.environment_files.iter().map(|(path, _is_optional)| path.as_str())
+    }
+
+    pub(crate) fn working_directory(&self) -> &str {
+        self.working_directory.trim_start_matches(['!', '-'])
+    }
+
+    /// The commands of its start.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = &UnitCommand> {
+        self.exec_start_pre.iter().chain(&self.exec_start).chain(&self.exec_start_post)
+    }
+}
+
+/// The further values describe its latest run.
+impl TryFrom<Vec<Value>> for UnitCommand {
+    type Error = serde_json::Error;
+
+    fn try_from(mut values: Vec<Value>) -> Result<Self, Self::Error> {
+        values.truncate(2);
+        serde_json::from_value(values.into()).map(|(program, words)| Self { program, words })
+    }
+}
+
+impl From<UnitCommand> for (String, Vec<String>) {
+    fn from(command: UnitCommand) -> Self {
+        (command.program, command.words)
+    }
+}
+
+mod micros {
+    use serde::{Deserialize, Deserializer, Serializer};
+    use std::time::Duration;
+
+    pub(super) fn serialize<S: Serializer>(time: &Duration, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_u64(time.as_micros().try_into().unwrap_or(u64::MAX))
+    }
+
+    pub(super) fn deserialize<'a, D: Deserializer<'a>>(from: D) -> Result<Duration, D::Error> {
+        u64::deserialize(from).map(Duration::from_micros)
+    }
+}
