@@ -13,6 +13,17 @@ use std::time::Duration;
 /// How long to wait before a fact is forwarded again.
 const FORWARD_AGAIN: Duration = Duration::from_secs(1);
 
+/// That wait doubles with each copy, up to this time. A busy leader must write each copy to the log to refuse it.
+const FORWARD_AGAIN_MAX: Duration = Duration::from_secs(16);
+
+/// A fact that the replica doesn't show yet.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Forwarded {
+    pub(super) due: Duration,
+    /// How many may have reached the leader.
+    copies: u32,
+}
+
 /// With more hosts, a report costs so much that only bad news gets one at once.
 const REPORTS_ALL_MAX: usize = 16;
 
@@ -125,7 +136,8 @@ impl Agent {
         out: &mut Vec<Output>,
     ) {
         let forwarding = forwarding.into();
-        if self.forwarded.get(&forwarding).is_some_and(|due| *due > now.mono) {
+        let earlier = self.forwarded.get(&forwarding);
+        if earlier.is_some_and(|it| it.due > now.mono) {
             return;
         }
         // Thousands of members would bury a busy leader in copies. A failure is still repeated at once.
@@ -134,7 +146,12 @@ impl Agent {
         } else {
             FORWARD_AGAIN
         };
-        self.forwarded.insert(forwarding.clone(), now.mono + wait);
+        let copies = earlier.map_or(0, |it| it.copies);
+        let wait = (FORWARD_AGAIN * 2_u32.saturating_pow(copies)).min(FORWARD_AGAIN_MAX).max(wait);
+        self.forwarded.insert(
+            forwarding.clone(),
+            Forwarded { due: now.mono + wait, copies: copies.saturating_add(1) },
+        );
         let entry = self.context.entry(now, record.into());
         match (forwarding, entry.record) {
             (Envelope::Released(forwarding), Envelope::Released(record)) => {
@@ -187,8 +204,8 @@ impl Agent {
             },
             Err(_not_reached) => {
                 let again = now.mono + FORWARD_AGAIN / 4;
-                if let Some(due) = self.forwarded.get_mut(forwarding) {
-                    *due = again.min(*due);
+                if let Some(Forwarded { due, copies }) = self.forwarded.get_mut(forwarding) {
+                    (*due, *copies) = (again.min(*due), copies.saturating_sub(1));
                 }
             }
         }

@@ -116,7 +116,7 @@ pub struct Agent {
     /// When the latest report was published, and whether a newer result waits for the next one.
     published: (Duration, bool),
     /// Facts that were forwarded to the leader, and when each is sent again.
-    forwarded: BTreeMap<AnyPendingFact, Duration>,
+    forwarded: BTreeMap<AnyPendingFact, announcements::Forwarded>,
     /// See [`Self::take_new_outputs`].
     new_outputs: Vec<NewOutput>,
     stopping: Option<bool>,
@@ -253,7 +253,7 @@ impl Agent {
     /// How long the driver may sleep if no input arrives.
     pub fn sleep(&self, now: Now) -> Duration {
         let check = self.checks.next_due().filter(|_| self.stopping.is_none());
-        let forwarded = self.forwarded.values().min().copied();
+        let forwarded = self.forwarded.values().map(|it| it.due).min();
         let watched = self.context.watched.next_due().filter(|_| self.stopping.is_none());
         let starts = self.worker.next_due().filter(|_| self.stopping.is_none());
         let self_health = self.context.self_health.until();
@@ -460,7 +460,7 @@ impl Agent {
         self.duties(now, out);
         // Facts that are due but were not sent again are no longer needed. If they stayed, the
         // driver would wake up in a busy loop.
-        self.forwarded.retain(|_, due| *due > now.mono);
+        self.forwarded.retain(|_, it| it.due > now.mono);
         self.context.self_health.sleeps(now.mono + self.sleep(now));
     }
 

@@ -16,10 +16,7 @@ impl Agent {
     /// Performs all duties of the leader that are due now.
     pub(crate) fn lead(&mut self, now: Now, out: &mut Vec<Output>) {
         let applied = self.context.ledger.position().index;
-        self.leader
-            .proposals
-            .under_way
-            .retain(|_, way| way.until > now.mono && way.at.is_none_or(|at| at > applied));
+        self.leader.proposals.expire(now.mono, applied);
         self.correct_clock(now, out);
         self.leader.suspect_unreported_hosts(&mut self.context, now);
         check_incidents::open_failing_checks(&mut self.leader.proposals, &self.context, now, out);

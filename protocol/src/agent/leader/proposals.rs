@@ -22,7 +22,8 @@ pub(crate) struct PendingProposal {
     /// When the decision may be proposed again.
     pub(super) until: Duration,
     /// The position in the log. The decision stays pending until the replica has applied it.
-    pub(super) at: Option<u64>,
+    at: Option<u64>,
+    is_refused: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -41,8 +42,26 @@ impl PendingProposals {
         let Some(way) = self.under_way.get_mut(proposal) else { return };
         match result {
             Ok((position, Ok(_))) => way.at = Some(position.index),
-            Ok((_, Err(_))) | Err(_) => way.until = now.mono + AFTER_REFUSAL,
+            Ok((position, Err(_))) => {
+                *way = PendingProposal {
+                    until: now.mono + AFTER_REFUSAL,
+                    at: Some(position.index),
+                    is_refused: true,
+                };
+            }
+            Err(_) => way.until = now.mono + AFTER_REFUSAL,
         }
+    }
+
+    /// A replica that lags would lead to the same decision again, and each copy would add to its lag.
+    pub(super) fn expire(&mut self, now: Duration, applied: u64) {
+        self.under_way.retain(|_, way| {
+            let lags = way.at.is_some_and(|at| at > applied);
+            if lags && way.until <= now {
+                way.until = now + AFTER_REFUSAL;
+            }
+            way.until > now && (lags || way.at.is_none() || way.is_refused)
+        });
     }
 
     /// Proposes a decision, unless the same one is already pending.
@@ -65,7 +84,7 @@ impl PendingProposals {
         {
             return;
         }
-        let way = PendingProposal { until: now.mono + PROPOSE_AGAIN, at: None };
+        let way = PendingProposal { until: now.mono + PROPOSE_AGAIN, at: None, is_refused: false };
         self.under_way.insert(proposal.clone(), way);
         match (proposal, entry.record) {
             (Envelope::Released(proposal), Envelope::Released(record)) => {
@@ -76,6 +95,25 @@ impl PendingProposals {
                 let entry = context.entry(now, record);
                 self.new_outputs.push(NewOutput::Propose { proposal, entry });
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{agent::Proposal, types::id::IncidentId};
+
+    #[test]
+    fn decision_is_not_repeated_until_the_replica_has_its_answer() {
+        for is_refused in [false, true] {
+            let mut proposals = PendingProposals::default();
+            let way = PendingProposal { until: AFTER_REFUSAL, at: Some(9), is_refused };
+            proposals.under_way.insert(Proposal::Step(IncidentId(1)).into(), way);
+            proposals.expire(10 * PROPOSE_AGAIN, 8);
+            assert_eq!(proposals.under_way.len(), 1);
+            proposals.expire(11 * PROPOSE_AGAIN, 9);
+            assert_eq!(proposals.under_way.len(), 0);
         }
     }
 }
