@@ -20,6 +20,7 @@ use crate::{
 use std::collections::BTreeMap;
 
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
+const SEARCHING: &str = "the host is busy, and still looks for a change that could be undone";
 const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 
 impl AgentContext {
@@ -35,6 +36,9 @@ impl AgentContext {
         let (next, details) =
             (incident.next_step().filter(|_| !was_asked)?, self.details_of(incident));
         let why = if next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo {
+            if details.is_searching {
+                return Some(Err(Refusal::LocalPolicy { why: SEARCHING.to_owned() }));
+            }
             NOTHING_TO_UNDO
         } else if next.is_restart() && next.approve.is_some() && details.is_blocked {
             BLOCKED

@@ -146,6 +146,18 @@ fn worker_takes_the_change_from_the_signed_approval() {
 }
 
 #[test]
+fn undo_is_offered_after_a_slow_search() {
+    let mut driver = mesh();
+    fails(&mut driver, "site", false, None);
+    driver.host(2).details.get_mut("site").expect("set above").is_searching = true;
+    driver.pass(70_000);
+    assert_eq!(calls(&driver), []);
+    fails(&mut driver, "site", true, None);
+    driver.pass(60_000);
+    assert!(calls(&driver)[0].text.contains("`hearten approve"), "{:?}", calls(&driver));
+}
+
+#[test]
 fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
     let mut driver = mesh();
     fails(&mut driver, "site", true, None);

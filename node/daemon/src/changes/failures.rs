@@ -1,6 +1,6 @@
 //! Adds to the result of a failing check whether a change can be undone, and which cause it shares with others.
 
-use super::state::Known;
+use super::state::{Known, Search};
 use crate::context::Daemon;
 use node_host::{changes::Symptom, checks::Judged};
 use protocol::{
@@ -8,10 +8,16 @@ use protocol::{
     internal::{CheckDetails, ServiceStatus},
     types::verdict::Verdict,
 };
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 /// The result of a check waits this long at most. Only an overloaded host needs more than a second.
 const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
+
+/// A slower search goes on in the background, and the undo waits for it this long.
+const SEARCH_WITHIN: Duration = Duration::from_secs(180);
 
 /// An outage can last for days, so the pause between two investigations grows with it.
 const PAUSE_MIN: Duration = Duration::from_secs(8);
@@ -31,8 +37,9 @@ pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) 
     (service.is_some() || disk.is_some()).then_some(Symptom { check, summary, service, disk })
 }
 
-pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Judged) {
+pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &mut Judged) {
     let (changes, known) = (&daemon.host.changes, &daemon.checks.investigated.checks);
+    let searches = &daemon.checks.investigated.searches;
     let Judged { run, details, .. } = judged;
     let Some(symptom) = symptom(check, details, &run.summary).filter(|_| check.items().is_none())
     else {
@@ -43,6 +50,7 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
     match run.verdict {
         Verdict::Pass => {
             changes.record_pass(&symptom.check);
+            searches.lock().remove(&check.name);
             return drop(known.lock().remove(&check.name));
         }
         Verdict::Warn if details.is_stopped() => return add_ports(daemon, &symptom, details).await,
@@ -60,14 +68,16 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
     let earlier = known.lock().get(&check.name).cloned();
     let is_current = |it: &Known| Instant::now() < it.again_at && it.status == details.status;
     if !earlier.as_ref().is_some_and(is_current) {
-        let investigation = Box::pin(changes.investigate(&daemon.host.facts, symptom, false));
+        let mut search =
+            searches.lock().remove(&check.name).unwrap_or_else(|| search(daemon, symptom));
         let within = INVESTIGATE_WITHIN.min(check.stale_after / 2);
-        match tokio::time::timeout(within, investigation)
-            .await
-            .map_err(|it| it.to_string())
-            .flatten()
-        {
-            Ok(found) => {
+        let result = tokio::time::timeout(within, &mut search).await;
+        match result.map(|ended| ended.map_err(|error| error.to_string()).flatten()) {
+            Err(_elapsed) => {
+                details.is_searching = true;
+                searches.lock().insert(check.name.clone(), search);
+            }
+            Ok(Ok(found)) => {
                 let (found_at, status) = (Instant::now(), details.status);
                 let began = earlier.map_or(found_at, |known| known.began);
                 let again_at = found_at + (began.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX);
@@ -78,7 +88,7 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
                 known
                     .insert(check.name.clone(), Known { began, again_at, status, found_at, found });
             }
-            Err(why) => {
+            Ok(Err(why)) => {
                 tracing::info!(check = %check.name, why, "the cause of a failure is not known")
             }
         }
@@ -88,6 +98,14 @@ pub(crate) async fn annotate(daemon: &Daemon, check: &CheckSpec, judged: &mut Ju
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
     }
+}
+
+fn search(daemon: &Arc<Daemon>, symptom: Symptom) -> Search {
+    let daemon = Arc::clone(daemon);
+    Search::new(tokio::spawn(async move {
+        let found = Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false));
+        tokio::time::timeout(SEARCH_WITHIN, found).await.map_err(|late| late.to_string())?
+    }))
 }
 
 /// With these, the leader can connect the failures of other hosts with this one.

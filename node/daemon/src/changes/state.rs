@@ -13,11 +13,15 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
     pub(super) checks: parking_lot::Mutex<BTreeMap<Name, Known>>,
+    /// The search for each check that has outlasted a run.
+    pub(super) searches: parking_lot::Mutex<BTreeMap<Name, Search>>,
     /// When each incident was last investigated. It stays locked during an investigation.
     pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
     /// The open incidents for which an undo has begun to write files.
     pub(super) restoring: parking_lot::Mutex<BTreeSet<IncidentId>>,
 }
+
+pub(super) type Search = tokio_util::task::AbortOnDropHandle<Result<Explanation, String>>;
 
 #[derive(Debug, Clone)]
 pub(super) struct Known {

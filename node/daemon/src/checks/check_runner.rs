@@ -26,7 +26,7 @@ const TIDY_EVERY: Duration = Duration::from_secs(60);
 
 /// Returns `None` if the agent stops.
 pub(crate) async fn run_scheduled(
-    daemon: &Daemon,
+    daemon: &std::sync::Arc<Daemon>,
     check: CheckSpec,
     variables: Variables,
 ) -> Option<NewInput> {

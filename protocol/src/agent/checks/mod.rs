@@ -439,7 +439,7 @@ impl ScheduledCheck {
             unstable_since,
             service,
             self.details.used_servers.clone(),
-            (self.details.is_absent, self.details.is_blocked),
+            (self.details.is_absent, self.details.is_blocked, self.details.is_searching),
         ))
     }
 

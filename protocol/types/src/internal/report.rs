@@ -45,6 +45,8 @@ numbered! {
         11 => is_absent: bool, since since::SERVING;
         /// The service listens, but connections to its address don't reach it.
         12 => is_blocked: bool, since since::SERVING;
+        /// The host still looks for the cause, so `can_undo` may become true.
+        13 => is_searching: bool, since since::SERVING;
     }
 }
 

@@ -27,5 +27,5 @@ pub const CHANGES: Format = Format(7);
 /// The value of a secret is stored once, hosts have an index, former members are deleted, and `discover` asks a sample.
 pub const LARGE_MESHES: Format = Format(7);
 
-/// A host says that a passing check has no service behind it, and that a restart can't help.
+/// A host says that a passing check has no service behind it, that a restart can't help, and that it still searches.
 pub const SERVING: Format = Format(8);

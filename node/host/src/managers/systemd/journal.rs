@@ -10,21 +10,27 @@ use tokio_util::sync::CancellationToken;
 
 const READ_WITHIN: Duration = Duration::from_secs(3);
 
+/// Longer than the limit of a whole search. A slow journal must not look like an empty one.
+const SEARCH_WITHIN: Duration = Duration::from_secs(600);
+
 /// The IDs of the messages about the result of a run, from the catalog of systemd.
 const SUCCEEDED: &str = "7ad2d189f7e94e70a38c781354912448";
 const FAILED: &str = "d9b373ed55a64feb8242e02dbe79a49c";
 
 /// How many of the latest runs of a unit have succeeded.
 pub(super) async fn clean_exits(unit: &str, runs: u32) -> u32 {
-    let ids = read(&[
-        &format!("--lines={runs}"),
-        "--output=export",
-        "--output-fields=MESSAGE_ID",
-        "_PID=1",
-        &format!("UNIT={unit}"),
-        &format!("MESSAGE_ID={SUCCEEDED}"),
-        &format!("MESSAGE_ID={FAILED}"),
-    ])
+    let ids = read(
+        READ_WITHIN,
+        &[
+            &format!("--lines={runs}"),
+            "--output=export",
+            "--output-fields=MESSAGE_ID",
+            "_PID=1",
+            &format!("UNIT={unit}"),
+            &format!("MESSAGE_ID={SUCCEEDED}"),
+            &format!("MESSAGE_ID={FAILED}"),
+        ],
+    )
     .await;
     ids.matches(SUCCEEDED).count().try_into().unwrap_or(runs)
 }
@@ -33,13 +39,10 @@ pub(super) async fn clean_exits(unit: &str, runs: u32) -> u32 {
 pub(super) async fn last_lines(unit: &str, within: Duration) -> String {
     let since = format!("--since=-{}s", within.as_secs() + 1);
     // With --since, --lines only takes the newest ones in reverse order.
-    let text = read(&[
-        "--output=cat",
-        "--reverse",
-        "--lines=10",
-        &since,
-        &format!("_SYSTEMD_UNIT={unit}"),
-    ])
+    let text = read(
+        READ_WITHIN,
+        &["--output=cat", "--reverse", "--lines=10", &since, &format!("_SYSTEMD_UNIT={unit}")],
+    )
     .await;
     text.lines().rev().collect::<Vec<_>>().join("\n")
 }
@@ -52,13 +55,13 @@ pub(crate) async fn between(unit: &str, since: Timestamp, until: Option<Timestam
     let all = ["--output=cat", "--reverse", "--lines=200", &unit, &since]
         .into_iter()
         .chain(until.as_deref());
-    read(&Vec::from_iter(all)).await.lines().rev().collect::<Vec<_>>().join("\n")
+    read(SEARCH_WITHIN, &Vec::from_iter(all)).await.lines().rev().collect::<Vec<_>>().join("\n")
 }
 
-async fn read(arguments: &[&str]) -> String {
+async fn read(within: Duration, arguments: &[&str]) -> String {
     let words = ["journalctl", "--quiet", "--no-pager"].iter().chain(arguments);
     let command = Command::Argv(words.map(|word| (*word).to_owned()).collect());
-    let options = RunOptions { apart: true, ..RunOptions::new(READ_WITHIN) };
+    let options = RunOptions { apart: true, ..RunOptions::new(within) };
     let ran =
         process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
     if !ran.end.is_success() {
