@@ -5,10 +5,9 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant};
 use protocol::{
     agent::{Output, Work},
-    document::careful_steps::start_program,
+    document::repair::{Repair, RepairCommand},
     internal::LocalStart,
     ledger::incident::Fact,
-    service::ServiceStep,
     types::id::{IncidentId, PeerId},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,8 +30,8 @@ impl Invariant for LocalStarts {
             }
             let (host, replica) = (world.name(agent_step.peer), world.replica(agent_step.peer));
             let is_start = matches!(&order.work, Work::Command(command)
-                if start_program(command).is_some()
-                    || (ServiceStep::is_meant_by(command) && command.texts().any(|word| word.starts_with("start"))));
+                if matches!(RepairCommand::of(command).and_then(RepairCommand::repair),
+                    Some(Repair::Start | Repair::StartContainer | Repair::StartWith)));
             if !is_start || order.variables.get("HEARTEN_HOST") != Some(&host) {
                 return Err(format!("{host} executes {:?} without a quorum", order.work));
             }

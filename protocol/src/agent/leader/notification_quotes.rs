@@ -1,13 +1,13 @@
 //! The parts of a notification that only the network can supply: lines from the journal of the affected host, and an
 //! address of the web interface that is up.
 
-use super::notification_facts::fill_templates;
+use super::message::Message;
 use crate::{
     agent::{Agent, Notification},
     document::{
         Collect, Notifier,
         spec::{ProbeSpec, ServiceName},
-        template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
+        template::CAUSE,
     },
     ledger::incident::Incident,
     types::id::{IncidentId, PeerId},
@@ -16,15 +16,8 @@ use crate::{
 impl Notification {
     /// Puts the cause right after the host and the problem.
     pub fn quote(&mut self, notifier: &Notifier, cause: &str) {
-        let [title, text] =
-            [USUAL_TITLE, USUAL_TEXT].map(|fact| self.facts.get(fact).cloned().unwrap_or_default());
-        let Some(rest) = text.strip_prefix(&title) else { return };
-        let text = format!(
-            "{title}: {cause}{}{rest}",
-            if rest.starts_with(':') { ". Details" } else { "" }
-        );
-        self.facts.insert(CAUSE.to_owned(), cause.to_owned());
-        (self.title, self.text) = fill_templates(notifier, &mut self.facts, title, text);
+        let Some(message) = Message::of(self) else { return };
+        Message { cause: cause.to_owned(), ..message }.render(self, notifier);
     }
 
     /// Adds what the affected host has found. Its `cause` replaces a quote of a step if that has no other content.
@@ -35,39 +28,19 @@ impl Notification {
         incident: &Incident,
         [cause, hint, change]: [&str; 3],
     ) {
-        let [title, mut text, why] = [USUAL_TITLE, USUAL_TEXT, "why"]
-            .map(|fact| self.facts.get(fact).cloned().unwrap_or_default());
-        let last_step = incident.last_attempt().and_then(|last| incident.step(last.step));
-        if let Some(quote) = self.facts.get(CAUSE).filter(|_| !cause.is_empty()).cloned() {
-            text = text.replacen(&format!(": {quote}. Details"), "", 1).replacen(
-                &format!("{title}: {quote}"),
-                &title,
-                1,
-            );
+        let Some(mut message) = Message::of(self) else { return };
+        if !cause.is_empty() {
+            let quote = std::mem::replace(&mut message.cause, cause.to_owned());
+            let last_step = incident.last_attempt().and_then(|last| incident.step(last.step));
             // The steps of recipes quote the same log.
             if last_step.is_some_and(|step| step.is_undo() || !step.is_built_in_repair()) {
-                text =
-                    text.replacen(" Tried: ", &format!(" The last step said: {quote}. Tried: "), 1);
+                message.last_words = quote;
             }
         }
-        let details = why.strip_prefix(&title).map(|details| format!("{details}."));
-        let start = title.len().min(text.len());
-        let end = details
-            .and_then(|details| Some(start + text.get(start..)?.find(&details)? + details.len()));
-        // A question for an undo must list its files.
-        let end = end.or(incident.asks_for_undo().then_some(text.len()));
-        if let Some(end) = end.filter(|_| !hint.is_empty()) {
-            let (first, rest) = hint.split_at_checked(1).unwrap_or(("", hint));
-            text.insert_str(end, &format!(" {}{rest}.", first.to_uppercase()));
+        if incident.asks_for_undo() {
+            change.clone_into(&mut message.change);
         }
-        if !change.is_empty() && incident.asks_for_undo() {
-            let command = format!("`hearten approve {}", incident.id);
-            text = text.replace(&format!("{command}`"), &format!("{command} --change {change}`"));
-        }
-        (self.title, self.text) = fill_templates(notifier, &mut self.facts, title, text);
-        if !cause.is_empty() {
-            self.quote(notifier, cause);
-        }
+        Message { hint: hint.to_owned(), ..message }.render(self, notifier);
     }
 
     /// Links to the same page at another address.

@@ -3,7 +3,7 @@
 //! It begins with the host, the problem and its cause. Then it says what was tried and why it did not
 //! help, or what holds the repair back.
 
-use super::notification_facts::{RAN_MAX, fill_templates};
+use super::{message::Message, notification_facts::RAN_MAX};
 use crate::{
     agent::{
         context::AgentContext,
@@ -37,7 +37,7 @@ const A_WHILE: Duration = Duration::from_secs(30);
 /// The maximum length of the quoted output of a check or step, in characters.
 const OUTPUT_MAX: usize = 160;
 
-/// A message in parts. Its title consists of `who` and `what`.
+/// The beginning of a message. Its title consists of `who` and `what`.
 struct Words {
     /// The affected host or hosts. Empty if the problem belongs to no host.
     who: String,
@@ -64,7 +64,7 @@ impl AgentContext {
         let mesh = self.ledger.mesh()?.name().clone();
         let peer = self.ledger.roster().name(incident.peer);
         let mut facts = self.facts_of(incident, notice, &mesh, at);
-        let mut words = self.words(incident, notice, at);
+        let (mut words, mut parts) = self.words(incident, notice, at);
         let quotes = self.ledger.documents().quotes(&notice.notifier);
         let problem = self.problem(incident, quotes);
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
@@ -77,7 +77,7 @@ impl AgentContext {
             let hosts: BTreeSet<String> = all().map(|other| self.place_of(other).1).collect();
             let more = hosts.iter().filter(|host| **host != example).count();
             if with_items && more == 0 {
-                words.rest += &format!(" The same goes for {list}.");
+                parts.closing += &format!(" The same goes for {list}.");
             } else {
                 let more = if with_items { more } else { others.len() };
                 words.who = format!("{example} and {more} more");
@@ -90,26 +90,26 @@ impl AgentContext {
                     0 => String::new(),
                     more => format!(" and {more} more"),
                 };
-                let (host, rest) = (self.place_of(other).1, self.words(other, notice, at).rest);
-                words.rest += &format!(" {host}{more}{rest}");
+                let (Words { rest: details, .. }, of_other) = self.words(other, notice, at);
+                let (host, rest) =
+                    (self.place_of(other).1, Message { details, ..of_other }.text(other.id));
+                parts.closing += &format!(" {host}{more}{rest}");
             }
             if notice.news == NotificationKind::Asked {
                 let ids = shortened(others.iter().map(|(other, _)| other.id.to_string()));
-                words.rest += &format!(" The others need their own approvals: {ids}.");
+                parts.closing += &format!(" The others need their own approvals: {ids}.");
             }
             facts.insert("host".to_owned(), words.who.clone());
         }
-        let title = words.title();
-        let mut text = format!("{title}{}", words.rest);
+        (parts.title, parts.details) = (words.title(), words.rest);
         if let Some(owner) = &incident.owner {
-            text = format!("{text} Owner: {owner}.");
+            parts.closing += &format!(" Owner: {owner}.");
         }
         if let Some(url) = self.ledger.settings().web_url {
             let link = format!("{url}/incidents/{}", incident.id);
-            text = format!("{text} {link}");
+            parts.closing += &format!(" {link}");
             facts.insert("link".to_owned(), link);
         }
-        let (title, text) = fill_templates(notifier, &mut facts, title, text);
         let other = |(incident, notice): &(&Incident, &Notice)| OtherNotice {
             incident: incident.id,
             notice: notice.number,
@@ -123,8 +123,8 @@ impl AgentContext {
             mesh,
             peer,
             runbook: incident.plan.as_ref().map(|plan| plan.name.clone()),
-            title,
-            text,
+            title: String::new(),
+            text: String::new(),
             facts,
             others: others.iter().map(other).collect(),
             job_addresses: incident.job_addresses().to_owned(),
@@ -133,29 +133,29 @@ impl AgentContext {
             && notice.news.is_call()
             && let Some((_, cause)) = cause::of_failed_step(incident)
         {
-            message.quote(notifier, &cause);
+            parts.cause = cause;
         }
+        parts.render(&mut message, notifier);
         Some(message)
     }
 
-    fn words(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> Words {
-        let id = incident.id;
+    fn words(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> (Words, Message) {
+        let (id, mut parts) = (incident.id, Message::default());
         let quotes = self.ledger.documents().quotes(&notice.notifier);
         let Words { who, what, rest: details } = self.problem(incident, quotes);
-        match notice.news {
+        let words = match notice.news {
             NotificationKind::Called => {
-                let next = self.state_of_repair(incident, quotes, at);
-                let earlier = called_before(incident, notice);
-                let reach = self.reach_of(incident);
-                Words { who, what, rest: format!("{details}.{reach}{next}{earlier} ({id})") }
+                (parts.reach, parts.attempts) =
+                    (self.reach_of(incident), self.state_of_repair(incident, quotes, at));
+                parts.closing = format!("{} ({id})", called_before(incident, notice));
+                Words { who, what, rest: format!("{details}.") }
             }
             NotificationKind::Asked => {
-                let (reach, tried) = (self.reach_of(incident), self.tried(incident, quotes));
-                let step = incident.next_step().map_or("", |step| &step.name);
-                let rest = format!(
-                    "{details}.{reach}{tried} Step \"{step}\" waits for approval: `hearten approve {id}` or `hearten deny {id}`."
-                );
-                Words { who, what, rest }
+                (parts.reach, parts.attempts) =
+                    (self.reach_of(incident), self.tried(incident, quotes));
+                parts.asked_step =
+                    incident.next_step().map(|step| step.name.clone()).unwrap_or_default();
+                Words { who, what, rest: format!("{details}.") }
             }
             NotificationKind::Resolved if incident.trigger.is_storm() => {
                 let reason = ended_because(incident);
@@ -163,7 +163,7 @@ impl AgentContext {
                     self.ledger.cut_off().map(|it| it.storm).filter(|next| *next != id)
                 {
                     let rest = format!(", because further hosts are silent: see {next} ({id})");
-                    return Words { who, what: "the storm has grown".to_owned(), rest };
+                    return (Words { who, what: "the storm has grown".to_owned(), rest }, parts);
                 }
                 let rest = format!(
                     ": {reason}. Neighbors repair silent hosts again{} ({id})",
@@ -193,7 +193,8 @@ impl AgentContext {
                 };
                 Words { who, what, rest: format!(": {} ({id})", ended_because(incident)) }
             }
-        }
+        };
+        (words, parts)
     }
 
     /// Describes the problem of an incident. `rest` contains details, if there are any.

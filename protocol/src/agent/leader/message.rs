@@ -1,0 +1,90 @@
+//! A message about an incident, in parts. The affected host adds some, so the text is made last.
+//!
+//! [`Notification`] can't get a field. So it carries the parts among its facts, where no template can name them.
+
+use super::notification_facts::fill_templates;
+use crate::{
+    agent::Notification,
+    document::{
+        Notifier,
+        template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
+    },
+    types::id::IncidentId,
+};
+
+/// The parts in the order of the text. Any may be empty.
+#[derive(Debug, Default)]
+pub(super) struct Message {
+    /// The host and the problem.
+    pub(super) title: String,
+    pub(super) cause: String,
+    /// What the check has said. Begins with a punctuation mark or a space.
+    pub(super) details: String,
+    /// What has changed, if that is not the cause.
+    pub(super) hint: String,
+    /// Whom else it concerns. Like `attempts` and `closing`, it begins with a space.
+    pub(super) reach: String,
+    /// The words of the last step, if the cause is something else.
+    pub(super) last_words: String,
+    pub(super) attempts: String,
+    /// The step that waits for approval, and the change that it would undo.
+    pub(super) asked_step: String,
+    pub(super) change: String,
+    pub(super) closing: String,
+}
+
+impl Message {
+    fn parts(&mut self) -> [(&'static str, &mut String); 10] {
+        [
+            (USUAL_TITLE, &mut self.title),
+            (CAUSE, &mut self.cause),
+            ("message details", &mut self.details),
+            ("message hint", &mut self.hint),
+            ("message reach", &mut self.reach),
+            ("message last words", &mut self.last_words),
+            ("message attempts", &mut self.attempts),
+            ("message asked step", &mut self.asked_step),
+            ("message change", &mut self.change),
+            ("message closing", &mut self.closing),
+        ]
+    }
+
+    /// `None` for a notification without parts, unless its text begins with its title.
+    pub(super) fn of(notification: &Notification) -> Option<Self> {
+        let (mut message, facts) = (Self::default(), &notification.facts);
+        for (key, part) in message.parts() {
+            *part = facts.get(key).cloned().unwrap_or_default();
+        }
+        if message.details.is_empty() {
+            let text = facts.get(USUAL_TEXT).map_or("", String::as_str);
+            message.details = text.strip_prefix(&message.title)?.to_owned();
+        }
+        Some(message)
+    }
+
+    /// Writes the title and the text, with the templates of the notifier.
+    pub(super) fn render(mut self, into: &mut Notification, notifier: &Notifier) {
+        let (title, text) = (self.title.clone(), self.text(into.incident));
+        let filled = self.parts().into_iter().filter(|(_, part)| !part.is_empty());
+        into.facts.extend(filled.map(|(key, part)| (key.to_owned(), std::mem::take(part))));
+        (into.title, into.text) = fill_templates(notifier, &mut into.facts, title, text);
+    }
+
+    pub(super) fn text(&self, id: IncidentId) -> String {
+        let framed = |before: &str, part: &str, after: &str| {
+            if part.is_empty() { String::new() } else { format!("{before}{part}{after}") }
+        };
+        let Self { title, details, reach, attempts, closing, .. } = self;
+        let cause =
+            framed(": ", &self.cause, if details.starts_with(':') { ". Details" } else { "" });
+        let (first, rest) = self.hint.split_at_checked(1).unwrap_or(("", &self.hint));
+        let hint = framed(" ", &(first.to_uppercase() + rest), ".");
+        let last_words = framed(" The last step said: ", &self.last_words, ".");
+        let change = framed(" --change ", &self.change, "");
+        let answers = format!(
+            "\" waits for approval: `hearten approve {id}{change}` or `hearten deny {id}`."
+        );
+        let question = framed(" Step \"", &self.asked_step, &answers);
+        format!("{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{closing}")
+    }
+}
