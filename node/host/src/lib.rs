@@ -39,7 +39,11 @@ pub mod http_request;
 /// Items for Hearten's own crates. Only Hearten's own crates use it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::{name_resolver::NameResolver, secrets::passwords::Redacted};
+    pub use crate::{
+        name_resolver::NameResolver,
+        process::priority::{raise_priority, with_usual_priority},
+        secrets::passwords::Redacted,
+    };
 }
 pub mod inventory;
 mod managers;

@@ -46,6 +46,7 @@ const STOP_WITHIN: Duration = Duration::from_secs(8);
 
 /// Runs the agent until it is stopped.
 pub fn run(data: &Path) -> anyhow::Result<()> {
+    node_host::internal::raise_priority();
     // One thread handles all network I/O. A second one would wake up with every other packet, which
     // costs an idle host more than it saves. Long computations and blocking calls run in their own
     // threads.

@@ -17,6 +17,7 @@
 pub mod bounded_output;
 mod options;
 mod output_reader;
+pub(crate) mod priority;
 pub(crate) mod tree;
 pub mod watchdog;
 
@@ -212,7 +213,7 @@ fn start(
             .stderr(second);
     });
     let mut guardian = guardian(&run, options)?;
-    let spawned = wrapped.wrap(ProcessSession).spawn();
+    let spawned = priority::with_usual_priority(|| wrapped.wrap(ProcessSession).spawn());
     let child = match spawned {
         // The `wait` of the wrapper would wait for the whole process group, including services that
         // keep running.

@@ -9,7 +9,11 @@ use super::{
     files::AttemptFiles,
     supervisor::{READY, StepOrder},
 };
-use crate::{environment::inherited, steps::files::ReportError};
+use crate::{
+    environment::inherited,
+    process::priority::{is_system_service, with_usual_priority},
+    steps::files::ReportError,
+};
 use anyhow::{Context, ensure};
 use process_wrap::tokio::{CommandWrap, ProcessSession};
 use protocol::record::attempt_report::AttemptReport;
@@ -95,17 +99,13 @@ pub(super) async fn spawn(path: &Path, run: &str, description: &str) -> anyhow::
     until_ready(direct, log, READY_WITHIN).await
 }
 
-fn is_system_service() -> bool {
-    std::env::var_os("INVOCATION_ID").is_some()
-        && rustix::process::geteuid().is_root()
-        && Path::new("/run/systemd/system").exists()
-}
-
 async fn until_ready(mut command: Command, log: &File, within: Duration) -> anyhow::Result<Pipes> {
     command.arg("supervise").env_clear().envs(inherited());
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log.try_clone()?);
     // The runtime reaps the child when it has ended.
-    let mut child = CommandWrap::from(command).wrap(ProcessSession).spawn()?.into_inner();
+    let mut child =
+        with_usual_priority(|| CommandWrap::from(command).wrap(ProcessSession).spawn())?
+            .into_inner();
     let input = child.stdin().take().context("it has no input")?;
     let mut answers = BufReader::new(child.stdout().take().context("it has no output")?).lines();
     let Ok(line) = timeout(within, answers.next_line()).await else {
