@@ -27,6 +27,9 @@ pub(super) struct Forwarded {
 /// With more hosts, a report costs so much that only bad news gets one at once.
 const REPORTS_ALL_MAX: usize = 16;
 
+/// A host with more checks sends one report per second. All its sites can change together.
+const CHECKS_AT_ONCE_MAX: usize = 400;
+
 impl Agent {
     /// Overloaded hosts would otherwise add to the load by reporting it.
     pub(super) fn saves_reports(&self) -> bool {
@@ -34,7 +37,9 @@ impl Agent {
     }
 
     pub(super) fn publish_result(&mut self, now: Now, verdict: Verdict, out: &mut Vec<Output>) {
-        if verdict == Verdict::Pass && self.saves_reports() {
+        let is_long = self.own_checks().nth(CHECKS_AT_ONCE_MAX).is_some();
+        let is_in_burst = is_long && now.mono < self.published.0 + Duration::from_secs(1);
+        if is_in_burst || (verdict == Verdict::Pass && self.saves_reports()) {
             self.published.1 = true;
         } else {
             self.tell(now, out);

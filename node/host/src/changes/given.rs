@@ -20,7 +20,7 @@ use std::{
 const FILE_BYTES_MAX: u64 = 16 << 10;
 const FILES_MAX: usize = 40;
 const ENTRIES_MAX: usize = 200;
-const SERVICES_MAX: usize = 400;
+const SERVICES_MAX: usize = 1_200;
 
 /// For each service, its latest run and the one before. A log has lines of both.
 #[derive(Debug, Clone, Default)]

@@ -5,7 +5,7 @@ use protocol::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-const CHECKS_MAX: usize = 2_048;
+const CHECKS_MAX: usize = 4_096;
 const INCIDENTS_MAX: usize = 50;
 
 /// Stored on the host as JSON, so a new field needs a default.

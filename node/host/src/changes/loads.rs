@@ -23,7 +23,7 @@ pub(super) const RUNS_FOR: Duration = Duration::from_secs(10);
 /// A slow service has opened its ports by then, so it is examined a second time.
 const SETTLED_AFTER: Duration = Duration::from_secs(120);
 
-const SERVICES_MAX: usize = 200;
+const SERVICES_MAX: usize = 1_000;
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(30 * 86_400);
 
 pub(super) fn before_now(age: Duration) -> Timestamp {

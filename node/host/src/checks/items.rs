@@ -16,6 +16,9 @@ use protocol::{
     types::{id::Name, verdict::Verdict},
 };
 
+/// The highest `max_items` that a document can have.
+const WRITTEN_MAX: u32 = 300;
+
 /// The check itself never fails, because a repair needs an item.
 pub(super) async fn list(
     facts: &Facts,
@@ -50,11 +53,12 @@ pub(super) async fn list(
         names = listener::with_ports(facts, names).await?;
     }
     let (count, max) = (names.len(), items.max);
-    let run = if count > usize::try_from(max).unwrap_or(usize::MAX) {
+    let run = if let Some(first) = names.get(usize::try_from(max).unwrap_or(usize::MAX)) {
+        let cure = if max < WRITTEN_MAX { "raise \"max_items\", or add" } else { "add" };
         CheckRun::new(
             Verdict::Unknown,
             format!(
-                "{count} {noun} match, but only {max} are checked: raise \"max_items\", or add \"except\""
+                "{count} {noun} match, but only {max} are checked: {cure} \"except\"; the first that is left out is {first}"
             ),
         )
     } else if let Some(name) =

@@ -26,6 +26,7 @@ use crate::{
 };
 use files::{Files, WrittenSite};
 use std::{
+    collections::BTreeSet,
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
@@ -141,11 +142,12 @@ impl Server {
 impl Sites {
     /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
     fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
+        let mut urls = BTreeSet::from_iter(self.sites.iter().map(|site| site.url.clone()));
         for WrittenSite { name, ports, mut error_log, backends } in written {
             for port in ports {
                 let Some(address) = sockets.local_address(port.ip, port.number) else { continue };
                 let url = port.url(name.as_deref().unwrap_or("localhost"));
-                if self.sites.iter().any(|other| other.url == url) {
+                if !urls.insert(url.clone()) {
                     continue;
                 }
                 let is_public = sockets

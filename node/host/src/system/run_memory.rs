@@ -6,7 +6,11 @@ use std::{any::Any, collections::BTreeMap, sync::Arc, time::Instant};
 use tokio::sync::OwnedMutexGuard;
 
 #[derive(Debug, Default)]
-pub(crate) struct RunMemory(Mutex<BTreeMap<String, Slot>>);
+pub(crate) struct RunMemory {
+    slots: Mutex<BTreeMap<String, Slot>>,
+    /// No slot expires before this time.
+    first_end: Mutex<Option<Instant>>,
+}
 
 #[derive(Debug)]
 struct Slot {
@@ -21,14 +25,14 @@ impl RunMemory {
         check: &CheckSpec,
     ) -> OwnedMutexGuard<T> {
         let value = {
-            let mut slots = self.0.lock();
+            let mut slots = self.slots.lock();
             let key = format!("{} {} {:?}", check.name, std::any::type_name::<T>(), check.probe);
             let known = slots.remove(&key).and_then(|slot| slot.value.downcast().ok());
             let value: Arc<tokio::sync::Mutex<T>> = known.unwrap_or_default();
-            slots.insert(
-                key,
-                Slot { value: value.clone(), until: Instant::now() + check.stale_after },
-            );
+            let (until, mut first_end) =
+                (Instant::now() + check.stale_after, self.first_end.lock());
+            *first_end = Some(first_end.map_or(until, |end| end.min(until)));
+            slots.insert(key, Slot { value: value.clone(), until });
             value
         };
         value.lock_owned().await
@@ -49,6 +53,10 @@ impl RunMemory {
     /// Forgets the checks that no longer run.
     pub(crate) fn expire(&self) {
         let now = Instant::now();
-        self.0.lock().retain(|_, slot| now < slot.until);
+        let (mut slots, mut first_end) = (self.slots.lock(), self.first_end.lock());
+        if first_end.is_some_and(|end| end <= now) {
+            slots.retain(|_, slot| now < slot.until);
+            *first_end = slots.values().map(|slot| slot.until).min();
+        }
     }
 }

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 const VERSION: u32 = 1;
 
 /// Containers and instances of units come and go.
-const SERVICES_MAX: usize = 1_024;
+const SERVICES_MAX: usize = 4_096;
 
 const BETWEEN_WRITES: Duration = Duration::from_secs(1);
 const AFTER_FAILED_WRITE: Duration = Duration::from_secs(60);

@@ -42,7 +42,7 @@ table! {
     each -> Option<EachSpec>: Value::Table(&EACH), since = 7, needs = "command|http|tcp|unit|container|listener|smart", example = "{ unit = \"nginx.service\" }";
     /// The items that a pattern leaves out. `*` stands for any text.
     except -> Vec<String>: Value::OneOrMore(&SHORT_TEXT), since = 6, needs = "unit|container|disk|listener|site|each", example = "test-*";
-    /// The most items that a pattern covers on a host. Default: 100.
+    /// The most items that a pattern covers on a host. Default: 100, or 1,000 with `each`, `site` or `listener`.
     max_items -> Option<u32>: Value::Number { min: 1, max: 300 }, since = 6, needs = "unit|container|disk|listener|site|each", example = "200";
     /// Runs the check on a few of these hosts, and compares their results.
     from -> Option<FromSpec>: Value::Table(&FROM), since = 6, needs = "http|tcp|dns|icmp|command", example = "{ hosts = 3, agree = 2 }";

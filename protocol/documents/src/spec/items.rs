@@ -5,6 +5,9 @@ use crate::spec::{CheckSpec, EachSpec, ProbeSpec};
 /// The default of `max_items`. The verdicts of so many items take a third of a health report.
 pub const ITEMS_USUAL: u32 = 100;
 
+/// The default for what a host finds by itself. A report then leaves out passing items.
+const ITEMS_FOUND: u32 = 1_000;
+
 /// The items that a check covers.
 #[derive(Debug, Clone, Copy)]
 pub struct ItemsSpec<'a> {
@@ -25,7 +28,9 @@ impl CheckSpec {
             Some(each) => each.patterns().next()?.as_str(),
             None => self.probe.item().filter(|name| name.contains('*'))?,
         };
-        let max = self.max_items.unwrap_or(ITEMS_USUAL);
+        let is_found =
+            each.is_some() || matches!(self.probe, ProbeSpec::Site(_) | ProbeSpec::Listener(_));
+        let max = self.max_items.unwrap_or(if is_found { ITEMS_FOUND } else { ITEMS_USUAL });
         Some(ItemsSpec { probe: &self.probe, pattern, each, except: &self.except, max })
     }
 

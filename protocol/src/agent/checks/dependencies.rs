@@ -22,8 +22,9 @@ impl CheckScheduler {
     /// and the children of a parent that recovered.
     pub(super) fn ask_around(&mut self, mono: Duration) {
         let mut needed: BTreeMap<Name, Duration> = BTreeMap::new();
-        for child in self.tracked.values() {
-            for parent in child.parents(&self.tracked) {
+        let family = Family::of(&self.tracked);
+        for child in &family.children {
+            for parent in family.parents(child) {
                 if child.waits_for(parent) {
                     // The parent has begun to fail: wait a moment before it runs again.
                     let undecided = parent.began.is_some_and(|began| Some(began) >= child.bad_from);
@@ -46,35 +47,55 @@ impl CheckScheduler {
 
     /// Updates which check is muted by which parent. Returns whether anything changed.
     pub(super) fn mute(&mut self) -> bool {
-        let muted: Vec<(Name, Option<Name>)> = self
-            .tracked
-            .iter()
-            .map(|(name, child)| (name.clone(), child.muted_by(&self.tracked)))
-            .collect();
-        let mut changed = false;
-        for (name, by) in muted {
-            if let Some(state) = self.tracked.get_mut(&name).and_then(|child| child.state.as_mut())
-                && state.muted_by != by
-            {
-                state.muted_by = by;
-                changed = true;
+        let family = Family::of(&self.tracked);
+        let is_news = |(child, by): &(&ScheduledCheck, Option<Name>)| {
+            child.state.as_ref().is_some_and(|it| it.muted_by != *by)
+        };
+        let all = family.children.iter().map(|child| (*child, child.muted_by(&family)));
+        let muted =
+            Vec::from_iter(all.filter(is_news).map(|(child, by)| (child.check.name.clone(), by)));
+        for (name, by) in &muted {
+            if let Some(state) = self.tracked.get_mut(name).and_then(|child| child.state.as_mut()) {
+                state.muted_by.clone_from(by);
             }
         }
-        changed
+        !muted.is_empty()
+    }
+}
+
+/// Finds the parents of a thousand failing sites without a search for each.
+struct Family<'a> {
+    all: &'a BTreeMap<Name, ScheduledCheck>,
+    /// The checks that are bad or muted.
+    children: Vec<&'a ScheduledCheck>,
+    /// The checks of their services. A site is no parent.
+    by_service: BTreeMap<&'a str, Vec<&'a ScheduledCheck>>,
+}
+
+impl<'a> Family<'a> {
+    fn of(all: &'a BTreeMap<Name, ScheduledCheck>) -> Self {
+        let is_muted =
+            |one: &ScheduledCheck| one.state.as_ref().is_some_and(|it| it.muted_by.is_some());
+        let children =
+            Vec::from_iter(all.values().filter(|one| one.bad_from.is_some() || is_muted(one)));
+        let services = children.iter().map(|child| child.details.service.as_str());
+        let mut by_service: BTreeMap<_, _> =
+            services.filter(|it| !it.is_empty()).map(|it| (it, Vec::new())).collect();
+        let others = (!by_service.is_empty()).then(|| all.values()).into_iter().flatten();
+        for other in others.filter(|other| !matches!(other.check.probe, ProbeSpec::Site(_))) {
+            by_service.entry(other.details.service.as_str()).and_modify(|own| own.push(other));
+        }
+        Self { all, children, by_service }
+    }
+
+    fn parents(&self, child: &ScheduledCheck) -> impl Iterator<Item = &'a ScheduledCheck> {
+        let others = self.by_service.get(child.details.service.as_str()).into_iter().flatten();
+        let below = others.copied().filter(|other| other.layer() < child.layer());
+        child.check.depends_on.iter().filter_map(|name| self.all.get(name)).chain(below)
     }
 }
 
 impl ScheduledCheck {
-    fn parents<'a>(&self, all: &'a BTreeMap<Name, Self>) -> impl Iterator<Item = &'a Self> {
-        let (service, layer) = (self.details.service.clone(), self.layer());
-        let others = (self.bad_from.is_some() && !service.is_empty()).then(|| all.values());
-        let below = others
-            .into_iter()
-            .flatten()
-            .filter(move |other| other.details.service == service && other.layer() < layer);
-        self.check.depends_on.iter().filter_map(|name| all.get(name)).chain(below)
-    }
-
     /// Among the checks of one service, a lower layer explains a higher one: the unit or container, its
     /// ports, its answers, and its sites.
     fn layer(&self) -> u8 {
@@ -88,13 +109,13 @@ impl ScheduledCheck {
         }
     }
 
-    fn muted_by(&self, all: &BTreeMap<Name, Self>) -> Option<Name> {
+    fn muted_by(&self, family: &Family<'_>) -> Option<Name> {
         self.bad_from?;
         let explains = |parent: &&Self| {
             let is_down = parent.details.is_starting || parent.details.is_stopped();
             is_down || parent.fails() || self.waits_for(parent) || self.is_outdated_by(parent)
         };
-        self.parents(all).find(explains).map(|parent| parent.check.name.clone())
+        family.parents(self).find(explains).map(|parent| parent.check.name.clone())
     }
 
     pub(super) fn fails(&self) -> bool {

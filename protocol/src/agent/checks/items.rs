@@ -6,13 +6,16 @@
 
 use super::CheckScheduler;
 use crate::{
-    document::spec::CheckSpec,
+    document::spec::{CheckSpec, ProbeSpec},
     types::{id::Name, verdict::Verdict},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
+
+/// A host asks one healthy site per second. With more sites than this, most runs would only repeat a result.
+const SITES_PER_INTERVAL: usize = 100;
 
 /// The items of each check, and since when they have not been listed.
 #[derive(Debug, Clone, Default)]
@@ -25,6 +28,13 @@ impl KnownItems {
         let mut expanded = Vec::new();
         for check in checks.iter() {
             let Some(items) = self.0.get_mut(&check.name) else { continue };
+            let mut check = check.clone();
+            if matches!(check.probe, ProbeSpec::Site(_)) && check.max_items.is_none() {
+                let factor =
+                    u32::try_from(items.len().div_ceil(SITES_PER_INTERVAL).max(1)).unwrap_or(1);
+                (check.every, check.stale_after) =
+                    (check.every * factor, check.stale_after * factor);
+            }
             items.retain(|name, _| {
                 let of_item = name.item().and_then(|item| check.for_item(item));
                 of_item.map(|of_item| expanded.push(of_item)).is_some()

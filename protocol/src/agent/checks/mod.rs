@@ -37,6 +37,9 @@ use std::{collections::BTreeMap, time::Duration};
 /// The first runs of all checks are spread over at most this time.
 const FIRST_RUN_SPREAD: Duration = Duration::from_secs(1);
 
+/// So many new items begin within that time. Further ones follow in groups of this size.
+const ITEMS_AT_ONCE: u32 = 100;
+
 /// The shortest pause between two runs after a repair.
 const RECHECK_MIN: Duration = Duration::from_millis(250);
 
@@ -119,10 +122,16 @@ impl CheckScheduler {
     ) -> bool {
         let mut before = std::mem::take(&mut self.tracked);
         self.seed = seed;
+        let mut new_items = 0;
         for check in checks {
             let kept = before.remove(&check.name).filter(|tracked| tracked.check == check);
+            let is_new_item = kept.is_none() && check.name.item().is_some();
+            let group = if is_new_item { new_items / ITEMS_AT_ONCE } else { 0 };
+            new_items += u32::from(is_new_item);
             let tracked = kept.unwrap_or_else(|| ScheduledCheck {
-                due: mono + first_run(&check, seed),
+                due: mono
+                    + first_run(&check, seed)
+                    + (3 * group * FIRST_RUN_SPREAD).min(check.every),
                 check: check.clone(),
                 jitter: Duration::ZERO,
                 runs: 0,
