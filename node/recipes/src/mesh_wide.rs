@@ -62,6 +62,15 @@ fn bind(check: &mut Table, recipe: &Recipe) {
             .set_prefix("\n# It logs each connection, so its ports are watched without one.\n");
         set(check, "listener", "*".into());
     }
+    if !rule.without_program.is_empty() && check.remove("command").is_some() {
+        for (key, value) in &rule.without_program {
+            set(
+                check,
+                key,
+                value.to_string().parse().unwrap_or_else(|_| unreachable!("it is TOML")),
+            );
+        }
+    }
     let has_address = check.contains_key("tcp") || check.contains_key("command");
     set(check, "each", each(rule, has_address).into());
     if rule.certificate.is_empty() && rule.drive.is_empty() {

@@ -93,6 +93,9 @@ pub(crate) struct Rule {
     /// As a standing recipe, it watches the ports without a connection.
     #[serde(default)]
     pub(crate) logs_connections: bool,
+    /// As a standing recipe, its check has these keys instead of its `command`.
+    #[serde(default)]
+    pub(crate) without_program: toml::Table,
 }
 
 fn one_or_more<'de, D: Deserializer<'de>>(value: D) -> Result<Vec<String>, D::Error> {

@@ -4,7 +4,7 @@
 //! it has seen, and these functions judge the facts together with that history.
 //!
 //! - `history` remembers the runs of a service, and finds crash loops.
-//! - `activity` tells a frozen server from a busy one.
+//! - `activity` tells a frozen server from a busy one, and `wakeups` finds a daemon without a port that hangs.
 //! - `state` turns the facts into a state.
 //! - `status` combines that state with the result of a probe.
 //! - `expectations` has what is normal for a service: its `ports`, and the answers of a `site`.
@@ -22,6 +22,7 @@ mod status;
 mod step;
 #[cfg(test)]
 mod tests;
+mod wakeups;
 
 pub use activity::{Activity, Listener};
 pub use expectations::Expectations;
@@ -31,3 +32,4 @@ pub use site::{PageErrors, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
 pub use status::{ANSWERS_WITHIN, Sample};
 pub use step::{ServiceAction, ServiceStep, StepTarget};
+pub use wakeups::Wakeups;

@@ -1,7 +1,7 @@
 //! The facts of a host that are no files, each as a text with one fact in each line.
 
 use crate::{
-    sites::firewall,
+    sites::ruleset::ruleset,
     system::{Facts, package_managers::PackageManager},
 };
 use protocol_changes::Subject;
@@ -13,7 +13,7 @@ use std::{
 
 const PACKAGES: &str = "/var/lib/dpkg/status";
 
-/// Reading the rules takes a process.
+/// Reading changed rules takes a process, and some programs change them all the time.
 const FIREWALL_EVERY: Duration = Duration::from_secs(55);
 
 /// Sessions and containers mount something all the time.
@@ -45,7 +45,7 @@ impl HostTexts {
         let mut all = BTreeMap::new();
         if is_urgent || self.firewall_read_at.is_none_or(|at| at.elapsed() >= FIREWALL_EVERY) {
             self.firewall_read_at = Some(Instant::now());
-            all.extend(firewall::ruleset().await.map(|rules| (Subject::Firewall, rules)));
+            all.extend(ruleset().await.map(|rules| (Subject::Firewall, rules)));
         }
         all.extend(self.changed_packages().await.map(|text| (Subject::Packages, text)));
         if let Ok(table) = fs::read(facts.places().proc.join("self/mounts")) {

@@ -80,13 +80,20 @@ pub(super) async fn run<F: Future<Output = Probed>>(
         &Vec::from_iter(drained.map(|(address, _)| address.port())),
     )
     .await?;
+    let has_only_clock = sockets.tcp.is_empty() && matches!(check.probe, ProbeSpec::Listener(_));
+    let hangs = has_only_clock && listener::hangs(facts, check, &unit).await;
     let mut passive = match listener::examine(facts, &unit, &sockets) {
+        PortFinding::Open(_) if hangs => {
+            plain(Verdict::Fail, format!("{name} has not woken up for two minutes"), None, false)
+        }
         PortFinding::Open(summary) => plain(Verdict::Pass, summary, None, false),
         PortFinding::Missing(summary) => {
             return Ok(BoundRun { lacks_port: true, ..plain(Verdict::Fail, summary, None, false) });
         }
         PortFinding::Stuck(address) => {
-            let summary = "it accepts no connection".to_owned();
+            let summary =
+                if has_only_clock { "it is suspended" } else { "it accepts no connection" }
+                    .to_owned();
             plain(Verdict::Fail, summary, address.map(|address| address.to_string()), true)
         }
     };

@@ -49,7 +49,9 @@ pub(super) async fn list(
     if items.pattern == "*" && matches!(items.probe, ProbeSpec::Unit(_)) && !names.is_empty() {
         names = one_offs::without(facts.systemd(), names).await?;
     }
-    if let ProbeSpec::Listener(_) = items.probe {
+    if matches!(items.probe, ProbeSpec::Listener(_))
+        && !items.each.is_some_and(listener::names_its_units)
+    {
         names = listener::with_ports(facts, names).await?;
     }
     let (count, max) = (names.len(), items.max);

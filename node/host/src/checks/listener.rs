@@ -2,8 +2,12 @@
 
 use crate::{
     managers::systemd::UnitState,
-    services::{listeners::UnitSockets, uptime},
+    services::{listeners::UnitSockets, members, uptime},
     system::Facts,
+};
+use protocol::{
+    document::spec::{CheckSpec, EachSpec},
+    service::Wakeups,
 };
 use std::{collections::BTreeSet, net::SocketAddr};
 
@@ -49,11 +53,32 @@ pub(super) fn examine(facts: &Facts, unit: &UnitState, sockets: &UnitSockets) ->
     }
 }
 
+/// Whether the main process of a unit that never had a port has stopped waking up.
+pub(super) async fn hangs(facts: &Facts, check: &CheckSpec, unit: &UnitState) -> bool {
+    if !check.each.as_ref().is_some_and(names_its_units)
+        || !facts.services().get(&unit.name).expected.ports.is_empty()
+    {
+        return false;
+    }
+    let status = members::text(&facts.places().proc, unit.main_pid, "status");
+    let counts = status
+        .lines()
+        .filter_map(|line| line.split_once("ctxt_switches:")?.1.trim().parse::<u64>().ok());
+    let count = counts.sum();
+    count > 0 && facts.run_memory().lock::<Wakeups>(check).await.record(count, uptime())
+}
+
+/// Such units are watched even if they have no port.
+pub(super) fn names_its_units(each: &EachSpec) -> bool {
+    each.patterns().all(|pattern| !pattern.contains('*'))
+}
+
 /// Those of the units that have a port, or had one.
 pub(super) async fn with_ports(facts: &Facts, names: Vec<String>) -> Result<Vec<String>, String> {
     if names.is_empty() {
         return Ok(names);
     }
+    let names = BTreeSet::from_iter(names);
     let (all, mut found) = (facts.recent_unit_states().await, Vec::new());
     let active = all.as_ref().as_ref()?.iter().filter(|state| state.is_active());
     for state in active.filter(|state| names.contains(&state.name)) {

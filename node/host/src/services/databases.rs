@@ -81,7 +81,9 @@ fn is_for_replication(file: &Path) -> bool {
 
 fn redis_has_replicas(proc: &Path, pid: i32, ip: IpAddr) -> bool {
     let own: Vec<u64> = sockets::held_by(proc, pid).collect();
-    let listeners = sockets::listeners(&proc.join(pid.to_string())).into_iter();
+    // The tables of another network namespace are slow to read.
+    let network = if ip.is_loopback() { proc.to_owned() } else { proc.join(pid.to_string()) };
+    let listeners = sockets::listeners(&network).into_iter();
     let addresses = listeners.filter(|(one, _)| own.contains(&one.inode)).map(|(one, _)| one.local);
     // The loopback address of a container is not ours, and no replica can use it.
     let mut addresses = addresses.filter(|address| ip.is_loopback() || !address.ip().is_loopback());

@@ -3,16 +3,8 @@
 //! It follows a new IPv4 connection through the rules of nftables, which also show those of iptables and
 //! ufw. A condition that it doesn't know may be true or false. So a port counts as closed only if no way leads in.
 
-use crate::{
-    environment::Environment,
-    process::{self, RunOptions},
-};
-use protocol::document::command::Command;
-use std::{collections::BTreeMap, path::Path, time::Duration};
-use tokio_util::sync::CancellationToken;
-
-const WITHIN: Duration = Duration::from_secs(3);
-const OUTPUT_BYTES_MAX: usize = 1 << 20;
+use super::ruleset::ruleset;
+use std::{collections::BTreeMap, path::Path};
 
 /// The kernel has the same limit.
 const JUMPS_MAX: usize = 16;
@@ -52,18 +44,6 @@ pub(crate) async fn blocks(proc: &Path, port: u16) -> Option<bool> {
         Some(name)
     })?;
     Some(Visitor { interface, port }.is_blocked_by(&ruleset().await?))
-}
-
-/// The rules without counters and without the elements of sets. `None` if they can't be read.
-pub(crate) async fn ruleset() -> Option<String> {
-    let command = Command::Argv(
-        ["nft", "--stateless", "--terse", "list", "ruleset"].map(str::to_owned).into(),
-    );
-    let options =
-        RunOptions { output_max_bytes: OUTPUT_BYTES_MAX, apart: true, ..RunOptions::new(WITHIN) };
-    let ran =
-        process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
-    (ran.end.is_success() && ran.output.len() < OUTPUT_BYTES_MAX / 2).then_some(ran.output)
 }
 
 fn tables(ruleset: &str) -> Vec<Table<'_>> {

@@ -5,7 +5,7 @@
 //!
 //! - `files` reads a configuration with its includes.
 //! - `nginx`, `apache`, `caddy` and `haproxy` each read one syntax.
-//! - `firewall` says whether visitors can reach a port at all.
+//! - `firewall` says whether visitors can reach a port at all, and `ruleset` reads its rules.
 
 mod apache;
 mod caddy;
@@ -13,6 +13,7 @@ mod files;
 pub(crate) mod firewall;
 mod haproxy;
 mod nginx;
+pub(crate) mod ruleset;
 #[cfg(test)]
 mod tests;
 
