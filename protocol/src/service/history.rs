@@ -179,9 +179,13 @@ impl ServiceHistory {
         (self.run, self.space, self.ending) = (Some(run), DataSpace::NoCause, None);
     }
 
-    /// A stop holds until the next run.
+    /// The news that it has ended by itself doesn't replace what was learned later.
     pub fn record_ending(&mut self, ending: Ending) {
-        if self.ending != Some(Ending::Stopped) || ending == Ending::WithDependency {
+        let is_known = matches!(
+            (self.ending, ending),
+            (Some(_), Ending::ByItself) | (Some(Ending::Stopped), Ending::Unheard)
+        );
+        if !is_known {
             self.ending = Some(ending);
         }
     }

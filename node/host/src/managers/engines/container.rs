@@ -157,8 +157,7 @@ impl Container {
 
     /// The events of the container after this time, as far as they are known.
     pub(crate) async fn events(&self, after: Timestamp) -> Result<Vec<Event>, ContainerError> {
-        let id = &self.details.id;
-        events::after(&self.engine, after, ["container", id], |event| event.is_about(id)).await
+        events::after(&self.engine, after, &self.details.id).await
     }
 
     /// Listens to its engine from now on.

@@ -71,12 +71,11 @@ async fn listen(engine: &Engine) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The events after this time, oldest first. The filter of the engine and `fits` must mean the same.
+/// The events of a container after this time, oldest first.
 pub(super) async fn after(
     engine: &Engine,
     after: Timestamp,
-    [key, value]: [&str; 2],
-    fits: impl Fn(&Event) -> bool,
+    container: &str,
 ) -> Result<Vec<Event>, ContainerError> {
     let (since, is_podman) = (after.as_second().max(0), engine.is_podman().await?);
     // Both must not wait for new events. With `until` in the past, Podman returns none at all.
@@ -85,14 +84,16 @@ pub(super) async fn after(
         true => "stream=false".to_owned(),
         false => format!("until={}.{:09}", now.as_second(), now.subsec_nanosecond()),
     };
-    let path =
-        format!("/events?since={since}&{end}&filters={}", serde_json::json!({ key: [value] }));
+    let path = format!(
+        "/events?since={since}&{end}&filters={}",
+        serde_json::json!({ "container": [container] })
+    );
     let bytes = engine.call(Method::GET, &path).await?.unwrap_or_default();
     let events: Result<Vec<Event>, _> =
         serde_json::Deserializer::from_slice(&bytes).into_iter().collect();
     let mut events = events.map_err(|error| engine.error(error.to_string()))?;
     if let Some(stream) = STREAMS.lock().get(&engine.0) {
-        events.extend(stream.heard.iter().filter(|event| fits(event)).cloned());
+        events.extend(stream.heard.iter().filter(|event| event.is_about(container)).cloned());
     }
     events.retain(|event| i128::from(event.nanos) > after.as_nanosecond());
     events.sort_by_cached_key(|event| (event.nanos, event.action.clone()));
@@ -124,8 +125,7 @@ mod tests {
             axum::serve(listener, Router::new().route("/events", get(answer))).into_future(),
         );
         let actions = async || {
-            let all =
-                after(&engine, Timestamp::UNIX_EPOCH, ["container", "a"], |it| it.is_about("a"));
+            let all = after(&engine, Timestamp::UNIX_EPOCH, "a");
             Vec::from_iter(all.await.unwrap().into_iter().map(|event| event.action))
         };
         assert_eq!(actions().await, ["die"]);

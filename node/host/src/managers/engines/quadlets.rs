@@ -1,9 +1,15 @@
 //! Finds out who has ended a container that a unit runs. For systemd, `podman stop` looks like a crash.
+//!
+//! Podman logs no stop for a container that is removed at its end. But the journal knows which process has logged
+//! each event, and after a crash, the unit removes the container itself.
 
-use super::{answers::Details, client::Engine, events, podman_socket};
-use crate::system::{Facts, service_memory::uptime};
-use jiff::Timestamp;
-use protocol::service::ServiceRun;
+use super::answers::Details;
+use crate::{
+    managers::systemd::journal,
+    system::{Facts, service_memory::uptime},
+};
+use protocol::service::{Ending, ServiceRun};
+use serde::Deserialize;
 use std::time::Duration;
 
 /// A variable of the unit, and a label of its container.
@@ -16,31 +22,83 @@ pub(crate) fn is_named_in(environment: &[String]) -> bool {
     environment.iter().any(|variable| variable.split('=').next() == Some(UNIT))
 }
 
-/// For a container in the state "stopping". Podman logs no stop if the container is removed first.
+/// For a container in the state "stopping".
 pub(super) fn record_stopping(facts: &Facts, details: &Details) {
     if let Some(unit) = details.label(UNIT) {
         facts.services().update(unit, |history| history.was_stopped = Some(true));
     }
 }
 
-/// Asks Podman about a unit that has failed, once for each run.
+/// Reads the events of a unit that has failed, once for each run.
 pub(crate) async fn record_stop(facts: &Facts, unit: &str, run: &ServiceRun, down_for: Duration) {
     if facts.services().get(unit).was_stopped.is_some() {
         return;
     }
     tokio::time::sleep(LOGGED_WITHIN.saturating_sub(down_for)).await;
-    let began = Timestamp::now().checked_sub(uptime().saturating_sub(run.started));
-    let (podman, label) = (Engine(podman_socket::USUAL.into()), format!("{UNIT}={unit}"));
-    let found = events::after(&podman, began.unwrap_or_default(), ["label", &label], |it| {
-        it.attribute(UNIT) == Some(unit)
-    });
-    match found.await {
-        Ok(events) => drop(facts.services().update(unit, |history| {
-            if history.run().is_some_and(|latest| latest.id == run.id) {
-                history.was_stopped =
-                    history.was_stopped.max(Some(events.iter().any(|it| it.action == "stop")));
+    let matches = ["_UID=0", "PODMAN_EVENT=died", "PODMAN_EVENT=stop", "PODMAN_EVENT=remove"];
+    let was_stopped =
+        was_stopped(unit, journal::entries(&matches, uptime().saturating_sub(run.started)).await);
+    facts.services().update(unit, |history| {
+        if history.run().is_some_and(|latest| latest.id == run.id) {
+            history.was_stopped = history.was_stopped.max(Some(was_stopped == Some(true)));
+            if was_stopped.is_none() {
+                history.record_ending(Ending::Unheard);
             }
-        })),
-        Err(error) => tracing::info!(%error, unit, "Podman doesn't say who has ended this unit"),
+        }
+    });
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Logged {
+    #[serde(rename = "PODMAN_EVENT")]
+    event: String,
+    /// In JSON.
+    #[serde(rename = "PODMAN_LABELS")]
+    labels: String,
+    /// A busy journal lacks this if the process has ended first.
+    #[serde(rename = "_SYSTEMD_CGROUP")]
+    cgroup: Option<String>,
+    #[serde(rename = "_CMDLINE")]
+    command: String,
+}
+
+/// `None` if the author of the removal is unknown.
+fn was_stopped(unit: &str, mut events: Vec<Logged>) -> Option<bool> {
+    events.retain(|one| {
+        serde_json::from_str::<serde_json::Value>(&one.labels).is_ok_and(|labels| labels[UNIT] == unit)
+            // Any command of Podman can be the first to see a death.
+            && (one.event != "died" || one.command.split(' ').any(|word| word == "stop"))
+    });
+    let is_foreign =
+        |one: &Logged| one.cgroup.as_ref().map(|path| path.split('/').all(|part| part != unit));
+    let authors = Vec::from_iter(events.iter().map(is_foreign));
+    if authors.contains(&Some(true)) {
+        Some(true)
+    } else {
+        (!authors.contains(&None)).then_some(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn author_of_an_event_tells_a_stop_from_a_crash() {
+        for (event, unit, cgroup, command, expected) in [
+            ("remove", "a", Some("/system.slice/a/runtime"), "", Some(false)),
+            ("remove", "a", Some("/user.slice"), "", Some(true)),
+            ("remove", "b", Some("/user.slice"), "", Some(false)),
+            ("remove", "a", None, "", None),
+            ("died", "a", Some("/user.slice"), "podman ps", Some(false)),
+            ("died", "a", Some("/user.slice"), "podman stop a", Some(true)),
+        ] {
+            let (labels, cgroup) =
+                (serde_json::json!({ UNIT: unit }).to_string(), cgroup.map(str::to_owned));
+            let logged =
+                Logged { event: event.to_owned(), labels, cgroup, command: command.to_owned() };
+            assert_eq!(was_stopped("a", vec![logged]), expected, "{event} {command}");
+        }
     }
 }

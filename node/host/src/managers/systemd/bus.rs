@@ -23,6 +23,7 @@ const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 const DAEMON: &str = "org.freedesktop.DBus";
 const ROOT: &str = "/org/freedesktop/systemd1";
+const JOBS: &str = "/org/freedesktop/systemd1/job/";
 const UNITS: &str = "/org/freedesktop/systemd1/unit/";
 
 // See "Message Format" in the specification of D-Bus.
@@ -62,6 +63,10 @@ fn path_of(unit: &str) -> String {
 fn unit_at(path: &str) -> Option<String> {
     let escaped = path.strip_prefix(UNITS)?.replace('_', "%");
     Some(percent_encoding::percent_decode_str(&escaped).decode_utf8_lossy().into_owned())
+}
+
+pub(super) fn job_at(path: &str) -> Option<u32> {
+    path.strip_prefix(JOBS)?.parse().ok()
 }
 
 pub(super) struct Bus {
@@ -142,8 +147,9 @@ pub(super) struct Received {
     pub(super) answers: Option<u32>,
     /// The name of a signal.
     pub(super) signal: Option<String>,
-    /// The unit that has sent it.
+    /// The unit or the job that has sent it.
     pub(super) unit: Option<String>,
+    pub(super) job: Option<u32>,
     is_error: bool,
     signature: Option<zbus::Signature>,
     body: Data<'static, 'static>,
@@ -158,10 +164,10 @@ impl Received {
         // On the system bus, any user could send a signal to us alone.
         let is_broadcast = fields.iter().all(|(code, _)| *code != DESTINATION);
         let kind = header.msg_type();
-        let (mut answers, mut signal, mut unit, mut signature) = (None, None, None, None);
+        let (mut answers, mut signal, mut path, mut signature) = (None, None, String::new(), None);
         for field in fields {
             match field {
-                (PATH, Variant::ObjectPath(path)) => unit = unit_at(&path),
+                (PATH, Variant::ObjectPath(object)) => path = object.to_string(),
                 (MEMBER, Variant::Str(name)) => signal = Some(name.to_string()),
                 (REPLY_SERIAL, Variant::U32(serial)) => answers = Some(serial),
                 (SIGNATURE, Variant::Signature(types)) => signature = Some(types),
@@ -171,7 +177,8 @@ impl Received {
         Ok(Self {
             answers: answers.filter(|_| matches!(kind, Type::MethodReturn | Type::Error)),
             signal: signal.filter(|_| kind == Type::Signal && is_broadcast),
-            unit,
+            unit: unit_at(&path),
+            job: job_at(&path),
             is_error: kind == Type::Error,
             signature: signature.filter(|_| header.body_len() > 0),
             body: data.slice(body_at..),

@@ -208,7 +208,7 @@ impl Systemd {
             (self.events(), bus::manager_call(kind.names().0).build(&(unit, ALONE))?);
         let (path,): (String,) =
             self.call(message, ANSWER_WITHIN, |answer, _| answer.arguments()).await?;
-        let number = path.rsplit('/').next().and_then(|number| number.parse().ok());
+        let number = bus::job_at(&path);
         Ok(Job {
             number: number.ok_or(SystemdError::Malformed(path))?,
             unit: unit.to_owned(),

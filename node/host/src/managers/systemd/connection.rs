@@ -148,6 +148,11 @@ impl Connection {
                     cache.endings.record_result(name, state.result);
                 }
             }
+            (Some("PropertiesChanged"), None) if let Some(job) = received.job => {
+                let (IgnoredAny, changed, IgnoredAny): (_, serde_json::Value, _) =
+                    received.arguments()?;
+                cache.endings.record_job_state(job, changed["State"] == "running");
+            }
             (Some("JobNew"), _) => self.jobs = self.jobs.map(|count| count.wrapping_add(1)),
             (Some("JobRemoved"), _) => {
                 let (job, IgnoredAny, unit, result): (u32, _, String, String) =

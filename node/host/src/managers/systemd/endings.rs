@@ -27,8 +27,7 @@ struct Heard {
     inactive_enter: Duration,
     is_down: bool,
     has_failed: bool,
-    /// The number of its latest job, and whether the unit was down when it got it.
-    job: (u32, bool),
+    job: HeardJob,
     ending: Option<Ending>,
     /// systemd stops this run because of the failure of another unit.
     is_pulled_down: bool,
@@ -37,6 +36,17 @@ struct Heard {
     binds_to: Vec<String>,
     /// It stops when one of these gets a stop job.
     stops_with: Vec<String>,
+}
+
+/// The latest job of a unit.
+#[derive(Debug, Default)]
+struct HeardJob {
+    number: u32,
+    /// The unit was down when it got this job.
+    is_late: bool,
+    is_running: bool,
+    /// Someone has asked for the same while it was queued.
+    is_repeated: bool,
 }
 
 impl Endings {
@@ -73,8 +83,9 @@ impl Endings {
         if is_new_run {
             (heard.ending, heard.is_pulled_down, heard.has_pulled_others) = (None, false, false);
         }
-        if state.has_job() && state.job.0 != heard.job.0 {
-            heard.job = (state.job.0, state.is_down());
+        if state.has_job() && state.job.0 != heard.job.number {
+            heard.job =
+                HeardJob { number: state.job.0, is_late: state.is_down(), ..HeardJob::default() };
         }
         if state.active_exit > heard.active_exit.max(since)
             && !state.has_job()
@@ -102,14 +113,21 @@ impl Endings {
         concerned
     }
 
+    /// systemd merges a request into an equal job, and then sends the unchanged state of that job.
+    pub(super) fn record_job_state(&mut self, job: u32, is_running: bool) {
+        if let Some(Heard { job, .. }) = self.units.values_mut().find(|it| it.job.number == job) {
+            job.is_repeated |= std::mem::replace(&mut job.is_running, is_running) == is_running;
+        }
+    }
+
     /// Returns whether that tells something about the end of the unit.
     pub(super) fn record_job_end(&mut self, name: &str, job: u32, result: &str) -> bool {
-        let own = self.units.get_mut(name).filter(|heard| heard.job.0 == job && heard.is_down);
+        let own = self.units.get_mut(name).filter(|heard| heard.job.number == job && heard.is_down);
         let Some(heard) = own else { return false };
-        let was_down = heard.job.1;
+        let HeardJob { is_late, is_repeated, .. } = heard.job;
         heard.ending = Some(match result {
-            "done" if was_down || !heard.is_pulled_down => Ending::Stopped,
-            "done" | "dependency" if !was_down => Ending::WithDependency,
+            "done" if is_late || is_repeated || !heard.is_pulled_down => Ending::Stopped,
+            "done" | "dependency" if !is_late => Ending::WithDependency,
             _ => return false,
         });
         true
@@ -126,7 +144,10 @@ impl Endings {
                 if links.contains(&cause) && was_up && !heard.is_pulled_down {
                     heard.is_pulled_down = true;
                     causes.push(name.clone());
-                    if heard.ending == Some(Ending::Stopped) && !heard.job.1 {
+                    if heard.ending == Some(Ending::Stopped)
+                        && !heard.job.is_late
+                        && !heard.job.is_repeated
+                    {
                         heard.ending = Some(Ending::WithDependency);
                         down.push(name.clone());
                     }
@@ -182,6 +203,7 @@ mod tests {
                     endings.listen_from(now);
                     endings.record_missed_job();
                 }
+                "merged" => endings.record_job_state(unit.job.0, false),
                 "nop" => assert!(!endings.record_job_end(name, number, "done")),
                 result => _ = endings.record_job_end(name, std::mem::take(&mut unit.job.0), result),
             }
@@ -216,6 +238,10 @@ mod tests {
         for (events, expected) in [
             (format!("db fails, {stops}"), [ByItself, WithDependency, WithDependency]),
             (format!("db fails, {stops}, web job, web done"), [ByItself, WithDependency, Stopped]),
+            (
+                format!("db fails, {}", stops.replace("app job", "web merged, app job")),
+                [ByItself, WithDependency, Stopped],
+            ),
             (format!("{stops}, db fails"), [ByItself, Stopped, Stopped]),
             (format!("db exits, {stops}"), [ByItself, Stopped, Stopped]),
             (format!("db job, db fails, db done, {stops}"), [Stopped; 3]),

@@ -8,6 +8,7 @@ use protocol::{document::command::Command, types::time::Timestamp};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
+const OUTPUT_BYTES_MAX: usize = 512 << 10;
 const READ_WITHIN: Duration = Duration::from_secs(3);
 
 /// Longer than the limit of a whole search. A slow journal must not look like an empty one.
@@ -58,10 +59,25 @@ pub(crate) async fn between(unit: &str, since: Timestamp, until: Option<Timestam
     read(SEARCH_WITHIN, &Vec::from_iter(all)).await.lines().rev().collect::<Vec<_>>().join("\n")
 }
 
+/// The latest entries within this time that fit the matches of `journalctl`.
+pub(crate) async fn entries<T: serde::de::DeserializeOwned>(
+    matches: &[&str],
+    within: Duration,
+) -> Vec<T> {
+    let since = format!("--since=-{}ms", within.as_millis());
+    let text = read(
+        SEARCH_WITHIN,
+        &[&["--output=json", "--all", "--reverse", "--lines=200", &since], matches].concat(),
+    )
+    .await;
+    text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+}
+
 async fn read(within: Duration, arguments: &[&str]) -> String {
     let words = ["journalctl", "--quiet", "--no-pager"].iter().chain(arguments);
     let command = Command::Argv(words.map(|word| (*word).to_owned()).collect());
-    let options = RunOptions { apart: true, ..RunOptions::new(within) };
+    let options =
+        RunOptions { apart: true, output_max_bytes: OUTPUT_BYTES_MAX, ..RunOptions::new(within) };
     let ran =
         process::run(&command, &Environment::default(), options, &CancellationToken::new()).await;
     if !ran.end.is_success() {
