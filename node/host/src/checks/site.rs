@@ -78,6 +78,7 @@ pub(super) async fn probe(
         .passed
         .as_ref()
         .filter(|(at, _)| pause > check.every && uptime() < *at + pause && facts.changed_at() < *at)
+        && broken_page(facts, check, site, false).await?.is_none()
     {
         return judged(CheckRun { data: Vec::new(), ..run.clone() }, Some(ServiceStatus::Serving));
     }

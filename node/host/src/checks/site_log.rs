@@ -5,9 +5,15 @@
 
 use super::log_file::LogFile;
 use crate::services::uptime;
+use parking_lot::Mutex;
 use protocol::service::PageErrors;
 use regex::Regex;
-use std::{io, path::Path, sync::LazyLock};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    io,
+    path::{Path, PathBuf},
+    sync::{Arc, LazyLock, Weak},
+};
 
 /// What nginx and Apache log if they may not read a file, or have no backend left.
 static BROKEN: LazyLock<Regex> = LazyLock::new(|| {
@@ -19,9 +25,33 @@ static BROKEN: LazyLock<Regex> = LazyLock::new(|| {
 /// A visitor can put the text of another error into the path of a file that doesn't exist.
 const OF_VISITORS: [&str; 3] = ["(2: ", "(20: ", "(36: "];
 
+const LINES_KEPT: usize = 256;
+
+/// A thousand sites can share one log, which is then read once.
+static LOGS: Mutex<BTreeMap<PathBuf, Weak<Mutex<SharedLog>>>> = Mutex::new(BTreeMap::new());
+
+#[derive(Default)]
+struct SharedLog {
+    file: LogFile,
+    /// The latest lines about broken pages, and how many there have been.
+    broken: VecDeque<String>,
+    count: usize,
+}
+
+fn shared_log(path: &Path) -> Arc<Mutex<SharedLog>> {
+    let mut logs = LOGS.lock();
+    logs.get(path).and_then(Weak::upgrade).unwrap_or_else(|| {
+        let log = Arc::default();
+        logs.retain(|_, other| other.strong_count() > 0);
+        logs.insert(path.to_owned(), Arc::downgrade(&log));
+        log
+    })
+}
+
 #[derive(Default)]
 pub(super) struct SiteLog {
-    file: LogFile,
+    /// With its count at the latest run.
+    log: Option<(Arc<Mutex<SharedLog>>, usize)>,
     errors: PageErrors,
     latest: String,
     /// An operator has closed the incident about this error.
@@ -31,11 +61,29 @@ pub(super) struct SiteLog {
 impl SiteLog {
     /// Returns the latest error while pages are broken.
     pub(super) fn read(&mut self, path: &Path, site: Option<&str>) -> io::Result<Option<String>> {
-        let mut count = 0;
-        self.file.read(&path.to_string_lossy(), &mut |line| {
-            let found = error_in(line, site).filter(|error| *error != self.accepted);
-            found.map(|error| (self.latest, count) = (error.to_owned(), count + 1)).is_some()
+        let log = shared_log(path);
+        let SharedLog { file, broken, count: total } = &mut *log.lock();
+        file.read(&path.to_string_lossy(), &mut |line| {
+            let counts =
+                BROKEN.is_match(line) && !OF_VISITORS.iter().any(|code| line.contains(code));
+            if counts {
+                *total += 1;
+                broken.push_front(line.to_owned());
+                broken.truncate(LINES_KEPT);
+            }
+            counts
         })?;
+        let earlier = self
+            .log
+            .replace((Arc::clone(&log), *total))
+            .filter(|(known, _)| Arc::ptr_eq(known, &log));
+        let new = broken.iter().take(earlier.map_or(0, |(_, seen)| *total - seen)).rev();
+        let mut count = 0;
+        for error in
+            new.filter_map(|line| error_in(line, site)).filter(|error| *error != self.accepted)
+        {
+            (self.latest, count) = (error.to_owned(), count + 1);
+        }
         Ok(self.errors.record(count, uptime()).then(|| self.latest.clone()))
     }
 
@@ -78,6 +126,27 @@ mod tests {
         let apache = "[Fri Jan 02 03:04:05 2026] [core:error] [pid 7] (13)Permission denied: [client 10.0.0.9:1] \
                       AH00132: file permissions deny server access: /srv/index.html";
         assert!(error_in(apache, Some("shop.example")).unwrap().ends_with("/srv/index.html"));
+    }
+
+    #[test]
+    fn sites_that_share_a_log_each_get_their_errors() {
+        let mut file = tempfile::NamedTempFile::new().unwrap();
+        let mut sites =
+            ["a.example", "b.example", "c.example"].map(|name| (name, SiteLog::default()));
+        let error = |site| format!(r#""/srv/{site}" is forbidden (13: Permission denied)"#);
+        for lines in [&[][..], &["b.example", "a.example"]] {
+            for site in lines {
+                io::Write::write_all(&mut file, (nginx(&error(*site), site) + "\n").as_bytes())
+                    .unwrap();
+            }
+            for (name, log) in &mut sites {
+                log.read(file.path(), Some(name)).unwrap();
+            }
+        }
+        assert_eq!(
+            sites.map(|(_, log)| log.latest),
+            [error("a.example"), error("b.example"), String::new()]
+        );
     }
 
     #[test]
