@@ -11,6 +11,7 @@ from .system import wait_for
 
 PORTS = {"nginx": 80, "ssh": 22, "shop": 8080, "redis-server": 6379, "postgres": 5432, "memcached": 11211,
          "app-1": 8001, "app-2": 8002, "app-3": 8003}
+PROTOCOLS = {"nginx": "protocol http request /health", "redis-server": "protocol redis", "postgres": "protocol pgsql", "memcached": "protocol memcache"}
 WARM_UP = 150
 # A process that has ended counts for the parent that has waited for it.
 TIMES = "cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' | awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'"
@@ -24,28 +25,34 @@ def start_services(host):
         application(host, name, f'exec python3 -c "{listen}\nwhile True: one.accept()[0].close()"')
 
 
-def start_hearten(host, binary):
+def start_hearten(host, binary, last="hearten discover --apply"):
     host.run(f"""install {binary} /usr/bin/hearten
         hearten up --service
         hearten notifier add ntfy http://{GATEWAY}/ops
-        hearten discover --apply""")
+        {last}""")
 
 
 def start_monit(host, folder):
-    ports = [f"check host {name} address 127.0.0.1 if failed port {port} then alert" for name, port in PORTS.items()]
+    """It watches what the recipes watch: each process and port, the disk and the memory."""
+    ports = [f"check host {name} address 127.0.0.1 if failed port {port} {PROTOCOLS.get(name, '')} then alert" for name, port in PORTS.items()]
+    units = [*(name for name in PORTS if name != "postgres"), "postgresql@*", "cron"]
+    for number, unit in enumerate(units):
+        host.run(f"systemctl show -P MainPID '{unit}' >/run/{number}.pid")
     monit.unpack(host, folder)
-    monit.start(host, "set daemon 30", "check process cron pidfile /run/crond.pid", *ports)
+    monit.start(host, "set daemon 30", *ports, *(f"check process p{number} pidfile /run/{number}.pid" for number in range(len(units))),
+                "check filesystem root path / if space usage > 95% then alert", "check system all if memory usage > 95% then alert")
 
 
 def main(fleet_of, order, ready):
     """Returns the share of a core, and the private and resident KiB of each watcher."""
-    watchers = ["none", "monit", *order["binaries"]]
+    watchers = ["none", "monit", "no checks", *order["binaries"]]
     fleet = fleet_of([f"db-{number}" for number, _ in enumerate(watchers, 1)], {})
     fleet.boot()
     hosts = dict(zip(watchers, fleet.hosts.values()))
     for host in hosts.values():
         start_services(host)
     start_monit(hosts["monit"], order["shared"])
+    start_hearten(hosts["no checks"], order["binaries"]["hearten"], "true")
     for name, binary in order["binaries"].items():
         start_hearten(hosts[name], binary)
     ready()

@@ -17,6 +17,7 @@ from . import (
     large_mesh,
     lone_hosts,
     looking,
+    managers,
     mistaken_hosts,
     old_recipes,
     other_tools,
@@ -34,7 +35,7 @@ from .scene import Scene
 from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, safe_undo, passwords, looking, mistaken_hosts,
-          pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
+          managers, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

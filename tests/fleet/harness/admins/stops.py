@@ -135,6 +135,13 @@ def stop_after_reexec(scene, host):
 
 
 @situation()
+def unheard_stop(scene, host):
+    """The stop comes before the agent has connected to the new systemd."""
+    stays_stopped(crash_and_failed_start(
+        scene, host, "systemctl kill -s STOP hearten; systemctl daemon-reexec; systemctl stop store; systemctl kill -s CONT hearten"))
+
+
+@situation()
 def stop_right_after_try_restart(scene, host):
     """A job that does nothing must not hide the stop that follows it."""
     stays_stopped(crash_and_failed_start(scene, host, "systemctl try-restart store; systemctl stop store"))

@@ -1,0 +1,88 @@
+"""Situations for systemd 257 and Podman 5, on a host with Debian 13."""
+
+import subprocess
+from pathlib import Path
+
+from ..admins import managers, stops
+from ..admins.scene import Scene, happens
+from ..admins.situation import Finding, Harm, Missed
+from ..admins.units import Unit, put
+from ..play import save_logs
+from ..system import Wrong
+from .hosts import StackHost
+from .world import boot
+
+RUN = "podman run -d --network host"
+
+
+def add_image(host):
+    put(host, "/etc/containers/containers.conf", "[containers]", "pids_limit = 0")
+    host.run("""install -D /bin/busybox image/bin/busybox; ln -s busybox image/bin/sh
+        tar -C image -c . | podman import -q - tiny""")
+
+
+def podman_without_socket(scene, host):
+    """A container is watched and started although `podman.socket` is off. It outlives the agent."""
+    add_image(host)
+    host.run(f"{RUN} --name cache tiny busybox sleep 9999; ! systemctl -q is-active podman.socket")
+    scene.protect()
+    pid = "podman inspect -f '{{.State.Pid}}' cache"
+    killed = host.run(f"{pid}; kill -9 $({pid})").strip()
+    if not happens(lambda: host.run(pid).strip() not in ("0", killed)):
+        raise Missed(f"the container stays down: {scene.messages()}")
+    host.run("systemctl stop hearten; sleep 5")
+    if not host.succeeds(f"test -e /proc/$({pid}); test ! -e /run/hearten-podman.sock; test ! -e /run/podman/podman.sock"):
+        raise Harm("the stop of the agent has ended the container, or left a socket")
+
+
+def quadlet_stop(scene, host):
+    """`podman stop` holds, however the container takes it. A crash is repaired."""
+    add_image(host)
+    scripts = {"deaf": "exec sleep 9999", "sulky": "trap 'exit 3' TERM; sleep 9999 & wait",
+               "slow": "trap : TERM; while :; do sleep 9; done", "crashed": "exec sleep 9999"}
+    for name, script in scripts.items():
+        put(host, f"/etc/containers/systemd/{name}.container", "[Container]", "Image=localhost/tiny",
+            f"ContainerName={name}", "Network=host", f'Exec=sh -c "{script}"', "StopTimeout=1")
+    host.run(f"systemctl daemon-reload; systemctl start {' '.join(scripts)}")
+    scene.protect()
+    *stopped, crashed = (Unit(host, name) for name in scripts)
+    for unit in stopped:
+        unit.end(f"podman stop {unit.name}")
+    crashed.end("kill -9 $(podman inspect -f '{{.State.Pid}}' crashed)")
+    scene.repairs(crashed)
+    scene.leaves_alone(*stopped, seconds=70)
+    scene.has_been_quiet()
+
+
+def podman_health_check(scene, host):
+    """The failed health checks of a container that starts wake no one. One that becomes unhealthy does."""
+    add_image(host)
+    scene.protect()
+    host.run(f"{RUN} --name cache --health-cmd 'test -e /ready' --health-interval 5s --health-start-period 80s tiny busybox sleep 9999")
+    happens(scene.problems, 60)
+    host.run("podman exec cache busybox touch /ready")
+    happens(scene.problems, 20)
+    scene.has_been_quiet()
+    host.run("podman exec cache busybox rm /ready")
+    scene.reports(Unit(host, "cache"), "unhealthy")
+
+
+SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
+    managers.every_ending, managers.dependency_stays_down, managers.failed_connections, stops.stop_after_reexec, stops.unheard_stop,
+    stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check]}
+
+
+def main(fleet_of, order, ready):
+    """Returns the result and its details."""
+    fleet = fleet_of(["web-1"], {}, kind=StackHost)
+    try:
+        fleet.admin.insert(order["layers"])
+        boot([fleet.admin])
+        return "right", SITUATIONS[order["name"]](Scene(fleet, ready, None), fleet.admin) or ""
+    except Finding as finding:
+        return finding.result, str(finding)
+    except (Wrong, subprocess.TimeoutExpired) as error:
+        return "setup", str(error)
+    finally:
+        if order["logs"]:
+            save_logs(fleet, Path(order["logs"], order["name"]))
