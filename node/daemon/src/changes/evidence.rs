@@ -5,9 +5,13 @@ use crate::context::Daemon;
 use node_host::secrets::Mask;
 use protocol::{
     document::{Collect, EvidenceItem},
+    internal::ServiceStatus,
     types::id::IncidentId,
 };
-use std::io;
+use std::{io, time::Duration};
+
+/// The search for passwords would take the processor from the start after a crash.
+const START_GOES_FIRST: Duration = Duration::from_millis(60);
 
 /// The secrets of this host, and the passwords of the services that the evidence is about.
 pub(crate) async fn mask(
@@ -15,11 +19,21 @@ pub(crate) async fn mask(
     incident: IncidentId,
     items: &[EvidenceItem],
 ) -> io::Result<Mask> {
+    if is_crash_of_recipe(daemon, incident) == Some(true) {
+        tokio::time::sleep(START_GOES_FIRST).await;
+    }
     let units = items.iter().filter_map(|item| {
         if let Collect::Journal { unit, .. } = &item.collect { Some(unit.clone()) } else { None }
     });
     let services = Vec::from_iter(units.chain(service_of(daemon, incident)));
     crate::outgoing::mask_for(daemon, services).await.map_err(io::Error::other)
+}
+
+fn is_crash_of_recipe(daemon: &Daemon, id: IncidentId) -> Option<bool> {
+    let agent = daemon.agent();
+    let incident = agent.ledger().incidents().get(&id)?;
+    let status = agent.view().details(incident.peer, incident.trigger.check()?).status?;
+    Some(status == ServiceStatus::Crashed && incident.step(0)?.is_built_in_repair())
 }
 
 fn service_of(daemon: &Daemon, id: IncidentId) -> Option<String> {

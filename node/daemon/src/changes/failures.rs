@@ -59,7 +59,7 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
     }
     // The start after a crash must not wait.
     if details.status == Some(ServiceStatus::Crashed)
-        && !details.has_failed_start
+        && !(details.has_failed_start && has_failed_before(daemon, check))
         && !is_with_a_step(daemon, check)
     {
         return;
@@ -113,6 +113,14 @@ async fn add_ports(daemon: &Daemon, symptom: &Symptom, details: &mut CheckDetail
     let Some(service) = &symptom.service else { return };
     details.ports =
         daemon.host.changes.ports_of(service).await.into_iter().take(PORTS_MAX).collect();
+}
+
+fn has_failed_before(daemon: &Daemon, check: &CheckSpec) -> bool {
+    daemon
+        .agent()
+        .view()
+        .check(daemon.me, &check.name)
+        .is_some_and(|it| it.verdict == Verdict::Fail)
 }
 
 /// Whether a step has already tried to repair this failure.

@@ -207,7 +207,8 @@ impl UnitService {
         let rivals = Vec::from_iter(state.conflicts.iter().chain(&state.conflicted_by));
         let bound = Vec::from_iter(state.bound_by.iter().filter(|unit| state.wants.contains(unit)));
         for name in [&required[..], &rivals, &bound].concat() {
-            let other = self.host.systemd().unit(name).await?;
+            // All signals from before the answer about this unit have been handled.
+            let other = self.host.systemd().known_unit(name).await?;
             let runs = !other.is_down() && other.active_state != ActiveState::Deactivating;
             if rivals.contains(&name) && (runs || other.has_job()) {
                 around.conflicting_unit = Some(name.clone());
