@@ -110,7 +110,8 @@ impl Watch {
         }
         if leads {
             self.check_quorum(inner, vote, &membership).await;
-            return inner.options.heartbeat;
+            // A leader without any other node has nothing to check.
+            return inner.options.heartbeat * if membership.nodes().count() == 1 { 4 } else { 1 };
         }
         (self.alone_since, self.changing_since) = (None, None);
         inner.lines.pause_replication(false);

@@ -80,8 +80,11 @@ pub(crate) fn keep(
     let (raft_statuses, followed) = watch::channel(first);
     let task = tokio::spawn(async move {
         loop {
-            // Only a quorum can end without an event.
-            let has_quorum = raft_statuses.borrow().quorum;
+            // Only a quorum of several voters can end without an event.
+            let has_quorum = {
+                let status = raft_statuses.borrow();
+                status.quorum && !(status.is_leader && status.voters.len() == 1)
+            };
             let ended = tokio::select! {
                 changed = metrics.changed() => changed.is_err(),
                 () = tokio::time::sleep(options.heartbeat), if has_quorum => false,

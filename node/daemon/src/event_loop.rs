@@ -15,10 +15,10 @@ use node_host::secrets::MeshSecrets;
 use node_net::{Book, Contacts, identity::PeerKey};
 use node_setup::{known_hosts, pinned_trust::PinnedTrust};
 use protocol::{
-    agent::{Input, Output, TICK},
+    agent::{Input, Observation, Output, TICK},
     internal::{self, AnyInput, Envelope, NewInput, NewOutput},
     record::Record,
-    types::id::PeerId,
+    types::{id::PeerId, verdict::Verdict},
 };
 use std::{
     path::PathBuf,
@@ -177,6 +177,8 @@ const fn comes_in_floods(input: &Input) -> bool {
     matches!(
         input,
         Input::Committed { .. }
+            | Input::CheckRan { verdict: Verdict::Pass, .. }
+            | Input::CheckObserved { observation: Observation::Items(_), .. }
             | Input::Proposed { .. }
             | Input::ReportReceived(_)
             | Input::Liveness { .. }

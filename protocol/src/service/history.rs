@@ -28,6 +28,9 @@ const REPLICAS_KEPT: Duration = Duration::from_secs(7 * 86_400);
 const LOOK_FOR_REPLICAS: Duration = Duration::from_secs(20);
 const CONFIRM_REPLICAS: Duration = Duration::from_secs(3_600);
 
+/// A run without a database rarely gets one later.
+const LOOK_FOR_DATABASE: Duration = Duration::from_secs(300);
+
 /// One run of a service, from a start to its end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceRun {
@@ -176,6 +179,9 @@ impl ServiceHistory {
             self.restarts.drain(..self.restarts.len().saturating_sub(kept));
         }
         (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
+        if !self.is_database {
+            self.replicas_due = self.replicas_due.min(now + LOOK_FOR_REPLICAS);
+        }
         (self.run, self.space, self.ending) = (Some(run), DataSpace::NoCause, None);
     }
 
@@ -222,7 +228,13 @@ impl ServiceHistory {
             (self.replicas, self.replicas_due) = (Some(now), now + CONFIRM_REPLICAS);
         } else {
             self.replicas.take_if(|at| now >= *at + REPLICAS_KEPT);
-            self.replicas_due = now + LOOK_FOR_REPLICAS;
+            let age = self
+                .run
+                .as_ref()
+                .filter(|_| !self.is_database)
+                .map(|run| now.saturating_sub(run.started));
+            self.replicas_due =
+                now + age.unwrap_or_default().clamp(LOOK_FOR_REPLICAS, LOOK_FOR_DATABASE);
         }
     }
 

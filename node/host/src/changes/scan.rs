@@ -124,10 +124,10 @@ impl Walk {
     /// Nothing in or below the `private` paths is visited.
     pub(super) fn of(roots: &BTreeSet<Root>, private: &[PathBuf]) -> Self {
         let mut walk = Self::default();
+        let trees = roots.iter().filter(|it| it.scope == Scope::Tree);
+        let trees = BTreeSet::from_iter(trees.map(|it| it.path.as_str()));
         let is_in_tree = |root: &Root| {
-            roots
-                .iter()
-                .any(|it| it.scope == Scope::Tree && it.path != root.path && it.covers(&root.path))
+            root.path.match_indices('/').any(|(at, _)| trees.contains(&root.path[..at]))
         };
         // The files of the services come first, in case that the tree around them is too large.
         let (inner, outer): (Vec<_>, Vec<_>) = roots.iter().partition(|root| is_in_tree(root));

@@ -31,7 +31,10 @@ pub(crate) fn around(proc: &Path, pid: i32) -> Vec<i32> {
 
 fn below(folder: &Path) -> Vec<i32> {
     let own = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    // A folder has one link for each folder in it, and two of its own.
+    let has_groups = folder.metadata().is_ok_and(|it| it.nlink() != 2);
+    let entries =
+        has_groups.then(|| fs::read_dir(folder)).into_iter().flatten().flatten().flatten();
     let groups = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     own.lines()
         .filter_map(|pid| pid.parse().ok())

@@ -11,6 +11,12 @@ use std::{collections::BTreeSet, time::Duration};
 /// The kernel lists a closed connection for this long.
 const TIME_WAIT: Duration = Duration::from_secs(60);
 
+/// Reading all connections takes the kernel milliseconds. The pause grows with the age of a service without clients.
+const PAUSE_MAX: Duration = Duration::from_secs(300);
+const SHARED_FOR: Duration = Duration::from_secs(25);
+
+static READ_AT: parking_lot::Mutex<Duration> = parking_lot::Mutex::new(Duration::ZERO);
+
 /// The local ports on which a process has taken a connection.
 #[derive(Debug, Default)]
 struct UsedPorts {
@@ -50,9 +56,14 @@ pub(crate) async fn record_connections(
     if ports.is_empty() || facts.services().get(name).has_served_since(unit.started()) {
         return Ok(());
     }
+    let [age, since_read] = [unit.started(), *READ_AT.lock()].map(|at| uptime().saturating_sub(at));
+    if (SHARED_FOR..PAUSE_MAX.min(age / 3)).contains(&since_read) {
+        return Ok(());
+    }
     let proc = facts.places().proc.clone();
     let used = facts.recent(move || Ok(UsedPorts::of(&sockets::read(&proc)?, uptime()))).await;
     let used = used.as_ref().as_ref()?;
+    *READ_AT.lock() = used.at;
     let earlier_end = unit.active_exit;
     let counts_closed = earlier_end.is_zero() || used.at > earlier_end + TIME_WAIT;
     if ports

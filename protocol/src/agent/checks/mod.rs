@@ -17,7 +17,7 @@ mod starting;
 pub(crate) mod suspended;
 
 use crate::{
-    document::spec::CheckSpec,
+    document::spec::{CheckSpec, ProbeSpec},
     released::wording,
     types::{
         format::{Feature, Format},
@@ -36,6 +36,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// The first runs of all checks are spread over at most this time.
 const FIRST_RUN_SPREAD: Duration = Duration::from_secs(1);
+
+/// The agent wakes up this often anyway.
+const LEEWAY: Duration = Duration::from_secs(1);
 
 /// So many new items begin within that time. Further ones follow in groups of this size.
 const ITEMS_AT_ONCE: u32 = 100;
@@ -166,7 +169,7 @@ impl CheckScheduler {
     pub(crate) fn start_due(&mut self, mono: Duration) -> Vec<CheckSpec> {
         let mut due = Vec::new();
         for tracked in self.tracked.values_mut() {
-            if tracked.running_since.is_none() && tracked.due <= mono {
+            if tracked.running_since.is_none() && tracked.due <= mono + tracked.leeway() {
                 tracked.begin(mono, self.seed);
                 due.push(tracked.check.clone());
             }
@@ -417,13 +420,26 @@ impl CheckScheduler {
 }
 
 impl ScheduledCheck {
+    /// How much earlier it may run. The many healthy checks of recipes then need no wakeups of their own.
+    fn leeway(&self) -> Duration {
+        let is_of_recipe =
+            self.check.each.is_some() || matches!(self.check.probe, ProbeSpec::Site(_));
+        let is_routine =
+            self.good_in_row > 0 && self.began.is_some_and(|at| self.due > at + 4 * LEEWAY);
+        if is_of_recipe && is_routine && self.verifying.is_none_or(|it| it.settled_at < self.due) {
+            LEEWAY
+        } else {
+            Duration::ZERO
+        }
+    }
+
     fn begin(&mut self, mono: Duration, seed: u64) {
         self.running_since = Some(mono);
         self.runs = self.runs.wrapping_add(1);
         // Subtract the jitter of this run, so that the average interval stays the same.
         let next = jitter(&self.check, seed, self.runs);
         let late = std::mem::replace(&mut self.jitter, next);
-        self.due = (mono + self.check.every).saturating_sub(late) + next;
+        self.due = (mono.max(self.due) + self.check.every).saturating_sub(late) + next;
     }
 
     fn hear(&mut self, began: Duration, mono: Duration) {
