@@ -90,7 +90,7 @@ async fn leader_without_a_majority_rejects_entries() {
     })
     .await;
     let last = propose_somewhere(&members, record("all")).await;
-    until("it has caught up", || members[0].ledger().position() == last).await;
+    until("all have caught up", || members.iter().all(|it| it.ledger().position() == last)).await;
     assert_eq!(*members[0].ledger(), *members[1].ledger());
 }
 
