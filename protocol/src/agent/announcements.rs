@@ -1,7 +1,9 @@
 //! Announces this agent to the mesh: that it started or stopped, the boot id of its host, and its
 //! health report. Facts are sent to the leader again until the log contains them.
 
-use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
+use super::{
+    Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health, forwarding::Forwarded,
+};
 use crate::types::verdict::Verdict;
 use crate::{
     internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput, NewPendingFact},
@@ -9,20 +11,6 @@ use crate::{
     types::{health_report::Report, member::MemberStatus as Running, time::Now},
 };
 use std::time::Duration;
-
-/// How long to wait before a fact is forwarded again.
-const FORWARD_AGAIN: Duration = Duration::from_secs(1);
-
-/// That wait doubles with each copy, up to this time. A busy leader must write each copy to the log to refuse it.
-const FORWARD_AGAIN_MAX: Duration = Duration::from_secs(16);
-
-/// A fact that the replica doesn't show yet.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Forwarded {
-    pub(super) due: Duration,
-    /// How many may have reached the leader.
-    copies: u32,
-}
 
 /// With more hosts, a report costs so much that only bad news gets one at once.
 const REPORTS_ALL_MAX: usize = 16;
@@ -146,17 +134,10 @@ impl Agent {
             return;
         }
         // Thousands of members would bury a busy leader in copies. A failure is still repeated at once.
-        let wait = if self.context.ledger.is_slice() {
-            crate::uplink::RELAYED_WITHIN
-        } else {
-            FORWARD_AGAIN
-        };
-        let copies = earlier.map_or(0, |it| it.copies);
-        let wait = (FORWARD_AGAIN * 2_u32.saturating_pow(copies)).min(FORWARD_AGAIN_MAX).max(wait);
-        self.forwarded.insert(
-            forwarding.clone(),
-            Forwarded { due: now.mono + wait, copies: copies.saturating_add(1) },
-        );
+        let is_relayed = self.context.ledger.is_slice();
+        let wait_min = if is_relayed { crate::uplink::RELAYED_WITHIN } else { Duration::ZERO };
+        let sent = earlier.copied().unwrap_or_default().sent(now.mono, wait_min);
+        self.forwarded.insert(forwarding.clone(), sent);
         let entry = self.context.entry(now, record.into());
         match (forwarding, entry.record) {
             (Envelope::Released(forwarding), Envelope::Released(record)) => {
@@ -208,9 +189,8 @@ impl Agent {
                 | Envelope::New(_) => {}
             },
             Err(_not_reached) => {
-                let again = now.mono + FORWARD_AGAIN / 4;
-                if let Some(Forwarded { due, copies }) = self.forwarded.get_mut(forwarding) {
-                    (*due, *copies) = (again.min(*due), copies.saturating_sub(1));
+                if let Some(forwarded) = self.forwarded.get_mut(forwarding) {
+                    forwarded.record_failure(now.mono);
                 }
             }
         }

@@ -31,6 +31,7 @@ pub mod environment;
 pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
+mod forwarding;
 mod notes;
 #[doc(hidden)]
 pub mod protection;
@@ -116,7 +117,7 @@ pub struct Agent {
     /// When the latest report was published, and whether a newer result waits for the next one.
     published: (Duration, bool),
     /// Facts that were forwarded to the leader, and when each is sent again.
-    forwarded: BTreeMap<AnyPendingFact, announcements::Forwarded>,
+    forwarded: BTreeMap<AnyPendingFact, forwarding::Forwarded>,
     /// See [`Self::take_new_outputs`].
     new_outputs: Vec<NewOutput>,
     stopping: Option<bool>,

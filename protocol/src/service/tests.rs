@@ -60,7 +60,7 @@ fn only_an_end_that_no_one_has_asked_for_is_a_crash() {
     ] {
         assert_eq!(daemon(Phase::Ended(end)).state(&seen(), s(0)), state, "{end:?}");
         assert_eq!(may_start(state, &seen(), &Circumstances::default()).is_ok(), state == Crashed);
-        assert_eq!(may_start(state, &seen(), &approved()), Ok(()));
+        assert_eq!(may_start(state, &seen(), &approved()).is_ok(), state != Starting);
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) const USUAL: &str = "/run/podman/podman.sock";
 const OWN: &str = "/run/hearten-podman.sock";
 
 /// Podman has a folder here for each container that it has run since the boot.
-const RUNS: &str = "/run/containers/storage";
+const RUNS: &str = "/run/containers/storage/*-containers/*";
 const ALIVE: &str = "/run/libpod/alive";
 
 const START_WITHIN: Duration = Duration::from_secs(20);
@@ -23,8 +23,7 @@ const START_WITHIN: Duration = Duration::from_secs(20);
 static STARTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 pub(super) fn stands_in_for(socket: &Path) -> bool {
-    let has_containers =
-        || !Vec::from_iter(crate::inventory::paths(&format!("{RUNS}/*-containers/*"))).is_empty();
+    let has_containers = || glob::glob(RUNS).is_ok_and(|mut all| all.next().is_some());
     socket == Path::new(USUAL)
         && Path::new(ALIVE).exists()
         && !socket.exists()
