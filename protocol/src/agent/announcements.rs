@@ -1,9 +1,7 @@
 //! Announces this agent to the mesh: that it started or stopped, the boot id of its host, and its
 //! health report. Facts are sent to the leader again until the log contains them.
 
-use super::{
-    Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health, forwarding::Forwarded,
-};
+use super::{Agent, BOOT_ID, Output, PendingFact, failure_detector::self_health};
 use crate::types::verdict::Verdict;
 use crate::{
     internal::{AnyPendingFact, AnyRecord, Envelope, NewOutput, NewPendingFact},
