@@ -68,14 +68,19 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
     let earlier = known.lock().get(&check.name).cloned();
     let is_current = |it: &Known| Instant::now() < it.again_at && it.status == details.status;
     if !earlier.as_ref().is_some_and(is_current) {
-        let mut search =
-            searches.lock().remove(&check.name).unwrap_or_else(|| search(daemon, symptom));
+        let waiting = searches.lock().remove(&check.name);
+        let waiting = waiting.filter(|(status, at, _)| {
+            *status == details.status && at.elapsed() < check.stale_after
+        });
+        let mut search = waiting.map_or_else(|| search(daemon, symptom), |(.., search)| search);
         let within = INVESTIGATE_WITHIN.min(check.stale_after / 2);
         let result = tokio::time::timeout(within, &mut search).await;
         match result.map(|ended| ended.map_err(|error| error.to_string()).flatten()) {
             Err(_elapsed) => {
                 details.is_searching = true;
-                searches.lock().insert(check.name.clone(), search);
+                searches
+                    .lock()
+                    .insert(check.name.clone(), (details.status, Instant::now(), search));
             }
             Ok(Ok(found)) => {
                 let (found_at, status) = (Instant::now(), details.status);
