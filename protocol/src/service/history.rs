@@ -88,6 +88,8 @@ pub enum Ending {
     WithDependency,
     /// Events were missed while it was down, and a stop may be among them.
     Unheard,
+    /// The same after [`Self::WithDependency`].
+    UnheardAfterFall,
 }
 
 /// Whether a full disk explains why the latest start of a database has failed.
@@ -187,12 +189,18 @@ impl ServiceHistory {
 
     /// The news that it has ended by itself doesn't replace what was learned later.
     pub fn record_ending(&mut self, ending: Ending) {
-        let is_known = matches!(
-            (self.ending, ending),
-            (Some(_), Ending::ByItself) | (Some(Ending::Stopped), Ending::Unheard)
-        );
-        if !is_known {
-            self.ending = Some(ending);
+        use Ending::{ByItself, Stopped, Unheard, UnheardAfterFall, WithDependency};
+        self.ending = match (self.ending, ending) {
+            (Some(_), ByItself) | (Some(Stopped), Unheard) => self.ending,
+            (Some(WithDependency | UnheardAfterFall), Unheard) => Some(UnheardAfterFall),
+            _ => Some(ending),
+        };
+    }
+
+    /// A service that has fallen looks like a stopped one, and someone may have stopped it while no agent ran.
+    pub fn record_agent_start(&mut self) {
+        if self.ending == Some(Ending::WithDependency) {
+            self.record_ending(Ending::Unheard);
         }
     }
 

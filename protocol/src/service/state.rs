@@ -80,6 +80,10 @@ impl Phase {
 }
 
 impl End {
+    pub fn is_intended(self) -> bool {
+        self.was_requested == Some(true) || self.exit == Exit::Clean
+    }
+
     /// Whether it has surely failed without anyone's wish. One run of a check is then enough.
     pub fn is_failure(self) -> bool {
         self.was_requested == Some(false) && self.exit != Exit::Clean
@@ -196,11 +200,7 @@ impl ServiceFacts {
             Purpose::NoRestart if !matches!(end.exit, Exit::Clean | Exit::TimedOut) => {
                 ServiceState::NoRestart
             }
-            _ if end.was_requested.max(history.was_stopped) == Some(true)
-                || end.exit == Exit::Clean =>
-            {
-                ServiceState::Stopped
-            }
+            _ if end.is_intended() || history.was_stopped == Some(true) => ServiceState::Stopped,
             _ if let Exit::WithDependency { is_back } = end.exit => match is_back {
                 _ if !history.was_seen_running => ServiceState::OldFailure,
                 true => ServiceState::Crashed,

@@ -38,8 +38,8 @@ async fn judge(
     let history = record(facts, &state).await?;
     let (crash_loop, has_ended) =
         (history.crash_loop(uptime()), state.is_down() && !state.has_job());
-    let is_failure = state.final_end_after(history.ending).is_some_and(End::is_failure)
-        && history.was_stopped != Some(true);
+    let end = state.final_end_after(history.ending);
+    let is_failure = end.is_some_and(End::is_failure) && history.was_stopped != Some(true);
     if let Some(found) = crash_loop.filter(|_| !has_ended) {
         *has_failed = true;
         let verdict = if found == CrashLoop::OnTrial { Verdict::Warn } else { Verdict::Fail };
@@ -57,7 +57,7 @@ async fn judge(
         between_runs(facts, name, &timers).await?
     } else {
         let mut run = of_state(name, &state);
-        let is_idle = is_inactive && only_failed && !is_failure;
+        let is_idle = is_inactive && only_failed && end.is_none_or(End::is_intended);
         // A job may run for hours. But if it has failed, the next start doesn't end the problem.
         let is_busy =
             run.verdict == Verdict::Warn && (only_failed || !timers.is_empty()) && !*has_failed;

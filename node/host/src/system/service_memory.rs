@@ -156,6 +156,7 @@ impl ServiceMemory {
         if stored.boot != boot.trim() || boot.is_empty() {
             stored.services.values_mut().for_each(|history| *history = history.after_reboot());
         }
+        stored.services.values_mut().for_each(ServiceHistory::record_agent_start);
         *self.stored.lock() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
     }
 

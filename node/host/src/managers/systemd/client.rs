@@ -29,6 +29,9 @@ const LOAD_WITHIN: Duration = Duration::from_secs(120);
 const UNIT_KEPT: Duration = Duration::from_secs(600);
 const LIST_KEPT: Duration = Duration::from_secs(120);
 
+/// One `daemon-reexec` can take two tries.
+const READ_TRIES: u32 = 5;
+
 /// dbus-daemon allows 128 calls without an answer.
 const CALLS_MAX: usize = 64;
 const EVENTS_MAX: usize = 256;
@@ -261,10 +264,13 @@ impl Systemd {
         message: Message,
         parse: Parse<T>,
     ) -> Result<T, SystemdError> {
-        match self.call(message.clone(), ANSWER_WITHIN, parse).await {
-            Err(SystemdError::Lost) => self.call(message, ANSWER_WITHIN, parse).await,
-            result => result,
+        for _ in 0..READ_TRIES {
+            match self.call(message.clone(), ANSWER_WITHIN, parse).await {
+                Err(SystemdError::Lost) => {}
+                result => return result,
+            }
         }
+        Err(SystemdError::Lost)
     }
 
     async fn call<T: Send + 'static>(

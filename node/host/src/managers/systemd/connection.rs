@@ -73,6 +73,10 @@ impl Connection {
         while !self.calls.is_closed() {
             match Bus::connect(&self.socket).await {
                 Ok(bus) => {
+                    // The facts behind an order that has waited may no longer be true.
+                    if lost_at.is_some() {
+                        self.refuse_calls(&SystemdError::Lost);
+                    }
                     self.cache.lock().endings.listen_from(uptime());
                     let Err(error) = self.serve(bus).await else { return };
                     tracing::info!(%error, "will connect to systemd again");
@@ -80,15 +84,17 @@ impl Connection {
                     lost_at = Some(Instant::now());
                 }
                 Err(_) if lost_at.is_some_and(|at| at.elapsed() < RETURNS_WITHIN) => {}
-                Err(error) => {
-                    while let Ok((_, on_answer)) = self.calls.try_recv() {
-                        on_answer(Err(error.clone()), &mut self.cache.lock());
-                    }
-                }
+                Err(error) => self.refuse_calls(&error),
             }
             // The next call starts a new task.
             let Some(lost_at) = lost_at else { return };
             tokio::time::sleep((lost_at.elapsed() / PAUSE_PARTS).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        }
+    }
+
+    fn refuse_calls(&mut self, error: &SystemdError) {
+        while let Ok((_, on_answer)) = self.calls.try_recv() {
+            on_answer(Err(error.clone()), &mut self.cache.lock());
         }
     }
 
@@ -159,7 +165,8 @@ impl Connection {
                     received.arguments()?;
                 cache.units.remove(&unit);
                 cache.list = None;
-                if cache.endings.record_job_end(&unit, job, &result) {
+                for unit in cache.endings.record_job_end(&unit, job, &result) {
+                    cache.units.remove(&unit);
                     self.announce(Event::Ended(unit));
                 }
                 self.announce(Event::JobEnded { job, result });

@@ -102,13 +102,7 @@ impl Endings {
             heard.has_pulled_others = true;
             concerned.extend(self.pull_down(name, state.active_exit));
         } else if state.active_state == ActiveState::Active {
-            let waits = |other: &Heard| {
-                other.ending == Some(Ending::WithDependency)
-                    && other.stops_with.iter().any(|it| it == name)
-            };
-            concerned.extend(
-                self.units.iter().filter(|(_, it)| waits(it)).map(|(name, _)| name.clone()),
-            );
+            concerned.extend(self.fallen_with(name));
         }
         concerned
     }
@@ -120,17 +114,40 @@ impl Endings {
         }
     }
 
-    /// Returns whether that tells something about the end of the unit.
-    pub(super) fn record_job_end(&mut self, name: &str, job: u32, result: &str) -> bool {
-        let own = self.units.get_mut(name).filter(|heard| heard.job.number == job && heard.is_down);
-        let Some(heard) = own else { return false };
+    /// Returns the units about whose end that tells something.
+    pub(super) fn record_job_end(&mut self, name: &str, job: u32, result: &str) -> Vec<String> {
+        let own = self.units.get_mut(name).filter(|heard| heard.job.number == job);
+        let Some(heard) = own else { return Vec::new() };
         let HeardJob { is_late, is_repeated, .. } = heard.job;
-        heard.ending = Some(match result {
-            "done" if is_late || is_repeated || !heard.is_pulled_down => Ending::Stopped,
-            "done" | "dependency" if !is_late => Ending::WithDependency,
-            _ => return false,
-        });
-        true
+        // Only one job belongs to the fall.
+        let is_pulled_down = std::mem::take(&mut heard.is_pulled_down);
+        match result {
+            _ if !heard.is_down => Vec::new(),
+            "done" if is_late || is_repeated || !is_pulled_down => self.record_stop(name),
+            "done" | "dependency" if !is_late => {
+                heard.ending = Some(Ending::WithDependency);
+                vec![name.to_owned()]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The stop would also have reached the units that have fallen before. systemd makes no job for those.
+    fn record_stop(&mut self, name: &str) -> Vec<String> {
+        let (mut open, mut stopped) = (vec![name.to_owned()], Vec::new());
+        while let Some(name) = open.pop() {
+            self.entry(&name).ending = Some(Ending::Stopped);
+            open.extend(self.fallen_with(&name));
+            stopped.push(name);
+        }
+        stopped
+    }
+
+    fn fallen_with(&self, name: &str) -> impl Iterator<Item = String> {
+        let fallen = self.units.iter().filter(|(_, it)| it.ending == Some(Ending::WithDependency));
+        fallen
+            .filter(move |(_, it)| it.stops_with.iter().any(|it| it == name))
+            .map(|(name, _)| name.clone())
     }
 
     /// Marks the units that systemd stops because this one has failed. Returns those that are down already.
@@ -204,7 +221,7 @@ mod tests {
                     endings.record_missed_job();
                 }
                 "merged" => endings.record_job_state(unit.job.0, false),
-                "nop" => assert!(!endings.record_job_end(name, number, "done")),
+                "nop" => assert!(endings.record_job_end(name, number, "done").is_empty()),
                 result => _ = endings.record_job_end(name, std::mem::take(&mut unit.job.0), result),
             }
             endings.record_result(name, unit.result);
@@ -240,6 +257,11 @@ mod tests {
             (format!("db fails, {stops}, web job, web done"), [ByItself, WithDependency, Stopped]),
             (
                 format!("db fails, {}", stops.replace("app job", "web merged, app job")),
+                [ByItself, WithDependency, Stopped],
+            ),
+            (format!("db fails, {stops}, db job, db done"), [Stopped; 3]),
+            (
+                format!("db fails, web job, web canceled, {stops}"),
                 [ByItself, WithDependency, Stopped],
             ),
             (format!("{stops}, db fails"), [ByItself, Stopped, Stopped]),

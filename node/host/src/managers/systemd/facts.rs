@@ -80,7 +80,13 @@ impl UnitState {
             _ if ending == Some(Ending::WithDependency) && is_service() => {
                 Exit::WithDependency { is_back: !lacks_dependency }
             }
-            _ if is_stray && ending == Some(Ending::ByItself) && is_service() => Exit::Signal,
+            _ if ending == Some(Ending::UnheardAfterFall) && is_service() => Exit::Unknown,
+            _ if is_stray
+                && matches!(ending, Some(Ending::ByItself | Ending::Unheard))
+                && is_service() =>
+            {
+                Exit::Signal
+            }
             _ if self.active_state == ActiveState::Inactive => Exit::Clean,
             _ if is_forced => Exit::Signal,
             _ if !has_started => Exit::Error,
@@ -100,6 +106,7 @@ impl UnitState {
                 Some(Ending::WithDependency) => Some(false),
                 Some(Ending::ByItself) => Some(exit == Exit::TimedOut),
                 Some(Ending::Unheard) => looks_requested.then_some(true),
+                Some(Ending::UnheardAfterFall) => None,
                 None => Some(looks_requested),
             },
             exit,
@@ -154,6 +161,24 @@ impl UnitState {
 mod tests {
     use super::*;
     use protocol::service::{ServiceHistory, ServiceState::*};
+
+    #[test]
+    fn fall_is_neither_started_nor_forgotten_after_a_restart_of_the_agent() {
+        let text = "Id=a.service ActiveState=inactive InvocationID=01 UnitFileState=enabled ActiveExitTimestampMonotonic=9";
+        let unit = super::super::systemctl::parse(&text.replace(' ', "\n")).unwrap();
+        let state = |history: &ServiceHistory| {
+            unit.facts(Surroundings { ending: history.ending, ..Surroundings::default() })
+                .state(history, Duration::ZERO)
+        };
+        let mut history = ServiceHistory::default();
+        history.was_seen_running = true;
+        history.record_ending(Ending::WithDependency);
+        assert_eq!(state(&history), Crashed);
+        history.record_agent_start();
+        assert_eq!(state(&history), UnknownEnd);
+        history.record_ending(Ending::Stopped);
+        assert_eq!(state(&history), Stopped);
+    }
 
     #[test]
     fn reports_of_systemd_get_their_states() {

@@ -216,6 +216,7 @@ impl UnitService {
                 around.missing_unit = Some(name.clone());
             } else if bound.contains(&name)
                 && other.r#type != "oneshot"
+                && !matches!(other.ending, Some(Ending::Stopped | Ending::Unheard))
                 && other.active_exit >= state.active_exit
             {
                 self.companions.push(name.clone());
