@@ -12,6 +12,8 @@ from .hosts import limit_processors
 # An admin waits this long for a command.
 PATIENCE = 45
 BUSY_SHARE, STARVED_SHARE = 0.3, 0.001
+# With that share, they are ten loops for each core.
+BUSY_LOOPS = 3
 
 
 def pid_of(host, action):
@@ -68,7 +70,7 @@ def rush(_host, action, clients):
 def make_busy(host):
     """The host gets a small share of a processor, and a job takes what it can. So other rounds don't suffer."""
     limit_processors(host.cgroup(), BUSY_SHARE)
-    host.run("systemd-run -q -u monthly-report sh -c 'while :; do :; done'")
+    host.run(f"systemd-run -q -u monthly-report sh -c '{'while :; do :; done & ' * BUSY_LOOPS}wait'")
 
 
 ALL = {one.__name__: one for one in [script, signal, starve, limit_descriptors, limit_memory, power_off, unplug, rush]}

@@ -60,8 +60,8 @@ def workplace(binary):
 class Installation:
     """The saved disks of a site, from which its rounds start."""
 
-    def __init__(self, folder, stack, layers, number):
-        self.folder, self.stack, self.number = folder, stack, number
+    def __init__(self, folder, stack, layers, number, is_busy=False):
+        self.folder, self.stack, self.number, self.is_busy = folder, stack, number, is_busy
         self.disks = folder / f"{stack.name}-{number}"
         self.order = {"stack": str(stack.path), "number": number, "disks": str(self.disks), "layers": [str(folder / "agent"), *map(str, layers)]}
         self.world = None
@@ -92,6 +92,7 @@ class Installation:
         if played.void:
             return played
         plan = Generator(played.seed, Site(self.stack, self.number), self.world).plan()
+        plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.is_busy)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             twin = pool.submit(self.side, plan, None)
             played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", decisions=decisions), twin.result()
@@ -101,7 +102,7 @@ class Installation:
         return played
 
 
-def play_all(binary, wanted, results):
+def play_all(binary, wanted, results, is_busy):
     """`wanted` has the seed, the stack and the command of each round. Yields each round when it is over."""
     if os.geteuid() != 0:
         raise Wrong("the hosts need root")
@@ -109,7 +110,7 @@ def play_all(binary, wanted, results):
         raise Wrong(f"{', '.join(missing)} can't be found; install systemd-container, debootstrap, iproute2, procps and zstd")
     layers = {stack.name: stack.layers() for _, stack, _ in wanted}
     with workplace(binary) as folder:
-        waiting = {Installation(folder, stack, layers[stack.name], number): collections.deque(group)
+        waiting = {Installation(folder, stack, layers[stack.name], number, is_busy): collections.deque(group)
                    for (number, stack), group in itertools.groupby(wanted, lambda one: (site_number(one[0]), one[1]))}
         pool = concurrent.futures.ThreadPoolExecutor(len(wanted) + len(waiting) or 1)
         try:

@@ -66,13 +66,14 @@ class Faults:
 
     def exhaustion(self):
         """Small processes take all memory, so the agent is the largest. It must survive, and pass none of its protection on."""
-        self.host.run("""echo 'check = [{ name = "score", command = "cat /proc/self/oom_score_adj >/run/score" }]' >/run/score.toml
+        self.host.run("""echo 'check = [{ name = "score", every = "10s", command = "(sleep 1; cat /proc/self/oom_score_adj) >>/run/score" }]' >/run/score.toml
             hearten apply /run/score.toml; until test -s /run/score; do sleep 1; done""")
         pid = self.host.run("systemctl show -P MainPID hearten").strip()
         self.host.run("""systemd-run -q --unit hogs -p OOMPolicy=continue -p TasksMax=infinity sh -c \
             'for n in $(seq 70); do dd if=/dev/zero bs=16M count=1 | sleep 999 & done; wait'""")
         wait_for("the OOM killer", lambda: self.host.succeeds("dmesg | grep 'Killed process .*(dd)'"), WITHIN, pause=3)
-        found = self.host.attempt(f"systemctl stop hogs; cat /run/score /proc/{pid}/oom_score_adj; grep VmLck /proc/{pid}/status").stdout
+        found = self.host.attempt(f"""systemctl stop hogs; sort -u /run/score; cat /proc/{pid}/oom_score_adj && grep VmLck /proc/{pid}/status ||
+            journalctl -q -o cat -u hearten -n 25""").stdout
         self.settle()
         return re.match(r"0\s+-900\s+VmLck:\s+[1-9]", found), f"the scores of a check and of the agent: {found}"
 
