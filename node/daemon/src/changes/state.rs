@@ -13,14 +13,16 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
     pub(super) checks: parking_lot::Mutex<BTreeMap<Name, Known>>,
-    /// The search for each check that has outlasted a run, with the state and the time of that run.
-    pub(super) searches:
-        parking_lot::Mutex<BTreeMap<Name, (Option<ServiceStatus>, Instant, Search)>>,
+    /// The search for each check that has outlasted a run.
+    pub(super) searches: parking_lot::Mutex<BTreeMap<Name, SlowSearch>>,
     /// When each incident was last investigated. It stays locked during an investigation.
     pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
     /// The open incidents for which an undo has begun to write files.
     pub(super) restoring: parking_lot::Mutex<BTreeSet<IncidentId>>,
 }
+
+/// With the state and the time of the run that it has outlasted.
+type SlowSearch = (Option<ServiceStatus>, Instant, Search);
 
 pub(super) type Search = tokio_util::task::AbortOnDropHandle<Result<Explanation, String>>;
 
