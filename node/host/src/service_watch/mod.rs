@@ -276,6 +276,7 @@ impl Sources {
                 _ = look_for_stops => exits::end_of(&process).await,
             }
         }
+        engines::quadlets::record_waiting_stop(&self.facts, &running.details).await;
         let crashed = async {
             while find().await.is_ok_and(|one| {
                 one.details.state.status == "running" && one.details.state.pid == pid

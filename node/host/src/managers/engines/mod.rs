@@ -10,7 +10,7 @@ mod client;
 mod container;
 mod events;
 mod podman_socket;
-pub(super) mod quadlets;
+pub(crate) mod quadlets;
 pub(crate) mod service;
 
 pub use client::ContainerError;

@@ -6,7 +6,7 @@
 use super::answers::Details;
 use crate::{
     managers::systemd::journal,
-    system::{Facts, service_memory::uptime},
+    system::{Facts, processes::Process, service_memory::uptime},
 };
 use protocol::service::{Ending, ServiceRun};
 use serde::Deserialize;
@@ -27,6 +27,29 @@ pub(super) fn record_stopping(facts: &Facts, details: &Details) {
     if let Some(unit) = details.label(UNIT) {
         facts.services().update(unit, |history| history.was_stopped = Some(true));
     }
+}
+
+/// Call this right after the end of a container. The command that has stopped it still waits for that end.
+pub(crate) async fn record_waiting_stop(facts: &Facts, details: &Details) {
+    if details.label(UNIT).is_none() {
+        return;
+    }
+    facts.forget();
+    let stops = |one: &Process| {
+        one.uid == 0
+            && one.name == "podman"
+            && is_stop(&one.command, details.name.trim_start_matches('/'), &details.id)
+    };
+    if facts.processes().await.iter().flatten().any(stops) {
+        record_stopping(facts, details);
+    }
+}
+
+fn is_stop(command: &str, name: &str, id: &str) -> bool {
+    // A shorter number is the time limit.
+    let is_id = |word: &str| word.len() > 3 && id.starts_with(word);
+    let mut arguments = command.split(' ').skip_while(|word| *word != "stop").skip(1);
+    arguments.any(|word| [name, "-a", "--all"].contains(&word) || is_id(word))
 }
 
 /// Reads the events of a unit that has failed, once for each run.
@@ -83,6 +106,21 @@ fn was_stopped(unit: &str, mut events: Vec<Logged>) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stop_of_another_container_is_no_stop() {
+        let stops = |command| is_stop(command, "shop", "10ab77");
+        assert!(
+            ["podman stop shop", "podman container stop -a", "podman stop 10ab"]
+                .into_iter()
+                .all(stops)
+        );
+        assert!(
+            !["podman stop -t 10 shop-2", "podman exec shop stop", "podman ps -a"]
+                .into_iter()
+                .any(stops)
+        );
+    }
 
     #[test]
     fn author_of_an_event_tells_a_stop_from_a_crash() {
