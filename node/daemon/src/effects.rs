@@ -176,7 +176,7 @@ async fn result_of(daemon: &Arc<Daemon>, output: Output) -> Option<Input> {
                 choosing,
                 crate::notifications::causes::add_to_message(daemon, &notifier, &mut message)
             );
-            url.iter().for_each(|url| message.link_to(url));
+            url.iter().for_each(|url| message.render_with_link(url, &notifier));
             let (incident, notice) = (message.incident, message.notice);
             let result =
                 Box::pin(crate::notifications::couriers::send(daemon, &notifier, &message)).await;

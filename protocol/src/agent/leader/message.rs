@@ -18,11 +18,11 @@ pub(super) struct Message {
     /// The host and the problem.
     pub(super) title: String,
     pub(super) cause: String,
-    /// What the check has said. Begins with a punctuation mark or a space.
+    /// The words of the check. Begins with a punctuation mark or a space.
     pub(super) details: String,
-    /// What has changed, if that is not the cause.
+    /// The latest change, if that is not the cause.
     pub(super) hint: String,
-    /// Whom else it concerns. Like `attempts` and `closing`, it begins with a space.
+    /// The other hosts that it concerns. Like `attempts` and `closing`, it begins with a space.
     pub(super) reach: String,
     /// The words of the last step, if the cause is something else.
     pub(super) last_words: String,
@@ -31,10 +31,11 @@ pub(super) struct Message {
     pub(super) asked_step: String,
     pub(super) change: String,
     pub(super) closing: String,
+    pub(super) link: String,
 }
 
 impl Message {
-    fn parts(&mut self) -> [(&'static str, &mut String); 10] {
+    fn parts(&mut self) -> [(&'static str, &mut String); 11] {
         [
             (USUAL_TITLE, &mut self.title),
             (CAUSE, &mut self.cause),
@@ -46,6 +47,7 @@ impl Message {
             ("message asked step", &mut self.asked_step),
             ("message change", &mut self.change),
             ("message closing", &mut self.closing),
+            ("link", &mut self.link),
         ]
     }
 
@@ -58,6 +60,8 @@ impl Message {
         if message.details.is_empty() {
             let text = facts.get(USUAL_TEXT).map_or("", String::as_str);
             message.details = text.strip_prefix(&message.title)?.to_owned();
+            // That text has it already.
+            message.link.clear();
         }
         Some(message)
     }
@@ -85,6 +89,9 @@ impl Message {
             "\" waits for approval: `hearten approve {id}{change}` or `hearten deny {id}`."
         );
         let question = framed(" Step \"", &self.asked_step, &answers);
-        format!("{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{closing}")
+        let link = framed(" ", &self.link, "");
+        format!(
+            "{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{closing}{link}"
+        )
     }
 }

@@ -43,7 +43,16 @@ impl Notification {
         Message { hint: hint.to_owned(), ..message }.render(self, notifier);
     }
 
-    /// Links to the same page at another address.
+    /// Renders the message again, with a link to the same page at another address.
+    #[doc(hidden)]
+    pub fn render_with_link(&mut self, web_url: &str, notifier: &Notifier) {
+        if let Some(message) = Message::of(self).filter(|message| !message.link.is_empty()) {
+            let link = format!("{web_url}/incidents/{}", self.incident);
+            Message { link, ..message }.render(self, notifier);
+        }
+    }
+
+    /// Links to the same page at another address, for a caller that lacks the notifier.
     pub fn link_to(&mut self, web_url: &str) {
         let Some(old) = self.facts.get("link").cloned() else { return };
         let new = format!("{web_url}/incidents/{}", self.incident);

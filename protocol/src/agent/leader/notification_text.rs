@@ -106,9 +106,7 @@ impl AgentContext {
             parts.closing += &format!(" Owner: {owner}.");
         }
         if let Some(url) = self.ledger.settings().web_url {
-            let link = format!("{url}/incidents/{}", incident.id);
-            parts.closing += &format!(" {link}");
-            facts.insert("link".to_owned(), link);
+            parts.link = format!("{url}/incidents/{}", incident.id);
         }
         let other = |(incident, notice): &(&Incident, &Notice)| OtherNotice {
             incident: incident.id,
