@@ -42,7 +42,7 @@ class Round:
         return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
 
     def line(self):
-        text = f"{self.seed:<7}{self.stack:<12}{'' if self.void else self.verdict.truth:<10}{self.result():<23} "
+        text = f"{self.seed:<6} {self.stack:<12}{'' if self.void else self.verdict.truth:<10}{self.result():<23} "
         text += " ".join((self.void or str(Plan.of(self.plan))).split())[:400]
         return text if self.result() == "right" else f"{text}\n{'':7}{self.command}"
 
