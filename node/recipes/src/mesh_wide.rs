@@ -63,6 +63,7 @@ fn bind(check: &mut Table, recipe: &Recipe) {
         set(check, "listener", "*".into());
     }
     if !rule.without_program.is_empty() && check.remove("command").is_some() {
+        check.remove("exit_codes");
         for (key, value) in &rule.without_program {
             set(
                 check,

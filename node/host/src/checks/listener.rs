@@ -3,8 +3,9 @@
 use crate::{
     managers::systemd::UnitState,
     services::{listeners::UnitSockets, members, uptime},
-    system::Facts,
+    system::{Facts, sockets},
 };
+use node_disk::blocking::run_blocking;
 use protocol::{
     document::spec::{CheckSpec, EachSpec},
     service::Wakeups,
@@ -65,7 +66,11 @@ pub(super) async fn hangs(facts: &Facts, check: &CheckSpec, unit: &UnitState) ->
         .lines()
         .filter_map(|line| line.split_once("ctxt_switches:")?.1.trim().parse::<u64>().ok());
     let count = counts.sum();
-    count > 0 && facts.run_memory().lock::<Wakeups>(check).await.record(count, uptime())
+    let (proc, pid) = (facts.places().proc.clone(), unit.main_pid);
+    count > 0
+        && facts.run_memory().lock::<Wakeups>(check).await.record(count, uptime())
+        // Its clients or servers may have woken it up so far.
+        && run_blocking(move || sockets::has_address(&proc, pid)).await.is_ok_and(|has| !has)
 }
 
 /// Such units are watched even if they have no port.

@@ -144,6 +144,18 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
     String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
 }
 
+/// Whether a process has a socket with an address or a path of its own.
+pub(crate) fn has_address(proc: &Path, pid: i32) -> bool {
+    let table = fs::read(proc.join("net/unix")).unwrap_or_default();
+    let bound = |line: &str| {
+        let mut fields = line.split_ascii_whitespace().skip(6);
+        fields.next()?.parse().ok().filter(|_| fields.next().is_some())
+    };
+    let mut inodes = Vec::from_iter(String::from_utf8_lossy(&table).lines().filter_map(bound));
+    inodes.extend(read(proc).unwrap_or_default().iter().map(|one| one.inode));
+    is_held_by(proc, pid, &inodes)
+}
+
 /// The inodes of the sockets that a process has open.
 pub(crate) fn held_by(proc: &Path, pid: i32) -> impl Iterator<Item = u64> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();

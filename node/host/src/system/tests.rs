@@ -147,3 +147,26 @@ fn bad_line_hides_no_other_socket() {
     assert_eq!(found, [("listen", 53, 99), ("open", 53, 99)]);
     assert_eq!(sockets::listeners(proc.path()), [(all[0].clone(), 3)]);
 }
+
+#[test]
+fn client_of_the_log_has_no_address_but_a_server_has_one() {
+    use std::{
+        os::{fd::OwnedFd, unix::net::UnixDatagram},
+        process::Command,
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let server = UnixDatagram::bind(folder.path().join("log")).unwrap();
+    let client = UnixDatagram::unbound().unwrap();
+    client.connect(folder.path().join("log")).unwrap();
+    for (socket, expected) in [(client, false), (server, true)] {
+        let mut child =
+            Command::new("sleep").arg("60").stdin(OwnedFd::from(socket)).spawn().unwrap();
+        // The kernel can skip a socket while other tests change its table.
+        let is_right = (0..100).any(|_| {
+            sockets::has_address(Path::new("/proc"), child.id().cast_signed()) == expected
+        });
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(is_right, "{expected}");
+    }
+}
