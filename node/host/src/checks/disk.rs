@@ -52,7 +52,13 @@ pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) ->
         Ok(Usage::Measured { is_mount_point: false, .. } | Usage::Missing(_))
             if check.name.item().is_some() && !probe.mounted =>
         {
-            return CheckRun::new(Verdict::Pass, format!("{} is no longer mounted", probe.path));
+            // A container has no such file.
+            let fstab = tokio::fs::read("/etc/fstab").await.unwrap_or_default();
+            let is_missed =
+                mounts::is_permanent(&String::from_utf8_lossy(&fstab), Path::new(&probe.path));
+            let run = CheckRun::new(Verdict::Pass, format!("{} is no longer mounted", probe.path));
+            return run
+                .and(is_missed.then(|| (Verdict::Fail, "but /etc/fstab lists it".to_owned())));
         }
         Ok(Usage::Measured { is_mount_point: false, .. }) if probe.mounted => {
             return CheckRun::new(Verdict::Fail, format!("nothing is mounted on {}", probe.path));
@@ -76,4 +82,19 @@ pub(super) async fn probe(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) ->
     CheckRun::new(used.worse(inodes), text)
         .with(&probe.path, f64::from(space.used_percent), "%", limits_of(probe.used))
         .with("inodes", f64::from(space.inodes_percent), "%", limits_of(probe.inodes))
+        .and(abort_of(facts, check, probe).await)
+}
+
+async fn abort_of(facts: &Facts, check: &CheckSpec, probe: &DiskSpec) -> Option<(Verdict, String)> {
+    check.name.item().filter(|_| !probe.writable)?;
+    let (proc, point) = (facts.places().proc.clone(), PathBuf::from(&probe.path));
+    let look =
+        move |(): &mut ()| mounts::has_aborted(&proc, &point).map_err(|error| error.to_string());
+    match facts.run_memory().blocking(check, look).await {
+        Ok(false) => None,
+        Ok(true) => {
+            Some((Verdict::Fail, "but it is read-only after an error: see `dmesg`".to_owned()))
+        }
+        Err(why) => Some((Verdict::Unknown, why)),
+    }
 }

@@ -46,6 +46,8 @@ struct Mount {
     point: PathBuf,
     source: PathBuf,
     kind: String,
+    /// The options of this mount, and those of its file system.
+    options: [String; 2],
 }
 
 /// File systems that store nothing, or that are always full.
@@ -159,6 +161,40 @@ pub(super) fn usage(proc: &Path, path: &Path) -> Result<Usage, String> {
     })
 }
 
+/// Whether the kernel has ended all writes after an error. This call blocks, but writes nothing.
+pub(crate) fn has_aborted(proc: &Path, point: &Path) -> io::Result<bool> {
+    let (all, point) = (table(proc)?, meant(point));
+    let Some(mount) = all.iter().rfind(|mount| mount.point == point) else { return Ok(false) };
+    let has = |options: &str, wanted| options.split(',').any(|option| option == wanted);
+    // `mount -o remount,ro` also marks the mount of the host. The agent may have its own.
+    let is_intended = || {
+        let host = table_at(&proc.join("1")).unwrap_or_default();
+        has(&host.iter().rfind(|it| it.point == point).unwrap_or(mount).options[0], "ro")
+    };
+    // Some versions of ext4 and XFS only show it in their answers.
+    let fails = || {
+        mount.source.starts_with("/dev")
+            && rustix::fs::getxattr(&point, "user.hearten", &mut [0_u8; 1]) == Err(Errno::IO)
+    };
+    let own = &mount.options[1];
+    Ok(has(own, "emergency_ro")
+        || has(own, "shutdown")
+        || (has(own, "ro") && !is_intended())
+        || fails())
+}
+
+/// Whether the host mounts this at its boot.
+pub(crate) fn is_permanent(fstab: &str, point: &Path) -> bool {
+    fstab.lines().any(|line| match Vec::from_iter(line.split_whitespace())[..] {
+        [source, target, _, options, ..] => {
+            !source.starts_with('#')
+                && unescaped(target.as_bytes()) == point
+                && !options.split(',').any(|it| ["noauto", "x-systemd.automount"].contains(&it))
+        }
+        _ => false,
+    })
+}
+
 /// A folder on the file system of a path or a device.
 pub(crate) fn folder_of(proc: &Path, path: &Path) -> io::Result<PathBuf> {
     let path = &meant(path);
@@ -204,8 +240,12 @@ fn mount_point(proc: &Path, device: &Path, number: u64) -> io::Result<Option<Pat
     Ok(visible.map(|(_, mount)| mount.point.clone()))
 }
 
-/// The parser of procfs needs UTF-8, and does not decode the escapes in paths.
 fn table(proc: &Path) -> io::Result<Vec<Mount>> {
+    table_at(&proc.join("self"))
+}
+
+/// The parser of procfs needs UTF-8, and does not decode the escapes in paths.
+fn table_at(process: &Path) -> io::Result<Vec<Mount>> {
     let mount = |line: &[u8]| {
         let fields: Vec<&[u8]> = line.split(|byte| *byte == b' ').collect();
         let source = fields.iter().skip_while(|field| **field != b"-").nth(2)?;
@@ -214,11 +254,13 @@ fn table(proc: &Path) -> io::Result<Vec<Mount>> {
         Some(Mount {
             kind: String::from_utf8_lossy(kind).into_owned(),
             device,
+            options: [fields.get(5)?, fields.last()?]
+                .map(|it| String::from_utf8_lossy(it).into_owned()),
             point: unescaped(fields.get(4)?),
             source: unescaped(source),
         })
     };
-    Ok(fs::read(proc.join("self/mountinfo"))?
+    Ok(fs::read(process.join("mountinfo"))?
         .split(|byte| *byte == b'\n')
         .filter_map(mount)
         .collect())

@@ -170,3 +170,31 @@ fn client_of_the_log_has_no_address_but_a_server_has_one() {
         assert!(is_right, "{expected}");
     }
 }
+
+#[test]
+fn file_system_that_has_aborted_is_told_from_one_that_is_mounted_read_only() {
+    let proc = tempfile::tempdir().unwrap();
+    fs::create_dir(proc.path().join("self")).unwrap();
+    for (mount, own, expected) in [
+        ("rw", "rw,errors=remount-ro", false),
+        ("ro", "ro", false),
+        ("rw", "ro", true),
+        ("rw", "rw,abort,emergency_ro", true),
+    ] {
+        let line = format!("9 1 7:0 / /data {mount},relatime - ext4 image {own}\n");
+        fs::write(proc.path().join("self/mountinfo"), &line).unwrap();
+        assert_eq!(
+            mounts::has_aborted(proc.path(), Path::new("/data")).unwrap(),
+            expected,
+            "{line}"
+        );
+    }
+}
+
+#[test]
+fn only_a_volume_of_the_boot_is_permanent() {
+    let fstab = "a /my\\040data/ ext4 nofail\n#b /old ext4 defaults\nc /usb vfat user,noauto";
+    let found =
+        ["/my data", "/old", "/usb"].map(|point| mounts::is_permanent(fstab, Path::new(point)));
+    assert_eq!(found, [true, false, false]);
+}
