@@ -1,7 +1,12 @@
 //! The virtual hosts of Apache, and its main server on the ports that have none.
 
-use super::files::{Files, Port, WrittenSite, backends, host_name, words};
-use std::path::{Path, PathBuf};
+use super::files::{
+    DEPTH_MAX, Files, NO_SINGLE_NAME, Port, WrittenSite, backends, host_name, words,
+};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     let mut root = main.parent().unwrap_or(main).to_owned();
@@ -20,7 +25,7 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     });
     let (mut server, mut hosts, mut is_inside) =
         (WrittenSite::default(), Vec::<WrittenSite>::new(), false);
-    for line in &lines {
+    for line in &expanded(&lines, &mut Definitions::default(), 0) {
         let words = words(line.trim_end().trim_end_matches('>'));
         let Some((key, values)) = words.split_first() else { continue };
         let site = hosts.last_mut().filter(|_| is_inside).unwrap_or(&mut server);
@@ -42,7 +47,16 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             }
             ("servername", [name]) => {
                 site.name =
-                    name.rsplit("://").next().and_then(|name| host_name(name.split(':').next()?))
+                    name.rsplit("://").next().and_then(|name| host_name(name.split(':').next()?));
+                if site.name.is_none() && is_inside {
+                    files.skip(name, NO_SINGLE_NAME);
+                }
+            }
+            ("serveralias", [name, ..]) if site.name.is_none() => {
+                site.name = host_name(name);
+                if site.name.is_none() {
+                    files.skip(name, NO_SINGLE_NAME);
+                }
             }
             ("sslengine", [on]) => {
                 site.ports.iter_mut().for_each(|port| port.has_tls = on.eq_ignore_ascii_case("on"))
@@ -63,6 +77,60 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     }
     hosts.push(server);
     hosts
+}
+
+/// A macro can use itself.
+const LINES_MAX: usize = 200_000;
+
+#[derive(Default)]
+struct Definitions {
+    variables: BTreeMap<String, String>,
+    /// The parameters and the lines of each macro.
+    macros: BTreeMap<String, (Vec<String>, Vec<String>)>,
+    lines_read: usize,
+}
+
+/// Carries out `Define`, and the `Use` of mod_macro.
+fn expanded(lines: &[String], known: &mut Definitions, depth: usize) -> Vec<String> {
+    known.lines_read += lines.len();
+    let (mut all, mut lines) = (Vec::new(), lines.iter());
+    while let Some(line) = lines.next() {
+        let line = known
+            .variables
+            .iter()
+            .fold(line.clone(), |line, (name, value)| line.replace(name, value));
+        let words = words(line.trim_end().trim_end_matches('>'));
+        match (words.first().map(|key| key.to_ascii_lowercase()).as_deref(), &words[..]) {
+            (Some("define"), [_, name, value]) => {
+                drop(known.variables.insert(format!("${{{name}}}"), (*value).to_owned()))
+            }
+            (Some("<macro"), [_, name, parameters @ ..]) => {
+                let body =
+                    lines.by_ref().take_while(|line| !line.trim().eq_ignore_ascii_case("</macro>"));
+                let parameters = parameters.iter().copied().map(str::to_owned).collect();
+                known
+                    .macros
+                    .insert(name.to_ascii_lowercase(), (parameters, body.cloned().collect()));
+            }
+            (Some("use"), [_, name, values @ ..])
+                if depth < DEPTH_MAX && known.lines_read < LINES_MAX =>
+            {
+                let Some((parameters, body)) = known.macros.get(&name.to_ascii_lowercase()) else {
+                    continue;
+                };
+                let mut pairs = Vec::from_iter(parameters.iter().zip(values));
+                pairs.sort_by_key(|(parameter, _)| std::cmp::Reverse(parameter.len()));
+                let fill = |line: &String| {
+                    pairs.iter().fold(line.clone(), |line, (parameter, value)| {
+                        line.replace(*parameter, value)
+                    })
+                };
+                all.extend(expanded(&Vec::from_iter(body.iter().map(fill)), known, depth + 1));
+            }
+            _ => all.push(line),
+        }
+    }
+    all
 }
 
 /// Debian sets this variable outside of the configuration.

@@ -22,6 +22,16 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             [] => continue,
             ["http_port", number] => http_port = number.parse().unwrap_or(http_port),
             ["https_port", number] => https_port = number.parse().unwrap_or(https_port),
+            ["import", name, arguments @ ..]
+                if nesting == 0
+                    && (sites.is_empty() || lines.iter().any(|it| it.trim() == "}")) =>
+            {
+                // Further arguments can be passwords.
+                let first =
+                    arguments.first().filter(|it| it.contains('.') && site(it, [0, 0]).is_some());
+                files.skip(first.unwrap_or(name), &format!("it comes from the import of {name}"));
+                continue;
+            }
             ["import", ..] => continue,
             ["reverse_proxy" | "php_fastcgi" | "to", arguments @ ..] => {
                 sites[first_of_block..]

@@ -16,7 +16,9 @@ pub(super) const DEPTH_MAX: usize = 8;
 const FILES_MAX: usize = 5_000;
 const BYTES_MAX: u64 = 4 << 20;
 const LINKS_MAX: usize = 40;
-const PROBLEMS_MAX: usize = 10;
+const PROBLEMS_MAX: usize = 50;
+
+pub(super) const NO_SINGLE_NAME: &str = "it is no single name";
 
 /// A site as its configuration has it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -60,7 +62,7 @@ impl Port {
 /// `None` for a pattern, a variable, an IP address, and the placeholder `_`.
 pub(super) fn host_name(text: &str) -> Option<String> {
     let is_label = |label: &str| {
-        !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+        !label.is_empty() && label.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c))
     };
     let text = text.trim_matches('.');
     let is_name =
@@ -114,9 +116,15 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn complain(&mut self, problem: String) {
-        if self.problems.len() < PROBLEMS_MAX && !self.problems.contains(&problem) {
+        let is_full = self.problems.len() >= PROBLEMS_MAX;
+        let problem = if is_full { "further parts are left out".to_owned() } else { problem };
+        if !self.problems.contains(&problem) {
             self.problems.push(problem);
         }
+    }
+
+    pub(super) fn skip(&mut self, what: &str, why: &str) {
+        self.complain(format!("{what} is not asked, because {why}"));
     }
 
     /// The text of each file that a path, a folder or a pattern names.

@@ -1,6 +1,6 @@
 //! The frontends of HAProxy in the mode `http`. Any other port may not speak HTTP.
 
-use super::files::{Files, Port, WrittenSite, backends, host_name, words};
+use super::files::{Files, NO_SINGLE_NAME, Port, WrittenSite, backends, host_name, words};
 use std::path::Path;
 
 const SECTIONS: [&str; 14] = [
@@ -53,7 +53,7 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
                 addresses.filter_map(|address| Port::parse(address, words.contains(&"ssl"))),
             );
         }
-        let named = section.iter().filter_map(|words| {
+        let name_in = |words: &Vec<&str>| {
             let at = words
                 .iter()
                 .position(|word| HOST_HEADERS.contains(&word.to_ascii_lowercase().as_str()))?;
@@ -62,9 +62,23 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
                     .iter()
                     .find(|word| word.contains('.') && !word.starts_with(['-', '.']))?,
             )
-        });
+        };
+        for words in with("acl").chain(with("use_backend")).filter(|words| name_in(words).is_none())
+        {
+            let is_about_name =
+                |word: &&str| word.to_ascii_lowercase().contains("(host)") || word.contains("_sni");
+            if let Some(at) = words.iter().position(is_about_name) {
+                let rule = words[at..].split(|word| *word == "}").next().unwrap_or_default();
+                files.skip(&rule.join(" "), NO_SINGLE_NAME);
+            }
+        }
+        let named = section.iter().filter_map(name_in);
         // Without a backend for other names, it answers them with 503.
-        let takes_all = with("default_backend").chain(with("server")).next().is_some();
+        let takes_all = with("default_backend").chain(with("server")).next().is_some()
+            || with("use_backend").any(|words| words.len() == 2 && !words[1].contains('%'));
+        if !takes_all && named.clone().next().is_none() && with("use_backend").next().is_some() {
+            files.skip(&section[0].join(" "), "it has no backend for a plain name");
+        }
         let names = named.map(Some).chain(takes_all.then_some(None));
         let used = Vec::from_iter(
             with("default_backend").chain(with("use_backend")).filter_map(|words| words.get(1)),

@@ -145,6 +145,11 @@ impl Sites {
     fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
         let mut urls = BTreeSet::from_iter(self.sites.iter().map(|site| site.url.clone()));
         for WrittenSite { name, ports, mut error_log, backends } in written {
+            let is_closed =
+                ports.iter().map(|it| sockets.local_address(it.ip, it.number).is_none()).min();
+            if let (Some(name), Some(true)) = (&name, is_closed) {
+                self.problems.push(format!("sites of {unit}: {name} is not asked, because its address is not open on this host"));
+            }
             for port in ports {
                 let Some(address) = sockets.local_address(port.ip, port.number) else { continue };
                 let url = port.url(name.as_deref().unwrap_or("localhost"));

@@ -1,6 +1,6 @@
 //! The `server` blocks of nginx.
 
-use super::files::{Files, Port, WrittenSite, backends, host_name};
+use super::files::{Files, NO_SINGLE_NAME, Port, WrittenSite, backends, host_name};
 use crate::managers::systemd::activation::Target;
 use std::{
     iter::Peekable,
@@ -38,7 +38,27 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
                 "port {number} is not asked, because it expects the PROXY protocol"
             ));
         }
-        for server in servers().filter(|server| !refuses_all(&server.block)) {
+        for server in servers() {
+            let names = || {
+                arguments(&server.block, "server_name")
+                    .flatten()
+                    .filter(|name| !["", "_"].contains(&name.as_str()))
+            };
+            let name = names().find_map(|name| host_name(name));
+            let is_unix = |words: &[String]| port(words).is_none();
+            let why = if refuses_all(&server.block) {
+                Some("it refuses all requests")
+            } else if arguments(&server.block, "listen").map(is_unix).min() == Some(true) {
+                Some("it has no TCP port")
+            } else {
+                name.is_none().then_some(NO_SINGLE_NAME)
+            };
+            if let Some((first, why)) = names().next().zip(why) {
+                files.skip(first, why);
+            }
+            if refuses_all(&server.block) {
+                continue;
+            }
             let mut ports: Vec<Port> =
                 arguments(&server.block, "listen").filter_map(port).collect();
             if arguments(&server.block, "listen").next().is_none() {
@@ -49,8 +69,6 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             ports
                 .iter_mut()
                 .for_each(|port| port.has_tls = has_tls || secured.contains(&port.number));
-            let name =
-                arguments(&server.block, "server_name").flatten().find_map(|name| host_name(name));
             let logs = [&server.block, &http.block, &top]
                 .into_iter()
                 .flat_map(|block| arguments(block, "error_log"));

@@ -193,3 +193,45 @@ fn site_knows_where_its_first_page_comes_from() {
         assert_eq!(read(&mut Files::default(), &path)[0].backends, [Target::Unix("/run/app.sock".into())], "{server}");
     }
 }
+
+#[test]
+fn each_site_is_asked_or_named() {
+    for (server, text, asked, named) in [
+        (
+            "nginx",
+            "http { server { server_name my_shop.example; } server { listen 81; server_name git.*; } }",
+            "http://my_shop.example http://localhost:81",
+            "git.*",
+        ),
+        (
+            "nginx",
+            "http { server { listen unix:/a; server_name a; } server { server_name b; return 410; } }",
+            "",
+            "a|b",
+        ),
+        (
+            "apache2",
+            "Define D example\n<Macro Site $n>\n<VirtualHost *:80>\nServerName $n.${D}\n</VirtualHost>\n</Macro>\nUse Site a\nuse site b",
+            "http://a.example http://b.example",
+            "",
+        ),
+        (
+            "apache2",
+            "<VirtualHost *:80>\nServerName ${UNSET}\n</VirtualHost>",
+            "http://localhost",
+            "${UNSET}",
+        ),
+        ("caddy", "(site) {\n{args.0} {\n}\n}\nimport site a.example secret", "", "a.example"),
+        (
+            "haproxy",
+            "frontend a\nmode http\nbind :81\nuse_backend b if { hdr_beg(host) -i blog. }\nuse_backend b",
+            "http://localhost:81",
+            "hdr_beg(host) -i blog.",
+        ),
+    ] {
+        let (urls, problems) = read(server, &[("main", text)]);
+        let subjects =
+            Vec::from_iter(problems.iter().filter_map(|it| it.split(" is not asked").next()));
+        assert_eq!([urls.join(" "), subjects.join("|")], [asked, named], "{text}");
+    }
+}
