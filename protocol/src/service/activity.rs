@@ -4,7 +4,7 @@ use super::state::ServiceState;
 use std::time::Duration;
 
 /// Timers of an idle server use less than this part of a core.
-const IDLE_PARTS: u32 = 200;
+pub(super) const IDLE_PARTS: u32 = 200;
 
 /// A server may open its socket this long before it serves.
 const WARMS_UP_FOR: Duration = Duration::from_secs(30);

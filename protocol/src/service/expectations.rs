@@ -1,6 +1,6 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
-use super::{ports::KnownPorts, site::SiteHistory};
+use super::{ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
 use crate::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -20,6 +20,9 @@ pub struct Expectations {
     pub uninstalled_at: Option<Timestamp>,
     pub ports: KnownPorts,
     pub site: SiteHistory,
+    pub roles: KnownRoles,
+    /// For a program, the unit that runs its manager.
+    pub manager_unit: Option<String>,
     /// The probes that have passed, each with its address.
     probes: BTreeSet<String>,
     /// The latest incident about it that an operator has closed.

@@ -57,6 +57,8 @@ pub struct ServiceHistory {
     pub was_killed: bool,
     /// When the latest run has crashed, if the engine has then removed the container.
     pub vanished: Option<Duration>,
+    /// When the end of the latest run was first seen. pm2 doesn't keep that time.
+    pub seen_ended_at: Option<Duration>,
     pub started_by_step: Option<Duration>,
     pub expected: Expectations,
     pub(super) is_database: bool,
@@ -181,6 +183,7 @@ impl ServiceHistory {
             self.restarts.drain(..self.restarts.len().saturating_sub(kept));
         }
         (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
+        self.seen_ended_at = None;
         if !self.is_database {
             self.replicas_due = self.replicas_due.min(now + LOOK_FOR_REPLICAS);
         }

@@ -1,4 +1,4 @@
-//! The life of a service: a unit of systemd, or a container.
+//! The life of a service: a unit of systemd, a container, or a program of another manager.
 //!
 //! One sample can't tell a restore from a crash, or a crash loop from health. So a host remembers what
 //! it has seen, and these functions judge the facts together with that history.
@@ -8,28 +8,35 @@
 //! - `state` turns the facts into a state.
 //! - `status` combines that state with the result of a probe.
 //! - `expectations` has what is normal for a service: its `ports`, and the answers of a `site`.
+//! - `roles`, `backlog` and `traffic` notice that a running service no longer does its work.
 //! - `repair` decides whether a recipe may start or restart a service in that state.
 //! - `step` is the command with which a recipe asks for that.
 
 mod activity;
+mod backlog;
 mod expectations;
 mod history;
 mod ports;
 mod repair;
+mod roles;
 mod site;
 mod state;
 mod status;
 mod step;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod wakeups;
 
 pub use activity::{Activity, Listener};
+pub use backlog::Backlog;
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use repair::{CRASH_IS_NEW_FOR, Circumstances, Objection, may_restart, may_start};
-pub use site::{PageErrors, SiteAnswer, SiteFinding, SiteHistory};
+pub use roles::{KnownRoles, Origin, RoleFault, RoleMember};
+pub use site::{PageErrors, PageFlaw, SiteAnswer, SiteFinding, SiteHistory};
 pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
 pub use status::{ANSWERS_WITHIN, Sample};
 pub use step::{ServiceAction, ServiceStep, StepTarget};
+pub use traffic::{BrokenRoute, Requests, Traffic};
 pub use wakeups::Wakeups;

@@ -16,7 +16,7 @@ const EPHEMERAL: u16 = 32_768;
 const UNPRIVILEGED: u16 = 1_024;
 
 /// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
-const STUCK_MIN: u32 = 3;
+pub(super) const STUCK_MIN: u32 = 3;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -9,6 +9,14 @@ const RESTART_TAKES: Duration = Duration::from_secs(30);
 /// The same while a service of the host is known to start.
 const START_TAKES: Duration = Duration::from_secs(120);
 
+/// An application that answers has started already. And a timeout has taken its own time.
+const OWN_ERRORS_LAST: Duration = Duration::from_secs(20);
+const TIMEOUTS_LAST: Duration = Duration::from_secs(8);
+
+/// A maintenance page has the status 503. A planned one also has `Retry-After`.
+const MAINTENANCE_TAKES: Duration = Duration::from_secs(90);
+const PLANNED_TAKES: Duration = Duration::from_secs(600);
+
 /// Each refused request can cause a mail or a ban. The pause doubles while the refusal is normal for the site.
 const REFUSAL_PAUSE_MIN: Duration = Duration::from_secs(120);
 const REFUSAL_PAUSE_MAX: Duration = Duration::from_secs(3_600);
@@ -24,6 +32,32 @@ pub enum SiteAnswer {
     Timeout,
     /// The connection was refused or closed, or the handshake has failed.
     None,
+}
+
+impl SiteAnswer {
+    /// How long planned work can cause this wrong answer.
+    pub const fn tolerated_for(self, is_starting: bool) -> Duration {
+        match self {
+            Self::Status(502..=504) | Self::Timeout | Self::None if is_starting => START_TAKES,
+            Self::Status(503) => MAINTENANCE_TAKES,
+            Self::Status(502 | 504) | Self::None => RESTART_TAKES,
+            Self::Status(_) => OWN_ERRORS_LAST,
+            Self::Timeout => TIMEOUTS_LAST,
+        }
+    }
+}
+
+/// A defect of an answer with a good status. The text follows the address of the site.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PageFlaw {
+    #[error("redirects in a loop")]
+    RedirectLoop,
+    #[error("answers with an empty page")]
+    Empty,
+    #[error("answers with a download instead of a page")]
+    Download,
+    #[error("has a page that needs {path}, which answers {status}")]
+    MissingFile { path: String, status: u16 },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,6 +81,8 @@ pub struct SiteHistory {
     pub reached_by: Option<String>,
     /// Whether the rules of the firewall have let visitors reach it.
     pub was_open: bool,
+    /// Whether it has shown a page without a [`PageFlaw`].
+    pub had_whole_page: bool,
     #[serde(skip)]
     refused: Option<Refused>,
 }
@@ -105,9 +141,23 @@ impl SiteHistory {
         }
     }
 
+    /// Whether this wrong answer may still be part of planned work. `is_announced` means that it has `Retry-After`.
+    pub fn tolerates(
+        &self,
+        answer: SiteAnswer,
+        is_announced: bool,
+        wrong_for: Duration,
+        is_starting: bool,
+    ) -> bool {
+        let is_planned = is_announced && answer == SiteAnswer::Status(503);
+        self.normal.is_some()
+            && wrong_for
+                < if is_planned { PLANNED_TAKES } else { answer.tolerated_for(is_starting) }
+    }
+
     /// Whether wrong answers since this time may still be part of a deploy.
     pub fn may_be_restarting(&self, wrong_for: Duration, is_starting: bool) -> bool {
-        self.normal.is_some() && wrong_for < if is_starting { START_TAKES } else { RESTART_TAKES }
+        self.tolerates(SiteAnswer::None, false, wrong_for, is_starting)
     }
 }
 
@@ -185,6 +235,24 @@ mod tests {
             |seconds, starts| history.may_be_restarting(Duration::from_secs(seconds), starts);
         assert!(waits(20, false) && waits(100, true));
         assert!(!waits(40, false) && !waits(130, true));
+    }
+
+    #[test]
+    fn planned_work_gets_a_bounded_time() {
+        let history = SiteHistory { normal: Some(200), ..SiteHistory::default() };
+        let time = |answer, is_announced, starts| {
+            (0..).find(|at| {
+                !history.tolerates(answer, is_announced, Duration::from_secs(*at), starts)
+            })
+        };
+        assert_eq!(
+            [time(Status(503), true, false), time(Status(503), false, false)],
+            [Some(600), Some(90)]
+        );
+        assert_eq!(
+            [time(SiteAnswer::Timeout, false, true), time(Status(500), true, true)],
+            [Some(120), Some(20)]
+        );
     }
 
     #[test]
