@@ -8,12 +8,12 @@
 //! - [`steps`]: runs the command of a step with its privileges and secrets, outside the agent.
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
-//! - `managers`: the facts, events and actions of systemd and of the container engines.
+//! - `managers`: the facts, events and actions of systemd, the container engines, supervisord and pm2.
 //! - `services`: what the processes of a service do.
 //! - `changes`: the last good state of each service, the cause of a failure, and the way back.
 //! - `recording`: the inputs of those decisions, which the test `corpus` replays.
 //! - `sites`: the sites in the configuration of web servers.
-//! - `survey`: how busy the host is, and what no check sees.
+//! - `survey`: how busy the host is, and what no check sees. `coverage` finds that.
 //! - `connection` and [`http_client`]: how checks, steps and notifiers reach a server.
 //! - [`notifiers`]: sends notifications through all kinds of notifiers, and decides when to retry.
 //! - [`system`]: information about this host from `/proc` and systemd. [`inventory`]: what it runs.
@@ -30,6 +30,7 @@ pub mod containers {
 }
 #[cfg(test)]
 mod corpus;
+mod coverage;
 pub mod environment;
 mod escaping;
 pub mod evidence;

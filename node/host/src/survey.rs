@@ -2,8 +2,9 @@
 
 use crate::{
     checks::{averages::cpu_ticks, host_checks},
+    coverage::{self, Gaps},
     service_watch::targets,
-    system::{Facts, filesystems::percent, processes, service_memory::wall_clock, sockets},
+    system::{Facts, filesystems::percent, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -12,12 +13,7 @@ use protocol::{
     types::{internal::since, numbered, time::Timestamp},
 };
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
-    time::Duration,
-};
+use std::{collections::BTreeSet, fs, path::Path, time::Duration};
 
 const CRONTABS: [&str; 4] =
     ["/etc/crontab", "/etc/cron.d/*", "/var/spool/cron/*", "/var/spool/cron/crontabs/*"];
@@ -37,6 +33,8 @@ numbered! {
         3 => memory: Option<u32>, since since::SERVICES;
         /// Of the root file system.
         4 => disk: Option<u32>, since since::SERVICES;
+        /// Further things that no check sees. An older host couldn't read a new variant of [`Unwatched`].
+        5 => notes: Vec<String>, since since::WORK;
     }
 }
 
@@ -97,26 +95,27 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     let addresses = checks.iter().filter_map(|check| targets::address(&check.probe));
     let asked: BTreeSet<u16> =
         addresses.filter_map(|address| address.rsplit_once(':')?.1.parse().ok()).collect();
-    let (proc, has_systemd) = (facts.places().proc.clone(), facts.places().systemd.exists());
+    let has_systemd = facts.places().systemd.exists();
     let gone = facts.services().uninstalled().into_iter();
     let gone = gone.filter(|(_, at)| wall_clock().since(*at) < UNINSTALLED_SHOWN_FOR);
     let gone = gone.map(|(service, at)| Unwatched::Uninstalled { service, at });
-    let search = run_blocking(move || {
-        let general = (!has_systemd).then_some(Unwatched::NoSystemd);
-        let ports = loose_ports(&proc)?.into_iter().filter(|(port, _)| !asked.contains(port));
-        let ports = ports.map(|(port, program)| Unwatched::Port { port, program });
-        Ok::<_, String>(
-            general
-                .into_iter()
-                .chain(gone)
-                .chain(cron_jobs())
-                .chain(ports)
-                .take(UNWATCHED_MAX)
-                .collect(),
-        )
-    });
+    let Gaps { ports, mut notes } = coverage::gaps(facts, checks).await?;
+    let ports = ports.into_iter().filter(|(port, _)| !asked.contains(port));
+    let mut unwatched = Vec::from_iter((!has_systemd).then_some(Unwatched::NoSystemd));
+    unwatched.extend(gone);
+    let ports = Vec::from_iter(ports.map(|(port, program)| Unwatched::Port { port, program }));
+    unwatched.extend(
+        run_blocking(|| Vec::from_iter(cron_jobs())).await.map_err(|error| error.to_string())?,
+    );
+    unwatched.extend(ports);
+    let rest =
+        unwatched.len().saturating_sub(UNWATCHED_MAX) + notes.len().saturating_sub(UNWATCHED_MAX);
+    unwatched.truncate(UNWATCHED_MAX);
+    notes.truncate(UNWATCHED_MAX);
+    notes.extend((rest > 0).then(|| counted(rest, "further thing")));
     Ok(Survey {
-        unwatched: search.await.map_err(|error| error.to_string())??,
+        unwatched,
+        notes,
         processor: ticks.map(|(a, b)| percent(b.0.saturating_sub(a.0), b.1.saturating_sub(a.1))),
         memory: host_checks::memory_use(facts).ok().map(|(used, _)| used),
         disk: facts.space(Path::new("/")).await.as_ref().as_ref().ok().map(|it| it.used_percent),
@@ -135,25 +134,6 @@ fn own_jobs(crontab: &str) -> usize {
     let is_job = |line: &&str| line.starts_with(|c: char| c.is_ascii_digit() || "*@".contains(c));
     let jobs = crontab.lines().map(str::trim_start).filter(is_job);
     jobs.filter(|line| !NO_OWN_JOB.iter().any(|sign| line.contains(sign))).count()
-}
-
-/// The ports that other hosts can reach, and that belong to no service.
-fn loose_ports(proc: &Path) -> Result<BTreeMap<u16, String>, String> {
-    let open =
-        sockets::listeners(proc).into_iter().filter(|(one, _)| !one.local.ip().is_loopback());
-    let open: BTreeMap<u64, u16> = open.map(|(one, _)| (one.inode, one.local.port())).collect();
-    let mut ports = BTreeMap::new();
-    for one in processes::list(proc).map_err(|error| error.to_string())? {
-        let is_known = one.pid == 1
-            || u32::try_from(one.pid) == Ok(std::process::id())
-            || processes::unit_of(proc, one.pid).is_some()
-            || processes::is_in_container(proc, one.pid);
-        if !is_known {
-            let held = sockets::held_by(proc, one.pid).filter_map(|inode| open.get(&inode));
-            ports.extend(held.map(|port| (*port, one.name.clone())));
-        }
-    }
-    Ok(ports)
 }
 
 #[cfg(test)]

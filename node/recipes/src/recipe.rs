@@ -27,8 +27,8 @@ macro_rules! shipped {
 
 pub(crate) const SHIPPED: &[(&str, &str)] = shipped![
     "agent" "apache" "applications" "caddy" "certificate" "chrony" "containers" "cron" "disks" "drive" "failed-units"
-    "haproxy" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "rabbitmq" "redis"
-    "rolling" "sites" "sshd" "timer" "timesyncd"
+    "haproxy" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "programs" "rabbitmq"
+    "redis" "rolling" "sites" "sshd" "timer" "timesyncd" "work"
 ];
 
 /// Leaves room for an instance within the names of documents and labels.
@@ -90,6 +90,9 @@ pub(crate) struct Rule {
     /// Its documents need format 7.
     #[serde(default)]
     pub(crate) only_mesh_wide: bool,
+    /// The format that its documents need, if that is above 7.
+    #[serde(default)]
+    format: u32,
     /// As a standing recipe, it watches the ports without a connection.
     #[serde(default)]
     pub(crate) logs_connections: bool,
@@ -221,6 +224,12 @@ impl Recipe {
     #[doc(hidden)]
     pub const fn make_mesh_wide(&mut self) {
         self.is_mesh_wide = self.file.is_none() && !self.rule.on_request;
+    }
+
+    /// Whether all hosts of a mesh with this format can read its documents.
+    #[doc(hidden)]
+    pub const fn fits_format(&self, format: u32) -> bool {
+        self.rule.format <= format
     }
 
     pub(crate) fn per_host(&self) -> Self {

@@ -63,8 +63,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let applies = apply || change.propose || change.dry_run;
     // A missing key should not show only after the wait.
     let operator = if applies { documents::author(session, &change)? } else { None };
-    let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, .. } =
+    let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, format, .. } =
         session.ask_for(Query::Mesh)?;
+    recipes.retain(|recipe| recipe.fits_format(format));
     if has_mesh_wide_recipes {
         recipes.iter_mut().for_each(Recipe::make_mesh_wide);
     }

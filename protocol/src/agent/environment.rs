@@ -36,8 +36,7 @@ pub(super) fn for_check(context: &AgentContext, check: &CheckSpec) -> Variables 
     if let Some(item) = check.name.item().filter(|_| check.each.is_some()) {
         set(&mut variables, "ITEM", item.to_owned());
     }
-    if check.service.is_some() || matches!(check.probe, ProbeSpec::Site(_) | ProbeSpec::Listener(_))
-    {
+    if check.service.is_some() || check.probe.is_learned() {
         let subject = Subject::Check(check.name.clone());
         let latest = context.ledger.incidents.latest_about(context.info.id, subject);
         let closed = latest.filter(|incident| incident.state == IncidentState::Closed);

@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
 const SEARCHING: &str = "the host is busy, and still looks for a change that could be undone";
+const FAILS_VISITORS: &str = "its processes are well, so nothing speaks for a restart";
 const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 
 impl AgentContext {
@@ -42,6 +43,8 @@ impl AgentContext {
             NOTHING_TO_UNDO
         } else if next.is_restart() && next.approve.is_some() && details.is_blocked {
             BLOCKED
+        } else if next.is_restart() && details.fails_visitors {
+            FAILS_VISITORS
         } else {
             return None;
         };
@@ -82,10 +85,8 @@ impl Agent {
         let check =
             incident.trigger.check().and_then(|name| ledger.check_spec_for(incident.peer, name));
         let is_local = check.is_some_and(|check| {
-            let is_about_host = matches!(
-                check.probe,
-                ProbeSpec::Disk(_) | ProbeSpec::Site(_) | ProbeSpec::Listener(_)
-            );
+            let is_about_host =
+                matches!(check.probe, ProbeSpec::Disk(_)) || check.probe.is_learned();
             check.from.is_none() && (is_about_host || check.service.is_some())
         });
         is_local

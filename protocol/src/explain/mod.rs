@@ -126,7 +126,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
             format!("alert {alert} is cleared by operator {operator}: {reason}")
         }
         Fact::Skipped(place, crate::types::refusal::Refusal::LocalPolicy { why })
-            if incident.step(*place).is_some_and(|step| step.is_undo()) =>
+            if incident.step(*place).is_some_and(|step| step.is_undo() || step.is_restart()) =>
         {
             format!("step {} is skipped: {why}", step(incident, *place))
         }

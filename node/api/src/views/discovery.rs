@@ -75,6 +75,9 @@ pub struct UnwatchedRow {
 impl UnwatchedRow {
     pub fn all(host: &str, survey: &Survey) -> Vec<Self> {
         let all = survey.unwatched.iter().take(UNWATCHED_MAX).map(Unwatched::describe);
+        let notes =
+            survey.notes.iter().take(UNWATCHED_MAX + 1).map(|note| (note.clone(), String::new()));
+        let all = all.chain(notes);
         all.map(|(what, command)| Self { host: host.to_owned(), what, command }).collect()
     }
 }

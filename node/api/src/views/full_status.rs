@@ -48,6 +48,10 @@ pub struct FullStatus {
     /// The open incidents that may still run a step of such a runbook.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     outdated_incidents: Vec<String>,
+    /// Whether the standing recipes are from before `programs` and `work`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    lacks_recipes: bool,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -89,6 +93,7 @@ impl FullStatus {
             partial: agent.ledger().is_slice(),
             outdated_runbooks: old_recipes::runbooks(agent),
             outdated_incidents: old_recipes::incidents(agent),
+            lacks_recipes: old_recipes::lacks_new_ones(agent),
             services: ServiceRow::all(agent),
         }
     }
@@ -130,6 +135,12 @@ impl FullStatus {
             .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))
             .chain(outdated)
             .chain(self.outdated_incidents_note())
+            .chain(self.lacks_recipes.then(|| {
+                format!(
+                    "programs, processes and visitors are not watched: run `{}`",
+                    old_recipes::REMEDY
+                )
+            }))
             .chain(paused)
             .chain(counts)
             .chain(self.missing_secrets.iter().map(ToString::to_string))

@@ -56,6 +56,10 @@ pub struct FullMeshView {
     #[serde(default)]
     #[doc(hidden)]
     pub has_mesh_wide_recipes: bool,
+    /// The format of the mesh. 0 from release 0.3.0 and older.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub format: u32,
     /// Whether all hosts can read a secret whose value is encrypted once.
     #[serde(default)]
     #[doc(hidden)]
@@ -76,6 +80,7 @@ impl FullMeshView {
             remote_operators,
             web_urls,
             has_mesh_wide_recipes,
+            format: agent.ledger().format().0,
             has_shared_secrets: agent.ledger().format() >= since::LARGE_MESHES,
             has_host_index: agent.ledger().format() >= since::LARGE_MESHES,
         })

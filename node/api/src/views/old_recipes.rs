@@ -3,9 +3,9 @@
 use node_recipes::{Recipe, replacement::is_outdated, versions::new_versions};
 use protocol::{
     agent::Agent,
-    document::{Runbook, source_text::Written},
+    document::{Runbook, source_text::Written, spec::ProbeSpec},
     trigger::description::shortened,
-    types::document_key::DocumentKey,
+    types::{document_key::DocumentKey, internal::since},
 };
 use std::collections::BTreeMap;
 
@@ -27,6 +27,15 @@ pub fn incidents(agent: &Agent) -> Vec<String> {
     let pending = agent.ledger().open_incidents().filter(|one| one.next_step().is_some());
     let old = pending.filter(|one| one.plan.as_ref().is_some_and(|plan| is_old(agent, plan)));
     old.map(|incident| incident.id.to_string()).collect()
+}
+
+/// Whether a mesh with standing recipes could also have those of format 8.
+pub(super) fn lacks_new_ones(agent: &Agent) -> bool {
+    let (ledger, checks) = (agent.ledger(), || agent.ledger().documents().check_specs());
+    ledger.format() >= since::WORK
+        && !ledger.is_slice()
+        && checks().any(|check| check.name.as_str() == "applications" && check.each.is_some())
+        && !checks().any(|check| matches!(check.probe, ProbeSpec::Program(_) | ProbeSpec::Work(_)))
 }
 
 pub fn incident_warning(incidents: &[String]) -> Option<String> {

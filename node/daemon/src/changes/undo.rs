@@ -190,7 +190,7 @@ async fn recover(
 
 /// The other checks of services that pass now. A run of these kinds has no effect on the next one.
 fn passing_checks(daemon: &Daemon, own: &CheckSpec) -> Vec<Check> {
-    use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Site, Tcp, Unit};
+    use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
     let agent = daemon.agent();
     let all = agent.passing_checks().into_iter().filter_map(|name| agent.signed_check(&name).ok());
     all.filter(|(check, _)| {
@@ -204,6 +204,7 @@ fn passing_checks(daemon: &Daemon, own: &CheckSpec) -> Vec<Check> {
                     | Http(_)
                     | Listener(_)
                     | Process(_)
+                    | Program(_)
                     | Site(_)
                     | Tcp(_)
                     | Unit(_)

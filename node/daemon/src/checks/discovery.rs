@@ -69,7 +69,9 @@ impl Discovery {
         let loaded = run_blocking(|| node_recipes::load(None)).await;
         let mut recipes =
             loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-        if self.agent.lock().ledger().format() >= since::SERVICES {
+        let format = self.agent.lock().ledger().format();
+        recipes.retain(|recipe| recipe.fits_format(format.0));
+        if format >= since::SERVICES {
             recipes.iter_mut().for_each(Recipe::make_mesh_wide);
         }
         Ok(recipes)
@@ -106,10 +108,15 @@ impl Discovery {
     }
 
     async fn try_out(&self, finding: String, checks: Vec<CheckSpec>) -> Vec<Trial> {
-        let (mut trials, environment) = (Vec::new(), Environment::default());
+        let mut trials = Vec::new();
+        let environment = |check: &CheckSpec| {
+            let item = check.name.item().map(|item| ("HEARTEN_ITEM".to_owned(), item.to_owned()));
+            Environment::from(BTreeMap::from_iter(item))
+        };
         for check in checks.iter().filter(|check| !check.is_judged_by_leader()) {
             let (run, observed) =
-                checks::run_spec(check, &environment, &self.tools, Some(&self.secrets)).await;
+                checks::run_spec(check, &environment(check), &self.tools, Some(&self.secrets))
+                    .await;
             trials.push(Trial {
                 finding: finding.clone(),
                 item: None,
@@ -124,7 +131,7 @@ impl Discovery {
                 let Some(of_item) = check.for_item(&item) else { continue };
                 let Judged { run, details, .. } = checks::run_with_details(
                     &of_item,
-                    &environment,
+                    &environment(&of_item),
                     &self.tools,
                     Some(&self.secrets),
                 )

@@ -6,7 +6,7 @@
 use node_agent::shared_agent::SharedAgent;
 use node_api::{Exit, Failure, Query, Request};
 use parking_lot::Mutex;
-use protocol::document::spec::{CheckSpec, ProbeSpec};
+use protocol::document::spec::CheckSpec;
 use std::time::{Duration, Instant};
 
 const LISTS_WITHIN: Duration = Duration::from_secs(5);
@@ -28,9 +28,7 @@ impl OldCommand {
         let has_discovered =
             self.discovered_at.lock().take().is_some_and(|at| at.elapsed() < LISTS_WITHIN);
         let is_newer = |check: &CheckSpec| {
-            check.each.is_some()
-                || check.service.is_some()
-                || matches!(check.probe, ProbeSpec::Site(_) | ProbeSpec::Listener(_))
+            check.each.is_some() || check.service.is_some() || check.probe.is_learned()
         };
         if has_discovered
             && *query == Query::Documents

@@ -5,12 +5,12 @@ use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervi
 use node_host::{
     checks::address_of,
     environment::Environment,
-    services::{ContainerService, Unfinished, UnitService, uptime},
+    services::{ContainerService, ProgramService, Unfinished, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
 use protocol::{
     agent::{WorkOrder, output::Variables},
-    document::spec::CheckSpec,
+    document::spec::{CheckSpec, ProbeSpec, ServiceName},
     explain::cause::{self, AT_FAILURE, DECLINED},
     record::attempt_report::AttemptReport,
     service::{
@@ -99,8 +99,28 @@ impl Repair<'_> {
         }
         let ServiceStep { action, target } = ServiceStep::parse(&words)?;
         let StepTarget::Unit { name, configuration } = target else {
-            return self.in_time(Outcome::Unknown, self.start_container()).await.map(Some);
+            return self.in_time(Outcome::Unknown, self.start_container(None)).await.map(Some);
         };
+        // The item of these checks needn't be a unit.
+        match (
+            check_of(self.daemon, self.order).map(|(check, _)| check.probe),
+            ServiceName::parse(&name),
+        ) {
+            (Ok(ProbeSpec::Program(item)), _) if item.name == name => {
+                return self
+                    .in_time(Outcome::Unknown, self.repair_program(action, &name))
+                    .await
+                    .map(Some);
+            }
+            (Ok(ProbeSpec::Work(_)), ServiceName::Container(name)) => {
+                confirm_failure(self.daemon, self.order).await?;
+                return self
+                    .in_time(Outcome::Unknown, self.start_container(Some(&name)))
+                    .await
+                    .map(Some);
+            }
+            _ => {}
+        }
         let (unit, around) =
             self.in_time(Outcome::Refused, self.judge_unit(action, &name, &configuration)).await?;
         unit.record_start();
@@ -210,8 +230,26 @@ impl Repair<'_> {
         }
     }
 
-    async fn start_container(&self) -> Result<String, String> {
-        let found = ContainerService::of_incident(&self.daemon.host.facts, &self.environment).await;
+    /// As for a container, the start of a program that runs is a restart.
+    async fn repair_program(&self, action: ServiceAction, name: &str) -> Result<String, String> {
+        let mut program = ProgramService::read(&self.daemon.host.facts, name).await?;
+        if let Phase::Running(_) = program.facts.phase {
+            confirm_failure(self.daemon, self.order).await?;
+            program = program.observe().await?;
+        }
+        let (state, mut around) = (program.state(), self.circumstances(&program.facts));
+        program.add_obstacles(&mut around).await?;
+        let restarts =
+            action == ServiceAction::Restart || matches!(program.facts.phase, Phase::Running(_));
+        let decide = if restarts { may_restart } else { may_start };
+        decide(state, &program.history, &around)
+            .map_err(|objection| format!("{DECLINED}{name} {objection}"))?;
+        program.start().await?;
+        Ok(self.announce(name, &program.facts, &around))
+    }
+
+    async fn start_container(&self, name: Option<&str>) -> Result<String, String> {
+        let found = ContainerService::named(&self.daemon.host.facts, name, &self.environment).await;
         let container = found.map_err(|error| error.to_string())?;
         let (facts, history, around) =
             (&container.facts, &container.history, self.circumstances(&container.facts));

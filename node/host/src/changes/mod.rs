@@ -39,6 +39,7 @@ pub use protocol_changes::{Diagnosis, Difference, Undo};
 pub use store::Store;
 
 use crate::{
+    managers::programs,
     secrets::passwords::KnownPasswords,
     system::{Facts, service_memory::wall_clock},
 };
@@ -175,6 +176,14 @@ impl Changes {
         is_thorough: bool,
     ) -> Result<Explanation, String> {
         let times = self.incidents.lock().record_failure(&symptom.check, wall_clock());
+        // The files and logs of a program are known as those of the unit that runs its manager.
+        let service = match symptom.service {
+            Some(name) if programs::is_program(&name) => {
+                facts.services().get(&name).expected.manager_unit
+            }
+            other => other,
+        };
+        let symptom = Symptom { service, ..symptom };
         let investigation =
             Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
         let involved = investigation.involved(facts).await;

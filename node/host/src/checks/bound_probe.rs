@@ -9,8 +9,8 @@ use super::{
 };
 use crate::{
     environment::Environment,
-    managers::systemd::UnitState,
     managers::systemd::service::record,
+    managers::{programs, systemd::UnitState},
     service_watch::targets,
     services::{listeners::UnitSockets, serving},
     system::Facts,
@@ -72,6 +72,17 @@ pub(super) async fn run<F: Future<Output = Probed>>(
     };
     // Its `unit` check may run less often, and only a service that was seen to run is started.
     record(facts, &unit).await?;
+    if check.each.is_some()
+        && !check.is_for_known_services()
+        && programs::manager_in(facts, name).await?.is_some()
+    {
+        return Ok(plain(
+            Verdict::Pass,
+            format!("{name} runs programs that have their own checks"),
+            None,
+            false,
+        ));
+    }
     let (sockets, values) = bind(facts, check, &unit).await?;
     let drained = sockets.tcp.iter().filter(|(_, waiting)| **waiting == 0);
     serving::record_connections(

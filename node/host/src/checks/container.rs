@@ -38,9 +38,7 @@ pub(super) async fn probe(
             }
             for key in &keys {
                 facts.services().record_absence(key);
-                if facts.services().get(key).expected.should_run {
-                    facts.services().expect(key, |expected| expected.forget());
-                }
+                facts.services().record_removal(key);
             }
             CheckRun::new(if is_item { Verdict::Pass } else { Verdict::Fail }, error.to_string())
         }

@@ -6,8 +6,8 @@ use crate::{
         listener,
         result::CheckRun,
     },
-    managers::engines,
     managers::systemd::one_offs,
+    managers::{engines, programs},
     sites,
     system::{Facts, mounts},
 };
@@ -33,6 +33,12 @@ pub(super) async fn list(
         ("containers", bindings::with_known_containers(facts, socket, names))
     } else if let ProbeSpec::Unit(_) | ProbeSpec::Listener(_) = items.probe {
         ("units", units(facts.units().await.as_ref().as_ref()?.iter()))
+    } else if let ProbeSpec::Work(_) = items.probe {
+        ("services", super::work::candidates(facts).await?)
+    } else if let ProbeSpec::Program(_) = items.probe {
+        let (names, left_out) = programs::names(facts).await?;
+        problems = left_out.iter().map(|problem| format!("; not watched: {problem}")).collect();
+        ("programs", names)
     } else if let ProbeSpec::Site(_) = items.probe {
         let found = sites::all(facts).await;
         let found = found.as_ref().as_ref()?;

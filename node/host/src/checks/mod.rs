@@ -6,6 +6,7 @@
 //! - `command`, `http`, `tcp`, `dns`, `icmp` and `container` test a service.
 //! - `host_checks`, `averages`, `processes`, `disk`, `file`, `log`, `smart` and `systemd_unit` test the host.
 //! - `site` asks the sites of a web server, and `listener` watches ports without a connection.
+//! - `work` watches the processes and visitors of a running service. `program` also asks its manager.
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
 //! - `resting` leaves out a request that would start a service.
@@ -37,16 +38,19 @@ mod log_file;
 mod log_position;
 mod masking;
 pub(crate) mod processes;
+mod program;
 mod resting;
 pub(crate) mod result;
 mod service;
 mod site;
 mod site_log;
+mod site_visit;
 mod smart;
 mod systemd_unit;
 mod tcp;
 mod tls;
 pub mod tools;
+pub(crate) mod work;
 
 pub use result::CheckRun;
 #[doc(hidden)]
@@ -155,10 +159,7 @@ pub async fn run_with_details(
 /// Runs the probe, and considers the state of its service.
 async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
     let (facts, watched) = (&tools.facts, check.watched_service());
-    if watched.is_none()
-        && !bound_probe::is_bound(check)
-        && !matches!(check.probe, ProbeSpec::Site(_))
-    {
+    if watched.is_none() && !bound_probe::is_bound(check) && !check.probe.is_learned() {
         return Box::pin(probe(check, environment, tools, mask)).await.into();
     }
     let ask = |check: CheckSpec, environment: Environment| async move {
@@ -167,6 +168,10 @@ async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask
     let judged = async {
         if let ProbeSpec::Site(spec) = &check.probe {
             return site::probe(tools, check, &spec.name, environment).await;
+        } else if let ProbeSpec::Program(spec) = &check.probe {
+            return Box::pin(program::probe(facts, check, &spec.name, environment)).await;
+        } else if let (ProbeSpec::Work(_), Some(service)) = (&check.probe, &watched) {
+            return Box::pin(work::probe(facts, check, service, environment)).await;
         }
         let Some(name) = bound_probe::unit_of(check) else {
             let probed = Box::pin(probe(check, environment, tools, mask)).await;
@@ -274,7 +279,10 @@ async fn probe(
         }
 
         ProbeSpec::Plugin(probe) => plugin::scan(check, probe, environment, tools, mask).await,
-        ProbeSpec::Listener(_) | ProbeSpec::Site(_) => unreachable!("`judge` runs these kinds"),
+        ProbeSpec::Listener(_)
+        | ProbeSpec::Site(_)
+        | ProbeSpec::Program(_)
+        | ProbeSpec::Work(_) => unreachable!("`judge` runs these kinds"),
         ProbeSpec::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }

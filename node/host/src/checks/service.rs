@@ -9,13 +9,13 @@ use crate::{
     environment::Environment,
     managers::engines::service::age,
     services::{ContainerService, UnitService, listeners::UnitSockets, serving, uptime},
-    system::{Facts, service_memory::wall_clock},
+    system::Facts,
 };
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
     document::spec::{CheckSpec, ProbeSpec},
     internal::{CheckDetails, ServiceStatus},
-    service::{Phase, Purpose, Sample, ServiceState},
+    service::{Ending, Phase, Purpose, Sample, ServiceState},
     types::{id::IncidentId, verdict::Verdict},
 };
 use std::path::Path;
@@ -49,7 +49,7 @@ impl Judged {
     }
 
     /// `sample` decides the verdict, and its state replaces or explains the summary.
-    fn of((mut run, observation): Probed, name: &str, sample: Sample) -> Self {
+    pub(super) fn of((mut run, observation): Probed, name: &str, sample: Sample) -> Self {
         let ((verdict, status), is_blocked) =
             (sample.judge(), sample.state == ServiceState::Blocked);
         match status {
@@ -125,14 +125,17 @@ pub(super) async fn of_unit(
     let is_stopped =
         matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::Masked);
     if has_ended && is_stopped && is_gone && !is_written {
-        if expected.should_run {
-            tracing::info!(service = name, "a service was uninstalled, and is no longer watched");
-            facts.services().expect(name, |expected| {
-                expected.forget();
-                expected.uninstalled_at = Some(wall_clock());
-            });
-        }
+        facts.services().record_removal(name);
         return Ok(Judged::absent(format!("{name} was uninstalled"), name));
+    }
+    let is_intended = matches!(unit.facts.phase, Phase::Ended(end) if end.is_intended());
+    if is_intended
+        && unit.history.ending != Some(Ending::ByItself)
+        && !is_named
+        && let Some(other) = running_sibling(facts, name).await?
+    {
+        facts.services().expect(name, |expected| expected.forget());
+        return Ok(Judged::absent(format!("{name} was stopped, and {other} runs"), name));
     }
     let runs = matches!(unit.facts.phase, Phase::Running(_));
     if is_suspicion && runs && !matches!(state, ServiceState::Frozen | ServiceState::NeverServed) {
@@ -156,6 +159,14 @@ pub(super) async fn of_unit(
     judged.details.is_absent &= unit.facts.purpose != Purpose::Job || is_gone;
     judged.details.has_failed_start = state == ServiceState::Crashed && unit.history.awaits_start();
     Ok(judged)
+}
+
+/// Another instance of the same template. A blue-green switch and scaling down both retire an instance.
+async fn running_sibling(facts: &Facts, name: &str) -> Result<Option<String>, String> {
+    let Some(at) = name.find('@') else { return Ok(None) };
+    let all = facts.systemd().list().await?;
+    let mut running = all.iter().filter(|unit| unit.sub == "running" && unit.name != name);
+    Ok(running.find(|unit| unit.name.starts_with(&name[..=at])).map(|unit| unit.name.clone()))
 }
 
 /// Learns from a probe that has passed.

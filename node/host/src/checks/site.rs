@@ -2,18 +2,19 @@
 
 use super::{
     bound_probe::BoundRun,
-    certificates::Trust,
     result::CheckRun,
     service::{self, Judged},
     site_log::SiteLog,
-    tls,
+    site_visit::{NeededFiles, Visit, visit},
     tools::Tools,
 };
 use crate::{
     environment::Environment,
-    http_client::{HttpClient, parse_url, root_cause},
-    managers::systemd::ActiveState,
-    services::{serving, uptime},
+    services::{
+        loads::Loads,
+        serving, uptime,
+        work::{self, Visits},
+    },
     sites::{self, Site},
     system::Facts,
 };
@@ -24,19 +25,15 @@ use protocol::{
     service::{SiteAnswer, SiteFinding},
     types::{time::format_span, verdict::Verdict},
 };
-use reqwest::{StatusCode, Url, header::LOCATION, tls::TlsInfo};
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use reqwest::StatusCode;
+use std::time::{Duration, Instant};
 
 /// A host sends at most one request in this time to all its sites that are well.
 const BETWEEN_REQUESTS: Duration = Duration::from_secs(1);
 const NEIGHBOR_EVERY: Duration = Duration::from_secs(30);
-const REDIRECTS_MAX: usize = 3;
 
-/// A service that has started this long before the first error may be its cause.
-const STARTED_BEFORE: Duration = Duration::from_secs(10);
+/// While its server serves all real visitors, a site is asked only this often.
+const WITH_VISITORS_EVERY: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 struct Memory {
@@ -46,13 +43,7 @@ struct Memory {
     wrong_since: Option<Duration>,
     neighbor_due: Duration,
     has_expired: bool,
-}
-
-/// The last answer to a request, after the redirects within the site.
-struct Visit {
-    answer: SiteAnswer,
-    text: String,
-    has_expired: bool,
+    files: NeededFiles,
 }
 
 pub(super) async fn probe(
@@ -73,7 +64,16 @@ pub(super) async fn probe(
             (status == Some(ServiceStatus::Starting)).then_some(Observation::Starting);
         Ok(Judged::new((run, observation), &site.unit, status))
     };
-    let pause = BETWEEN_REQUESTS.saturating_mul(all.len().try_into().unwrap_or(u32::MAX));
+    let mut pause = BETWEEN_REQUESTS.saturating_mul(all.len().try_into().unwrap_or(u32::MAX));
+    let visits = facts.shared::<Visits>();
+    if visits.are_served_by(&site.unit)
+        && facts
+            .active_unit(&site.unit)
+            .await?
+            .is_some_and(|unit| unit.state_change + WITH_VISITORS_EVERY < uptime())
+    {
+        pause = pause.max(WITH_VISITORS_EVERY);
+    }
     if let Some((_, run)) = memory
         .passed
         .as_ref()
@@ -84,16 +84,18 @@ pub(super) async fn probe(
     }
     let (began, is_accepted) = (Instant::now(), service::accept(facts, url, environment));
     let refusal = refusal(facts, site).await?;
-    let Visit { answer, text, has_expired } = match refusal {
-        Some((status, _)) => Visit {
-            answer: SiteAnswer::Status(status),
-            text: format!(
+    let Visit { answer, text, has_expired, is_announced, flaw, is_whole } = match refusal {
+        Some((status, _)) => {
+            let text = format!(
                 "answers {}",
                 StatusCode::from_u16(status).map_err(|error| error.to_string())?
-            ),
-            has_expired: memory.has_expired,
-        },
-        None => visit(site, check.timeout).await?,
+            );
+            Visit {
+                has_expired: memory.has_expired,
+                ..Visit::plain(SiteAnswer::Status(status), text)
+            }
+        }
+        None => visit(site, check.timeout, &mut memory.files).await?,
     };
     memory.has_expired = has_expired;
     let took = began.elapsed();
@@ -102,6 +104,7 @@ pub(super) async fn probe(
             history.normal = Some(status);
         }
         let finding = history.judge(answer);
+        history.had_whole_page |= is_whole;
         if refusal.is_none() {
             history.record_request(answer, uptime());
         }
@@ -121,16 +124,13 @@ pub(super) async fn probe(
                 None,
             );
         }
-        SiteFinding::Frozen => {
-            return judged(
-                CheckRun::new(Verdict::Fail, format!("{url} {text}")),
-                Some(ServiceStatus::Frozen),
-            );
-        }
         SiteFinding::Wrong if answer == SiteAnswer::None && !runs(facts, &site.unit).await? => {
             return without_site(facts, check, url, Some(site)).await;
         }
-        SiteFinding::Wrong => (Some(text.clone()), true),
+        SiteFinding::Wrong | SiteFinding::Frozen => (Some(text.clone()), true),
+        SiteFinding::Serves if flaw.is_some() && history.had_whole_page => {
+            (flaw.map(|flaw| flaw.to_string()), true)
+        }
         SiteFinding::Serves if has_expired && site.name.is_some() => {
             (Some("has a certificate that has expired".to_owned()), false)
         }
@@ -154,12 +154,21 @@ pub(super) async fn probe(
         (memory.passed, memory.wrong_since) = (Some((uptime(), run.clone())), None);
         return judged(run, Some(ServiceStatus::Serving));
     };
+    // The next run must see whether a missing file is back.
+    memory.files.ask_again();
     let since = *memory.wrong_since.get_or_insert_with(uptime);
     let wrong_for = uptime().saturating_sub(since);
-    let waits = may_pass
-        && history.may_be_restarting(wrong_for, true)
-        && history.may_be_restarting(wrong_for, is_starting(facts, since).await?);
-    let status = if waits { ServiceStatus::Starting } else { ServiceStatus::AnswersWrongly };
+    let tolerates = |is_starting| history.tolerates(answer, is_announced, wrong_for, is_starting);
+    let waits =
+        may_pass && tolerates(true) && tolerates(Loads::of(facts).await.has_start_since(since));
+    if finding != SiteFinding::Serves && history.normal.is_some() {
+        visits.record_site_failure(&site.unit, if waits { Duration::ZERO } else { wrong_for });
+    }
+    let status = match (waits, finding == SiteFinding::Frozen) {
+        (true, _) => ServiceStatus::Starting,
+        (false, true) => ServiceStatus::Frozen,
+        (false, false) => ServiceStatus::AnswersWrongly,
+    };
     judged(CheckRun::new(status.verdict(), format!("{url} {problem}")), Some(status))
 }
 
@@ -197,25 +206,11 @@ async fn without_site(
     Ok(Judged::absent(format!("{url} is no longer in the configuration"), ""))
 }
 
-/// Whether a service of the host has started around this time, or since.
-async fn is_starting(facts: &Facts, since: Duration) -> Result<bool, String> {
-    let all = facts.recent_unit_states().await;
-    let mut wanted = all
-        .as_ref()
-        .as_ref()?
-        .iter()
-        .filter(|state| facts.services().get(&state.name).expected.should_run);
-    Ok(wanted.any(|state| {
-        state.name.ends_with(".service")
-            && matches!(state.active_state, ActiveState::Active | ActiveState::Activating)
-            && state.started() + STARTED_BEFORE >= since
-    }))
-}
-
 /// After a repair, only new errors say that the pages of a site are still broken.
 #[doc(hidden)]
 pub async fn forget_page_errors(facts: &Facts, check: &CheckSpec) {
     facts.run_memory().lock::<SiteLog>(check).await.begin_anew();
+    work::record_repair(facts, check).await;
 }
 
 async fn broken_page(
@@ -267,45 +262,4 @@ async fn unreachable(tools: &Tools, site: &Site, memory: &mut Memory) -> Option<
     }
     memory.neighbor_due = uptime() + NEIGHBOR_EVERY;
     None
-}
-
-async fn visit(site: &Site, timeout: Duration) -> Result<Visit, String> {
-    let start = parse_url(&site.url).map_err(|error| error.to_string())?;
-    // Certificates from a private authority are common, so only their expiry counts.
-    let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
-        .map_err(|error| error.to_string())?;
-    let client = client.resolve(start.host_str().unwrap_or_default(), site.address).build();
-    let client = client.map_err(|error| root_cause(&error))?;
-    let follow = async {
-        let (mut url, mut redirects) = (start.clone(), 0);
-        loop {
-            let response = client.get(url.clone()).send().await?;
-            let target =
-                response.headers().get(LOCATION).and_then(|to| url.join(to.to_str().ok()?).ok());
-            let is_own =
-                |to: &Url| to.origin() == start.origin() && response.status().is_redirection();
-            match target.filter(|to| is_own(to) && redirects < REDIRECTS_MAX) {
-                Some(to) => (url, redirects) = (to, redirects + 1),
-                None => return Ok::<_, reqwest::Error>(response),
-            }
-        }
-    };
-    let failed = |answer, text| Visit { answer, text, has_expired: false };
-    Ok(match tokio::time::timeout(timeout, follow).await {
-        Ok(Ok(response)) => Visit {
-            answer: SiteAnswer::Status(response.status().as_u16()),
-            text: format!("answers {}", response.status()),
-            has_expired: response
-                .extensions()
-                .get()
-                .and_then(TlsInfo::peer_certificate)
-                .is_some_and(tls::has_expired),
-        },
-        Ok(Err(error)) => {
-            failed(SiteAnswer::None, format!("gives no answer: {}", root_cause(&error)))
-        }
-        Err(_elapsed) => {
-            failed(SiteAnswer::Timeout, format!("doesn't answer within {}", format_span(timeout)))
-        }
-    })
 }

@@ -11,6 +11,45 @@ use std::{
 const HIERARCHIES: [&str; 3] =
     ["/sys/fs/cgroup", "/sys/fs/cgroup/systemd", "/sys/fs/cgroup/unified"];
 
+/// A fork bomb must not stall a check.
+const TREE_MAX: usize = 1_024;
+
+/// The processes that belong to a service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Members {
+    Cgroup(String),
+    /// This one and its descendants.
+    Tree(i32),
+    /// This one, and the others of its cgroup.
+    Container(i32),
+    One(i32),
+}
+
+impl Members {
+    /// This call blocks.
+    pub(crate) fn pids(&self, proc: &Path) -> Vec<i32> {
+        match *self {
+            Self::Cgroup(ref group) => in_cgroup(group),
+            Self::Container(pid) => {
+                // An engine without cgroups leaves a container in its own.
+                let namespace = |pid: i32| proc.join(format!("{pid}/ns/mnt")).read_link().ok();
+                let own = namespace(pid);
+                around(proc, pid).into_iter().filter(|other| namespace(*other) == own).collect()
+            }
+            Self::One(pid) => vec![pid],
+            Self::Tree(pid) => {
+                let (mut all, mut next) = (vec![pid], 0);
+                while let Some(&pid) = all.get(next).filter(|_| next < TREE_MAX) {
+                    let children = text(proc, pid, &format!("task/{pid}/children"));
+                    all.extend(children.split_whitespace().filter_map(|it| it.parse::<i32>().ok()));
+                    next += 1;
+                }
+                all
+            }
+        }
+    }
+}
+
 pub(crate) fn in_cgroup(group: &str) -> Vec<i32> {
     // The root would be the whole host.
     let Some(group) = group.strip_prefix('/').filter(|group| !group.is_empty()) else {

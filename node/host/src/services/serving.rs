@@ -52,11 +52,20 @@ pub(crate) async fn record_connections(
     unit: &UnitState,
     ports: &[u16],
 ) -> Result<(), String> {
-    let name = &unit.name;
-    if ports.is_empty() || facts.services().get(name).has_served_since(unit.started()) {
+    record_use(facts, &unit.name, [unit.started(), unit.active_exit], ports).await
+}
+
+/// For any service, with its start and the end of its run before that.
+pub(crate) async fn record_use(
+    facts: &Facts,
+    name: &str,
+    [started, earlier_end]: [Duration; 2],
+    ports: &[u16],
+) -> Result<(), String> {
+    if ports.is_empty() || facts.services().get(name).has_served_since(started) {
         return Ok(());
     }
-    let [age, since_read] = [unit.started(), *READ_AT.lock()].map(|at| uptime().saturating_sub(at));
+    let [age, since_read] = [started, *READ_AT.lock()].map(|at| uptime().saturating_sub(at));
     if (SHARED_FOR..PAUSE_MAX.min(age / 3)).contains(&since_read) {
         return Ok(());
     }
@@ -64,7 +73,6 @@ pub(crate) async fn record_connections(
     let used = facts.recent(move || Ok(UsedPorts::of(&sockets::read(&proc)?, uptime()))).await;
     let used = used.as_ref().as_ref()?;
     *READ_AT.lock() = used.at;
-    let earlier_end = unit.active_exit;
     let counts_closed = earlier_end.is_zero() || used.at > earlier_end + TIME_WAIT;
     if ports
         .iter()

@@ -12,6 +12,7 @@
 mod cached;
 pub mod filesystems;
 pub(crate) mod mounts;
+pub(crate) mod owner;
 #[doc(hidden)]
 pub mod package_managers;
 pub(crate) mod places;
@@ -70,7 +71,7 @@ struct Inner {
     services_in_use: Shared<Result<Vec<Arc<UnitState>>, String>>,
     filesystems: Shared<Result<Vec<Filesystem>, String>>,
     sockets: Shared<Result<Vec<Socket>, String>>,
-    recent: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
+    shared: Mutex<BTreeMap<TypeId, Arc<dyn Any + Send + Sync>>>,
     paused_until: Mutex<Option<Instant>>,
     spaces: Slots<Space>,
     usages: Slots<mounts::Usage>,
@@ -189,15 +190,20 @@ impl Facts {
         &self,
         read: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Found<T> {
-        let slot = {
-            let mut slots = self.0.recent.lock();
-            let new = || -> Arc<dyn Any + Send + Sync> {
-                Arc::new(Shared::<Result<T, String>>::default())
-            };
-            Arc::clone(slots.entry(TypeId::of::<T>()).or_insert_with(new))
-        };
-        let slot = slot.downcast().unwrap_or_else(|_other| unreachable!("the key is its type"));
-        self.collect(&slot, RECENT, read).await
+        self.collect(&*self.shared(), RECENT, read).await
+    }
+
+    /// The one value of this type that all checks share.
+    pub(crate) fn shared<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
+        let new = || -> Arc<dyn Any + Send + Sync> { Arc::new(T::default()) };
+        let value = Arc::clone(self.0.shared.lock().entry(TypeId::of::<T>()).or_insert_with(new));
+        value.downcast().unwrap_or_else(|_other| unreachable!("the key is its type"))
+    }
+
+    /// The sockets of the host that accept connections.
+    pub(crate) async fn queues(&self) -> Found<sockets::Queues> {
+        let proc = self.0.places.proc.clone();
+        self.collect(&*self.shared(), FRESH, move || Ok(sockets::queues(&proc))).await
     }
 
     /// Returns how full the file system is that contains this path. Not cached.

@@ -128,22 +128,20 @@ pub(crate) fn one(proc: &Path, pid: i32) -> Option<Process> {
     process(&proc.join(pid.to_string()), pid, &users())
 }
 
-fn stat(folder: &Path) -> Option<Stat> {
+pub(crate) fn stat(folder: &Path) -> Option<Stat> {
     Stat::from_read(fs::read(folder.join("stat")).ok()?.as_slice()).ok()
 }
 
 /// The processor time that a process has used so far.
 pub(crate) fn cpu_time(proc: &Path, pid: i32) -> Option<std::time::Duration> {
     let stat = stat(&proc.join(pid.to_string()))?;
-    Some(std::time::Duration::from_millis(
-        stat.utime.saturating_add(stat.stime).saturating_mul(1_000) / ticks_per_second(),
-    ))
+    Some(time_of(stat.utime.saturating_add(stat.stime)))
 }
 
 /// The time from the boot to the start of a process.
 pub(crate) fn started_after(proc: &Path, pid: i32) -> Option<std::time::Duration> {
     let ticks = stat(&proc.join(pid.to_string()))?.starttime;
-    Some(std::time::Duration::from_millis(ticks.saturating_mul(1_000) / ticks_per_second()))
+    Some(time_of(ticks))
 }
 
 /// The status of a process that has ended, as `wait` returns it. It is known until the parent has fetched it.
@@ -218,12 +216,20 @@ fn process(folder: &Path, pid: i32, users: &BTreeMap<u32, String>) -> Option<Pro
     })
 }
 
+pub(crate) fn time_of(ticks: u64) -> std::time::Duration {
+    std::time::Duration::from_millis(ticks.saturating_mul(1_000) / ticks_per_second())
+}
+
 fn page_bytes() -> u64 {
     u64::try_from(rustix::param::page_size()).unwrap_or(4_096)
 }
 
 fn ticks_per_second() -> u64 {
     rustix::param::clock_ticks_per_second().max(1)
+}
+
+pub(crate) fn user_name(uid: u32) -> String {
+    users().remove(&uid).unwrap_or_else(|| uid.to_string())
 }
 
 /// The first name of each local user. Users from a directory service appear as numbers.

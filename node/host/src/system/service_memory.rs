@@ -103,6 +103,17 @@ impl ServiceMemory {
         }
     }
 
+    /// Forgets a service that people would miss. The survey then names it for a while.
+    pub(crate) fn record_removal(&self, service: &str) {
+        if self.get(service).expected.should_run {
+            tracing::info!(service, "a service was uninstalled, and is no longer watched");
+            self.expect(service, |expected| {
+                expected.forget();
+                expected.uninstalled_at = Some(wall_clock());
+            });
+        }
+    }
+
     /// The containers that should still run, without the prefix that names their engine.
     pub(crate) fn expected(&self, prefix: &str) -> Vec<String> {
         let stored = self.stored.lock();
@@ -117,11 +128,28 @@ impl ServiceMemory {
         wanted.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
     }
 
+    /// When a service that people would miss has last started, and when one has last started or reloaded.
+    pub(crate) fn latest_loads(&self) -> (Duration, Duration) {
+        let stored = self.stored.lock();
+        let wanted = stored.services.values().filter(|history| history.expected.should_run);
+        let times = wanted.filter_map(|history| {
+            Some((history.run()?.started, history.loaded.unwrap_or_default()))
+        });
+        times.fold(Default::default(), |latest: (Duration, Duration), (started, loaded)| {
+            (latest.0.max(started), latest.1.max(started).max(loaded))
+        })
+    }
+
     /// The services that were uninstalled, and have not come back.
     pub(crate) fn uninstalled(&self) -> Vec<(String, Timestamp)> {
         let stored = self.stored.lock();
         let gone = stored.services.iter().filter(|(_, history)| !history.expected.should_run);
-        gone.filter_map(|(name, one)| Some((name.clone(), one.expected.uninstalled_at?))).collect()
+        // The key of a container begins with the socket of its engine.
+        let name_of = |key: &String| match key.rsplit([' ', '/', ':']).next() {
+            Some(name) if key.starts_with('/') => format!("the container {name}"),
+            Some(_) | None => key.clone(),
+        };
+        gone.filter_map(|(key, one)| Some((name_of(key), one.expected.uninstalled_at?))).collect()
     }
 
     /// Changes what is expected of a service.

@@ -1,4 +1,4 @@
-//! Asks the kernel for the TCP sockets that listen, as `ss` does. Reading `/proc/net/tcp` instead walks the
+//! Asks the kernel for the sockets that listen, as `ss` does. Reading `/proc/net/tcp` instead walks the
 //! table of all connections, which takes milliseconds even if it is empty.
 
 use super::sockets::Socket;
@@ -18,7 +18,6 @@ const AF_INET: u8 = 2;
 const AF_INET6: u8 = 10;
 const IPPROTO_TCP: u8 = 6;
 const TCP_LISTEN: u32 = 10;
-const REQUEST_BYTES: u32 = 72;
 const HEADER_BYTES: usize = 16;
 
 // The offsets in `inet_diag_msg`.
@@ -28,11 +27,30 @@ const QUEUE_AT: usize = 56;
 const UID_AT: usize = 64;
 const INODE_AT: usize = 68;
 
+// See linux/unix_diag.h. The length of the queue is the first attribute.
+const AF_UNIX: u8 = 1;
+const UDIAG_SHOW_RQLEN: u32 = 0x10;
+const UNIX_INODE_AT: usize = 4;
+const UNIX_QUEUE_AT: usize = 20;
+
 /// The kernel sends no larger packet.
 const PACKET_BYTES_MAX: usize = 32 << 10;
 
 /// Each socket has the number of connections that it has not accepted yet.
 pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
+    dump(&[AF_INET, AF_INET6].map(|family| request([family, IPPROTO_TCP], &[0; 48])), socket_in)
+}
+
+/// The same for Unix sockets, by their inodes.
+pub(super) fn unix_listeners() -> io::Result<Vec<(u64, u32)>> {
+    let rest = [0, UDIAG_SHOW_RQLEN, 0, 0].map(u32::to_ne_bytes).concat();
+    dump(&[request([AF_UNIX, 0], &rest)], |body| {
+        let number = |at| bytes_at(body, at).map(u32::from_ne_bytes);
+        Some((number(UNIX_INODE_AT)?.into(), number(UNIX_QUEUE_AT)?))
+    })
+}
+
+fn dump<T>(requests: &[Vec<u8>], read: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
     let socket = socket_with(
         AddressFamily::NETLINK,
         SocketType::DGRAM,
@@ -40,12 +58,12 @@ pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
         Some(netlink::SOCK_DIAG),
     )?;
     let (mut all, mut packet) = (Vec::new(), vec![0; PACKET_BYTES_MAX]);
-    for family in [AF_INET, AF_INET6] {
-        send(&socket, &request(family), SendFlags::empty())?;
+    for request in requests {
+        send(&socket, request, SendFlags::empty())?;
         loop {
             // The kernel writes each packet before a call returns, so there is nothing to wait for.
             let (length, _) = recv(&socket, &mut packet[..], RecvFlags::DONTWAIT)?;
-            if add_sockets(&packet[..length], &mut all).ok_or(io::ErrorKind::Unsupported)? {
+            if add_sockets(&packet[..length], read, &mut all).ok_or(io::ErrorKind::Unsupported)? {
                 break;
             }
         }
@@ -53,15 +71,16 @@ pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
     Ok(all)
 }
 
-fn request(family: u8) -> Vec<u8> {
+fn request([family, protocol]: [u8; 2], rest: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(HEADER_BYTES + 8 + rest.len()).unwrap_or(u32::MAX);
     let parts: [&[u8]; 7] = [
-        &REQUEST_BYTES.to_ne_bytes(),
+        &length.to_ne_bytes(),
         &SOCK_DIAG_BY_FAMILY.to_ne_bytes(),
         &NLM_F_REQUEST_DUMP.to_ne_bytes(),
         &[0; 8],
-        &[family, IPPROTO_TCP, 0, 0],
+        &[family, protocol, 0, 0],
         &(1_u32 << TCP_LISTEN).to_ne_bytes(),
-        &[0; 48],
+        rest,
     ];
     parts.concat()
 }
@@ -71,12 +90,16 @@ fn bytes_at<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
 }
 
 /// Returns whether this was the last packet, or `None` for an error.
-fn add_sockets(mut packet: &[u8], all: &mut Vec<(Socket, u32)>) -> Option<bool> {
+fn add_sockets<T>(
+    mut packet: &[u8],
+    read: fn(&[u8]) -> Option<T>,
+    all: &mut Vec<T>,
+) -> Option<bool> {
     while !packet.is_empty() {
         let length = usize::try_from(u32::from_ne_bytes(bytes_at(packet, 0)?)).ok()?;
         let body = packet.get(HEADER_BYTES..length)?;
         match u16::from_ne_bytes(bytes_at(packet, 4)?) {
-            SOCK_DIAG_BY_FAMILY => all.push(socket_in(body)?),
+            SOCK_DIAG_BY_FAMILY => all.push(read(body)?),
             NLMSG_DONE if bytes_at(body, 0)? == [0; 4] => return Some(true),
             _ => return None,
         }

@@ -129,6 +129,28 @@ pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
 
 /// The Unix sockets with a path that accept connections, by their inodes.
 pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
+    let real = |(inode, path): (u64, String)| {
+        // `/var/run` is a link to `/run`.
+        Some((inode, fs::canonicalize(renamed(&path)).ok()?.to_str()?.to_owned()))
+    };
+    bound_paths(proc).into_iter().filter_map(real).collect()
+}
+
+/// By the inode of each listening socket: its TCP port, and the connections that it has not accepted yet.
+pub(crate) type Queues = BTreeMap<u64, (Option<u16>, u32)>;
+
+/// Those of another network namespace lack the Unix sockets, and so do those of a kernel without `unix_diag`.
+pub(crate) fn queues(proc: &Path) -> Queues {
+    let tcp = listeners(proc)
+        .into_iter()
+        .map(|(one, waiting)| (one.inode, (Some(one.local.port()), waiting)));
+    let unix = (proc == Path::new("/proc")).then(super::socket_diagnostics::unix_listeners);
+    tcp.chain(unix.into_iter().flatten().flatten().map(|(inode, waiting)| (inode, (None, waiting))))
+        .collect()
+}
+
+/// Like [`listening_paths`], with the path that each socket had at first.
+pub(crate) fn bound_paths(proc: &Path) -> BTreeMap<u64, String> {
     const ACCEPTS: &str = "00010000";
     let table = fs::read(proc.join("net/unix")).unwrap_or_default();
     let listening = |line: &str| {
@@ -137,9 +159,7 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
         else {
             return None;
         };
-        // `/var/run` is a link to `/run`.
-        let real = fs::canonicalize(renamed(path)).ok().filter(|_| path.starts_with('/'))?;
-        Some((inode.parse().ok()?, real.to_str()?.to_owned()))
+        Some((inode.parse().ok()?, path.to_owned())).filter(|_| path.starts_with('/'))
     };
     String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
 }

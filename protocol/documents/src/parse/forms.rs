@@ -128,6 +128,12 @@ pub(crate) const SITES: Value =
         if fits { Ok(()) } else { Err(reason.to_owned()) }
     }));
 
+pub(crate) const SERVICES: Value =
+    Value::Text(&Form::new("a pattern for names, with `*`", |text| {
+        let fits = text.contains('*') && text.len() <= SHORT_TEXT_BYTES_MAX && is_printable(text);
+        if fits { Ok(()) } else { Err("add a `*`, as in \"*shop*\"".to_owned()) }
+    }));
+
 pub(crate) const CONTAINER_OR_OWN: Value = Value::Either(
     &Value::Text(&Form::new("the name of a container", |text| no_reason(is_container(text)))),
     &Value::True,

@@ -12,7 +12,10 @@ use crate::{
         HttpProbe, IcmpProbe, ItemRules, JobProbe, LoadProbe, LogProbe, PluginProbe, Probe,
         ProcessOptions, ProcessProbe, RequestOptions, SmartProbe, SocketProbe,
     },
-    spec::{CheckSpec, HttpSpec, ListenerSpec, ProbeSpec, SiteSpec, TcpSpec, items::ITEMS_USUAL},
+    spec::{
+        CheckSpec, HttpSpec, ListenerSpec, ProbeSpec, ProgramSpec, SiteSpec, TcpSpec, WorkSpec,
+        items::ITEMS_USUAL,
+    },
 };
 
 /// Format 6 stores the larger twin if one of its keys is written, even with the default value.
@@ -91,9 +94,10 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
             None => Probe::Command(it.command),
         },
         // These kinds came after format 6. A harmless probe is stored in their place.
-        ProbeSpec::Listener(ListenerSpec { name, .. }) | ProbeSpec::Site(SiteSpec { name, .. }) => {
-            Probe::UnitWith { name, only_failed: true }
-        }
+        ProbeSpec::Listener(ListenerSpec { name, .. })
+        | ProbeSpec::Site(SiteSpec { name, .. })
+        | ProbeSpec::Program(ProgramSpec { name, .. })
+        | ProbeSpec::Work(WorkSpec { name, .. }) => Probe::UnitWith { name, only_failed: true },
         ProbeSpec::Http(it) => http(it, is_large),
         ProbeSpec::Tcp(it) => tcp(it, is_large),
         ProbeSpec::Process(it) => {

@@ -41,9 +41,9 @@ table! {
     /// Runs the check for each such thing that a host has. `*` in the check and `$HEARTEN_ITEM` stand for it.
     each -> Option<EachSpec>: Value::Table(&EACH), since = 7, needs = "command|http|tcp|unit|container|listener|smart", example = "{ unit = \"nginx.service\" }";
     /// The items that a pattern leaves out. `*` stands for any text.
-    except -> Vec<String>: Value::OneOrMore(&SHORT_TEXT), since = 6, needs = "unit|container|disk|listener|site|each", example = "test-*";
-    /// The most items that a pattern covers on a host. Default: 100, or 1,000 with `each`, `site` or `listener`.
-    max_items -> Option<u32>: Value::Number { min: 1, max: 300 }, since = 6, needs = "unit|container|disk|listener|site|each", example = "200";
+    except -> Vec<String>: Value::OneOrMore(&SHORT_TEXT), since = 6, needs = "unit|container|disk|listener|site|program|work|each", example = "test-*";
+    /// The most items that a pattern covers on a host. Default: 100, or 1,000 with `each`, `site`, `listener`, `program` or `work`.
+    max_items -> Option<u32>: Value::Number { min: 1, max: 300 }, since = 6, needs = "unit|container|disk|listener|site|program|work|each", example = "200";
     /// Runs the check on a few of these hosts, and compares their results.
     from -> Option<FromSpec>: Value::Table(&FROM), since = 6, needs = "http|tcp|dns|icmp|command", example = "{ hosts = 3, agree = 2 }";
     /// The times at which the check applies. Default: always.
@@ -132,6 +132,9 @@ impl CheckSpec {
     /// The service whose state the check follows. `None` for a check that only lists its items.
     pub fn watched_service(&self) -> Option<ServiceName> {
         let own = self.name.item().or(self.probe.item()).filter(|name| !name.contains('*'));
+        if matches!(self.probe, ProbeSpec::Work(_)) {
+            return own.map(ServiceName::parse);
+        }
         let implied = matches!(self.probe, ProbeSpec::Listener(_)).then_some(&ServiceSpec::Own);
         match self.service.as_ref().or(implied)? {
             ServiceSpec::Named(name) => Some(name.clone()),

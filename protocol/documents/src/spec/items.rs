@@ -28,8 +28,7 @@ impl CheckSpec {
             Some(each) => each.patterns().next()?.as_str(),
             None => self.probe.item().filter(|name| name.contains('*'))?,
         };
-        let is_found =
-            each.is_some() || matches!(self.probe, ProbeSpec::Site(_) | ProbeSpec::Listener(_));
+        let is_found = each.is_some() || self.probe.is_learned();
         let max = self.max_items.unwrap_or(if is_found { ITEMS_FOUND } else { ITEMS_USUAL });
         Some(ItemsSpec { probe: &self.probe, pattern, each, except: &self.except, max })
     }
@@ -53,8 +52,13 @@ impl CheckSpec {
 impl ItemsSpec<'_> {
     /// As for `systemctl`, the name of a service may lack its type.
     pub fn covers(&self, item: &str) -> bool {
-        let is_unit = matches!(self.probe, ProbeSpec::Unit(_) | ProbeSpec::Listener(_))
-            || self.each.is_some_and(|each| !each.unit.is_empty());
+        let is_unit = matches!(
+            self.probe,
+            ProbeSpec::Unit(_)
+                | ProbeSpec::Listener(_)
+                | ProbeSpec::Work(_)
+                | ProbeSpec::Program(_)
+        ) || self.each.is_some_and(|each| !each.unit.is_empty());
         let short = item.strip_suffix(".service").filter(|_| is_unit);
         let fits = |pattern: &str| {
             [item].into_iter().chain(short).any(|name| wildcard_fits(pattern, name))

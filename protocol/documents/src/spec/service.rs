@@ -51,6 +51,12 @@ impl ServiceName {
         Self::Unit(if has_type { name.to_owned() } else { format!("{name}.service") })
     }
 
+    /// Reads the name of a unit, or `container:NAME`.
+    pub fn parse(text: &str) -> Self {
+        text.strip_prefix(CONTAINER)
+            .map_or_else(|| Self::unit(text), |name| Self::Container(name.to_owned()))
+    }
+
     pub fn as_str(&self) -> &str {
         let (Self::Unit(name) | Self::Container(name)) = self;
         name
@@ -60,9 +66,6 @@ impl ServiceName {
 impl Field for ServiceSpec {
     fn read(table: &mut Reader<'_, '_>, key: &str) -> Option<Self> {
         let Some(text) = table.value(key)?.as_str() else { return Some(Self::Own) };
-        Some(Self::Named(match text.strip_prefix(CONTAINER) {
-            Some(name) => ServiceName::Container(name.to_owned()),
-            None => ServiceName::unit(text),
-        }))
+        Some(Self::Named(ServiceName::parse(text)))
     }
 }

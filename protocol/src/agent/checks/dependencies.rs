@@ -97,7 +97,7 @@ impl<'a> Family<'a> {
 
 impl ScheduledCheck {
     /// Among the checks of one service, a lower layer explains a higher one: the unit or container, its
-    /// ports, its answers, and its sites.
+    /// ports, its answers, and its sites and work.
     fn layer(&self) -> u8 {
         let probe = &self.check.probe;
         if matches!(probe, ProbeSpec::Unit(_) | ProbeSpec::Container(_)) {
@@ -105,7 +105,7 @@ impl ScheduledCheck {
         } else if matches!(probe, ProbeSpec::Listener(_)) {
             1
         } else {
-            2 + u8::from(matches!(probe, ProbeSpec::Site(_)))
+            2 + u8::from(matches!(probe, ProbeSpec::Site(_) | ProbeSpec::Work(_)))
         }
     }
 

@@ -6,7 +6,7 @@
 
 use super::CheckScheduler;
 use crate::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::spec::CheckSpec,
     types::{id::Name, verdict::Verdict},
 };
 use std::{
@@ -14,8 +14,8 @@ use std::{
     time::Duration,
 };
 
-/// A host asks one healthy site per second. With more sites than this, most runs would only repeat a result.
-const SITES_PER_INTERVAL: usize = 100;
+/// With more items than this, a frequent check runs less often. That bounds its cost.
+const ITEMS_PER_INTERVAL: usize = 100;
 
 /// The items of each check, and since when they have not been listed.
 #[derive(Debug, Clone, Default)]
@@ -29,9 +29,9 @@ impl KnownItems {
         for check in checks.iter() {
             let Some(items) = self.0.get_mut(&check.name) else { continue };
             let mut check = check.clone();
-            if matches!(check.probe, ProbeSpec::Site(_)) && check.max_items.is_none() {
+            if check.probe.is_frequent() && check.max_items.is_none() {
                 let factor =
-                    u32::try_from(items.len().div_ceil(SITES_PER_INTERVAL).max(1)).unwrap_or(1);
+                    u32::try_from(items.len().div_ceil(ITEMS_PER_INTERVAL).max(1)).unwrap_or(1);
                 (check.every, check.stale_after) =
                     (check.every * factor, check.stale_after * factor);
             }

@@ -17,7 +17,7 @@ mod starting;
 pub(crate) mod suspended;
 
 use crate::{
-    document::spec::{CheckSpec, ProbeSpec},
+    document::spec::CheckSpec,
     released::wording,
     types::{
         format::{Feature, Format},
@@ -422,8 +422,7 @@ impl CheckScheduler {
 impl ScheduledCheck {
     /// How much earlier it may run. The many healthy checks of recipes then need no wakeups of their own.
     fn leeway(&self) -> Duration {
-        let is_of_recipe =
-            self.check.each.is_some() || matches!(self.check.probe, ProbeSpec::Site(_));
+        let is_of_recipe = self.check.each.is_some() || self.check.probe.is_frequent();
         let is_routine =
             self.good_in_row > 0 && self.began.is_some_and(|at| self.due > at + 4 * LEEWAY);
         if is_of_recipe && is_routine && self.verifying.is_none_or(|it| it.settled_at < self.due) {
@@ -464,7 +463,12 @@ impl ScheduledCheck {
             unstable_since,
             service,
             self.details.used_servers.clone(),
-            (self.details.is_absent, self.details.is_blocked, self.details.is_searching),
+            (
+                self.details.is_absent,
+                self.details.is_blocked,
+                self.details.is_searching,
+                self.details.fails_visitors,
+            ),
         ))
     }
 

@@ -315,7 +315,10 @@ impl AgentContext {
             if let Fact::Reported(number) | Fact::Lost(number, _) = &line.fact {
                 tried.extend(self.attempt_in_words(incident, *number, quotes, cause.as_deref()));
             } else if let Fact::Skipped(place, refusal) = &line.fact
-                && !incident.step(*place).is_some_and(|step| step.is_undo())
+                && !incident.step(*place).is_some_and(|step| {
+                    step.is_undo()
+                        || (step.is_restart() && self.details_of(incident).fails_visitors)
+                })
             {
                 tried.push(format!("\"{}\" was skipped ({refusal})", name(*place)));
             }

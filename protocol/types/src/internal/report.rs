@@ -47,6 +47,8 @@ numbered! {
         12 => is_blocked: bool, since since::SERVING;
         /// The host still looks for the cause, so `can_undo` may become true.
         13 => is_searching: bool, since since::SERVING;
+        /// Its processes are well, but its visitors get errors. It may only pass those on.
+        14 => fails_visitors: bool, since since::WORK;
     }
 }
 

@@ -29,3 +29,6 @@ pub const LARGE_MESHES: Format = Format(7);
 
 /// A host says that a passing check has no service behind it, that a restart can't help, and that it still searches.
 pub const SERVING: Format = Format(8);
+
+/// The checks `program` and `work`. A survey names the sites, programs and processes that no check sees.
+pub const WORK: Format = Format(8);

@@ -13,6 +13,7 @@ from . import (
     crashes,
     databases,
     day,
+    idle_services,
     jobs,
     large_mesh,
     lone_hosts,
@@ -35,7 +36,7 @@ from .scene import Scene
 from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, safe_undo, passwords, looking, mistaken_hosts,
-          managers, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
+          managers, idle_services, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

@@ -1,9 +1,9 @@
-"""Situations for systemd 257 and Podman 5, on a host with Debian 13."""
+"""Situations for systemd 257, Podman 5, supervisord and pm2, on a host with Debian 13."""
 
 import subprocess
 from pathlib import Path
 
-from ..admins import managers, stops
+from ..admins import managers, programs, stops
 from ..admins.scene import Scene, happens
 from ..admins.situation import Finding, Harm, Missed
 from ..admins.units import Unit, put
@@ -69,7 +69,10 @@ def podman_health_check(scene, host):
 
 SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     managers.every_ending, managers.dependency_stays_down, managers.failed_connections, stops.stop_after_reexec, stops.unheard_stop,
-    stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check]}
+    stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check,
+    programs.supervisord_programs, programs.pm2_programs, programs.user_programs]}
+# The others get the software of "quadlet".
+STACKS = {"supervisord-programs": "supervisor", "pm2-programs": "pm2"}
 
 
 def main(fleet_of, order, ready):

@@ -11,6 +11,8 @@ pub(crate) struct Details {
     pub(super) name: String,
     pub(crate) state: State,
     pub(crate) restart_count: u32,
+    /// The file in which Docker keeps its output, if there is one.
+    pub(crate) log_path: String,
     pub(crate) config: Config,
     pub(crate) host_config: HostConfig,
     pub(super) network_settings: Option<NetworkSettings>,

@@ -177,7 +177,16 @@ impl ContainerService {
         host: &Facts,
         environment: &Environment,
     ) -> Result<Self, ContainerError> {
-        Self::read(host, || Container::of_incident(None, environment)).await
+        Self::named(host, None, environment).await
+    }
+
+    /// Without a name, it is that of the incident.
+    pub async fn named(
+        host: &Facts,
+        name: Option<&str>,
+        environment: &Environment,
+    ) -> Result<Self, ContainerError> {
+        Self::read(host, || Container::of_incident(name, environment)).await
     }
 
     pub(crate) async fn read<F: Future<Output = Result<Container, ContainerError>>>(

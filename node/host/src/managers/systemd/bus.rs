@@ -4,6 +4,7 @@
 //! `zbus::Connection` refuses such messages, because that is no unique name. So this module owns the socket.
 
 use super::error::SystemdError;
+use crate::system::owner::{ANSWER_BYTES_MAX, Owner};
 use data_encoding::HEXLOWER;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -72,12 +73,19 @@ pub(super) fn job_at(path: &str) -> Option<u32> {
 pub(super) struct Bus {
     stream: UnixStream,
     unread: Vec<u8>,
+    bytes_max: usize,
 }
 
 impl Bus {
     /// Connects so that the signals of systemd arrive. `private` is the socket of systemd.
-    pub(super) async fn connect(private: &Path) -> Result<Self, SystemdError> {
-        if rustix::process::geteuid().is_root() {
+    pub(super) async fn connect(
+        private: &Path,
+        owner: Option<&Owner>,
+    ) -> Result<Self, SystemdError> {
+        if let Some(owner) = owner {
+            let bus = Self::log_in(owner.connect(private).await?, owner.uid).await?;
+            return Ok(Self { bytes_max: ANSWER_BYTES_MAX.try_into().unwrap_or(0), ..bus });
+        } else if rustix::process::geteuid().is_root() {
             return Self::open(private).await;
         }
         let mut bus = Self::open(&private.with_file_name("../dbus/system_bus_socket")).await?;
@@ -104,18 +112,21 @@ impl Bus {
     }
 
     async fn open(socket: &Path) -> Result<Self, SystemdError> {
-        let mut stream = UnixStream::connect(socket).await?;
-        let user = HEXLOWER.encode(rustix::process::geteuid().as_raw().to_string().as_bytes());
+        Self::log_in(UnixStream::connect(socket).await?, rustix::process::geteuid().as_raw()).await
+    }
+
+    async fn log_in(mut stream: UnixStream, uid: u32) -> Result<Self, SystemdError> {
+        let user = HEXLOWER.encode(uid.to_string().as_bytes());
         // systemd overlooks a call that arrives together with BEGIN. So BEGIN goes first, before its answer.
         stream.write_all(format!("\0AUTH EXTERNAL {user}\r\nBEGIN\r\n").as_bytes()).await?;
         let mut answer = String::new();
-        while !answer.ends_with('\n') {
+        while !answer.ends_with('\n') && answer.len() < READ_BYTES {
             answer.push(stream.read_u8().await?.into());
         }
         if !answer.starts_with("OK ") {
             return Err(SystemdError::Unreachable(format!("it answered {answer:?}")));
         }
-        Ok(Self { stream, unread: Vec::new() })
+        Ok(Self { stream, unread: Vec::new(), bytes_max: usize::MAX })
     }
 
     /// Returns the number that the answer will have.
@@ -129,7 +140,9 @@ impl Bus {
         loop {
             if self.unread.len() >= HEADER_BYTES {
                 let (header, length) = PrimaryHeader::parse_with_len(&self.unread)?;
-                if self.unread.len() >= length {
+                if length > self.bytes_max {
+                    return Err(SystemdError::Malformed(format!("it has {length} bytes")));
+                } else if self.unread.len() >= length {
                     let rest = self.unread.split_off(length);
                     return Received::of(&header, std::mem::replace(&mut self.unread, rest));
                 }

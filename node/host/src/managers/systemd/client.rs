@@ -7,7 +7,7 @@ use super::{
     systemctl,
     unit::{Unit, UnitState},
 };
-use crate::system::places::Places;
+use crate::system::{owner::Owner, places::Places};
 use parking_lot::Mutex;
 use serde::de::IgnoredAny;
 use std::{
@@ -44,6 +44,8 @@ const TYPES: &str = "service socket target device mount automount swap timer pat
 #[derive(Debug)]
 pub(crate) struct Systemd {
     places: Places,
+    /// For the manager of a user.
+    owner: Option<Owner>,
     calls: Mutex<Option<mpsc::Sender<Call>>>,
     cache: Arc<Mutex<Cache>>,
     events: broadcast::Sender<Event>,
@@ -74,7 +76,13 @@ impl Default for Systemd {
 impl Systemd {
     pub(crate) fn new(places: Places) -> Self {
         let events = broadcast::Sender::new(EVENTS_MAX);
-        Self { places, calls: Mutex::default(), cache: Arc::default(), events }
+        Self { places, owner: None, calls: Mutex::default(), cache: Arc::default(), events }
+    }
+
+    /// It only uses the socket of this user's manager, and never `systemctl`.
+    pub(crate) fn of_user(places: Places, owner: Owner) -> Self {
+        let systemd = format!("/run/user/{}/systemd/units", owner.uid).into();
+        Self { owner: Some(owner), ..Self::new(Places { systemd, ..places }) }
     }
 
     pub(crate) fn events(&self) -> broadcast::Receiver<Event> {
@@ -90,6 +98,9 @@ impl Systemd {
     /// `None` if the name is a pattern that fits no unit.
     pub(crate) async fn find(&self, name: &str) -> Result<Option<Arc<UnitState>>, SystemdError> {
         let (true, Some(name)) = (self.has_socket()?, with_type(name)) else {
+            if self.owner.is_some() {
+                return Ok(None);
+            }
             let all = systemctl::show(&self.places, name, ANSWER_WITHIN).await?;
             return Ok(all.into_iter().next().map(Arc::new));
         };
@@ -111,6 +122,11 @@ impl Systemd {
             Some((at, state)) if at.elapsed() < UNIT_KEPT && lives(state.main_pid) => Ok(state),
             Some(_) | None => self.unit(name).await,
         }
+    }
+
+    /// Whether the latest restart of a unit has followed a failure. Its next run hides that.
+    pub(super) fn has_failed_last(&self, name: &str) -> bool {
+        self.cache.lock().endings.restarts_after_failure(name)
     }
 
     /// The units that are not inactive, or have a job.
@@ -239,7 +255,9 @@ impl Systemd {
     }
 
     pub(super) fn has_socket(&self) -> Result<bool, SystemdError> {
-        if !self.places.systemd.exists() {
+        if self.owner.is_some() {
+            return Ok(true);
+        } else if !self.places.systemd.exists() {
             return Err(SystemdError::Absent);
         }
         Ok(self.calls.lock().is_some()
@@ -302,7 +320,15 @@ impl Systemd {
             let (sender, calls) = mpsc::channel(CALLS_MAX);
             let (cache, events) = (Arc::clone(&self.cache), self.events.clone());
             tokio::spawn(
-                Connection { socket: self.socket(), calls, cache, events, jobs: None }.run(),
+                Connection {
+                    socket: self.socket(),
+                    owner: self.owner.clone(),
+                    calls,
+                    cache,
+                    events,
+                    jobs: None,
+                }
+                .run(),
             );
             sender
         };

@@ -8,7 +8,7 @@ use super::{
     error::SystemdError,
     unit::{Unit, UnitState},
 };
-use crate::system::service_memory::uptime;
+use crate::system::{owner::Owner, service_memory::uptime};
 use parking_lot::Mutex;
 use serde::de::IgnoredAny;
 use std::{
@@ -59,6 +59,7 @@ pub(super) type Call = (Message, OnAnswer);
 
 pub(super) struct Connection {
     pub(super) socket: PathBuf,
+    pub(super) owner: Option<Owner>,
     pub(super) calls: mpsc::Receiver<Call>,
     pub(super) cache: Arc<Mutex<Cache>>,
     pub(super) events: broadcast::Sender<Event>,
@@ -71,7 +72,7 @@ impl Connection {
     pub(super) async fn run(mut self) {
         let mut lost_at = None;
         while !self.calls.is_closed() {
-            match Bus::connect(&self.socket).await {
+            match Bus::connect(&self.socket, self.owner.as_ref()).await {
                 Ok(bus) => {
                     // The facts behind an order that has waited may no longer be true.
                     if lost_at.is_some() {

@@ -27,6 +27,7 @@ struct Heard {
     inactive_enter: Duration,
     is_down: bool,
     has_failed: bool,
+    restarts_after_failure: bool,
     job: HeardJob,
     ending: Option<Ending>,
     /// systemd stops this run because of the failure of another unit.
@@ -75,6 +76,10 @@ impl Endings {
         self.entry(name).has_failed = result != RunResult::Success;
     }
 
+    pub(super) fn restarts_after_failure(&self, name: &str) -> bool {
+        self.units.get(name).is_some_and(|heard| heard.restarts_after_failure)
+    }
+
     /// Returns the units whose checks should run now.
     pub(super) fn record_state(&mut self, name: &str, state: &UnitState) -> Vec<String> {
         let since = self.complete_since;
@@ -94,6 +99,10 @@ impl Endings {
             heard.ending = Some(Ending::ByItself);
         }
         let has_ended = state.inactive_enter > heard.inactive_enter.max(since);
+        // The next start resets the result before it changes the state.
+        if has_ended {
+            heard.restarts_after_failure = heard.has_failed;
+        }
         heard.invocation.clone_from(&state.invocation);
         (heard.active_exit, heard.inactive_enter) = (state.active_exit, state.inactive_enter);
         heard.is_down = state.is_down() || state.waits_for_restart();

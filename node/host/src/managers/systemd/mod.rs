@@ -4,7 +4,8 @@
 //! - `client` reads units and queues jobs. `connection` is its task, and `bus` carries the messages.
 //! - `endings` learns from the signals who has ended a unit.
 //! - `systemctl` stands in where systemd has no socket.
-//! - `service` is a unit with its history, right before a step.
+//! - `service` is a unit with its history, right before a step. `relations` finds the units around it.
+//! - `users` reads the services of a lingering user as programs.
 //! - `one_offs` finds the units that are no services.
 //! - `activation` finds the sockets that start a service, and `journal` reads what a unit has logged.
 
@@ -17,9 +18,11 @@ mod error;
 mod facts;
 pub(crate) mod journal;
 pub(crate) mod one_offs;
+mod relations;
 pub(crate) mod service;
 pub(crate) mod systemctl;
 pub(crate) mod unit;
+pub(super) mod users;
 
 pub(crate) use client::{JobKind, Systemd};
 pub(crate) use connection::Event;

@@ -202,26 +202,7 @@ impl UnitService {
 
     /// Adds the units that are in the way of its start, and finds those that start with it.
     pub async fn add_related_units(&mut self, around: &mut Circumstances) -> Result<(), String> {
-        let state = &self.state;
-        let required = Vec::from_iter(state.requirements());
-        let rivals = Vec::from_iter(state.conflicts.iter().chain(&state.conflicted_by));
-        let bound = Vec::from_iter(state.bound_by.iter().filter(|unit| state.wants.contains(unit)));
-        for name in [&required[..], &rivals, &bound].concat() {
-            // All signals from before the answer about this unit have been handled.
-            let other = self.host.systemd().known_unit(name).await?;
-            let runs = !other.is_down() && other.active_state != ActiveState::Deactivating;
-            if rivals.contains(&name) && (runs || other.has_job()) {
-                around.conflicting_unit = Some(name.clone());
-            } else if required.contains(&name) && !runs && !other.is_done() {
-                around.missing_unit = Some(name.clone());
-            } else if bound.contains(&name)
-                && other.r#type != "oneshot"
-                && !matches!(other.ending, Some(Ending::Stopped | Ending::Unheard))
-                && other.active_exit >= state.active_exit
-            {
-                self.companions.push(name.clone());
-            }
-        }
+        self.companions = super::relations::add(self.host.systemd(), &self.state, around).await?;
         Ok(())
     }
 

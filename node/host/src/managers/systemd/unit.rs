@@ -156,6 +156,17 @@ impl UnitState {
             || (self.sub_state == "auto-restart-queued" && !self.has_job())
     }
 
+    pub(crate) fn starts_at_boot(&self) -> bool {
+        matches!(self.unit_file_state.as_str(), "enabled" | "enabled-runtime" | "generated")
+    }
+
+    /// Whether it is meant to keep running, unlike a job or a part of systemd.
+    pub(crate) fn is_lasting(&self) -> bool {
+        self.name.ends_with(".service")
+            && self.timers().is_empty()
+            && (self.starts_at_boot() || self.fragment_path.starts_with("/etc/"))
+    }
+
     pub(crate) fn is_missing(&self) -> bool {
         self.load_state == "not-found"
     }

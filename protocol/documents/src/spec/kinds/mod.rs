@@ -19,11 +19,13 @@ pub mod memory;
 pub mod mesh;
 pub mod plugin;
 pub mod process;
+pub mod program;
 pub mod site;
 pub mod smart;
 pub mod swap;
 pub mod tcp;
 pub mod unit;
+pub mod work;
 
 use crate::{
     parse::reader::Reader,
@@ -112,4 +114,18 @@ kinds! {
     Mesh(mesh::MeshSpec),
     Alert(alert::AlertSpec),
     Job(job::JobSpec),
+    Program(program::ProgramSpec),
+    Work(work::WorkSpec),
+}
+
+impl ProbeSpec {
+    /// Whether the host finds its items, and learns what is normal for each.
+    pub const fn is_learned(&self) -> bool {
+        matches!(self, Self::Listener(_) | Self::Site(_) | Self::Program(_) | Self::Work(_))
+    }
+
+    /// Whether a recipe runs it every few seconds, for many items.
+    pub const fn is_frequent(&self) -> bool {
+        matches!(self, Self::Site(_) | Self::Program(_) | Self::Work(_))
+    }
 }

@@ -1,0 +1,197 @@
+//! Asks a site for its first page, and for the scripts and styles that this page needs.
+
+use super::{certificates::Trust, tls};
+use crate::{
+    http_client::{HttpClient, parse_url, root_cause},
+    services::uptime,
+    sites::Site,
+};
+use protocol::{
+    service::{PageFlaw, SiteAnswer},
+    types::time::format_span,
+};
+use regex::bytes::Regex;
+use reqwest::{
+    Client, Response, StatusCode, Url,
+    header::{CONTENT_TYPE, LOCATION, RETRY_AFTER, SET_COOKIE},
+    tls::TlsInfo,
+};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+use tokio::time::timeout;
+
+const REDIRECTS_MAX: usize = 5;
+const PAGE_BYTES_MAX: usize = 32 << 10;
+const FILES_MAX: usize = 4;
+const FILES_EVERY: Duration = Duration::from_secs(60);
+
+/// A page can be an endless stream, which is no flaw.
+const CONTENT_WITHIN: Duration = Duration::from_secs(2);
+
+static NEEDED: LazyLock<Regex> = LazyLock::new(|| {
+    let text = r#"(?is-u)<!--.*?-->|<base\s|<(?:script|link)\s(?:[^>]*?\s)?(?:src|href)=["']?([^"'\s>?]+\.(?:m?js|css))["'\s>?]"#;
+    Regex::new(text).expect("the tests use it")
+});
+
+/// The last answer to a request, after the redirects within the site.
+pub(super) struct Visit {
+    pub(super) answer: SiteAnswer,
+    pub(super) text: String,
+    pub(super) has_expired: bool,
+    /// It has `Retry-After`.
+    pub(super) is_announced: bool,
+    pub(super) flaw: Option<PageFlaw>,
+    /// It is a page that was examined in time, and has no flaw.
+    pub(super) is_whole: bool,
+}
+
+/// The latest answers about the files of a page.
+#[derive(Default)]
+pub(super) struct NeededFiles {
+    urls: Vec<Url>,
+    asked_at: Duration,
+    flaw: Option<PageFlaw>,
+}
+
+impl NeededFiles {
+    pub(super) fn ask_again(&mut self) {
+        self.urls.clear();
+    }
+}
+
+impl Visit {
+    pub(super) const fn plain(answer: SiteAnswer, text: String) -> Self {
+        Self { answer, text, has_expired: false, is_announced: false, flaw: None, is_whole: false }
+    }
+}
+
+pub(super) async fn visit(
+    site: &Site,
+    within: Duration,
+    files: &mut NeededFiles,
+) -> Result<Visit, String> {
+    let start = parse_url(&site.url).map_err(|error| error.to_string())?;
+    // Certificates from a private authority are common, so only their expiry counts.
+    let client = HttpClient::for_check(Arc::new(Trust::anyone()), None)
+        .map_err(|error| error.to_string())?;
+    let client = client.resolve(start.host_str().unwrap_or_default(), site.address).build();
+    let client = client.map_err(|error| root_cause(&error))?;
+    let (response, loops) = match timeout(within, follow(&client, start)).await {
+        Ok(Ok(last)) => last,
+        Ok(Err(error)) => {
+            return Ok(Visit::plain(
+                SiteAnswer::None,
+                format!("gives no answer: {}", root_cause(&error)),
+            ));
+        }
+        Err(_elapsed) => {
+            return Ok(Visit::plain(
+                SiteAnswer::Timeout,
+                format!("doesn't answer within {}", format_span(within)),
+            ));
+        }
+    };
+    let status = response.status();
+    let mut visit = Visit {
+        answer: SiteAnswer::Status(status.as_u16()),
+        text: format!("answers {status}"),
+        has_expired: response
+            .extensions()
+            .get()
+            .and_then(TlsInfo::peer_certificate)
+            .is_some_and(tls::has_expired),
+        is_announced: response.headers().contains_key(RETRY_AFTER),
+        flaw: loops.then_some(PageFlaw::RedirectLoop),
+        is_whole: false,
+    };
+    if status == StatusCode::OK {
+        (visit.is_whole, visit.flaw) =
+            match timeout(CONTENT_WITHIN, flaw_of(&client, response, files)).await {
+                Ok(Ok(flaw)) => (flaw.is_none(), flaw),
+                Ok(Err(_)) | Err(_) => (false, files.flaw.clone()),
+            };
+    }
+    Ok(visit)
+}
+
+/// Also returns whether the redirects form a loop. With a cookie, a browser may get further than we do.
+async fn follow(client: &Client, mut url: Url) -> reqwest::Result<(Response, bool)> {
+    let (mut visited, mut has_cookie) = (Vec::new(), false);
+    loop {
+        let response = client.get(url.clone()).send().await?;
+        has_cookie |= response.headers().contains_key(SET_COOKIE);
+        let target =
+            response.headers().get(LOCATION).and_then(|to| url.join(to.to_str().ok()?).ok());
+        let target =
+            target.filter(|to| to.origin() == url.origin() && response.status().is_redirection());
+        visited.push(url);
+        match target {
+            Some(to) if visited.len() <= REDIRECTS_MAX && !visited.contains(&to) => url = to,
+            last => return Ok((response, last.is_some() && !has_cookie)),
+        }
+    }
+}
+
+async fn flaw_of(
+    client: &Client,
+    mut response: Response,
+    known: &mut NeededFiles,
+) -> reqwest::Result<Option<PageFlaw>> {
+    let mut page = Vec::new();
+    while page.len() < PAGE_BYTES_MAX
+        && let Some(chunk) = response.chunk().await?
+    {
+        page.extend_from_slice(&chunk);
+    }
+    if page.trim_ascii().is_empty() {
+        return Ok(Some(PageFlaw::Empty));
+    } else if response
+        .headers()
+        .get(CONTENT_TYPE)
+        .is_some_and(|kind| kind == "application/octet-stream")
+    {
+        // A text of `return` has this type in nginx.
+        return Ok(page.trim_ascii().starts_with(b"<").then_some(PageFlaw::Download));
+    }
+    let files = needed_by(&page, response.url());
+    if files.is_empty() || files != known.urls || uptime() >= known.asked_at + FILES_EVERY {
+        let mut flaw = None;
+        for file in &files {
+            let status = client.get(file.clone()).send().await?.status().as_u16();
+            if matches!(status, 403 | 404 | 410 | 500..) {
+                flaw = Some(PageFlaw::MissingFile { path: file.path().to_owned(), status });
+            }
+        }
+        *known = NeededFiles { urls: files, asked_at: uptime(), flaw };
+    }
+    Ok(known.flaw.clone())
+}
+
+fn needed_by(page: &[u8], url: &Url) -> Vec<Url> {
+    let (mut files, mut has_base) = (Vec::new(), false);
+    for found in NEEDED.captures_iter(page) {
+        has_base |= found[0].to_ascii_lowercase().starts_with(b"<base");
+        let path = found.get(1).and_then(|path| str::from_utf8(path.as_bytes()).ok());
+        let file = path
+            .filter(|path| !has_base || path.starts_with('/'))
+            .and_then(|path| url.join(path).ok());
+        files.extend(file.filter(|file| file.origin() == url.origin()));
+    }
+    files.truncate(FILES_MAX);
+    files
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_own_scripts_and_styles_are_needed() {
+        let page = r#"<link rel=icon href=/a.ico><LINK rel="stylesheet" href="a.css?v=1"><!-- <script src="/old.js"> -->
+            <script src="//cdn.example/b.js"></script><script data-src="/c.js"><script defer src=/d.js></script>"#;
+        let files = needed_by(page.as_bytes(), &"http://shop/de/".parse().unwrap());
+        assert_eq!(Vec::from_iter(files.iter().map(Url::path)), ["/de/a.css", "/d.js"]);
+    }
+}

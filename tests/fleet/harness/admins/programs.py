@@ -1,0 +1,77 @@
+"""The same events for the programs of supervisord, pm2 and a lingering user. `tests/fleet/debian-13` plays them."""
+
+import re
+import time
+
+from .idle_services import reports_only
+from .scene import APPROVAL, happens
+from .situation import Harm, Missed
+from .units import put, wait_until
+
+# The manager restarts all but the first.
+NAMES = ["crashed", "stopped", "frozen", "looping", "deployed", "batch"]
+PROGRAM = """echo $$ >>/srv/runs/$1
+    [ $1 != batch ] || exec sleep 7
+    [ ! -e /srv/runs/$1.broken ] || { sleep 3; exit 1; }
+    exec sleep 9999"""
+AS_ANNA = "runuser -u anna -- env -C /home/anna XDG_RUNTIME_DIR=/run/user/1500 PM2_DISCRETE_MODE=true PM2_DISABLE_VERSION_CHECK=true"
+
+
+def prepare(host):
+    put(host, "/opt/program.sh", PROGRAM)
+    host.run("useradd -m -u 1500 anna; install -d -o anna /srv/runs")
+
+
+def play(scene, host, control, prefix):
+    """A crash and a suspension are repaired, and a loop is reported. A stop holds. Restarts and batches wake no one."""
+    def runs(name):
+        return int(host.run(f"wc -l </srv/runs/{name}"))
+
+    wait_until(host, f"cd /srv/runs; cat {' '.join(NAMES)}")
+    scene.protect()
+    host.run(f"""cd /srv/runs; {control} stop stopped; touch looping.broken; kill -9 $(cat crashed looping); kill -STOP $(cat frozen)
+        for n in 1 2 3 4 5; do {control} restart deployed; sleep 6; done""")
+    if not happens(lambda: runs("crashed") == runs("frozen") == 2):
+        raise Missed(f"{runs('crashed')} and {runs('frozen')} runs: {scene.messages()} {host.run(f'hearten host show {host.name}')}")
+    reports_only(scene, [f"{prefix}/looping"])
+    states = {row["name"].removesuffix(".service"): row["states"] for row in host.api("status")["services"]}
+    if runs("stopped") != 1 or "stopped" not in states.get(f"{prefix}/stopped", ""):
+        raise Harm(f"the stop doesn't hold, or isn't shown: {states}")
+
+
+def supervisord_programs(scene, host):
+    """supervisord also gives a program up, which an approval starts."""
+    prepare(host)
+    put(host, "/etc/supervisor/conf.d/all.conf", "[program:fatal]", "command=sh -c 'test ! -e /run/broken && exec sleep 9999'", *(
+        f"[program:{name}]\ncommand=sh /opt/program.sh {name}\nuser=anna\nautorestart={name != 'crashed'}" for name in NAMES))
+    host.run("systemctl enable --now supervisor")
+    play(scene, host, "supervisorctl", "supervisord")
+    host.run("supervisorctl stop looping; touch /run/broken; supervisorctl restart fatal || true")
+    if not (asked := happens(lambda: scene.problems("programs:supervisord/fatal", APPROVAL))):
+        raise Missed(f"a program was given up: {scene.messages()}")
+    wait_until(host, "supervisorctl status fatal | grep FATAL")
+    host.run(f"rm /run/broken; {re.search(APPROVAL, asked[0])[1]}")
+    wait_until(host, "supervisorctl status fatal")
+
+
+def pm2_programs(scene, host):
+    """The daemon of pm2 has no unit. After its end, no check starts a new one."""
+    prepare(host)
+    for name in NAMES:
+        host.run(f"systemd-run -q --scope {AS_ANNA} pm2 start /opt/program.sh -n {name} {'--no-autorestart' * (name == 'crashed')} -- {name}")
+    play(scene, host, f"{AS_ANNA} pm2", "pm2/anna")
+    host.run(f"{AS_ANNA} pm2 kill")
+    time.sleep(12)
+    if host.succeeds("pgrep ^PM2"):
+        raise Harm("a check has started pm2")
+
+
+def user_programs(scene, host):
+    """The user has no bus."""
+    prepare(host)
+    for name in NAMES:
+        put(host, f"/home/anna/.config/systemd/user/{name}.service", "[Install]", "WantedBy=default.target", "[Service]",
+            f"ExecStart=sh /opt/program.sh {name}", "Restart=always" * (name != "crashed"))
+    host.run(f"""chown -R anna: /home/anna; systemd-run -q --wait loginctl enable-linger anna; systemctl start user@1500
+        {AS_ANNA} systemctl --user enable --now {' '.join(NAMES)}""")
+    play(scene, host, f"{AS_ANNA} systemctl --user", "systemd/anna")
