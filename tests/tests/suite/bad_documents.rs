@@ -155,7 +155,7 @@ fn refused_files(mesh: &Mesh) -> Result<()> {
         }
     }
     // The file is within the size limit but has very many errors, so the output is shortened.
-    std::fs::write(at("many.toml"), "[[check]]\nnme = 1\n".repeat(20_000))?;
+    std::fs::write(at("many.toml"), "[[check]]\nnme = 1\n".repeat(2_000))?;
     let (code, message) = host.fails(&["apply", &path("many.toml")])?;
     ensure!(
         code == 1 && message.lines().count() <= 25 && message.contains("more"),

@@ -11,7 +11,7 @@ from .units import SITE, Unit, nginx, wait_until
 
 situation = Topic()
 
-JOIN = """for number in $(seq 126); do
+JOIN = """for number in $(seq {first} {last}); do
     hearten --data-dir /tmp/absent join {token} --name absent-$number --listen 10.0.0.1:$((5000 + number)) --http off >/dev/null 2>&1
     rm -r /tmp/absent
 done"""
@@ -26,7 +26,9 @@ def member_with_a_slice(scene, voter, gossiping, host):
     token = re.search(r"hearten1-\S+", voter.run("hearten token create --member --uses 200"))[0]
     for member in gossiping, host:
         member.run(f"hearten up --service --label zone=a {token}")
-    voter.run(JOIN.format(token=token))
+    # On a busy machine, all of them would exceed the time limit of one command.
+    for first in range(1, 127, 21):
+        voter.run(JOIN.format(first=first, last=first + 20, token=token))
     voter.run("hearten secret set address", input=f"http://{GATEWAY}/ops")
     scene.fleet.apply("[[notifier]]\nname = 'ops'\nkind = 'ntfy'\nurl = 'secret:address'\n")
     voter.run("hearten discover --apply")
