@@ -158,3 +158,14 @@ def fast_access_log(scene, host):
     flooded = cost()
     reports_only(scene, ["GET /cart got 500"])
     return f"{quiet} before, {flooded} with the log"
+
+
+@situation(seconds=30)
+def status_asks_for_new_recipes(scene, host):
+    """A mesh has a standing recipe of release 0.3.0, but neither `programs` nor `work`."""
+    scene.protect("check = [{ name = 'applications', listener = '*', each = { unit = '*' } }]")
+    note = "processes and visitors are not watched"
+    if note not in (printed := host.run("hearten status")):
+        raise Missed(printed)
+    if note in (printed := host.run("hearten discover --apply; hearten status")):
+        raise FalseAlarm(printed)
