@@ -68,7 +68,7 @@ pub(super) async fn probe(
         result: if is_well { Verdict::Pass } else { Verdict::Fail },
         state,
         should_run: service.history.expected.should_run,
-        // Each fault has had its own time.
+        // `work::examine` has already waited for a slow start.
         uptime: service.program.runs().then_some(ANSWERS_WITHIN),
     };
     let summary =

@@ -24,7 +24,7 @@ pub(crate) struct Program {
     pub(super) follows_failure: bool,
     /// 0 if it doesn't run.
     pub(super) pid: i32,
-    /// Only if it has one of its own.
+    /// `None` if it shares the cgroup of its manager.
     pub(super) cgroup: Option<String>,
     /// Whether its stop is worth a warning.
     pub(super) should_run: bool,
@@ -60,7 +60,7 @@ pub(super) enum Logged {
     Exit(Exit),
 }
 
-/// How the latest run has ended that is over. A stop is clean. The newest line comes first.
+/// The exit of the last finished run. A stop is clean. The newest line comes first.
 pub(super) fn last_exit(lines: impl Iterator<Item = Logged>) -> Option<Exit> {
     let mut lines = lines.peekable();
     lines.next_if_eq(&Logged::Start);

@@ -12,7 +12,7 @@ const STARTED_BEFORE: Duration = Duration::from_secs(20);
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Loads {
     started: Duration,
-    /// Of a start or a reload.
+    /// The time of the latest start or reload.
     pub(crate) changed: Duration,
 }
 

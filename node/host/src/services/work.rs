@@ -155,7 +155,7 @@ impl Memory {
         let is_new = self.census.take(proc, &subject.members.pids(proc), subject.has_guests, host);
         let requests = self.logs.read();
         if is_new || self.logs.is_outdated {
-            // A daemon such as rsyslog has no visitors of its own.
+            // A daemon such as rsyslog only writes the logs of other servers.
             let servers =
                 if self.census.queues.is_empty() { Vec::new() } else { self.census.leaders() };
             self.logs.find(proc, &servers, subject.output.clone());

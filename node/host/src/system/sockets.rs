@@ -139,7 +139,7 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
 /// By the inode of each listening socket: its TCP port, and the connections that it has not accepted yet.
 pub(crate) type Queues = BTreeMap<u64, (Option<u16>, u32)>;
 
-/// Those of another network namespace lack the Unix sockets, and so do those of a kernel without `unix_diag`.
+/// Unix sockets are missing for another network namespace, and on a kernel without `unix_diag`.
 pub(crate) fn queues(proc: &Path) -> Queues {
     let tcp = listeners(proc)
         .into_iter()
@@ -164,7 +164,7 @@ pub(crate) fn bound_paths(proc: &Path) -> BTreeMap<u64, String> {
     String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
 }
 
-/// Whether a process has a socket with an address or a path of its own.
+/// Whether a process has a socket that is bound to an address or a path.
 pub(crate) fn has_address(proc: &Path, pid: i32) -> bool {
     let table = fs::read(proc.join("net/unix")).unwrap_or_default();
     let bound = |line: &str| {
