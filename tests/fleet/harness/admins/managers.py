@@ -197,12 +197,11 @@ def unit_without_test(scene, host):
     scene.reports(sshd, "Portt", seconds=420)
 
 
-@situation(seconds=400, on_request=True)
-def crowded_host(scene, host):
-    """A host has 500 units and 1,000 sites. The last of each fails."""
-    add_units(host, {f"app-{number:03}": "" for number in range(500)})
+def cost_of_crowd(scene, host, units):
+    """The host gets so many units, and twice as many sites. Returns the agent's share of a core, in percent."""
+    add_units(host, {f"app-{number:03}": "" for number in range(units)})
     site = "server {{ listen 80; server_name s{0:03}.example; if (-f /run/broken-{0}) {{ return 500; }} return 200; }}"
-    put(host, "/etc/nginx/sites-enabled/default", "server_names_hash_max_size 8192;", *map(site.format, range(1000)))
+    put(host, "/etc/nginx/sites-enabled/default", "server_names_hash_max_size 8192;", *map(site.format, range(2 * units)))
     host.run("systemctl restart nginx")
     scene.protect()
 
@@ -211,19 +210,37 @@ def crowded_host(scene, host):
         return [sum(name.startswith(kind) for name in names) for kind in ("failed-units:app", "sites:")]
 
     def ticks():
-        return int(host.run("awk '{ print $14 + $15 }' /proc/$(systemctl show -P MainPID hearten)/stat"))
+        return int(host.run("awk '{ print $14 + $15 + $16 + $17 }' /proc/$(systemctl show -P MainPID hearten)/stat"))
 
-    if not happens(lambda: watched() == [500, 1000]):
+    if not happens(lambda: watched() == [units, 2 * units]):
         raise Missed(f"it watches {watched()} units and sites")
     # The files of a service are found a second time after two minutes.
     time.sleep(130)
     before = ticks()
-    time.sleep(60)
-    percent = (ticks() - before) / 60
+    time.sleep(120)
+    percent = (ticks() - before) / 120
     scene.has_been_quiet()
-    last = Unit(host, "app-499")
-    host.run("touch /run/broken-999")
+    last = Unit(host, f"app-{units - 1:03}")
+    host.run(f"touch /run/broken-{2 * units - 1}")
     last.crash()
     scene.repairs(last)
-    scene.reports(Unit(host, "nginx", word="s999.example"), seconds=2 * LONG)
+    scene.reports(Unit(host, "nginx", word=f"s{2 * units - 1:03}.example"), seconds=2 * LONG)
     return f"{percent:.1f} % of a core"
+
+
+@situation(seconds=460, on_request=True)
+def crowded_host(scene, host):
+    """A host has 500 units and 1,000 sites. The last of each fails."""
+    return cost_of_crowd(scene, host, 500)
+
+
+@situation(seconds=460, on_request=True)
+def half_crowded_host(scene, host):
+    """A host has 250 units and 500 sites. The last of each fails."""
+    return cost_of_crowd(scene, host, 250)
+
+
+@situation(seconds=460, on_request=True)
+def hardly_crowded_host(scene, host):
+    """A host has 50 units and 100 sites. The last of each fails."""
+    return cost_of_crowd(scene, host, 50)

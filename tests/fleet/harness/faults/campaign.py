@@ -14,9 +14,10 @@ from pathlib import Path
 
 from .. import image, sandbox
 from ..system import Wrong, attempt, isolate, remove_cgroup, run, wait_for
+from .actions import BUSY_SHARE
 from .generator import Generator
 from .hosts import PROCESSORS
-from .machine import Machine
+from .machine import FREE_SHARE, Machine
 from .rounds import Round
 from .side import WATCHED
 from .site import Site
@@ -27,6 +28,8 @@ SEEDS_PER_SITE = 12
 STARTS_EVERY = 3
 # So many rounds run even on a busy machine, and so many sites are set up before they are needed.
 AT_ONCE_MIN, SITES_AHEAD = 2, 3
+# The loops of a busy round start late, so the load can't tell whether another one fits. Each round has two sides.
+BUSY_AT_ONCE = max(1, int((os.cpu_count() or 1) * (1 - FREE_SHARE) / (2 * BUSY_SHARE) - 0.5))
 # For a void round, and for a site that could not be set up.
 ATTEMPTS = 2
 
@@ -114,12 +117,12 @@ def play_all(binary, wanted, results, is_busy):
                    for (number, stack), group in itertools.groupby(wanted, lambda one: (site_number(one[0]), one[1]))}
         pool = concurrent.futures.ThreadPoolExecutor(len(wanted) + len(waiting) or 1)
         try:
-            yield from schedule(waiting, pool, results)
+            yield from schedule(waiting, pool, results, BUSY_AT_ONCE if is_busy else len(wanted))
         finally:
             sandbox.stop(pool)
 
 
-def schedule(waiting, pool, results):
+def schedule(waiting, pool, results, at_once_max):
     machine, preparing, running, attempts = Machine(), {}, {}, collections.Counter()
     while waiting or running:
         for future in [future for future in running if future.done()]:
@@ -137,7 +140,7 @@ def schedule(waiting, pool, results):
             if site := next((site for site in itertools.islice(waiting, SITES_AHEAD) if site not in preparing), None):
                 print(f"Setting up {site.stack.name} ...", file=sys.stderr, flush=True)
                 preparing[site] = pool.submit(site.prepare)
-            elif site := next((site for site in waiting if site in preparing and preparing[site].done()), None):
+            elif len(running) < at_once_max and (site := next((site for site in waiting if site in preparing and preparing[site].done()), None)):
                 preparing[site].result()
                 seed, stack, command = waiting[site].popleft()
                 if not waiting[site]:
