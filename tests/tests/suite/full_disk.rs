@@ -25,11 +25,16 @@ struct Disk(PathBuf);
 
 impl Disk {
     fn found(mesh: &mut Mesh) -> Result<Self> {
+        Self::mounted(mesh, &["-t", "tmpfs", "-o", "size=48m", "tmpfs"])
+    }
+
+    fn mounted(mesh: &mut Mesh, options: &[&str]) -> Result<Self> {
         let path = mesh.folder().join("disk");
         fs::create_dir(&path)?;
-        let options = ["-t", "tmpfs", "-o", "size=48m", "tmpfs"];
         ensure!(Command::new("mount").args(options).arg(&path).status()?.success(), "needs root");
         let disk = Self(path);
+        fs::read_dir(&disk.0)?
+            .try_for_each(|lost_and_found| fs::remove_dir(lost_and_found?.path()))?;
         // A link, so that the log of the agent is on another disk.
         let host = Host::new(&mesh.folder(), "h1")?;
         std::os::unix::fs::symlink(&disk.0, &host.data)?;
@@ -54,7 +59,7 @@ impl Disk {
         for at_once in 2..100 {
             self.fill()?;
             let result = mesh.apply(&format!("{comment}[limits]\nat_once = {at_once}\n"));
-            if result.is_err() || mesh[0].logged("does not vote until there is space") > 0 {
+            if result.is_err() || mesh[0].logged("does not vote until it can write again") > 0 {
                 return Ok(());
             }
         }
@@ -136,4 +141,27 @@ fn step_that_fills_the_disk_of_its_agent_ends_at_its_timeout_and_runs_once() -> 
     let only_process: u32 = fs::read_to_string(mesh.folder().join("started"))?.trim().parse()?;
     ensure!(!fs::exists(format!("/proc/{only_process}"))?, "the step still runs");
     Ok(())
+}
+
+#[test]
+#[ignore = "needs root"]
+fn only_voter_stays_up_and_names_a_file_system_that_has_aborted() -> Result<()> {
+    let mut mesh = Mesh::empty()?;
+    let image = mesh.folder().join("image");
+    ensure!(
+        Command::new("mkfs.ext4")
+            .args(["-qe", "remount-ro"])
+            .arg(&image)
+            .arg("80M")
+            .output()?
+            .status
+            .success()
+    );
+    let disk = Disk::mounted(&mut mesh, &["-o", "loop", &image.to_string_lossy()])?;
+    mesh.apply("[limits]\nat_once = 1\n")?;
+    // Some kernels report the abort as an error of this command.
+    Command::new("mount").args(["-o", "remount,abort"]).arg(&disk.0).output()?;
+    ensure!(mesh.apply("[limits]\nat_once = 2\n").is_err());
+    until("it names the disk", || mesh[0].problems().filter(|all| all.contains("is read-only")))
+        .map(drop)
 }

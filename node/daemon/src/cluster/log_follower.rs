@@ -91,8 +91,8 @@ pub(crate) async fn report_raft_status(follower: Arc<LogFollower>) {
                 let fatal = group.borrow_and_update().fatal.clone();
                 if let Some(reason) = fatal.filter(|_| !follower.stop.is_cancelled()) {
                     has_failed = true;
-                    if full_disk::stopped_store(&follower.consensus, &follower.data).is_some() {
-                        tracing::error!(%reason, "the disk is full; this host does not vote until there is space");
+                    if let Some(advice) = full_disk::stopped_store(&follower.consensus, &follower.data) {
+                        tracing::error!(%reason, advice, "this host does not vote until it can write again");
                     } else {
                         tracing::error!(%reason, "the Raft store has failed; the agent ends");
                         follower.stop.cancel();

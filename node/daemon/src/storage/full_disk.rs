@@ -1,4 +1,4 @@
-//! Keeps the agent up while the disk with its data directory is full.
+//! Keeps the agent up while the disk with its data directory is full or read-only.
 //!
 //! The Raft store accepts nothing after a failed write, because the kernel may have dropped other
 //! data too. The host then works like one without a vote: it follows a voter, and runs checks and
@@ -59,15 +59,25 @@ fn reports_space(data: &Path) -> bool {
     })
 }
 
-/// Tries to occupy the needed space. Says what to do if the disk is full.
+/// Tries to occupy the needed space. Says what to do if the disk is full or read-only.
 fn shortage(data: &Path) -> Option<String> {
     let tried = tempfile::tempfile_in(data)
         .and_then(|file| Ok(fallocate(file, FallocateFlags::empty(), 0, needed_bytes(data))?));
+    if tried.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::ReadOnlyFilesystem) {
+        return Some(read_only(data));
+    }
     let is_full = tried.is_err_and(|error| {
         durable_file::is_full(&error)
             || (error.kind() == io::ErrorKind::Unsupported && !reports_space(data))
     });
     is_full.then(|| advice(data))
+}
+
+fn read_only(data: &Path) -> String {
+    format!(
+        "the disk with {} is read-only: see `dmesg`, and repair its file system",
+        data.display()
+    )
 }
 
 fn advice(data: &Path) -> String {
@@ -82,8 +92,8 @@ fn advice(data: &Path) -> String {
 pub(crate) fn stopped_store(consensus: &Consensus, data: &Path) -> Option<String> {
     let has_stopped = consensus.status().borrow().fatal.is_some();
     // sled can fail in its own threads, and then reports another error.
-    let is_full = has_stopped && (consensus.has_met_full_disk() || shortage(data).is_some());
-    is_full.then(|| advice(data))
+    has_stopped
+        .then(|| shortage(data).or_else(|| consensus.has_met_full_disk().then(|| advice(data))))?
 }
 
 /// Reports a full disk. Returns when the agent has to restart, because its store can work again.
@@ -94,10 +104,13 @@ pub(crate) async fn watch(task: DiskWatcher) {
         let used_reserve = durable_file::reserve_is_used(&task.data);
         let is_doubtful = has_failed || used_reserve || !reports_space(&task.data);
         let shortage = if is_doubtful { shortage(&task.data) } else { None };
-        let has_space = shortage.is_none();
+        let (has_space, is_read_only) =
+            (shortage.is_none(), shortage == Some(read_only(&task.data)));
         // It is searched once for each time that the disk is full.
         filler = match filler {
-            None if !has_space => Some(node_host::changes::what_fills_disk(&task.data).await),
+            None if !has_space && !is_read_only => {
+                Some(node_host::changes::what_fills_disk(&task.data).await)
+            }
             known => known.filter(|_| !has_space),
         };
         let named = filler.iter().flatten().map(|text: &String| {
