@@ -174,6 +174,9 @@ impl Failure<'_> {
     fn state_of(&self, place: usize) -> Option<String> {
         let ServiceNow { name, down_since, quote, .. } = &self.involved[place];
         let quote = quote.as_deref().map(|quote| quote.trim_end_matches('.').to_owned());
+        let quote = quote.map(|it| {
+            if down_since.is_some() { it } else { crate::log_lines::without_clients(&it) }
+        });
         match (place, down_since, quote) {
             (0, _, quote) => quote,
             (_, Some(_), None) => Some(format!("{name} doesn't run")),
