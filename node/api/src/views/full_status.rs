@@ -1,6 +1,8 @@
 //! The answer to `hearten status`: the state of the mesh, and what Hearten leaves alone.
 
-use super::{StatusView, old_recipes, secrets::MissingSecret, services::ServiceRow};
+use super::{
+    StatusView, discovery::UnwatchedRow, old_recipes, secrets::MissingSecret, services::ServiceRow,
+};
 use protocol::{
     agent::Agent,
     types::time::{Now, Timestamp},
@@ -38,6 +40,11 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub missing_secrets: Vec<MissingSecret>,
+    /// What no check sees on the host that answers. Only `hearten status` looks for this.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub unwatched: Vec<UnwatchedRow>,
     /// Whether a member of a large mesh has answered from its slice, because no voter has.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
@@ -90,6 +97,7 @@ impl FullStatus {
             unmatched_alerts: agent.ledger().unmatched_alerts(at),
             unwatched_jobs: agent.context().unwatched_jobs().count(),
             missing_secrets: Vec::new(),
+            unwatched: Vec::new(),
             partial: agent.ledger().is_slice(),
             outdated_runbooks: old_recipes::runbooks(agent),
             outdated_incidents: old_recipes::incidents(agent),
@@ -143,6 +151,14 @@ impl FullStatus {
             }))
             .chain(paused)
             .chain(counts)
+            .chain(self.unwatched.split_first().map(|(UnwatchedRow { host, what, .. }, rest)| {
+                let rest = if rest.is_empty() {
+                    String::new()
+                } else {
+                    format!(", and {} more", rest.len())
+                };
+                format!("not watched on {host}: {what}{rest}; see `hearten discover`")
+            }))
             .chain(self.missing_secrets.iter().map(ToString::to_string))
             .collect()
     }

@@ -8,10 +8,11 @@ use node_api::{
     views::discovery::{UnwatchedRow, sample},
 };
 use node_host::survey::{self, Survey};
-use protocol::{internal::Envelope, types::id::PeerId};
-use std::time::Duration;
+use protocol::{document::spec::ProbeSpec, internal::Envelope, types::id::PeerId};
+use std::{sync::Arc, time::Duration};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const STATUS_WAITS: Duration = Duration::from_secs(1);
 const HOSTS_AT_ONCE: usize = 64;
 
 pub(crate) async fn own(daemon: &Daemon) -> Result<Survey, String> {
@@ -37,6 +38,23 @@ pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Fai
         return Err(peer_client::unexpected());
     };
     Ok(survey)
+}
+
+/// Of this host, if its mesh is meant to watch all services.
+pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
+    if !daemon
+        .agent()
+        .ledger()
+        .documents()
+        .check_specs()
+        .any(|it| matches!(it.probe, ProbeSpec::Work(_)))
+    {
+        return Vec::new();
+    }
+    let (name, asked) = (daemon.agent().info().name.to_string(), Arc::clone(daemon));
+    let asking = async move { own(&asked).await.map_err(Failure::unavailable) };
+    let answer = daemon.checks.discovery.surveys.answer(daemon.me, asking, STATUS_WAITS).await;
+    answer.iter().flat_map(|it| it.as_ref()).flat_map(|it| UnwatchedRow::all(&name, it)).collect()
 }
 
 /// Of all hosts that answer. The inventory names the others.

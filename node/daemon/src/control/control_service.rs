@@ -191,11 +191,12 @@ fn own_status(
     daemon: &Daemon,
     mut status: FullStatus,
     missing_secrets: Vec<MissingSecret>,
+    unwatched: Vec<views::discovery::UnwatchedRow>,
 ) -> Result<Value, Failure> {
     status.mesh.own = daemon.agent().info().name.to_string();
     status.mesh.http_problem = daemon.http_problem().clone();
     status.mesh.audit_problem = daemon.audit.problem();
-    status.missing_secrets = missing_secrets;
+    (status.missing_secrets, status.unwatched) = (missing_secrets, unwatched);
     queries::json(&status)
 }
 
@@ -205,6 +206,11 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
         catch_up(daemon).await;
     }
     let missing_secrets = missing_secrets(daemon, &query).await;
+    let unwatched = if query == Query::Status {
+        crate::checks::surveys::for_status(daemon).await
+    } else {
+        Vec::new()
+    };
     if daemon.agent.has_slice() && !matches!(query, Query::Mesh | Query::Counters) {
         let lookup = Lookup::Query(json!(query).to_string());
         if query != Query::Status {
@@ -212,7 +218,7 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
         }
         // Without a voter, the slice shows at least that there is no quorum.
         if let Ok(status) = crate::control::lookups::ask(daemon, lookup).await {
-            return own_status(daemon, status, missing_secrets);
+            return own_status(daemon, status, missing_secrets, unwatched);
         }
     }
     let asked = Arc::clone(daemon);
@@ -227,7 +233,7 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
         }
         if query == Query::Status {
             let status = FullStatus::of(&asked.agent(), asked.now());
-            return own_status(&asked, status, missing_secrets);
+            return own_status(&asked, status, missing_secrets, unwatched);
         }
         let (now, counters) = (asked.now(), asked.counters());
         queries::answer(&asked.agent(), now, &counters, &query)
