@@ -1,7 +1,9 @@
 //! Assigns each process of the host to a service, and lists what is left.
 
 use crate::{
-    managers::{program_service::ProgramService, programs},
+    managers::{
+        engines, program_service::ProgramService, programs, systemd::journal_stream::JournalStream,
+    },
     sites,
     system::{
         Facts,
@@ -30,20 +32,51 @@ pub(crate) struct Gaps {
 /// `checks` are those of this host. Until a mesh has recipes, `discover` offers them, so their services count as watched.
 pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, String> {
     let (names, mut notes) = programs::names(facts).await?;
-    let rules =
-        Vec::from_iter(checks.iter().filter(|check| matches!(check.probe, ProbeSpec::Program(_))));
-    let mut members = Vec::new();
-    for name in names {
-        if !rules.is_empty() && rules.iter().all(|check| check.for_item(&name).is_none()) {
+    let mut account = |name: &str, is_of_kind: fn(&ProbeSpec) -> bool| {
+        let mut rules =
+            checks.iter().filter(|it| it.items().is_some() && is_of_kind(&it.probe)).peekable();
+        let is_named =
+            || checks.iter().any(|it| it.watched_service().is_some_and(|it| it.as_str() == name));
+        if rules.peek().is_some() && rules.all(|it| it.for_item(name).is_none()) && !is_named() {
             notes.push(format!("{name}, which no check covers"));
         }
+    };
+    let mut members = Vec::new();
+    for name in names {
+        account(&name, |it| matches!(it, ProbeSpec::Program(_)));
         // One that can't be found has no process, or its manager has a note.
         members.extend(ProgramService::find(facts, &name, false).await.map(|it| it.members()));
     }
+    let is_of_containers = |it: &ProbeSpec| matches!(it, ProbeSpec::Container(_));
+    if checks.iter().any(|it| is_of_containers(&it.probe)) && !engines::must_rest(facts, None).await
+    {
+        // That check reports an engine that doesn't answer.
+        engines::running(None)
+            .await
+            .iter()
+            .flatten()
+            .for_each(|name| account(name, is_of_containers));
+    }
+    if facts.places().systemd.exists() {
+        let units = facts.recent_unit_states().await;
+        let lasting = units.iter().flatten().filter(|it| it.is_lasting() && it.main_pid != 0);
+        for unit in
+            lasting.filter(|it| !it.name.contains("getty") && !it.name.starts_with("hearten"))
+        {
+            account(&unit.name, |it| matches!(it, ProbeSpec::Unit(_) | ProbeSpec::Work(_)));
+        }
+    }
     match sites::all(facts).await.as_ref() {
-        Ok(found) => notes.extend(found.problems.iter().cloned()),
+        Ok(found) => {
+            found
+                .sites
+                .iter()
+                .for_each(|site| account(&site.url, |it| matches!(it, ProbeSpec::Site(_))));
+            notes.extend(found.problems.iter().cloned());
+        }
         Err(why) => notes.push(format!("the sites: {why}")),
     }
+    notes.extend(facts.shared::<JournalStream>().problem());
     let mut known = BTreeSet::from_iter(programs::managers(facts).await?.iter().map(|it| it.pid));
     let (proc, has_systemd) = (facts.places().proc.clone(), facts.places().systemd.exists());
     let search = run_blocking(move || {
@@ -51,6 +84,23 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
         known.extend([1, std::process::id().cast_signed()]);
         let mut gaps = Gaps { notes, ..Gaps::default() };
         let mut all = processes::list(&proc).map_err(|error| error.to_string())?;
+        let unread =
+            all.iter().filter(|it| has_systemd && sites::is_server(&it.name) && !it.is_dead());
+        let unread = unread.filter_map(|it| match processes::unit_of(&proc, it.pid) {
+            _ if processes::is_in_container(&proc, it.pid) => {
+                Some(format!("{} in a container", it.name))
+            }
+            Some(unit)
+                if sites::is_server(unit.split(['@', '.']).next()?)
+                    || unit.starts_with("hearten") =>
+            {
+                None
+            }
+            unit => Some(unit.unwrap_or_else(|| it.name.clone())),
+        });
+        gaps.notes.extend(BTreeSet::from_iter(
+            unread.map(|it| format!("the sites of {it}, except through its access log")),
+        ));
         all.retain(|it| {
             !known.contains(&it.pid)
                 && !it.command.is_empty()

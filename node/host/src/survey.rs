@@ -81,7 +81,8 @@ impl Unwatched {
             Self::Uninstalled { service, at } => {
                 let date = at.to_string();
                 let day = date.split('T').next().unwrap_or_default();
-                (format!("{service}, which was uninstalled on {day}"), String::new())
+                let done = if service.contains("://") { "removed" } else { "uninstalled" };
+                (format!("{service}, which was {done} on {day}"), String::new())
             }
         }
     }

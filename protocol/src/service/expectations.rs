@@ -1,6 +1,6 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
-use super::{ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
+use super::{errors::KnownErrors, ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
 use crate::types::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -21,6 +21,7 @@ pub struct Expectations {
     pub ports: KnownPorts,
     pub site: SiteHistory,
     pub roles: KnownRoles,
+    pub errors: KnownErrors,
     /// For a program, the unit that runs its manager.
     pub manager_unit: Option<String>,
     /// The probes that have passed, each with its address.

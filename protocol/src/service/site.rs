@@ -52,6 +52,10 @@ impl SiteAnswer {
 pub enum PageFlaw {
     #[error("redirects in a loop")]
     RedirectLoop,
+    #[error("redirects its visitors to their own machine")]
+    LocalRedirect,
+    #[error("answers with the page of {0}")]
+    OtherSite(String),
     #[error("answers with an empty page")]
     Empty,
     #[error("answers with a download instead of a page")]

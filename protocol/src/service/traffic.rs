@@ -68,7 +68,8 @@ fn route_of(method: &str, target: &str) -> String {
     let path = target.split(['?', '#', ';']).next().unwrap_or_default();
     let mut route = format!("{method} ");
     for (place, part) in path.split('/').skip(1).take(3).enumerate() {
-        let is_word = part.len() <= WORD_BYTES_MAX
+        let is_word = part.len() <= 2 * WORD_BYTES_MAX
+            && part.split(['-', '_', '.']).all(|word| word.len() <= WORD_BYTES_MAX)
             && part.chars().all(|c| c.is_ascii_lowercase() || "-_.".contains(c));
         route.push('/');
         route += if part.is_empty() || (is_word && place < 2) { part } else { "*" };
@@ -107,6 +108,7 @@ struct Streak {
 /// The text follows the name of the server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokenRoute {
+    pub since: Duration,
     route: String,
     status: u16,
     errors: u32,
@@ -162,6 +164,7 @@ impl Traffic {
             streak.is_reported |= matters && lasts && errors >= ERRORS_MIN;
             let requests = errors.saturating_add(served);
             streak.is_reported.then(|| BrokenRoute {
+                since: first,
                 route: name.clone(),
                 status,
                 errors,
@@ -219,7 +222,7 @@ impl Route {
 
 impl fmt::Display for BrokenRoute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { route, status, errors, requests } = self;
+        let Self { route, status, errors, requests, .. } = self;
         // The second part of a path can be the name of a user.
         let route = match Vec::from_iter(route.split('/'))[..] {
             [method, first] | [method, first, ""] => format!(" for {method}/{first}"),
@@ -304,6 +307,7 @@ mod tests {
     fn route_has_no_query_token_or_address() {
         for (target, route) in [
             ("/search?name=anna", "GET /search"),
+            ("/post-a-comment.php/qwertzuiopasdfghjkl", "GET /post-a-comment.php/*"),
             ("/reset/a8F3k/", "GET /reset/*/"),
             ("/10.0.0.9/anna@example.org", "GET /*/*"),
             ("/api/users/anna/orders", "GET /api/users/*"),

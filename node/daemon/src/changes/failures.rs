@@ -40,7 +40,7 @@ pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) 
 pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &mut Judged) {
     let (changes, known) = (&daemon.host.changes, &daemon.checks.investigated.checks);
     let searches = &daemon.checks.investigated.searches;
-    let Judged { run, details, .. } = judged;
+    let Judged { run, details, first_seen, .. } = judged;
     let Some(symptom) = symptom(check, details, &run.summary).filter(|_| check.items().is_none())
     else {
         return;
@@ -55,7 +55,12 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
         }
         Verdict::Warn if details.is_stopped() => return add_ports(daemon, &symptom, details).await,
         Verdict::Warn | Verdict::Unknown => return,
-        Verdict::Fail => changes.record_failure(&symptom.check),
+        Verdict::Fail => {
+            if let Some(at) = first_seen {
+                changes.correct_last_pass(&symptom.check, at.saturating_sub(check.every));
+            }
+            changes.record_failure(&symptom.check);
+        }
     }
     // The start after a crash must not wait.
     if details.status == Some(ServiceStatus::Crashed)

@@ -45,7 +45,7 @@ pub(crate) async fn verdict_after_start(
     let (facts, deadline) = (&daemon.host.facts, Instant::now() + step_timeout / WAIT_PARTS);
     loop {
         facts.forget();
-        let Judged { run, observation, details } =
+        let Judged { run, observation, details, .. } =
             Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
         let is_on_trial = run.verdict == Verdict::Warn
             && !details.is_stopped()

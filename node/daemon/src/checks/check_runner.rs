@@ -46,7 +46,7 @@ pub(crate) async fn run_scheduled(
         crate::changes::failures::annotate(daemon, &check, &mut judged).await;
         judged
     };
-    let Judged { mut run, observation, details } =
+    let Judged { mut run, observation, details, .. } =
         daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(observed)).await?;
     // The start of a recipe needs no supervisor.
     if run.verdict == Verdict::Fail

@@ -230,7 +230,7 @@ impl Repair<'_> {
         }
     }
 
-    /// As for a container, the start of a program that runs is a restart.
+    /// As for a container, the start of a program that runs is a restart. An approved restart also starts one that is down.
     async fn repair_program(&self, action: ServiceAction, name: &str) -> Result<String, String> {
         let mut program = ProgramService::read(&self.daemon.host.facts, name).await?;
         if let Phase::Running(_) = program.facts.phase {
@@ -239,8 +239,8 @@ impl Repair<'_> {
         }
         let (state, mut around) = (program.state(), self.circumstances(&program.facts));
         program.add_obstacles(&mut around).await?;
-        let restarts =
-            action == ServiceAction::Restart || matches!(program.facts.phase, Phase::Running(_));
+        let restarts = (action == ServiceAction::Restart && !around.is_approved)
+            || matches!(program.facts.phase, Phase::Running(_));
         let decide = if restarts { may_restart } else { may_start };
         decide(state, &program.history, &around)
             .map_err(|objection| format!("{DECLINED}{name} {objection}"))?;

@@ -21,7 +21,7 @@ const STICKY: u32 = 0o1000;
 
 /// The user who can change a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Writer {
+pub(crate) enum Writer {
     Agent,
     User(u32),
     /// Several users, or the path has a link.
@@ -72,7 +72,7 @@ impl Writer {
         }
     }
 
-    pub(super) fn is_trusted(path: &Path) -> bool {
+    pub(crate) fn is_trusted(path: &Path) -> bool {
         Self::of(path) == Self::Agent
     }
 

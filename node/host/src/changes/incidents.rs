@@ -31,6 +31,10 @@ impl Incidents {
         self.is_changed |= self.failures.remove(check).is_some();
     }
 
+    pub(super) fn correct_last_pass(&mut self, check: &str, at: Timestamp) {
+        self.passes.entry(check.to_owned()).and_modify(|known| *known = at.min(*known));
+    }
+
     /// Returns when the check has last passed, and when it has first failed.
     pub(super) fn record_failure(&mut self, check: &str, now: Timestamp) -> (Timestamp, Timestamp) {
         if self.failures.len() >= CHECKS_MAX {

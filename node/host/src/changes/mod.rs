@@ -11,7 +11,7 @@
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
-mod access;
+pub(crate) mod access;
 mod attributes;
 mod folder;
 mod given;
@@ -24,7 +24,7 @@ pub mod listing;
 mod loads;
 mod logs;
 mod recorder;
-mod reload;
+pub(crate) mod reload;
 mod restore;
 mod scan;
 mod service_files;
@@ -41,7 +41,10 @@ pub use store::Store;
 use crate::{
     managers::programs,
     secrets::passwords::KnownPasswords,
-    system::{Facts, service_memory::wall_clock},
+    system::{
+        Facts,
+        service_memory::{uptime, wall_clock},
+    },
 };
 use given::Runs;
 use host_texts::HostTexts;
@@ -162,6 +165,13 @@ impl Changes {
 
     pub fn record_pass(&self, check: &str) {
         self.incidents.lock().record_pass(check, wall_clock());
+    }
+
+    /// The passes after this time since the boot have only waited for more evidence. They don't make a change good.
+    pub fn correct_last_pass(&self, check: &str, at: Duration) {
+        self.incidents
+            .lock()
+            .correct_last_pass(check, loads::before_now(uptime().saturating_sub(at)));
     }
 
     pub fn record_failure(&self, check: &str) {

@@ -68,6 +68,10 @@ fn test_command(state: &UnitState, variables: &[String]) -> Option<Vec<String>> 
     Some(words)
 }
 
+pub(crate) fn has_test(state: &UnitState) -> bool {
+    state.user.is_empty() && test_command(state, &[]).is_some()
+}
+
 /// The variables that its next start would get. `None` if a user could choose them. This call blocks.
 fn variables_of(state: &UnitState) -> Option<Vec<String>> {
     let mut all = state.environment.clone();

@@ -64,6 +64,7 @@ use crate::{
     process::bounded_output::beginning,
     secrets::{Mask, Secrets},
     service_watch::targets,
+    services::other_checks::Interruptions,
     system::shortage::{self, Shortage},
 };
 use bound_probe::BoundRun;
@@ -132,7 +133,7 @@ pub async fn run_with_details(
             None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
     };
-    let Judged { mut run, mut observation, mut details } =
+    let Judged { mut run, mut observation, mut details, first_seen } =
         Box::pin(resting::unless_it_starts(facts, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
@@ -153,7 +154,15 @@ pub async fn run_with_details(
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
     details.is_starting = observation == Some(Observation::Starting);
-    Judged { run, observation, details }
+    let (others, is_stop) = (facts.shared::<Interruptions>(), details.is_stopped());
+    if !details.service.is_empty()
+        && (run.verdict == Verdict::Fail || is_stop || details.is_starting)
+    {
+        others.record(&check.name, is_stop);
+    } else {
+        others.record_end(&check.name);
+    }
+    Judged { run, observation, details, first_seen }
 }
 
 /// Runs the probe, and considers the state of its service.

@@ -45,15 +45,7 @@ pub(super) async fn probe(
     service.manager.record_check();
     let (run, mut fault) = (service.program.run.clone(), None);
     if service.state() == ServiceState::Serving {
-        let subject = Subject {
-            key: name.to_owned(),
-            members: service.members(),
-            load: run.id,
-            started: run.started,
-            has_guests: false,
-            needs_ports: true,
-            output: None,
-        };
+        let subject = Subject::new(name.to_owned(), service.members(), run.id, run.started);
         fault = work::examine(facts, check, subject, is_accepted).await?;
         if let Some(WorkFault::Backlog(_) | WorkFault::Role(RoleFault::Suspended(_))) = fault {
             service = service.observe().await?;
@@ -71,11 +63,13 @@ pub(super) async fn probe(
         // `work::examine` has already waited for a slow start.
         uptime: service.program.runs().then_some(ANSWERS_WITHIN),
     };
+    let fails_visitors = fault.as_ref().is_some_and(|it| !it.is_of_processes());
+    let first_seen = fault.as_ref().and_then(WorkFault::since);
     let summary =
         fault.map_or_else(|| format!("{name} {state}"), |fault| format!("{name} {fault}"));
     let mut judged = Judged::of((CheckRun::new(sample.result, String::new()), None), name, sample);
-    judged.run.summary = summary;
-    Ok(judged)
+    (judged.run.summary, judged.details.fails_visitors) = (summary, fails_visitors);
+    Ok(Judged { first_seen, ..judged })
 }
 
 async fn missing(

@@ -18,7 +18,7 @@ use protocol::{
     service::{Ending, Phase, Purpose, Sample, ServiceState},
     types::{id::IncidentId, verdict::Verdict},
 };
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
 #[derive(Debug, Clone)]
@@ -26,11 +26,13 @@ pub struct Judged {
     pub run: CheckRun,
     pub observation: Option<Observation>,
     pub details: CheckDetails,
+    /// When a failure was first seen, if the check has passed for a while after that.
+    pub first_seen: Option<Duration>,
 }
 
 impl From<Probed> for Judged {
     fn from((run, observation): Probed) -> Self {
-        Self { run, observation, details: CheckDetails::default() }
+        Self { run, observation, details: CheckDetails::default(), first_seen: None }
     }
 }
 

@@ -10,19 +10,16 @@ use super::{
 };
 use crate::{
     environment::Environment,
-    services::{
-        loads::Loads,
-        serving, uptime,
-        work::{self, Visits},
-    },
+    services::{loads::Loads, other_checks::Visits, serving, uptime, work},
     sites::{self, Site},
     system::Facts,
 };
+use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
     document::{Thresholds, spec::CheckSpec},
     internal::ServiceStatus,
-    service::{SiteAnswer, SiteFinding},
+    service::{PageFlaw, SiteAnswer, SiteFinding, Titles},
     types::{time::format_span, verdict::Verdict},
 };
 use reqwest::StatusCode;
@@ -84,7 +81,7 @@ pub(super) async fn probe(
     }
     let (began, is_accepted) = (Instant::now(), service::accept(facts, url, environment));
     let refusal = refusal(facts, site).await?;
-    let Visit { answer, text, has_expired, is_announced, flaw, is_whole } = match refusal {
+    let Visit { answer, text, has_expired, is_announced, flaw, is_whole, title } = match refusal {
         Some((status, _)) => {
             let text = format!(
                 "answers {}",
@@ -98,6 +95,15 @@ pub(super) async fn probe(
         None => visit(site, check.timeout, &mut memory.files).await?,
     };
     memory.has_expired = has_expired;
+    let titles = facts.shared::<Mutex<Titles>>();
+    if is_accepted {
+        titles.lock().forget(url);
+    }
+    // Without a name, it is whichever site comes first.
+    let other = title
+        .and_then(|title| titles.lock().record(url, &title, uptime()))
+        .filter(|_| site.name.is_some());
+    let flaw = flaw.or(other.map(PageFlaw::OtherSite));
     let took = began.elapsed();
     let (finding, history) = facts.services().update_site(url, |history| {
         if let (true, SiteAnswer::Status(status)) = (is_accepted, answer) {
@@ -159,8 +165,10 @@ pub(super) async fn probe(
     let since = *memory.wrong_since.get_or_insert_with(uptime);
     let wrong_for = uptime().saturating_sub(since);
     let tolerates = |is_starting| history.tolerates(answer, is_announced, wrong_for, is_starting);
-    let waits =
-        may_pass && tolerates(true) && tolerates(Loads::of(facts).await.has_start_since(since));
+    let loads =
+        Loads::of(facts, matches!(answer, SiteAnswer::Status(502)).then_some(&site.unit)).await;
+    let is_short_stop = history.normal.is_some() && loads.is_short_stop(since);
+    let waits = may_pass && (is_short_stop || tolerates(loads.has_start_since(since)));
     if finding != SiteFinding::Serves && history.normal.is_some() {
         visits.record_site_failure(&site.unit, if waits { Duration::ZERO } else { wrong_for });
     }

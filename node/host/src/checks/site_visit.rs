@@ -24,6 +24,7 @@ use tokio::time::timeout;
 
 const REDIRECTS_MAX: usize = 5;
 const PAGE_BYTES_MAX: usize = 32 << 10;
+const TITLE_MAX: usize = 200;
 const FILES_MAX: usize = 4;
 const FILES_EVERY: Duration = Duration::from_secs(60);
 
@@ -35,6 +36,9 @@ static NEEDED: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(text).expect("the tests use it")
 });
 
+static TITLE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new("(?i-u)<title[^>]*>([^<]+)").expect("the tests use it"));
+
 /// The last answer to a request, after the redirects within the site.
 pub(super) struct Visit {
     pub(super) answer: SiteAnswer,
@@ -45,6 +49,7 @@ pub(super) struct Visit {
     pub(super) flaw: Option<PageFlaw>,
     /// It is a page that was examined in time, and has no flaw.
     pub(super) is_whole: bool,
+    pub(super) title: Option<String>,
 }
 
 /// The latest answers about the files of a page.
@@ -63,7 +68,15 @@ impl NeededFiles {
 
 impl Visit {
     pub(super) const fn plain(answer: SiteAnswer, text: String) -> Self {
-        Self { answer, text, has_expired: false, is_announced: false, flaw: None, is_whole: false }
+        Self {
+            answer,
+            text,
+            has_expired: false,
+            is_announced: false,
+            flaw: None,
+            is_whole: false,
+            title: None,
+        }
     }
 }
 
@@ -103,17 +116,34 @@ pub(super) async fn visit(
             .and_then(TlsInfo::peer_certificate)
             .is_some_and(tls::has_expired),
         is_announced: response.headers().contains_key(RETRY_AFTER),
-        flaw: loops.then_some(PageFlaw::RedirectLoop),
+        flaw: loops
+            .then_some(PageFlaw::RedirectLoop)
+            .or(leads_to_loopback(&response).then_some(PageFlaw::LocalRedirect)),
         is_whole: false,
+        title: None,
     };
     if status == StatusCode::OK {
-        (visit.is_whole, visit.flaw) =
-            match timeout(CONTENT_WITHIN, flaw_of(&client, response, files)).await {
-                Ok(Ok(flaw)) => (flaw.is_none(), flaw),
-                Ok(Err(_)) | Err(_) => (false, files.flaw.clone()),
-            };
+        (visit.is_whole, visit.flaw) = match timeout(
+            CONTENT_WITHIN,
+            flaw_of(&client, response, files, &mut visit.title),
+        )
+        .await
+        {
+            Ok(Ok(flaw)) => (flaw.is_none(), flaw),
+            Ok(Err(_)) | Err(_) => (false, files.flaw.clone()),
+        };
     }
     Ok(visit)
+}
+
+/// An application does that if its proxy doesn't pass the name of the site on.
+fn leads_to_loopback(response: &Response) -> bool {
+    let is_loopback =
+        |url: &Url| matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]"));
+    let target = response.headers().get(LOCATION).and_then(|to| to.to_str().ok()?.parse().ok());
+    response.status().is_redirection()
+        && target.as_ref().is_some_and(is_loopback)
+        && !is_loopback(response.url())
 }
 
 /// Also returns whether the redirects form a loop. With a cookie, a browser may get further than we do.
@@ -138,6 +168,7 @@ async fn flaw_of(
     client: &Client,
     mut response: Response,
     known: &mut NeededFiles,
+    title: &mut Option<String>,
 ) -> reqwest::Result<Option<PageFlaw>> {
     let mut page = Vec::new();
     while page.len() < PAGE_BYTES_MAX
@@ -145,6 +176,9 @@ async fn flaw_of(
     {
         page.extend_from_slice(&chunk);
     }
+    *title = TITLE
+        .captures(&page)
+        .map(|found| String::from_utf8_lossy(&found[1]).chars().take(TITLE_MAX).collect());
     if page.trim_ascii().is_empty() {
         return Ok(Some(PageFlaw::Empty));
     } else if response

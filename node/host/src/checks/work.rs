@@ -5,11 +5,13 @@ use super::{
     service::{self, Judged},
 };
 use crate::{
+    changes::reload,
     containers::Container,
     environment::Environment,
     managers::{
         engines::{self, service::age},
         programs,
+        systemd::journal_stream::Source,
     },
     services::{
         members::{self, Members},
@@ -18,14 +20,38 @@ use crate::{
     },
     system::Facts,
 };
+use parking_lot::Mutex;
 use protocol::{
     agent::Observation,
     document::spec::{CheckSpec, ServiceName},
     internal::ServiceStatus,
     types::verdict::Verdict,
 };
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The `container` check notices a removal within this time.
+const LISTED_FOR: Duration = Duration::from_secs(60);
 
 struct Units(Vec<String>);
+
+/// These stay items for a while after their end.
+#[derive(Default)]
+struct RecentContainers(Mutex<BTreeMap<String, Duration>>);
+
+impl RecentContainers {
+    fn keep(&self, name: &str) {
+        self.0.lock().insert(name.to_owned(), uptime() + LISTED_FOR);
+    }
+
+    fn names(&self) -> BTreeSet<String> {
+        let mut all = self.0.lock();
+        all.retain(|_, until| uptime() < *until);
+        all.keys().cloned().collect()
+    }
+}
 
 #[derive(Default)]
 struct Memory {
@@ -52,11 +78,9 @@ pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
         });
         names.clone_from(&found.await.as_ref().as_ref()?.0);
     }
-    for engine in engines::keys("", None) {
-        names.extend(
-            facts.services().expected(&engine).iter().map(|name| format!("container:{name}")),
-        );
-    }
+    let mut containers = facts.shared::<RecentContainers>().names();
+    containers.extend(engines::keys("", None).iter().flat_map(|it| facts.services().expected(it)));
+    names.extend(containers.iter().map(|name| format!("container:{name}")));
     Ok(names)
 }
 
@@ -74,16 +98,18 @@ pub(super) async fn probe(
             return Ok(Judged::new((run, Some(Observation::Starting)), name, None));
         }
         let manager = programs::manager_in(facts, name).await?;
+        let members =
+            manager.map_or_else(|| Members::Cgroup(unit.control_group.clone()), Members::One);
+        let load = format!("{} {} {manager:?}", unit.run_id(), unit.state_change.as_secs());
         let subject = unit.is_active().then(|| Subject {
-            key: name.to_owned(),
-            members: manager
-                .map_or_else(|| Members::Cgroup(unit.control_group.clone()), Members::One),
-            load: format!("{} {} {manager:?}", unit.run_id(), unit.state_change.as_secs()),
-            started: unit.started(),
             // An init script has this setting too, but no main process.
-            has_guests: unit.spares_children() && unit.main_pid != 0,
+            has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
             needs_ports: manager.is_none() && (unit.has_exited() || unit.spares_children()),
-            output: None,
+            loaded: unit.state_change,
+            is_custom: unit.is_custom() || manager.is_some(),
+            has_failed_reload: unit.has_failed_reload(),
+            has_test: reload::has_test(&unit),
+            ..Subject::new(name.to_owned(), members, load, unit.started())
         });
         (subject, unit.has_exited())
     } else {
@@ -91,7 +117,11 @@ pub(super) async fn probe(
         if memory.container.is_none() {
             memory.container = running_container(name).await;
         }
-        (memory.container.clone().map(|(_, subject)| subject), false)
+        let Some((_, subject)) = memory.container.clone() else {
+            return ended_container(facts, check, name, environment).await;
+        };
+        facts.shared::<RecentContainers>().keep(name);
+        (Some(subject), false)
     };
     let Some(subject) = subject else {
         return Ok(Judged::absent(format!("{name} doesn't run"), name));
@@ -103,10 +133,35 @@ pub(super) async fn probe(
         let run = CheckRun::new(Verdict::Pass, format!("{name} has its usual processes"));
         return Ok(Judged::new((run, None), name, is_only_check.then_some(ServiceStatus::Serving)));
     };
+    Ok(failure(name, &fault))
+}
+
+fn failure(name: &str, fault: &WorkFault) -> Judged {
     let run = CheckRun::new(Verdict::Fail, format!("{name} {fault}"));
     let mut judged = Judged::new((run, None), name, Some(ServiceStatus::AnswersWrongly));
-    judged.details.fails_visitors = matches!(fault, WorkFault::Visitors(_) | WorkFault::Backend(_));
-    Ok(judged)
+    judged.details.fails_visitors = !fault.is_of_processes();
+    Judged { first_seen: fault.since(), ..judged }
+}
+
+/// No other check speaks for a container that someone has removed. Its clients show whether it is still needed.
+async fn ended_container(
+    facts: &Facts,
+    check: &CheckSpec,
+    name: &str,
+    environment: &Environment,
+) -> Result<Judged, String> {
+    let (fault, may_have_clients) = work::examine_removed(facts, check).await?;
+    let is_removed = |key: &String| {
+        let was_removed = || facts.services().get(key).expected.uninstalled_at.is_some();
+        was_removed() && !service::accept(facts, key, environment)
+    };
+    if may_have_clients && engines::keys(name, None).iter().any(is_removed) {
+        facts.shared::<RecentContainers>().keep(name);
+        if let Some(fault) = fault {
+            return Ok(failure(name, &fault));
+        }
+    }
+    Ok(Judged::absent(format!("{name} doesn't run"), name))
 }
 
 /// The `container` check reports an engine that doesn't answer.
@@ -115,14 +170,13 @@ async fn running_container(name: &str) -> Option<(i32, Subject)> {
         Container::find(name, None).await.inspect_err(|error| tracing::debug!(%error, "no state"));
     let container = found.ok().filter(|it| it.details.state.status == "running")?;
     let (details, [started, _]) = (&container.details, container.details.state.times());
+    let (members, at) =
+        (Members::Container(details.state.pid), uptime().saturating_sub(age(started)));
     let subject = Subject {
-        key: container.key(),
-        members: Members::Container(details.state.pid),
-        load: started.to_string(),
-        started: uptime().saturating_sub(age(started)),
-        has_guests: false,
-        needs_ports: true,
         output: Some(&details.log_path).filter(|path| !path.is_empty()).map(Into::into),
+        journal: Some(Source::Container(name.to_owned())),
+        published: details.host_config.published(),
+        ..Subject::new(container.key(), members, started.to_string(), at)
     };
     Some((details.state.pid, subject))
 }

@@ -2,17 +2,26 @@
 
 use super::members;
 use crate::system::{owner::Owner, processes};
+use node_disk::blocking::run_blocking;
+use rustix::fs::{Mode, OFlags, ResolveFlags, open, openat2};
 use std::{
     collections::BTreeMap,
+    fs::File,
+    io::{self, Read},
+    os::fd::AsRawFd,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const FILE_BYTES_MAX: u64 = 4 << 20;
+const FILES_MAX: usize = 4;
 
 #[derive(Debug)]
 pub(super) struct Proxy {
     owner: Owner,
+    /// The files of its container.
+    root: Option<PathBuf>,
     socket: PathBuf,
     request: &'static str,
 }
@@ -32,33 +41,60 @@ struct Down {
 impl Proxy {
     /// Finds the socket of the master, or else a `stats socket`. This call blocks.
     pub(super) fn of(proc: &Path, pid: i32) -> Option<Self> {
-        // The paths of a container are not ours.
-        let owner = Owner::of(proc, pid)
-            .filter(|it| it.uid == 0 && !processes::is_in_container(proc, pid))?;
+        let root = processes::is_in_container(proc, pid).then(|| proc.join(format!("{pid}/root")));
+        let owner = Owner::of(proc, pid).filter(|it| it.uid == 0 || root.is_some())?;
         let command = members::text(proc, pid, "cmdline");
         let words = Vec::from_iter(command.split('\0'));
         let values =
             |option| words.windows(2).filter(move |pair| pair[0] == option).map(|pair| pair[1]);
         if let Some(path) = values("-S").find(|path| path.starts_with('/')) {
-            return Some(Self {
-                owner,
-                socket: path.split(',').next()?.into(),
-                request: "@1 show stat; quit\n",
-            });
+            let socket = path.split(',').next()?.into();
+            return Some(Self { owner, root, socket, request: "@1 show stat; quit\n" });
         }
-        let text =
-            String::from_iter(values("-f").filter_map(|path| std::fs::read_to_string(path).ok()));
+        let read = |path: &str| {
+            let (place, path) = locate(root.as_deref(), Path::new(path)).ok()?;
+            place
+                .metadata()
+                .ok()
+                .filter(|it| it.is_file() && (1..FILE_BYTES_MAX).contains(&it.len()))?;
+            io::read_to_string(File::open(path).ok()?.take(FILE_BYTES_MAX)).ok()
+        };
+        let text = String::from_iter(values("-f").take(FILES_MAX).filter_map(read));
         let socket =
             text.lines().find_map(|line| match Vec::from_iter(line.split_whitespace())[..] {
                 ["stats", "socket", path, ..] if path.starts_with('/') => Some(path.into()),
                 _ => None,
             })?;
-        Some(Self { owner, socket, request: "show stat\n" })
+        Some(Self { owner, root, socket, request: "show stat\n" })
     }
 
-    pub(super) async fn table(&self) -> std::io::Result<String> {
-        tokio::time::timeout(ANSWER_WITHIN, self.owner.ask(&self.socket, self.request)).await?
+    pub(super) async fn table(&self) -> io::Result<String> {
+        let (root, socket) = (self.root.clone(), self.socket.clone());
+        let ask = async {
+            let (_place, path) = run_blocking(move || locate(root.as_deref(), &socket))
+                .await
+                .map_err(io::Error::other)??;
+            self.owner.ask(&path, self.request).await
+        };
+        tokio::time::timeout(ANSWER_WITHIN, ask).await?
     }
+}
+
+/// Returns a descriptor, and a path that is valid while that is open. No link can lead out of the `root` of a container.
+fn locate(root: Option<&Path>, path: &Path) -> io::Result<(File, PathBuf)> {
+    let (flags, mode) = (OFlags::PATH | OFlags::CLOEXEC, Mode::empty());
+    let place = match root {
+        Some(root) => openat2(
+            open(root, flags, mode)?,
+            path,
+            flags,
+            mode,
+            ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS,
+        )?,
+        None => open(path, flags, mode)?,
+    };
+    let path = format!("/proc/self/fd/{}", place.as_raw_fd());
+    Ok((place.into(), path.into()))
 }
 
 impl Backends {
@@ -99,6 +135,18 @@ impl Backends {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn link_of_a_container_stays_inside() {
+        let root = tempfile::tempdir().unwrap();
+        let file = root.path().join("file");
+        std::fs::write(&file, "").unwrap();
+        let found = [(Path::new("/file"), "inner"), (&file, "outer")].map(|(target, link)| {
+            std::os::unix::fs::symlink(target, root.path().join(link)).unwrap();
+            locate(Some(root.path()), Path::new(link)).is_ok()
+        });
+        assert_eq!(found, [true, false]);
+    }
 
     #[test]
     fn backend_is_missed_only_if_clients_need_it() {

@@ -11,6 +11,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     fs,
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -37,7 +38,7 @@ pub(super) struct Census {
     origins: BTreeMap<(i32, i32, u64, String), Origin>,
     /// When the open files were read, of which processes, and which sockets the host had then.
     examined: Option<(Instant, Vec<i32>, Vec<u64>)>,
-    has_own_network: bool,
+    pub(super) has_own_network: bool,
 }
 
 impl Census {
@@ -78,6 +79,10 @@ impl Census {
         self.queues.retain(|inode, _| held.contains(inode));
         self.examined = Some((Instant::now(), leaders, inodes));
         true
+    }
+
+    pub(super) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.queues.values().filter_map(|(address, _)| *address)
     }
 
     /// The processes that may have a socket or a log of their own. One member stands for its pool.

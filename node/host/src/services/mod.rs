@@ -1,12 +1,13 @@
 //! Examines the processes of a service, whichever manager runs it.
 //!
 //! - `members` finds the processes of a service. `activity`, `databases`, `listeners` and `serving` examine them.
-//! - `work` follows a running service, with the `census` of its processes, its `access_logs` and its `backends`.
-//! - `loads` says whether a start or a reload can explain errors.
+//! - `work` follows a running service, with the `census` of its processes, its `backends`, and the `attempts` of
+//!   its clients. It finds its `output` and its `rejections` in the journal and in its `open_logs`.
+//! - `loads` says whether a start or a reload can explain errors, and `other_checks` whether another failure can.
 //! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
 
-mod access_logs;
 pub(crate) mod activity;
+mod attempts;
 mod backends;
 mod census;
 pub(crate) mod configuration;
@@ -15,6 +16,10 @@ pub(crate) mod databases;
 pub(crate) mod listeners;
 pub(crate) mod loads;
 pub(crate) mod members;
+mod open_logs;
+pub(crate) mod other_checks;
+mod output;
+mod rejections;
 pub(crate) mod serving;
 pub(crate) mod work;
 

@@ -16,7 +16,7 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
             "serverroot" => root = path.into(),
             "include" => return Some(root.join(path)),
             // Only a pattern may match nothing.
-            "includeoptional" if path.contains('*') || root.join(path).exists() => {
+            "includeoptional" if path.contains(['*', '$']) || root.join(path).exists() => {
                 return Some(root.join(path));
             }
             _ => {}

@@ -5,8 +5,7 @@ use std::path::Path;
 
 pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     if main.extension().is_some_and(|ending| ending == "json") {
-        files.complain(format!("{} is left out: only a Caddyfile can be read", main.display()));
-        return Vec::new();
+        return super::caddy_json::read(files, main);
     }
     let lines = files.lines(main, 0, &mut |file, words| {
         let ["import", path] = words else { return None };

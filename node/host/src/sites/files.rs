@@ -111,7 +111,8 @@ fn without_trusted_links(path: &Path) -> PathBuf {
 #[derive(Debug, Default)]
 pub(super) struct Files {
     pub(super) problems: Vec<String>,
-    count: usize,
+    /// All that it has tried to read.
+    pub(super) paths: Vec<PathBuf>,
 }
 
 impl Files {
@@ -129,7 +130,7 @@ impl Files {
 
     /// The text of each file that a path, a folder or a pattern names.
     pub(super) fn read(&mut self, pattern: &Path, depth: usize) -> Vec<(PathBuf, String)> {
-        if depth > DEPTH_MAX || self.count > FILES_MAX {
+        if depth > DEPTH_MAX || self.paths.len() > FILES_MAX {
             self.complain(format!(
                 "{} is left out: there are too many includes",
                 pattern.display()
@@ -138,7 +139,7 @@ impl Files {
         }
         let pattern = if pattern.is_dir() { pattern.join("*") } else { pattern.to_owned() };
         let text = pattern.to_string_lossy();
-        let paths = if text.contains(['*', '?', '[']) {
+        let paths: Vec<PathBuf> = if text.contains(['*', '?', '[']) {
             let options =
                 glob::MatchOptions { require_literal_leading_dot: true, ..Default::default() };
             let all = glob::glob_with(&text, options).into_iter().flatten().flatten();
@@ -146,10 +147,14 @@ impl Files {
         } else {
             vec![pattern.clone()]
         };
-        self.count += paths.len();
+        if paths.is_empty() && text.contains('$') {
+            self.complain(format!("{text} is left out: it has a variable"));
+            self.paths.push(pattern.clone());
+        }
         let read = |path: PathBuf| {
-            let mut bytes = Vec::new();
-            match safe_open::open(&without_trusted_links(&path), &[])
+            let (mut bytes, real) = (Vec::new(), without_trusted_links(&path));
+            self.paths.push(real.clone());
+            match safe_open::open(&real, &[])
                 .and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes))
             {
                 Ok(_) => Some((path, String::from_utf8_lossy(&bytes).into_owned())),

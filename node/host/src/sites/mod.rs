@@ -5,10 +5,13 @@
 //!
 //! - `files` reads a configuration with its includes.
 //! - `nginx`, `apache`, `caddy` and `haproxy` each read one syntax.
+//! - `apache_dump` and `caddy_json` get the view of the server itself.
 //! - `firewall` says whether visitors can reach a port at all, and `ruleset` reads its rules.
 
 mod apache;
+mod apache_dump;
 mod caddy;
+mod caddy_json;
 mod files;
 pub(crate) mod firewall;
 mod haproxy;
@@ -26,10 +29,11 @@ use crate::{
     system::{Facts, Found},
 };
 use files::{Files, WrittenSite};
+use parking_lot::Mutex;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -39,7 +43,15 @@ struct Server {
     /// The options that name its configuration.
     options: &'static [&'static str],
     usual_files: &'static [&'static str],
-    read: fn(&mut Files, &Path) -> Vec<WrittenSite>,
+    syntax: Syntax,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Nginx,
+    Apache,
+    Caddy,
+    Haproxy,
 }
 
 const SERVERS: [Server; 4] = [
@@ -47,25 +59,25 @@ const SERVERS: [Server; 4] = [
         units: &["nginx", "openresty"],
         options: &["-c"],
         usual_files: &["/etc/nginx/nginx.conf", "/usr/local/openresty/nginx/conf/nginx.conf"],
-        read: nginx::read,
+        syntax: Syntax::Nginx,
     },
     Server {
         units: &["apache2", "httpd"],
         options: &["-f"],
         usual_files: &["/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf"],
-        read: apache::read,
+        syntax: Syntax::Apache,
     },
     Server {
         units: &["caddy"],
         options: &["--config"],
         usual_files: &["/etc/caddy/Caddyfile"],
-        read: caddy::read,
+        syntax: Syntax::Caddy,
     },
     Server {
         units: &["haproxy"],
         options: &["-f"],
         usual_files: &["/etc/haproxy/haproxy.cfg"],
-        read: haproxy::read,
+        syntax: Syntax::Haproxy,
     },
 ];
 
@@ -89,6 +101,17 @@ pub(crate) struct Sites {
     pub(crate) sites: Vec<Site>,
     /// The files and sites that are left out, each with its reason.
     pub(crate) problems: Vec<String>,
+    /// The servers that run.
+    units: BTreeSet<String>,
+}
+
+/// The server of each site that was found before.
+#[derive(Default)]
+struct EarlierSites(Mutex<BTreeMap<String, String>>);
+
+/// Whether a process with this name has sites.
+pub(crate) fn is_server(program: &str) -> bool {
+    SERVERS.iter().any(|server| server.units.contains(&program))
 }
 
 pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
@@ -96,6 +119,7 @@ pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
         return Arc::new(Ok(Sites::default()));
     }
     let (units, proc) = (facts.recent_unit_states().await, facts.places().proc.clone());
+    let host = facts.clone();
     facts
         .recent(move || {
             let mut found = Sites::default();
@@ -110,20 +134,43 @@ pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
                 let pids = oldest_members(&proc, &state.control_group);
                 let Some(first) = pids.first() else { continue };
                 let mut files = Files::default();
-                let paths = server.files(&members::text(&proc, *first, "cmdline"));
-                let written =
-                    paths.iter().flat_map(|path| (server.read)(&mut files, path)).collect();
+                let command_line = members::text(&proc, *first, "cmdline");
+                let saved = (server.syntax == Syntax::Caddy)
+                    .then(|| caddy_json::saved_by(&proc, *first, state.started()));
+                let paths =
+                    saved.flatten().map_or_else(|| server.files(&command_line), |path| vec![path]);
+                let mut written = server.read(&mut files, &paths);
+                if server.syntax == Syntax::Apache {
+                    host.shared::<apache_dump::Dumps>().correct(
+                        state,
+                        &command_line,
+                        &mut files,
+                        &mut written,
+                    );
+                }
                 found.add(&state.name, written, &UnitSockets::of(&proc, &pids, false));
+                found.units.insert(state.name.clone());
                 found.problems.extend(
                     files.problems.iter().map(|why| format!("sites of {}: {why}", state.name)),
                 );
             }
+            found.record_removals(&host);
             Ok(found)
         })
         .await
 }
 
 impl Server {
+    fn read(&self, files: &mut Files, paths: &[PathBuf]) -> Vec<WrittenSite> {
+        let read = match self.syntax {
+            Syntax::Nginx => nginx::read,
+            Syntax::Apache => apache::read,
+            Syntax::Caddy => caddy::read,
+            Syntax::Haproxy => return haproxy::read(files, paths),
+        };
+        paths.iter().flat_map(|path| read(files, path)).collect()
+    }
+
     /// nginx keeps its arguments in its title.
     fn files(&self, command_line: &str) -> Vec<PathBuf> {
         let words: Vec<&str> = command_line.split(['\0', ' ', '=']).collect();
@@ -141,6 +188,25 @@ impl Server {
 }
 
 impl Sites {
+    fn record_removals(&self, facts: &Facts) {
+        let earlier = facts.shared::<EarlierSites>();
+        let (mut earlier, urls) =
+            (earlier.0.lock(), BTreeSet::from_iter(self.sites.iter().map(|it| &it.url)));
+        let record = |url: &str, is_gone| {
+            if facts.services().get(url).expected.site.normal.is_some() {
+                facts.services().record_site(url, is_gone);
+            }
+        };
+        let gone =
+            earlier.extract_if(.., |url, unit| !urls.contains(url) && self.units.contains(unit));
+        gone.for_each(|(url, _)| record(&url, true));
+        for Site { url, unit, .. } in &self.sites {
+            if earlier.insert(url.clone(), unit.clone()).is_none() {
+                record(url, false);
+            }
+        }
+    }
+
     /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
     fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
         let mut urls = BTreeSet::from_iter(self.sites.iter().map(|site| site.url.clone()));

@@ -7,11 +7,11 @@ fn read(server: &str, files: &[(&str, &str)]) -> (Vec<String>, Vec<String>) {
     for (name, text) in files {
         let path = folder.path().join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, text).unwrap();
+        fs::write(path, text.replace("FOLDER", &folder.path().to_string_lossy())).unwrap();
     }
     let (server, mut all) =
         (SERVERS.iter().find(|one| one.units[0] == server).unwrap(), Files::default());
-    let sites = (server.read)(&mut all, &folder.path().join(files[0].0));
+    let sites = server.read(&mut all, &[folder.path().join(files[0].0)]);
     let urls = |site: &WrittenSite| {
         Vec::from_iter(
             site.ports.iter().map(|port| port.url(site.name.as_deref().unwrap_or("localhost"))),
@@ -189,8 +189,8 @@ fn site_knows_where_its_first_page_comes_from() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("main");
         fs::write(&path, text).unwrap();
-        let read = SERVERS.iter().find(|one| one.units[0] == server).unwrap().read;
-        assert_eq!(read(&mut Files::default(), &path)[0].backends, [Target::Unix("/run/app.sock".into())], "{server}");
+        let reader = SERVERS.iter().find(|one| one.units[0] == server).unwrap();
+        assert_eq!(reader.read(&mut Files::default(), &[path])[0].backends, [Target::Unix("/run/app.sock".into())], "{server}");
     }
 }
 
@@ -234,4 +234,42 @@ fn each_site_is_asked_or_named() {
             Vec::from_iter(problems.iter().filter_map(|it| it.split(" is not asked").next()));
         assert_eq!([urls.join(" "), subjects.join("|")], [asked, named], "{text}");
     }
+}
+
+#[test]
+fn haproxy_has_the_names_of_its_maps_and_lists() {
+    let text = "frontend a\nmode http\nbind :80\nuse_backend b if { var(txn.txnhost) -m sub a.example:80 }\nacl b hdr(host) -f FOLDER/list\nuse_backend b if b\nacl bad hdr(host) -f none\n\
+                use_backend %[req.hdr(host),lower,map_dom(FOLDER/map,b)]\nfrontend b\nbind :443\nuse_backend c if { req.ssl_sni d.example }";
+    let (urls, problems) = read(
+        "haproxy",
+        &[("main", text), ("list", "b.example"), ("map", "# sites\nc.example b\n^x b")],
+    );
+    assert_eq!(urls, ["http://a.example", "http://b.example", "http://c.example"]);
+    assert!(
+        problems[0].starts_with("a line of map") && problems[1].starts_with("d.example"),
+        "{problems:?}"
+    );
+}
+
+#[test]
+fn caddy_has_the_sites_that_it_has_saved() {
+    let route = |host: &str| serde_json::json!({ "match": [{ "host": [host] }] });
+    let json = serde_json::json!({ "apps": { "http": { "servers": {
+        "a": { "listen": [":443"], "routes": [{ "match": [{ "host": ["*.a"] }], "handle": [{ "routes": [route("x.a")] }] }] },
+        "b": { "listen": [":81"], "routes": [route("b"), {}], "automatic_https": { "skip": ["b"] } },
+        "c": { "listen": ["tcp/:82"], "routes": [route("c")] },
+    } } } });
+    let (urls, problems) = read("caddy", &[("autosave.json", &json.to_string())]);
+    assert_eq!(urls, ["https://x.a", "http://b:81", "http://localhost:81", "https://c:82"]);
+    assert_eq!(problems, ["*.a is not asked, because it is no single name"]);
+}
+
+#[test]
+fn apache_adds_the_hosts_that_its_files_do_not_show() {
+    let dump = "VirtualHost configuration:\n*:80   is a NameVirtualHost\n  default server web-1.lan (/a:1)\n  \
+                port 80 namevhost web-1.lan (/a:1)\n  port 80 namevhost a (/a:5)\n    alias www.a\n*:443   b (/b:1)";
+    let mut sites = vec![WrittenSite { ports: vec![files::Port::HTTP], ..WrittenSite::default() }];
+    apache_dump::add_missing(dump, "web-1", &mut Files::default(), &mut sites);
+    let urls = sites[1..].iter().map(|site| site.ports[0].url(site.name.as_ref().unwrap()));
+    assert_eq!(Vec::from_iter(urls), ["http://a", "https://b"]);
 }

@@ -114,6 +114,14 @@ impl ServiceMemory {
         }
     }
 
+    /// The survey names a site that has left its configuration.
+    pub(crate) fn record_site(&self, url: &str, is_gone: bool) {
+        self.expect(url, |expected| {
+            expected.uninstalled_at =
+                is_gone.then(|| expected.uninstalled_at.unwrap_or_else(wall_clock));
+        });
+    }
+
     /// The containers that should still run, without the prefix that names their engine.
     pub(crate) fn expected(&self, prefix: &str) -> Vec<String> {
         let stored = self.stored.lock();
@@ -129,10 +137,13 @@ impl ServiceMemory {
     }
 
     /// When a service that people would miss has last started, and when one has last started or reloaded.
-    pub(crate) fn latest_loads(&self) -> (Duration, Duration) {
+    pub(crate) fn latest_loads(&self, except: Option<&str>) -> (Duration, Duration) {
         let stored = self.stored.lock();
-        let wanted = stored.services.values().filter(|history| history.expected.should_run);
-        let times = wanted.filter_map(|history| {
+        let wanted = stored
+            .services
+            .iter()
+            .filter(|(key, it)| it.expected.should_run && except != Some(key));
+        let times = wanted.filter_map(|(_, history)| {
             Some((history.run()?.started, history.loaded.unwrap_or_default()))
         });
         times.fold(Default::default(), |latest: (Duration, Duration), (started, loaded)| {

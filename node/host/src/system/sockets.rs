@@ -136,14 +136,13 @@ pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
     bound_paths(proc).into_iter().filter_map(real).collect()
 }
 
-/// By the inode of each listening socket: its TCP port, and the connections that it has not accepted yet.
-pub(crate) type Queues = BTreeMap<u64, (Option<u16>, u32)>;
+/// By the inode of each listening socket: its TCP address, and the connections that it has not accepted yet.
+pub(crate) type Queues = BTreeMap<u64, (Option<SocketAddr>, u32)>;
 
 /// Unix sockets are missing for another network namespace, and on a kernel without `unix_diag`.
 pub(crate) fn queues(proc: &Path) -> Queues {
-    let tcp = listeners(proc)
-        .into_iter()
-        .map(|(one, waiting)| (one.inode, (Some(one.local.port()), waiting)));
+    let tcp =
+        listeners(proc).into_iter().map(|(one, waiting)| (one.inode, (Some(one.local), waiting)));
     let unix = (proc == Path::new("/proc")).then(super::socket_diagnostics::unix_listeners);
     tcp.chain(unix.into_iter().flatten().flatten().map(|(inode, waiting)| (inode, (None, waiting))))
         .collect()

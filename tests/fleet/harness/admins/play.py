@@ -25,6 +25,7 @@ from . import (
     outages,
     passwords,
     pinned_hosts,
+    quiet_outages,
     safe_undo,
     stops,
     twins,
@@ -36,7 +37,7 @@ from .scene import Scene
 from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, safe_undo, passwords, looking, mistaken_hosts,
-          managers, idle_services, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
+          managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

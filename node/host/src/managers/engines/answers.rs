@@ -2,7 +2,10 @@
 
 use jiff::Timestamp;
 use serde::Deserialize;
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    net::{Ipv4Addr, SocketAddr},
+};
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
@@ -80,6 +83,21 @@ pub(crate) struct HostConfig {
     pub(crate) port_bindings: Option<BTreeMap<String, serde_json::Value>>,
     pub(super) network_mode: String,
     restart_policy: Option<RestartPolicy>,
+}
+
+impl HostConfig {
+    /// The fixed TCP addresses of the host that lead to the container.
+    pub(crate) fn published(&self) -> Vec<SocketAddr> {
+        let ports = self.port_bindings.iter().flatten().filter(|(port, _)| port.ends_with("/tcp"));
+        let address = |binding: &serde_json::Value| {
+            let ip = binding["HostIp"].as_str().and_then(|it| it.parse().ok());
+            Some(SocketAddr::new(
+                ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
+                binding["HostPort"].as_str()?.parse().ok()?,
+            ))
+        };
+        ports.filter_map(|(_, all)| all.as_array()).flatten().filter_map(address).collect()
+    }
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -7,7 +7,8 @@
 //! - `service` is a unit with its history, right before a step. `relations` finds the units around it.
 //! - `users` reads the services of a lingering user as programs.
 //! - `one_offs` finds the units that are no services.
-//! - `activation` finds the sockets that start a service, and `journal` reads what a unit has logged.
+//! - `activation` finds the sockets that start a service.
+//! - `journal` reads what a unit has logged, and `journal_stream` follows the new lines.
 
 pub(crate) mod activation;
 mod bus;
@@ -17,6 +18,7 @@ mod endings;
 mod error;
 mod facts;
 pub(crate) mod journal;
+pub(crate) mod journal_stream;
 pub(crate) mod one_offs;
 mod relations;
 pub(crate) mod service;

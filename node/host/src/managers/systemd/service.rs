@@ -291,8 +291,7 @@ impl UnitService {
     /// Whether people would miss it, although no document names it. Many units of the system come and go.
     pub(crate) fn is_application(&self, has_port: bool) -> bool {
         let state = &self.state;
-        let is_own =
-            state.fragment_path.starts_with("/etc/") && self.facts.purpose == Purpose::Permanent;
+        let is_own = state.is_custom() && self.facts.purpose == Purpose::Permanent;
         self.facts.purpose != Purpose::Job
             && state.unit_file_state == "enabled"
             && (has_port || is_own)

@@ -164,7 +164,12 @@ impl UnitState {
     pub(crate) fn is_lasting(&self) -> bool {
         self.name.ends_with(".service")
             && self.timers().is_empty()
-            && (self.starts_at_boot() || self.fragment_path.starts_with("/etc/"))
+            && (self.starts_at_boot() || self.is_custom())
+    }
+
+    /// Whether an admin has written it, and not a package.
+    pub(crate) fn is_custom(&self) -> bool {
+        self.fragment_path.starts_with("/etc/")
     }
 
     pub(crate) fn is_missing(&self) -> bool {

@@ -1,0 +1,227 @@
+//! Finds the requests and the errors in the lines that a service logs.
+
+use protocol::service::{LoggedError, Requests, Severity};
+use protocol_changes::log_lines;
+use regex::bytes::Regex;
+use sha2::{Digest, Sha256};
+use std::sync::LazyLock;
+
+/// The Common Log Format with its relatives.
+static COMMON: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r#"(?-u)^[A-Z]{3,9} /\S* HTTP/[0-9.]+" [0-9]{3}\b"#).expect("the tests use it")
+});
+
+/// The five timers and the status of `option httplog`.
+static HAPROXY: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?-u)\] \S+ \S+/\S+ (?:-?[0-9]+/){4}\+?[0-9]+ ([0-9]{3}) ")
+        .expect("the tests use it")
+});
+
+/// The keys of Caddy, Traefik, and the variables of nginx.
+const METHOD: [&str; 4] = ["/request/method", "/RequestMethod", "/request_method", "/method"];
+const TARGET: [&str; 5] = ["/request/uri", "/RequestPath", "/request_uri", "/uri", "/path"];
+const STATUS: [&str; 2] = ["/status", "/DownstreamStatus"];
+
+/// The levels of syslog as logs spell them, or the name of an exception. The first one in a line counts.
+static LEVEL: LazyLock<Regex> = LazyLock::new(|| {
+    let levels = "TRACE|DEBUG|INFO|LOG|NOTICE|WARN|WARNING|ERR|ERROR|SEVERE|CRIT|CRITICAL|ALERT|EMERG|FATAL|PANIC";
+    let text = format!(
+        r#"(?-u)(?:\b|[0-9]m)(?:{levels})\b|(?i:(?:level"?[=:] ?"?|\[)(?:{levels})\b|\b(?:{levels})[:\]])|(?:Error|Exception):"#
+    );
+    Regex::new(&text).expect("the tests use it")
+});
+
+/// The texts of errno(3) that say that a service lacks something.
+const OF_SYSTEM: [&str; 7] = [
+    "permission denied",
+    "no space left on device",
+    "disk quota exceeded",
+    "read-only file system",
+    "input/output error",
+    "too many open files",
+    "cannot allocate memory",
+];
+
+/// Later parts of a line are more often chosen by a client.
+const LEVEL_WITHIN_BYTES: usize = 128;
+const KIND_WORDS: usize = 6;
+const ERRORS_MAX: usize = 64;
+const SYSLOG_ERROR: u8 = 3;
+
+/// What a service has logged since the last run.
+#[derive(Debug, Default)]
+pub(super) struct Output {
+    pub(super) requests: Requests,
+    /// Our own ones count here.
+    pub(super) has_requests: bool,
+    pub(super) errors: Vec<LoggedError>,
+}
+
+impl Output {
+    /// Returns whether the line is a request.
+    pub(super) fn add_request(&mut self, line: &str) -> bool {
+        let Some((method, target, status)) = request_in(line) else { return false };
+        // Our own requests prove nothing.
+        if !line.contains("\"hearten/") {
+            self.requests.add(&method, &target, status);
+        }
+        self.has_requests = true;
+        true
+    }
+
+    /// Returns whether the line is an error.
+    pub(super) fn add(&mut self, line: &str, priority: Option<u8>) -> bool {
+        if self.add_request(line) || self.errors.len() >= ERRORS_MAX {
+            return false;
+        }
+        let error = error_in(line, priority);
+        self.errors.extend(error);
+        error.is_some()
+    }
+}
+
+fn error_in(line: &str, priority: Option<u8>) -> Option<LoggedError> {
+    if line.starts_with("{\"log\":") {
+        return error_in(
+            serde_json::from_str::<serde_json::Value>(line).ok()?["log"].as_str()?,
+            None,
+        );
+    }
+    let level = LEVEL.find(&line.as_bytes()[..line.len().min(LEVEL_WITHIN_BYTES)]);
+    let level =
+        level.map(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase()).unwrap_or_default();
+    let is = |levels: &[&str]| levels.iter().any(|it| level.contains(it));
+    let severity = match priority {
+        Some(..SYSLOG_ERROR) => Severity::Fatal,
+        _ if is(&["crit", "alert", "emerg", "fatal", "panic"]) => Severity::Fatal,
+        _ if is(&["err", "severe", "exception"]) => Severity::Error,
+        Some(SYSLOG_ERROR) => Severity::Error,
+        Some(_) | None => return None,
+    };
+    let text =
+        Some(log_lines::cleaned(line)).filter(|it| !log_lines::is_of_visitor(it))?.to_lowercase();
+    // A database denies a permission "for" a table. The text of the kernel ends its clause.
+    let goes_on =
+        |rest: &str| rest.strip_prefix(' ').is_some_and(|it| it.starts_with(char::is_alphabetic));
+    let of_system = OF_SYSTEM
+        .into_iter()
+        .find(|it| text.split_once(it).is_some_and(|(_, rest)| !goes_on(rest)));
+    // Names, numbers and dates differ each time.
+    let words = text.split(' ').map(|word| word.trim_matches([':', ',', '.', '[', ']']));
+    let words = words.filter(|word| word.len() > 3 && word.chars().all(char::is_alphabetic));
+    let digest = Sha256::digest(String::from_iter(words.take(KIND_WORDS).chain(of_system)));
+    let kind = u32::from_be_bytes(*digest.first_chunk()?);
+    Some(LoggedError { kind, severity: of_system.map_or(severity, |_| Severity::System) })
+}
+
+fn request_in(line: &str) -> Option<(String, String, u16)> {
+    if !line.starts_with('{') {
+        // A visitor chooses the texts in later quotes.
+        let (before, request) = line.split_once('"')?;
+        if let Some(found) = HAPROXY.captures(before.as_bytes()) {
+            let (mut words, status) =
+                (request.split(' '), str::from_utf8(&found[1]).ok()?.parse().ok()?);
+            let (method, target) = (words.next().filter(|it| is_method(it))?, words.next()?);
+            // With HTTP/2, it is a whole URL. Our own request can't be recognized, and is for the first page.
+            let path = target
+                .strip_prefix("https://")
+                .map_or(Some(target), |rest| rest.get(rest.find('/')?..))?;
+            return Some((
+                method.to_owned(),
+                path.to_owned(),
+                if path == "/" { 0 } else { status },
+            ));
+        }
+        let mut words = request.get(COMMON.find(request.as_bytes())?.range())?.split(' ');
+        return Some((
+            words.next()?.to_owned(),
+            words.next()?.to_owned(),
+            words.nth(1)?.parse().ok()?,
+        ));
+    }
+    let entry: serde_json::Value = serde_json::from_str(line).ok()?;
+    if let Some(inner) = entry["log"].as_str() {
+        return request_in(inner);
+    }
+    // Without an access log, Caddy still logs the requests that fail. They say nothing about the share of errors.
+    if entry["logger"].as_str().is_some_and(|name| name.starts_with("http.log.error")) {
+        return None;
+    }
+    let value = |keys: &[&str]| keys.iter().find_map(|key| entry.pointer(key));
+    let mut words = entry["request"].as_str().unwrap_or_default().split(' ');
+    let [method, target] = [&METHOD[..], &TARGET].map(|keys| {
+        let word = words.next();
+        value(keys).and_then(|it| it.as_str()).or(word)
+    });
+    let method = method.filter(|it| is_method(it))?;
+    Some((
+        method.to_owned(),
+        target?.to_owned(),
+        value(&STATUS)?.to_string().trim_matches('"').parse().ok()?,
+    ))
+}
+
+fn is_method(word: &str) -> bool {
+    word.len() < 10 && word.chars().all(|c| c.is_ascii_uppercase())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LINE: &str = "10.0.0.9 - - [02/Jan/2026:03:04:05 +0000] \"GET /cart?a=b HTTP/1.1\" 502 9 \"-\" \"curl\"\n";
+
+    #[test]
+    fn request_is_found_in_the_usual_formats_and_cannot_be_forged() {
+        for line in [
+            LINE,
+            r#"10.0.0.9:5 [02/Jan/2026:03:04:05.6] web~ app/a 0/0/-1/-1/2 502 9 - - SH-- 1/1/0/0/0 0/0 "GET https://a/cart?a=b HTTP/2.0""#,
+            &serde_json::json!({ "log": LINE }).to_string(),
+            r#"{"request": {"method": "GET", "uri": "/cart?a=b"}, "status": 502}"#,
+            r#"{"request": "GET /cart?a=b HTTP/2.0", "status": "502"}"#,
+        ] {
+            assert_eq!(
+                request_in(line),
+                Some(("GET".to_owned(), "/cart?a=b".to_owned(), 502)),
+                "{line}"
+            );
+        }
+        assert_eq!(request_in(r#"a - - [] "x" 400 0 "GET / HTTP/1.1\" 500 ""#), None);
+        assert_eq!(request_in(r#"[error] request: "GET / HTTP/1.1", host: "a""#), None);
+    }
+
+    #[test]
+    fn own_requests_are_not_counted() {
+        let mut output = Output::default();
+        output.add(&LINE.replace("curl", "hearten/1"), None);
+        assert!(output.has_requests && output.requests == Requests::default());
+    }
+
+    #[test]
+    fn level_decides_and_not_the_words_of_a_message() {
+        for (line, priority, expected) in [
+            ("[2026-01-02 03:04:05: ERROR/Worker-1] Task raised", 6, Some(Severity::Error)),
+            (r#"{"log":"{\"level\":\"error\",\"msg\":\"no route\"}"}"#, 6, Some(Severity::Error)),
+            ("KeyError: 'id'", 6, Some(Severity::Error)),
+            ("ERROR:  permission denied for table a", 6, Some(Severity::Error)),
+            ("zone a: not loaded", 3, Some(Severity::Error)),
+            ("a@b FATAL:  no such role", 6, Some(Severity::Fatal)),
+            ("auth: Error: open(/a) failed: Permission denied", 6, Some(Severity::System)),
+            ("level=info msg=\"ERROR: Permission denied\"", 6, None),
+            ("0 errors, and the error rate is low", 6, None),
+        ] {
+            assert_eq!(error_in(line, Some(priority)).map(|it| it.severity), expected, "{line}");
+        }
+    }
+
+    #[test]
+    fn kind_ignores_dates_numbers_and_quoted_names() {
+        let [first, second, other] = [
+            "Jan 2 ERROR order 17 of 'anna' failed",
+            "Feb 3 ERROR order 9 of 'bert' failed",
+            "Feb 3 ERROR login failed",
+        ]
+        .map(|line| error_in(line, None).unwrap().kind);
+        assert!(first == second && first != other);
+    }
+}
