@@ -15,7 +15,7 @@ PROTOCOLS = {"nginx": "protocol http request /health", "redis-server": "protocol
 WARM_UP = 150
 # A process that has ended counts for the parent that has waited for it.
 TIMES = "cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' | awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'"
-MEMORY = "for pid in $(pgrep -x 'monit|hearten'); do cat /proc/$pid/status; done | awk '/^%s:/ { sum += $2 } END { print sum }'"
+MEMORY = "for pid in $(pgrep -x 'monit|hearten|journalctl'); do cat /proc/$pid/status; done | awk '/^%s:/ { sum += $2 } END { print sum }'"
 
 
 def start_services(host):
@@ -45,7 +45,7 @@ def start_monit(host, folder):
 
 def main(fleet_of, order, ready):
     """Returns the share of a core, and the private and resident KiB of each watcher."""
-    watchers = ["none", "monit", "no checks", *order["binaries"]]
+    watchers = ["none", "monit", "no checks", "without work", *order["binaries"]]
     fleet = fleet_of([f"db-{number}" for number, _ in enumerate(watchers, 1)], {})
     fleet.boot()
     hosts = dict(zip(watchers, fleet.hosts.values()))
@@ -53,6 +53,8 @@ def main(fleet_of, order, ready):
         start_services(host)
     start_monit(hosts["monit"], order["shared"])
     start_hearten(hosts["no checks"], order["binaries"]["hearten"], "true")
+    lean = hosts["without work"]
+    start_hearten(lean, order["binaries"]["hearten"], f"hearten discover --apply; hearten host label {lean.name} runs_work=no runs_programs=no")
     for name, binary in order["binaries"].items():
         start_hearten(hosts[name], binary)
     ready()
