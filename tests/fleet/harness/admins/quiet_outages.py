@@ -71,7 +71,7 @@ def access_log_in_journal(scene, host):
 
 @situation(seconds=380)
 def rejected_edits(scene, host):
-    """Services keep running after they have rejected an edit. An admin corrects one of them in time."""
+    """Services keep running after they have rejected an edit. An admin corrects all but one."""
     for name in ("zones", "rules", "filters"):
         put(host, f"/etc/{name}/main.conf", "good")
         load = f'grep -q good /etc/{name}/main.conf || echo "<3>/etc/{name}/main.conf:1: not loaded"'
@@ -79,9 +79,12 @@ def rejected_edits(scene, host):
     scene.protect()
     host.run("sleep 25; sed -i s/good/god/ /etc/*/main.conf; systemctl restart zones; systemctl reload rules filters")
     reports_only(scene, ["rejected /etc/zones/main.conf"])
-    host.run("echo good >/etc/filters/main.conf; systemctl reload filters")
+    host.run("sed -i s/god/good/ /etc/filters/main.conf /etc/zones/main.conf; systemctl reload filters zones")
     time.sleep(200)
-    reports_only(scene, ["rejected /etc/zones/main.conf", "rejected /etc/rules/main.conf"])
+    if early := scene.problems("rules|filters"):
+        raise FalseAlarm(early[0])
+    scene.fleet.provider.notifications.clear()
+    reports_only(scene, ["rejected /etc/rules/main.conf"])
 
 
 @situation()

@@ -44,7 +44,7 @@ def of_caddy(host):
 
 def of_haproxy(host):
     def ask(command):
-        return host.run(f"echo '@1 {command}; quit' | socat -t 5 - /run/haproxy-master.sock")
+        return host.run(f"echo '@1 {command}; quit' | socat -t 5 - UNIX-CONNECT:/run/haproxy-master.sock,retry=10")
 
     lines, sites = host.run("cat /etc/haproxy/haproxy.cfg").splitlines(), []
     for kind in ("acl", "map"):
