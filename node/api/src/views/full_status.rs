@@ -40,7 +40,7 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     pub missing_secrets: Vec<MissingSecret>,
-    /// What no check sees on the host that answers. Only `hearten status` looks for this.
+    /// The gaps in the coverage of the local host. Only `hearten status` looks for this.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     #[doc(hidden)]

@@ -40,7 +40,7 @@ pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Fai
     Ok(survey)
 }
 
-/// Of this host, if its mesh is meant to watch all services.
+/// Returns the gaps of this host, if the mesh has a `work` check.
 pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
     if !daemon
         .agent()

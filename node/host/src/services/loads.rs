@@ -10,7 +10,7 @@ use std::time::Duration;
 /// A service that has started this long before the first error may be its cause.
 const STARTED_BEFORE: Duration = Duration::from_secs(20);
 
-/// An application fails with errors of its own while an admin stops its database for a moment.
+/// An application answers with 500 during a short stop of its database.
 const SHORT_STOP: Duration = Duration::from_secs(45);
 const RESTART: Duration = Duration::from_secs(8);
 

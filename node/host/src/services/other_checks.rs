@@ -1,4 +1,4 @@
-//! What the checks of a host know of each other. One outage must not cause a message from each of them.
+//! Shares results between the checks of a host. One outage must not cause a message from each of them.
 
 use crate::system::service_memory::uptime;
 use parking_lot::Mutex;

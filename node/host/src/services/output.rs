@@ -48,7 +48,7 @@ const KIND_WORDS: usize = 6;
 const ERRORS_MAX: usize = 64;
 const SYSLOG_ERROR: u8 = 3;
 
-/// What a service has logged since the last run.
+/// The requests and errors of a service since the last run.
 #[derive(Debug, Default)]
 pub(super) struct Output {
     pub(super) requests: Requests,
