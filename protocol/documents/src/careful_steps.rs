@@ -1,7 +1,7 @@
 //! Which steps leave a service alone that someone has stopped.
 
 use crate::{
-    By, Mode, Runbook, Step,
+    Action, By, Mode, Power, Runbook, Step,
     command::Command,
     repair::{Repair, RepairCommand},
 };
@@ -44,6 +44,15 @@ impl Step {
     #[doc(hidden)]
     pub fn is_restart(&self) -> bool {
         self.repair() == Some(Repair::Restart)
+    }
+
+    /// Whether all that it does is to make its host boot.
+    #[doc(hidden)]
+    pub fn only_boots_host(&self) -> bool {
+        let boots = matches!(&self.action, Action::Fence(fence) if fence.power != Power::Off)
+            || matches!(self.action, Action::Wake(_))
+            || (matches!(self.action, Action::Http(_)) && self.reboot);
+        boots && self.verify.is_none() && self.undo.is_none()
     }
 
     fn repair(&self) -> Option<Repair> {

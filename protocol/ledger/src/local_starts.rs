@@ -44,11 +44,11 @@ fn has_limits(plan: &Runbook) -> bool {
 }
 
 impl Ledger {
-    /// Whether this runbook lets other hosts act on a host that they can't reach, such as by a takeover.
+    /// Whether this runbook may give the work of an unreachable host to others.
     #[doc(hidden)]
     pub fn may_take_over(runbook: &Runbook) -> bool {
-        let acts =
-            runbook.steps.iter().any(|step| step.by != By::Affected && step.tells().is_none());
+        let mut of_others = runbook.steps.iter().filter(|step| step.by != By::Affected);
+        let acts = of_others.any(|step| step.tells().is_none() && !step.only_boots_host());
         let is_about_loss =
             matches!(runbook.on.spec(), OnSpec::Peer(silence) if *silence != Silence::AgentDown);
         acts && is_about_loss && runbook.mode != Mode::Shadow
@@ -74,6 +74,24 @@ impl Ledger {
         found.map(|(key, _)| key.to_string())
     }
 
+    /// Whether the documents let this host run the start of this runbook without a quorum.
+    #[doc(hidden)]
+    pub fn may_start_alone(&self, peer: PeerId, plan: &Runbook) -> Result<(), Refusal> {
+        let limited = "a written limit applies to the start, and only a majority can keep it";
+        if self.format < since::LOCAL_STARTS {
+            return refused("an agent of the mesh is too old for starts without a quorum");
+        }
+        if has_limits(plan) {
+            return refused(limited);
+        }
+        if self.documents_for(peer).limits_hold_starts() {
+            return refused(format!("{limited}, unless [limits] has starts_without_quorum = true"));
+        }
+        self.takeover(peer, &self.roster.known(peer)?.labels).map_or(Ok(()), |document| {
+            refused(format!("other hosts may take its services over, with {document}"))
+        })
+    }
+
     /// The incident in which a host may start its service now. `None` if its runbook has no such start.
     #[doc(hidden)]
     pub fn local_start(
@@ -89,14 +107,7 @@ impl Ledger {
         let Some(plan) = plan.filter(|_| self.format >= since::LOCAL_STARTS) else {
             return Ok(None);
         };
-        if has_limits(plan) || self.documents_for(peer).has_limits() {
-            return refused(
-                "a written limit applies to the start, and only a majority can keep it",
-            );
-        }
-        if let Some(document) = self.takeover(peer, &self.roster.known(peer)?.labels) {
-            return refused(format!("other hosts may take its services over, with {document}"));
-        }
+        self.may_start_alone(peer, plan)?;
         match self.incidents.can_open(peer, trigger) {
             // The leader has opened it, and was lost before the repair.
             Err(Refusal::AlreadyOpen { incident: open }) if !self.is_with_a_person(open) => {}

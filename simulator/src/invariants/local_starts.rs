@@ -35,7 +35,9 @@ impl Invariant for LocalStarts {
             if !is_start || order.variables.get("HEARTEN_HOST") != Some(&host) {
                 return Err(format!("{host} executes {:?} without a quorum", order.work));
             }
-            if replica.is_some_and(|own| own.frozen().is_some() || own.documents().has_limits()) {
+            if replica
+                .is_some_and(|own| own.frozen().is_some() || own.documents().limits_hold_starts())
+            {
                 return Err(format!("{host} starts a service, but knows of a freeze or a limit"));
             }
             if !self.executed.entry(agent_step.peer).or_default().insert(order.incident) {

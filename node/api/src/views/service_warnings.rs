@@ -5,7 +5,7 @@ use protocol::{
         Document, HostFacts, Runbook,
         bundle::Source,
         parse::parse,
-        spec::{CheckSpec, ProbeSpec, ServiceName, Spec},
+        spec::{CheckSpec, ProbeSpec, ServiceName, Spec, Specs},
     },
     ledger::{Ledger, internal::Draft},
     trigger::description::shortened,
@@ -14,16 +14,21 @@ use protocol::{
         internal::since,
     },
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+pub(super) const HELD_STARTS: &str = "with [limits], hosts start no crashed service without a quorum: add starts_without_quorum = true there to allow that";
+
+/// Whether there are starts that `[limits]` holds back without a quorum.
+pub(super) fn holds_starts(specs: &Specs) -> bool {
+    specs.values().filter_map(Spec::as_limits).any(|limits| !limits.starts_without_quorum)
+        && specs.values().filter_map(Spec::as_runbook).any(|it| it.starts_after_a_crash())
+}
 
 pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Vec<String> {
     let mut warnings = Vec::from_iter(stopping_checks(ledger, after));
     let starts = |one: &Document| matches!(one, Document::Runbook(it) if it.starts_after_a_crash());
-    let blocks = |all: &BTreeMap<DocumentKey, Document>| {
-        all.values().any(starts) && all.keys().any(|key| key.kind == DocumentKind::Limits)
-    };
-    if blocks(&after.documents) && !blocks(ledger.documents().documents()) {
-        warnings.push("with [limits], hosts start no crashed service without a quorum: put the limits into single runbooks if you need that".to_owned());
+    if holds_starts(&after.specs) && !holds_starts(ledger.documents().specs()) {
+        warnings.push(HELD_STARTS.to_owned());
     }
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         let Document::Runbook(runbook) = &parsed.document else { continue };
@@ -156,6 +161,9 @@ mod tests {
         assert!(
             rest.starts_with("with [limits], hosts start no crashed") && !rest.contains('\n'),
             "{rest}"
+        );
+        assert!(
+            !warned(&format!("{recipe}[limits]\nstarts_without_quorum = true")).contains("quorum")
         );
     }
 

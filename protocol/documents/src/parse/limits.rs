@@ -28,6 +28,8 @@ table! {
     at_once_per_zone: COUNT, example = "1";
     /// Separate limits for the hosts of each value of a label.
     per_label: Value::Map(&Value::Table(&BOUNDS)), example = "{ role = { at_once = 1 } }";
+    /// A host without a quorum still starts its own crashed services. These limits don't hold such starts back.
+    starts_without_quorum -> bool: Value::Boolean, since = 8, default = "false", example = "true";
 }
 
 table! {

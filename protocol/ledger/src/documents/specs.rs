@@ -126,6 +126,11 @@ impl DocumentStore {
             .unwrap_or_else(|| unreachable!("it is of this kind"))
     }
 
+    /// Whether `[limits]` keeps a host without a quorum from starting its crashed services.
+    pub fn limits_hold_starts(&self) -> bool {
+        self.has_limits() && !self.limits_spec().starts_without_quorum
+    }
+
     /// Without a `[mesh]` document, it has the defaults.
     pub fn mesh_spec(&self) -> &SettingsSpec {
         static DEFAULTS: LazyLock<Spec> =

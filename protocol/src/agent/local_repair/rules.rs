@@ -115,9 +115,12 @@ impl Agent {
         if runbook.starts_after_a_crash() && peer == self.context.info.id {
             return self.explain_local_start(now, trigger.check()?);
         } else if runbook.starts_after_a_crash() {
-            return Some(format!(
-                "{host} may start it by itself: run this command there for details"
-            ));
+            return Some(match ledger.may_start_alone(peer, runbook) {
+                Ok(()) => {
+                    format!("{host} may start it by itself: run this command there for details")
+                }
+                Err(refusal) => refusal.to_string(),
+            });
         }
         runbook.local_steps().next()?;
         Some(match ledger.budget_for(peer, trigger.check()?) {
