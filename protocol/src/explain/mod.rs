@@ -7,6 +7,8 @@
 
 pub mod cause;
 pub mod dry_run;
+#[doc(hidden)]
+pub mod power;
 mod waiting;
 mod way_out;
 pub mod why_not;

@@ -23,6 +23,7 @@ use crate::{
 use agent_output::{last_words, says_off, seems_login};
 use protocol::{
     document::{Power, command::Command},
+    explain::power::{LEFT_OFF, MAY_BE_OFF},
     types::{outcome::Outcome, refusal::Refusal},
 };
 use std::{
@@ -118,25 +119,12 @@ pub async fn fence(
     environment: &Environment,
     cancel: &CancellationToken,
 ) -> Fenced {
-    let path = match find(&order.agent) {
-        Ok(path) => path,
+    let mut calls = match Calls::new(order, environment, cancel) {
+        Ok(calls) => calls,
         Err(why) => {
             let output = Refusal::NoProgram { why }.to_string();
             return Fenced { outcome: Outcome::Refused, exit_code: None, output };
         }
-    };
-    let ends_at = Instant::now() + order.timeout;
-    let mut calls = Calls {
-        order,
-        path,
-        environment,
-        cancel,
-        ends_at,
-        answer_within: None,
-        exit_code: None,
-        has_switched_off: false,
-        printed_when_on: String::new(),
-        lines: Vec::new(),
     };
     let (outcome, verdict) = match calls.carry_out().await {
         Ok(text) => (Outcome::Succeeded, text),
@@ -144,6 +132,13 @@ pub async fn fence(
     };
     let output = std::iter::once(verdict).chain(calls.lines).collect::<Vec<_>>().join("\n");
     Fenced { outcome, exit_code: calls.exit_code, output }
+}
+
+/// Only reads whether a host is on. Secrets are not masked in the error.
+#[doc(hidden)]
+pub async fn is_on(order: &FenceOrder) -> Result<bool, String> {
+    let (environment, cancel) = Default::default();
+    Calls::new(order, &environment, &cancel)?.ask().await.map_err(|(_, why)| why)
 }
 
 struct Calls<'a> {
@@ -162,7 +157,26 @@ struct Calls<'a> {
     lines: Vec<String>,
 }
 
-impl Calls<'_> {
+impl<'a> Calls<'a> {
+    fn new(
+        order: &'a FenceOrder,
+        environment: &'a Environment,
+        cancel: &'a CancellationToken,
+    ) -> Result<Self, String> {
+        Ok(Self {
+            order,
+            path: find(&order.agent)?,
+            environment,
+            cancel,
+            ends_at: Instant::now() + order.timeout,
+            answer_within: None,
+            exit_code: None,
+            has_switched_off: false,
+            printed_when_on: String::new(),
+            lines: Vec::new(),
+        })
+    }
+
     async fn carry_out(&mut self) -> Result<String, Failure> {
         let agent = self.order.agent.clone();
         let before = self.ask().await?;
@@ -178,12 +192,19 @@ impl Calls<'_> {
                 Ok(format!("the host is on: {agent} said off before, and on {took} later"))
             }
             (Power::Reboot, on) => {
+                let after = |words, (outcome, text): Failure| (outcome, format!("{words}: {text}"));
                 let off = if on {
-                    format!("said off after {}", self.switch(false).await?)
+                    // A controller that has accepted the order may still carry it out.
+                    let took = self.switch(false).await.map_err(|failure| {
+                        let stays_on = failure.0 == Outcome::Failed && !self.has_switched_off;
+                        if stays_on { failure } else { after(MAY_BE_OFF, failure) }
+                    });
+                    format!("said off after {}", took?)
                 } else {
                     "said that it was off already".to_owned()
                 };
-                let took = self.switch(true).await?;
+                let took = self.switch(true).await;
+                let took = took.map_err(|it| if on { after(LEFT_OFF, it) } else { it })?;
                 Ok(format!("the host was off and is on again: {agent} {off}, and on {took} later"))
             }
         }

@@ -36,7 +36,8 @@ impl AgentContext {
         part: Part,
     ) -> bool {
         let cuts_power = incident.step(step).is_some_and(|step| {
-            matches!(&step.action, Action::Fence(fence) if fence.power != Power::On)
+            let is_reset = step.reboot && matches!(step.action, Action::Http(_));
+            (is_reset || matches!(&step.action, Action::Fence(fence) if fence.power != Power::On))
                 && incident.target_of(step) == incident.peer
         });
         cuts_power

@@ -204,6 +204,11 @@ impl AgentContext {
         let host = if stands_in { elsewhere() } else { roster.name(incident.peer) };
         let Problem { who, what, details } =
             incident.trigger.problem(&host, |peer| roster.name(peer));
+        let what = match explain::power::left_off(incident) {
+            Some(off) if incident.trigger.is_silence() => off.to_owned(),
+            Some(off) => format!("{off}; {what}"),
+            None => what,
+        };
         // This text is our own, and ends with what to do.
         let is_own = matches!(incident.trigger, Trigger::Unhandled { .. });
         let is_printed = matches!(
