@@ -5,7 +5,8 @@
 
 use crate::{Ledger, incident::Incident};
 use protocol_types::{
-    id::Name, incident_state::IncidentState, outcome::Part, refusal::Refusal, time::Timestamp,
+    id::Name, incident_state::IncidentState, internal::since, outcome::Part, refusal::Refusal,
+    time::Timestamp,
 };
 
 impl Incident {
@@ -33,8 +34,18 @@ pub(super) fn is_free(ledger: &Ledger, incident: &Incident, at: Timestamp) -> Re
         Some(holder) => Err(Refusal::Locked {
             lock: lock.clone(),
             incident: holder.id,
-            host: ledger.roster().name(holder.peer),
+            host: host_of(ledger, holder),
         }),
         None => Ok(()),
+    }
+}
+
+/// A removed host may only be cut off, and still run its step.
+fn host_of(ledger: &Ledger, holder: &Incident) -> String {
+    let (name, is_removed) =
+        (ledger.roster().name(holder.peer), ledger.roster().member(holder.peer).is_none());
+    match holder.in_flight().filter(|_| is_removed && ledger.format() >= since::RELEASES) {
+        Some(attempt) => format!("{name} (removed, but its step may run until {})", attempt.until),
+        None => name,
     }
 }
