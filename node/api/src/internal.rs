@@ -33,6 +33,12 @@ pub enum NewRequest {
     Deliver(Box<DeliverRequest>),
     /// Asks for the cause of an incident of the host that is asked.
     Diagnose(DiagnoseRequest),
+    /// Says that an invitation is open at the caller. A host whose address is in `web_url` then serves phones.
+    Inviting(InvitingRequest),
+}
+
+numbered! {
+    pub struct InvitingRequest {}
 }
 
 numbered! {
@@ -117,7 +123,8 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
             NewRequest::Connect(_)
             | NewRequest::Survey(_)
             | NewRequest::Deliver(_)
-            | NewRequest::Diagnose(_),
+            | NewRequest::Diagnose(_)
+            | NewRequest::Inviting(_),
         ) => Ok(()),
     }
 }

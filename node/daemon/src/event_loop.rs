@@ -21,7 +21,7 @@ use protocol::{
     types::{id::PeerId, verdict::Verdict},
 };
 use std::{
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -67,7 +67,15 @@ pub(super) async fn drive(
     carry_out: impl Fn(Envelope<Output, NewOutput>),
 ) {
     let ended = CancellationToken::new();
-    task.work.spawn(save_book(task.data.clone(), task.book.watch(), ended.clone()));
+    let (data, book) = (&task.data, &task.book);
+    let store_hosts = |data: &Path, hosts: &Arc<Contacts>| known_hosts::store(data, hosts);
+    task.work.spawn(save_book(data.clone(), book.watch(), store_hosts, ended.clone()));
+    task.work.spawn(save_book(
+        data.clone(),
+        book.watch_routes(),
+        known_hosts::store_routes,
+        ended.clone(),
+    ));
     let _ends_with_this_loop = ended.drop_guard();
     let mut unsealer = Unsealer::new(task.key.clone(), task.mesh_secrets.clone());
     unsealer.update(task.agent.lock().context().own_secrets());
@@ -229,10 +237,11 @@ fn update_book(task: &EventLoop) {
     }
 }
 
-/// Saves the address book after each change. Changes that happen during a write share the next one.
-async fn save_book(
+/// Saves a part of the address book after each change. Changes that happen during a write share the next one.
+async fn save_book<T: Clone + Send + Sync + 'static>(
     data: PathBuf,
-    mut book: watch::Receiver<Arc<Contacts>>,
+    mut book: watch::Receiver<T>,
+    store: fn(&Path, &T) -> Result<(), node_setup::SetupError>,
     ended: CancellationToken,
 ) {
     loop {
@@ -241,8 +250,8 @@ async fn save_book(
             Ok(()) = book.changed() => {}
             () = ended.cancelled() => return,
         }
-        let (data, hosts) = (data.clone(), Arc::clone(&book.borrow_and_update()));
-        if let Ok(Err(error)) = run_blocking(move || known_hosts::store(&data, &hosts)).await {
+        let (data, hosts) = (data.clone(), book.borrow_and_update().clone());
+        if let Ok(Err(error)) = run_blocking(move || store(&data, &hosts)).await {
             tracing::warn!(%error, "could not save the addresses and keys of the other hosts");
         }
     }

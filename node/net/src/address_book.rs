@@ -44,8 +44,23 @@ impl From<&PeerInfo> for Contact {
 
 pub type Contacts = BTreeMap<PeerId, Contact>;
 
+/// Where a host has proved its key. It counts while the log has the `listed` address for that host.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Route {
+    pub listed: SocketAddr,
+    pub at: SocketAddr,
+}
+
+/// It only has the hosts whose two addresses differ.
+#[doc(hidden)]
+pub type Routes = BTreeMap<PeerId, Route>;
+
 #[derive(Debug)]
 pub struct Book {
+    routes: watch::Sender<Routes>,
+    /// Where new hosts have called from, if that is not their address in the log.
+    joined_from: Mutex<BTreeMap<PeerId, SocketAddr>>,
     entries: watch::Sender<Arc<Contacts>>,
     by_address: Mutex<Option<BTreeMap<(IpAddr, u16), PeerId>>>,
     is_partial: AtomicBool,
@@ -60,6 +75,8 @@ impl Book {
     pub fn new(entries: Contacts) -> Self {
         Self {
             entries: watch::Sender::new(Arc::new(entries)),
+            routes: watch::Sender::default(),
+            joined_from: Mutex::default(),
             by_address: Mutex::default(),
             is_partial: false.into(),
             guests: Mutex::default(),
@@ -121,9 +138,43 @@ impl Book {
         self.contact(peer).map(|contact| contact.address)
     }
 
+    /// The address at which this host is called first, and at which its kernel is probed.
+    #[doc(hidden)]
+    pub fn route(&self, peer: PeerId) -> Option<SocketAddr> {
+        let (listed, routes) = (self.address(peer)?, self.routes.borrow());
+        Some(routes.get(&peer).filter(|it| it.listed == listed).map_or(listed, |it| it.at))
+    }
+
+    #[doc(hidden)]
+    pub fn set_route(&self, peer: PeerId, route: Route) {
+        self.joined_from.lock().remove(&peer);
+        self.routes.send_if_modified(|all| match route.at == route.listed {
+            true => all.remove(&peer).is_some(),
+            false => all.insert(peer, route) != Some(route),
+        });
+    }
+
+    #[doc(hidden)]
+    pub fn watch_routes(&self) -> watch::Receiver<Routes> {
+        self.routes.subscribe()
+    }
+
+    /// An older agent only calls the addresses in the log, so this host may have to call first.
+    #[doc(hidden)]
+    pub fn note_join(&self, info: &PeerInfo, from: IpAddr) {
+        if from != info.address.ip() {
+            self.joined_from.lock().insert(info.id, SocketAddr::new(from, info.address.port()));
+        }
+    }
+
+    pub(crate) fn joined_from(&self, peer: PeerId) -> Option<SocketAddr> {
+        self.joined_from.lock().get(&peer).copied()
+    }
+
     /// The member with exactly this address and port.
     pub(crate) fn peer_at(&self, address: SocketAddr) -> Option<PeerId> {
-        self.find(address.ip(), address.port(), address.port())
+        let routed = || Some(*self.routes.borrow().iter().find(|(_, it)| it.at == address)?.0);
+        self.find(address.ip(), address.port(), address.port()).or_else(routed)
     }
 
     /// Whether any member has this IP address, on any port.

@@ -9,7 +9,9 @@ use crate::{
     connection_pool::{PooledConnection, Purpose},
     error::Close,
     identity::peer_id,
-    join_server, remote_server,
+    join_server,
+    own_addresses::canonical,
+    remote_server,
     shared::Shared,
     stream_server,
     timing::Timing,
@@ -49,7 +51,7 @@ fn admit(shared: &Arc<Shared>, incoming: Incoming) {
             .receive(incoming, shared.endpoint.local_addr().map_or(0, |own| own.port()));
     }
     let under_way = HANDSHAKES_MAX - shared.handshakes.available_permits();
-    let remote = incoming.remote_address();
+    let remote = canonical(incoming.remote_address());
     if let Some(peer) = shared.book.peer_at(remote) {
         shared.pulses.called(peer);
     }
@@ -81,7 +83,7 @@ fn admit(shared: &Arc<Shared>, incoming: Incoming) {
 }
 
 async fn handshake(shared: Arc<Shared>, incoming: Incoming, permit: OwnedSemaphorePermit) {
-    let remote = incoming.remote_address();
+    let remote = canonical(incoming.remote_address());
     let connecting = match incoming.accept() {
         Ok(connecting) => connecting,
         Err(error) => return shared.reject(&shared.counters.handshake_failed, remote.ip(), error),
@@ -137,7 +139,7 @@ async fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
     if protocol.starts_with(tls::REMOTE) {
         return Some(Caller::Operator(public_key));
     }
-    let (peer, remote) = (peer_id(&public_key), connection.remote_address());
+    let (peer, remote) = (peer_id(&public_key), canonical(connection.remote_address()));
     if peer == shared.own {
         shared.reject(&shared.counters.own_name, remote.ip(), "was this host cloned?");
         Close::OwnName.close(connection);

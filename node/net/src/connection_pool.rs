@@ -7,7 +7,7 @@
 //!
 //! A connection that is no longer preferred is closed when nothing is in progress on it.
 
-use crate::{error::Close, framing, ping_stats::Beat};
+use crate::{error::Close, framing, own_addresses::canonical, ping_stats::Beat};
 use parking_lot::Mutex;
 use protocol::types::id::PeerId;
 use std::{
@@ -267,7 +267,9 @@ impl Links {
     pub(crate) fn has_address(&self, address: std::net::SocketAddr) -> bool {
         let entries = self.entries.lock();
         entries.values().flat_map(|entry| &entry.links).any(|link| {
-            link.is_open() && !link.is_retired() && link.connection.remote_address() == address
+            link.is_open()
+                && !link.is_retired()
+                && canonical(link.connection.remote_address()) == address
         })
     }
 

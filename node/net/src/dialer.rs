@@ -56,7 +56,7 @@ impl Shared {
         let contact = self.book.contact(peer).ok_or(NetError::Unknown { peer })?;
         let address = contact.address;
         let limit = Timing::of(&self.book).dial;
-        let dialled = timeout(limit, self.connect(contact, tls::MEMBER)).await;
+        let dialled = timeout(limit, self.connect_anywhere(peer, contact, tls::MEMBER)).await;
         let connection = match dialled {
             Ok(Ok(connection)) => connection,
             Ok(Err(ConnectFailure { reason, .. })) => {
@@ -97,10 +97,22 @@ impl Shared {
         to: Contact,
         protocol: &[u8],
     ) -> Result<quinn::Connection, ConnectFailure> {
+        self.connect_from(&self.endpoint, to, protocol).await
+    }
+
+    pub(crate) async fn connect_from(
+        &self,
+        endpoint: &quinn::Endpoint,
+        to: Contact,
+        protocol: &[u8],
+    ) -> Result<quinn::Connection, ConnectFailure> {
+        // Hosts behind different routers can have the same address. The call would fill the own audit log.
+        if self.knocks && self.book.address(self.own) == Some(to.address) {
+            return Err(ConnectFailure::local("this host has that address itself"));
+        }
         let config = self.identity.client(protocol, Some(to.public_key));
         let config = config.map_err(ConnectFailure::local)?;
-        let connecting = self
-            .endpoint
+        let connecting = endpoint
             .connect_with(config, to.address, tls::SERVER_NAME)
             .map_err(ConnectFailure::local)?;
         connecting.await.map_err(|error| ConnectFailure {

@@ -345,10 +345,26 @@ impl Net {
         probe::probe(&self.shared, peer, within).await
     }
 
-    /// Whether the peer's kernel answers a ping or a TCP connection. `None` if it can't be asked.
+    /// Whether the kernel there answers a ping or a TCP connection. `None` if it can't be asked.
     #[doc(hidden)]
-    pub async fn has_kernel_answered(&self, peer: PeerId, within: Duration) -> Option<bool> {
-        probe::has_kernel_answered(&self.shared, peer, within).await
+    pub async fn has_kernel_answered(&self, at: SocketAddr, within: Duration) -> Option<bool> {
+        probe::has_kernel_answered(&self.shared, at, within).await
+    }
+
+    /// Where the packets of a connected peer come from.
+    #[doc(hidden)]
+    pub fn seen_at(&self, peer: PeerId) -> Option<SocketAddr> {
+        self.shared.seen_at(peer)
+    }
+
+    /// The address at which the peer's agent answers a new caller. The one in the log is preferred.
+    #[doc(hidden)]
+    pub async fn find_entrance(
+        &self,
+        peer: PeerId,
+        within: Duration,
+    ) -> std::io::Result<Option<SocketAddr>> {
+        self.shared.find_entrance(peer, within).await
     }
 
     /// Whether the peer's host reports that no process uses the agent's port. A frozen agent still uses it.
@@ -385,7 +401,7 @@ impl fmt::Debug for Net {
 }
 
 fn bound(listen: SocketAddr) -> std::io::Result<Arc<dyn AsyncUdpSocket>> {
-    let socket = std::net::UdpSocket::bind(listen)?;
+    let socket = crate::own_addresses::bind(listen)?;
     if let Err(error) = icmp_probe::ignored_by(&socket) {
         tracing::debug!(%error, "ICMP probes from other hosts will wake this agent");
     }

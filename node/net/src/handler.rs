@@ -80,6 +80,12 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
+    /// All addresses at which a member may answer.
+    #[doc(hidden)]
+    fn addresses_of(&self, _peer: PeerId) -> Vec<SocketAddr> {
+        Vec::new()
+    }
+
     /// A host has called that is not in the address book. Its connection was refused.
     fn refused(&self, _stranger: Contact) {}
 

@@ -6,6 +6,7 @@
 //! ([`JoinBinding`]), and the caller verifies the answer.
 
 use crate::{
+    address_book::Contact,
     counters::Counters,
     error::Close,
     framing::{self, Reader},
@@ -15,6 +16,7 @@ use crate::{
     tls,
 };
 use data_encoding::HEXLOWER;
+use futures::{StreamExt, stream::FuturesUnordered};
 use quinn::{Connection, ConnectionError, Endpoint, TransportErrorCode};
 use std::{
     net::{Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -25,6 +27,12 @@ use tokio::time::timeout;
 
 /// Time limit for connecting to one address.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
+
+/// The head start of each address before the next one is tried too (RFC 8305).
+const HEAD_START: Duration = Duration::from_millis(250);
+
+const SILENCE: &str = "silence";
+const NO_ROUTE: &str = "this host has no route there";
 
 /// Time limit for the answer. The mesh may have to elect a leader first.
 const ANSWER_TIME: Duration = Duration::from_secs(30);
@@ -39,7 +47,7 @@ pub(crate) const OTHER_PROTOCOL: u8 = 120;
 pub enum JoinError {
     #[error("no address of a host was given")]
     NoAddress,
-    #[error("no host answered at {}", tried(.attempts))]
+    #[error("no host answered at {}{}", tried(.attempts), cure(.attempts))]
     Nobody { attempts: Vec<(SocketAddr, String)> },
     /// A host answered, but it belongs to another mesh than the token. Nothing was sent to it.
     #[error(
@@ -55,8 +63,24 @@ fn tried(attempts: &[(SocketAddr, String)]) -> String {
     attempts.join(", ")
 }
 
-/// Sends a join request to the hosts at `addresses`, one after the other, until one has given a
-/// valid answer.
+/// What to do if the network is at fault.
+fn cure(attempts: &[(SocketAddr, String)]) -> String {
+    let with = |words| attempts.iter().find(|(_, what)| what.starts_with(words));
+    match (with(SILENCE), with(NO_ROUTE)) {
+        (Some((address, _)), _) => format!(
+            "\nMake sure that the agent runs there, and open port {0}/udp in its firewall.\n\
+             If that host is behind NAT, forward that port, and add `--via PUBLIC-ADDRESS:{0}` here.",
+            address.port()
+        ),
+        (None, Some((address, _))) => format!(
+            "\nThe hosts need a common network: IPv4, IPv6 or a VPN. If they have one, add `--via ADDRESS:{}`.",
+            address.port()
+        ),
+        (None, None) => String::new(),
+    }
+}
+
+/// Sends a join request to the first host at `addresses` that answers, and to further ones until an answer is valid.
 ///
 /// `build` creates the request for a connection, and `read` verifies the answer. `build` is called
 /// again if a host disappears before it has answered, so the request must be safe to repeat.
@@ -70,27 +94,54 @@ pub async fn ask<T>(
     build: impl Fn(&JoinBinding) -> Vec<u8>,
     read: impl Fn(&JoinBinding, &[u8]) -> Result<T, String>,
 ) -> Result<T, JoinError> {
+    let asking = ask_anywhere(addresses, token, key, |binding, _| build(binding), read);
+    asking.await.map(|(_, answer)| answer)
+}
+
+/// Like [`ask`]. `build` also gets the address that has answered, and the result has that host.
+#[doc(hidden)]
+pub async fn ask_anywhere<T>(
+    addresses: &[SocketAddr],
+    token: &Token,
+    key: &PeerKey,
+    build: impl Fn(&JoinBinding, SocketAddr) -> Vec<u8>,
+    read: impl Fn(&JoinBinding, &[u8]) -> Result<T, String>,
+) -> Result<(Contact, T), JoinError> {
     if addresses.is_empty() {
         return Err(JoinError::NoAddress);
     }
-    let mut attempts = Vec::new();
-    let mut another_mesh = None;
-    for address in addresses {
-        let answer = match ask_one(*address, token, key, &build).await {
-            Ok((binding, answer)) => read(&binding, &answer),
+    let (mut left, mut attempts, mut another_mesh) = (addresses.to_vec(), Vec::new(), None);
+    let race = |left: Vec<SocketAddr>| {
+        FuturesUnordered::from_iter((0..).zip(left).map(|(place, address)| async move {
+            if place > 0 {
+                tokio::time::sleep(HEAD_START * place).await;
+            }
+            (address, connect(address, token, key).await)
+        }))
+    };
+    let mut calls = race(left.clone());
+    while let Some((address, connected)) = calls.next().await {
+        left.retain(|other| *other != address);
+        match connected {
+            Ok((endpoint, connection)) => {
+                // The others begin anew if this host fails.
+                calls = race(left.clone());
+                let binding = JoinBinding::of(&connection, key.public_key());
+                let public_key = tls::public_key(&connection).unwrap_or_default();
+                let answer = ask_one(&endpoint, &connection, &build(&binding, address)).await;
+                match answer.and_then(|answer| read(&binding, &answer)) {
+                    Ok(answer) => return Ok((Contact { address, public_key }, answer)),
+                    Err(reason) => attempts.push((address, reason)),
+                }
+            }
             Err(Attempt::AnotherMesh) => {
-                let error = JoinError::AnotherMesh { address: *address, mesh: token.mesh() };
-                another_mesh.get_or_insert(error);
-                continue;
+                another_mesh.get_or_insert(JoinError::AnotherMesh { address, mesh: token.mesh() });
             }
             // One address can fail for reasons of its own, such as IPv6 on a host without IPv6.
-            Err(Attempt::Failed(reason)) => Err(reason),
-        };
-        match answer {
-            Ok(answer) => return Ok(answer),
-            Err(reason) => attempts.push((*address, reason)),
+            Err(Attempt::Failed(reason)) => attempts.push((address, reason)),
         }
     }
+    attempts.sort_by_key(|(address, _)| addresses.iter().position(|it| it == address));
     // A wrong mesh is more important than an address without an answer.
     Err(another_mesh.unwrap_or(JoinError::Nobody { attempts }))
 }
@@ -100,12 +151,11 @@ enum Attempt {
     AnotherMesh,
 }
 
-async fn ask_one(
+async fn connect(
     address: SocketAddr,
     token: &Token,
     key: &PeerKey,
-    build: impl Fn(&JoinBinding) -> Vec<u8>,
-) -> Result<(JoinBinding, Vec<u8>), Attempt> {
+) -> Result<(Endpoint, Connection), Attempt> {
     let failed = |error: &dyn ToString| Attempt::Failed(error.to_string());
     let identity = tls::TlsIdentity::new(key, token.mesh()).map_err(|error| failed(&error))?;
     let config = identity.client(tls::JOIN, None).map_err(|error| failed(&error))?;
@@ -113,28 +163,29 @@ async fn ask_one(
         SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
         SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
     };
+    // quinn would only report silence.
+    let route = std::net::UdpSocket::bind(from).and_then(|socket| socket.connect(address));
+    route.map_err(|error| Attempt::Failed(format!("{NO_ROUTE}: {}", error.kind())))?;
     let endpoint = Endpoint::client(from).map_err(|error| failed(&error))?;
     let connecting =
         endpoint.connect_with(config, address, tls::SERVER_NAME).map_err(|error| failed(&error))?;
-    let connection = match timeout(CONNECT_TIME, connecting).await {
-        Ok(Ok(connection)) => connection,
+    match timeout(CONNECT_TIME, connecting).await {
+        Ok(Ok(connection)) => Ok((endpoint, connection)),
         Ok(Err(ConnectionError::ConnectionClosed(close)))
             if close.error_code == TransportErrorCode::crypto(OTHER_PROTOCOL) =>
         {
-            return Err(Attempt::AnotherMesh);
+            Err(Attempt::AnotherMesh)
         }
-        Ok(Err(error)) => return Err(failed(&error)),
-        Err(_elapsed) => return Err(Attempt::Failed(format!("silence for {CONNECT_TIME:?}"))),
-    };
-    let binding = JoinBinding::of(&connection, key.public_key());
-    let exchange = timeout(ANSWER_TIME, exchange(&connection, &build(&binding))).await;
-    Close::Done.close(&connection);
-    drop(timeout(CLOSE_TIME, endpoint.wait_idle()).await);
-    match exchange {
-        Ok(Ok(answer)) => Ok((binding, answer)),
-        Ok(Err(what)) => Err(Attempt::Failed(what)),
-        Err(_elapsed) => Err(Attempt::Failed(format!("no answer for {ANSWER_TIME:?}"))),
+        Ok(Err(error)) => Err(failed(&error)),
+        Err(_elapsed) => Err(Attempt::Failed(format!("{SILENCE} for {CONNECT_TIME:?}"))),
     }
+}
+
+async fn ask_one(endpoint: &Endpoint, to: &Connection, request: &[u8]) -> Result<Vec<u8>, String> {
+    let answer = timeout(ANSWER_TIME, exchange(to, request)).await;
+    Close::Done.close(to);
+    drop(timeout(CLOSE_TIME, endpoint.wait_idle()).await);
+    answer.unwrap_or_else(|_elapsed| Err(format!("no answer for {ANSWER_TIME:?}")))
 }
 
 async fn exchange(connection: &Connection, request: &[u8]) -> Result<Vec<u8>, String> {

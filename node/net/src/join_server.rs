@@ -4,6 +4,7 @@ use crate::{
     error::Close,
     framing::{self, Fault, Reader},
     handler::JoinBinding,
+    own_addresses::canonical,
     shared::Shared,
     stream_kind::StreamKind,
 };
@@ -21,7 +22,7 @@ const ASK_TIME: Duration = Duration::from_secs(5);
 const TAKE_TIME: Duration = Duration::from_secs(3);
 
 pub(crate) async fn serve(shared: &Arc<Shared>, connection: Connection, public_key: [u8; 32]) {
-    let remote = connection.remote_address();
+    let remote = canonical(connection.remote_address());
     let Ok(_turn) = shared.joins.try_acquire() else {
         shared.reject(&shared.counters.too_many_joins, remote.ip(), "too many hosts are joining");
         return Close::TooMany.close(&connection);
@@ -78,6 +79,10 @@ async fn anything_else(connection: &Connection) {
 }
 
 fn misused(shared: &Shared, connection: &Connection, detail: &str) {
-    shared.reject(&shared.counters.join_misused, connection.remote_address().ip(), detail);
+    shared.reject(
+        &shared.counters.join_misused,
+        canonical(connection.remote_address()).ip(),
+        detail,
+    );
     Close::Misused.close(connection);
 }

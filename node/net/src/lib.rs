@@ -14,7 +14,7 @@
 //! caller, and a host that leaves the [`Book`] loses its connections at once (`tests::membership`).
 //!
 //! - [`endpoint`]: [`Net`], the endpoint; `connection_pool` and `dialer` reuse and open connections.
-//! - [`address_book`]: the members, their addresses and keys.
+//! - [`address_book`]: the members, their addresses and keys. `routes` tries their other addresses.
 //! - [`stream_kind`], `framing`, [`frame_stream`]: the kinds of streams and their frames.
 //! - [`handler`]: what the agent implements to receive requests.
 //! - [`probe`], [`peer_monitor`]: whether a host is alive, once or continuously.
@@ -46,9 +46,11 @@ mod icmp_probe;
 mod join_server;
 mod kernel_probe;
 mod names;
+mod own_addresses;
 mod ping_stats;
 mod released;
 mod remote_server;
+mod routes;
 mod runtime;
 mod stateless_reset;
 mod stream_server;
@@ -61,7 +63,12 @@ mod upkeep;
 /// Items for Hearten's own crates. Only Hearten's own crates use it.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::names::{lookup, resolve};
+    pub use crate::{
+        address_book::{Route, Routes},
+        join_client::ask_anywhere,
+        names::{lookup, resolve},
+        own_addresses::own_addresses,
+    };
 }
 
 #[cfg(test)]

@@ -159,7 +159,7 @@ impl WatchedPeer {
     }
 
     async fn knock(&mut self, shared: &Shared, peer: PeerId, round: u32, refusals: &Arc<Notify>) {
-        let address = shared.book.address(peer);
+        let address = shared.book.route(peer);
         if address != self.address || self.knocker.is_none() {
             self.address = address;
             self.listen(shared, address, refusals).await;

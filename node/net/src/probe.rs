@@ -76,7 +76,8 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
     };
     let refused_once = AtomicBool::new(false);
     let started = Instant::now();
-    let knocker = knocker(shared, contact.address).await;
+    let address = shared.book.route(peer).unwrap_or(contact.address);
+    let knocker = knocker(shared, address).await;
     let (has_echoed, has_reset) = (AtomicBool::new(false), AtomicBool::new(false));
     let outcome = async {
         let echoes = async {
@@ -89,7 +90,7 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
         };
         // A slow agent gets all the time, so an answer of its kernel does not end the probe.
         let kernel = async {
-            ask_kernel(shared, contact.address, &has_echoed, &has_reset).await;
+            ask_kernel(shared, address, &has_echoed, &has_reset).await;
             std::future::pending::<()>().await;
         };
         tokio::select! {
@@ -125,11 +126,10 @@ pub(crate) async fn probe(shared: &Arc<Shared>, peer: PeerId, within: Duration) 
 /// Whether a probe would tell a frozen agent on this host from a dead host.
 pub(crate) async fn has_kernel_answered(
     shared: &Shared,
-    peer: PeerId,
+    address: SocketAddr,
     within: Duration,
 ) -> Option<bool> {
     let own = shared.endpoint.local_addr().ok().filter(|_| shared.knocks)?;
-    let address = shared.book.contact(peer)?.address;
     let answer = async {
         tokio::select! {
             () = kernel_probe::echoes(address.ip()) => {}
@@ -140,8 +140,8 @@ pub(crate) async fn has_kernel_answered(
 }
 
 pub(crate) async fn is_port_closed(shared: &Shared, peer: PeerId, within: Duration) -> bool {
-    let Some(contact) = shared.book.contact(peer) else { return false };
-    let Some(knocker) = knocker(shared, contact.address).await else { return false };
+    let Some(address) = shared.book.route(peer) else { return false };
+    let Some(knocker) = knocker(shared, address).await else { return false };
     knocker.knock().await;
     timeout(within, knocker.refused()).await.is_ok()
 }
@@ -180,7 +180,7 @@ async fn on_new_connection(
     contact: Contact,
     refused: &AtomicBool,
 ) -> Option<Duration> {
-    let connection = match shared.connect(contact, tls::PROBE).await {
+    let connection = match Box::pin(shared.connect_anywhere(peer, contact, tls::PROBE)).await {
         Ok(connection) => connection,
         Err(ConnectFailure { reason, is_refused }) => {
             tracing::debug!(host = %peer, address = %contact.address, reason, "a probe could not connect");
@@ -196,7 +196,7 @@ async fn on_new_connection(
 }
 
 /// Measures how long eight random bytes take to come back.
-async fn echo(shared: &Shared, link: &Arc<PooledConnection>) -> Option<Duration> {
+pub(crate) async fn echo(shared: &Shared, link: &Arc<PooledConnection>) -> Option<Duration> {
     let nonce: [u8; 8] = rand::random();
     let started = Instant::now();
     let answer = shared.exchange(link, StreamKind::Probe, &nonce).await.ok()?;

@@ -7,6 +7,7 @@ use crate::{
     error::Close,
     framing::{self, Fault, Reader},
     handler::JoinBinding,
+    own_addresses::canonical,
     shared::Shared,
     stream_kind::StreamKind,
     transport_config::READ_TIME,
@@ -50,7 +51,11 @@ pub(crate) async fn serve(shared: Arc<Shared>, connection: Connection, own_key: 
 /// Returns the key of the operator, or closes the connection.
 async fn greet(shared: &Shared, connection: &Connection, own_key: [u8; 32]) -> Option<[u8; 32]> {
     let refuse = |why: &str| {
-        shared.reject(&shared.counters.remote_refused, connection.remote_address().ip(), why)
+        shared.reject(
+            &shared.counters.remote_refused,
+            canonical(connection.remote_address()).ip(),
+            why,
+        )
     };
     // Like an applicant, this caller has proved nothing yet.
     let Ok(_turn) = shared.joins.try_acquire() else {

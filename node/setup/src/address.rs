@@ -1,12 +1,31 @@
 //! The addresses of a host: where it listens, and where other hosts reach it.
 
 use crate::SetupError;
+use node_net::internal::own_addresses;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// An address in a documentation network (RFC 5737). The route to it is the default route, and
 /// choosing a route sends no packet.
 pub(crate) const ELSEWHERE: SocketAddr =
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9);
+
+/// The same for IPv6 (RFC 3849).
+pub(crate) const ELSEWHERE_V6: SocketAddr =
+    SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1)), 9);
+
+/// The default of `--listen`: all addresses of both families.
+#[doc(hidden)]
+pub const EVERYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 4327);
+
+/// A host without an IPv6 address needs no socket for it.
+pub(crate) fn narrowed(listen: SocketAddr, advertise: SocketAddr) -> SocketAddr {
+    let has_v6 = || advertise.is_ipv6() || own_addresses(listen).iter().any(SocketAddr::is_ipv6);
+    if listen == EVERYWHERE && !has_v6() {
+        (Ipv4Addr::UNSPECIFIED, listen.port()).into()
+    } else {
+        listen
+    }
+}
 
 /// Resolves the `HOST:PORT` of a host to addresses.
 ///
@@ -33,7 +52,7 @@ pub fn parse_advertised(text: &str) -> Result<SocketAddr, AddressError> {
 }
 
 /// Chooses the address at which other hosts reach this one: the address `given` by the operator,
-/// else the listen address, else the local address of the route to `peer` or to the internet.
+/// else the listen address, else the local address of the route to `peer` or to the internet, else any.
 ///
 /// # Errors
 /// [`SetupError::NoAddress`] if there is none.
@@ -52,7 +71,12 @@ pub fn advertise(
     if !listen.ip().is_unspecified() {
         return Ok(listen);
     }
-    let local = local_address_to(peer.unwrap_or(ELSEWHERE)).ok_or(SetupError::NoAddress)?;
+    let without_v4 = || {
+        let own = Vec::from_iter(own_addresses(listen).iter().map(SocketAddr::ip));
+        local_address_to(ELSEWHERE_V6).filter(|ip| own.contains(ip)).or(own.first().copied())
+    };
+    let routed = peer.into_iter().chain([ELSEWHERE]).find_map(local_address_to);
+    let local = routed.or_else(without_v4).ok_or(SetupError::NoAddress)?;
     // A host that joins over loopback is reached over loopback. The first host of a mesh needs an
     // address that others can reach.
     if local.is_loopback() && peer.is_none() {

@@ -44,10 +44,11 @@ pub struct HostOptions {
 
 impl HostOptions {
     pub(super) fn config(&self, peer: Option<SocketAddr>) -> Result<Config, SetupError> {
+        let advertise = address::advertise(self.advertise, self.listen, peer)?;
         Ok(Config {
             name: self.name.clone(),
-            listen: self.listen,
-            advertise: address::advertise(self.advertise, self.listen, peer)?,
+            listen: address::narrowed(self.listen, advertise),
+            advertise,
             http: self.http,
             labels: self.labels.clone(),
             observe_only: false,
@@ -113,6 +114,7 @@ pub fn init_by(
     };
     pinned_trust::store(data, &chain)?;
     store_founding(data, &Founding { trust, peer: info })?;
+    crate::key_place::remember(data, &operator.path)?;
     config.store(data)?;
     Ok(Founded {
         mesh: mesh.clone(),

@@ -14,8 +14,9 @@ use crate::{
     known_hosts, peer_info, pinned_trust,
 };
 use node_net::{
-    self as net, Contacts, JoinBinding,
-    identity::{PeerKey, Token},
+    Contact, Contacts, JoinBinding,
+    identity::{PeerKey, Token, peer_id},
+    internal::{Route, ask_anywhere},
 };
 use protocol::{
     record::trust_document::TrustChain,
@@ -58,15 +59,24 @@ pub async fn join(
         return Err(SetupError::AlreadyAPeer { path: data.to_owned() });
     }
     let key = PeerKey::load_or_create(&data_dir::host_key_path(data))?;
-    let mut info = peer_info::first_info(&config, key.public_key());
-    // The mesh only takes a format that all hosts have signed, also those that have not started yet.
-    info.run.signature = key.sign(&info.signed_start()).to_vec();
-    let build = |binding: &JoinBinding| join_messages::sign(token, binding, info.clone()).encode();
+    // This host advertises its address in the network over which the mesh answers.
+    let config_for = |address| options.config(Some(address)).unwrap_or_else(|_none| config.clone());
+    let build = |binding: &JoinBinding, address| {
+        let mut info = peer_info::first_info(&config_for(address), key.public_key());
+        // The mesh only takes a format that all hosts have signed, also those that have not started yet.
+        info.run.signature = key.sign(&info.signed_start()).to_vec();
+        join_messages::sign(token, binding, info).encode()
+    };
     let read = |binding: &JoinBinding, answer: &[u8]| JoinAnswer::read(answer, token, binding);
     let mut asked = 0;
     loop {
         asked += 1;
-        match net::ask(&reachable, token, &key, build, read).await? {
+        let (host, answer) = ask_anywhere(&reachable, token, &key, build, read).await?;
+        let config = config_for(host.address);
+        if let JoinAnswer::Accepted { hosts, .. } | JoinAnswer::Replaced { hosts, .. } = &answer {
+            keep_route(data, hosts, host)?;
+        }
+        match answer {
             JoinAnswer::Accepted { trust, hosts, .. } => {
                 return settle(data, &config, key.peer(), &trust, hosts);
             }
@@ -79,6 +89,15 @@ pub async fn join(
             }
             JoinAnswer::Unavailable(_) => tokio::time::sleep(ASK_AGAIN).await,
         }
+    }
+}
+
+/// The host that has answered may not know the address at which it did.
+fn keep_route(data: &Path, hosts: &Contacts, answered: Contact) -> Result<(), SetupError> {
+    let (peer, at) = (peer_id(&answered.public_key), answered.address);
+    match hosts.get(&peer).map(|host| host.address).filter(|listed| *listed != at) {
+        Some(listed) => known_hosts::store_routes(data, &[(peer, Route { listed, at })].into()),
+        None => Ok(()),
     }
 }
 
@@ -107,7 +126,6 @@ fn settle(
 mod tests {
     use super::*;
     use crate::config::Http;
-    use node_net::Contact;
 
     #[test]
     fn joined_host_knows_the_operators_and_the_other_hosts() {

@@ -3,30 +3,48 @@
 
 use crate::SetupError;
 use node_disk::durable_file::{self, seal, unseal};
-use node_net::Contacts;
-use std::path::{Path, PathBuf};
+use node_net::{Contacts, internal::Routes};
+use serde::{Serialize, de::DeserializeOwned};
+use std::path::Path;
 
-fn path(data: &Path) -> PathBuf {
-    data.join("hosts")
-}
+const HOSTS: &str = "hosts";
+
+/// Where hosts answer that don't at their address in the log. Older releases ignore this file.
+const ROUTES: &str = "routes";
 
 /// Reads the known hosts. Returns none if the file is missing or damaged, because the ledger may
 /// have them too.
 pub fn load(data: &Path) -> Contacts {
-    let path = path(data);
-    let hosts = match durable_file::read_if_present(&path) {
-        Ok(None) => return Contacts::new(),
+    read(&data.join(HOSTS))
+}
+
+pub fn store(data: &Path, hosts: &Contacts) -> Result<(), SetupError> {
+    write(&data.join(HOSTS), hosts)
+}
+
+#[doc(hidden)]
+pub fn load_routes(data: &Path) -> Routes {
+    read(&data.join(ROUTES))
+}
+
+#[doc(hidden)]
+pub fn store_routes(data: &Path, routes: &Routes) -> Result<(), SetupError> {
+    write(&data.join(ROUTES), routes)
+}
+
+fn read<T: DeserializeOwned + Default>(path: &Path) -> T {
+    let hosts = match durable_file::read_if_present(path) {
+        Ok(None) => return T::default(),
         Ok(Some(bytes)) => unseal(&bytes).ok_or("it is damaged".to_owned()),
         Err(error) => Err(error.to_string()),
     };
     hosts.unwrap_or_else(|problem| {
         tracing::warn!(path = %path.display(), problem, "cannot read the known hosts");
-        Contacts::new()
+        T::default()
     })
 }
 
-pub fn store(data: &Path, hosts: &Contacts) -> Result<(), SetupError> {
-    let path = path(data);
-    durable_file::write_durably(&path, &seal(hosts), durable_file::PRIVATE)
-        .map_err(SetupError::file(&path))
+fn write(path: &Path, value: &impl Serialize) -> Result<(), SetupError> {
+    durable_file::write_durably(path, &seal(value), durable_file::PRIVATE)
+        .map_err(SetupError::file(path))
 }

@@ -16,6 +16,8 @@
 
 pub mod address;
 pub mod backup_schedule;
+#[doc(hidden)]
+pub mod certificate;
 pub mod config;
 pub mod connection;
 pub mod data_dir;
@@ -23,6 +25,8 @@ pub mod departure_marker;
 pub mod init;
 pub mod join;
 pub mod join_messages;
+#[doc(hidden)]
+pub mod key_place;
 pub mod known_hosts;
 pub mod operator_key;
 pub mod own_address;

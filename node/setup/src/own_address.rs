@@ -5,7 +5,7 @@
 
 use crate::{
     SetupError,
-    address::{ELSEWHERE, local_address_to},
+    address::{ELSEWHERE, ELSEWHERE_V6, local_address_to},
     config::Config,
 };
 use node_disk::durable_file;
@@ -66,7 +66,7 @@ impl OwnAddress {
         let routed = || {
             voters()
                 .into_iter()
-                .chain([ELSEWHERE])
+                .chain([ELSEWHERE, ELSEWHERE_V6])
                 .filter_map(local_address_to)
                 .find(|ip| !ip.is_loopback() && ip.is_ipv4() == self.configured.is_ipv4())
         };

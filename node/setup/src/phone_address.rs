@@ -1,17 +1,25 @@
 //! The folder `phone` of the data directory: where this host serves invited browsers, and with which certificate.
 
-use crate::SetupError;
+use crate::{SetupError, certificate};
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
 use std::{
     fs::DirBuilder,
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr, TcpListener},
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
 /// The default TCP port.
 pub const PORT: u16 = 4329;
+
+/// The fact with the fingerprint of the certificate.
+pub const FINGERPRINT: &str = "phone_certificate";
+
+/// The address for phones of the host with this IP address.
+pub fn url_of(ip: IpAddr) -> String {
+    format!("https://{}", SocketAddr::new(ip, PORT))
+}
 
 #[derive(Debug, Clone)]
 pub struct PhoneFiles {
@@ -37,6 +45,30 @@ impl PhoneFiles {
         };
         let read = read_if_present(&self.address).and_then(|bytes| bytes.map(parse).transpose());
         read.map_err(SetupError::file(&self.address))
+    }
+
+    /// Lets the agent serve phones at this address, if it is free. `host` is the name for a new certificate.
+    pub fn prepare(&self, host: &str, at: SocketAddr) -> Result<(), SetupError> {
+        if !self.address().is_ok_and(|known| known == Some(at)) {
+            let taken = |error| {
+                io::Error::other(format!(
+                    "cannot listen on {at}: {error}; name another port with --url"
+                ))
+            };
+            TcpListener::bind(at).map_err(taken).map_err(SetupError::file(&self.address))?;
+        }
+        if !self.certificate.exists() {
+            let made = certificate::self_signed(vec![host.to_owned()]).map_err(io::Error::other);
+            let (key, certificate) = made.map_err(SetupError::file(&self.certificate))?;
+            self.store(&self.key, &key)?;
+            self.store(&self.certificate, &certificate)?;
+        }
+        self.store_address(at)
+    }
+
+    pub fn fingerprint(&self) -> Result<String, SetupError> {
+        let read = std::fs::read(&self.certificate).and_then(|pem| certificate::fingerprint(&pem));
+        read.map_err(SetupError::file(&self.certificate))
     }
 
     pub fn store_address(&self, address: SocketAddr) -> Result<(), SetupError> {

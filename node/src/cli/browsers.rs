@@ -5,20 +5,18 @@ use super::{
     format, phones,
     session::Session,
 };
-use data_encoding::HEXLOWER;
 use node_api::{Exit, Failure, Query, Request, requests::Acceptance, views::FullMeshView};
 use node_disk::durable_file::{PRIVATE, write_durably};
-use node_setup::config::{Config, Http};
+use node_setup::{
+    certificate::{fingerprint, self_signed},
+    config::{Config, Http},
+};
 use protocol::types::{id::Name, time::format_span};
 use qrcode::{QrCode, render::unicode::Dense1x2};
-use rustls_pki_types::{CertificateDer, pem::PemObject};
-use sha2::{Digest, Sha256};
 use std::time::{Duration, Instant};
 
 /// How often the agent is asked whether a browser has used the link.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-
-const KEYS_MAX: usize = 8;
 
 pub(super) fn failed(error: impl ToString) -> Failure {
     Failure::new(Exit::Failed, error.to_string())
@@ -45,15 +43,9 @@ pub(super) fn invite(
     };
     let is_phone = session.later.options::<LaterInviteOptions>().phone;
     let (url, advice) = if is_phone {
-        let (url, fingerprint) = phones::open(session, url.as_deref(), || ask(&code).map(drop))?;
-        if !addresses.contains(&url) {
-            addresses.push(url.clone());
-            phones::link_notifications(session, &url, &addresses, key.clone());
-        }
-        let advice = format!(
-            "the phone must reach {url}\nif it warns of the certificate, compare this SHA-256 fingerprint:\n{fingerprint}"
-        );
-        (url, advice)
+        phones::prepare(session, url.as_deref(), &mut addresses, key.clone(), &|| {
+            ask(&code).map(drop)
+        })?
     } else {
         let known = url.or_else(|| first_up(&addresses)).or(admin.mesh.web_url.clone());
         let advice = match known {
@@ -82,7 +74,7 @@ pub(super) fn invite(
         };
         keys += 1;
         // The link can lead to an address that is not in the list.
-        let next_code = next_code.filter(|_| keys <= addresses.len() && keys < KEYS_MAX);
+        let next_code = next_code.filter(|_| keys <= addresses.len() && keys < phones::URLS_MAX);
         // The browser goes on as soon as its key is signed.
         next_code.as_deref().map(ask).transpose()?;
         sign(session, key.clone(), name, keys, browser)?;
@@ -167,26 +159,11 @@ fn own_url(session: &Session) -> Result<String, Failure> {
     Ok(format!("{scheme}://{address}"))
 }
 
-/// The key and the certificate, as PEM.
-pub(super) fn self_signed(names: Vec<String>) -> Result<(String, String), Failure> {
-    let key = rcgen::KeyPair::generate().map_err(failed)?;
-    let mut request = rcgen::CertificateParams::new(names).map_err(failed)?;
-    request.distinguished_name.push(rcgen::DnType::CommonName, "Hearten");
-    request.extended_key_usages.push(rcgen::ExtendedKeyUsagePurpose::ServerAuth);
-    Ok((key.serialize_pem(), request.self_signed(&key).map_err(failed)?.pem()))
-}
-
-pub(super) fn fingerprint(pem: &[u8]) -> Result<String, Failure> {
-    let certificate = CertificateDer::from_pem_slice(pem)
-        .map_err(|error| failed(format!("the certificate can't be read: {error}")))?;
-    Ok(HEXLOWER.encode(&Sha256::digest(certificate)))
-}
-
 pub(super) fn certificate(session: &Session, names: Vec<String>) -> Result<(), Failure> {
     Config::load(session.data())?;
     let data = std::path::absolute(session.data()).map_err(failed)?;
-    let (key, certificate) = self_signed(names)?;
-    let fingerprint = fingerprint(certificate.as_bytes())?;
+    let (key, certificate) = self_signed(names).map_err(failed)?;
+    let fingerprint = fingerprint(certificate.as_bytes()).map_err(failed)?;
     let files = [
         ("http_key", data.join("http.key"), key),
         ("http_certificate", data.join("http.crt"), certificate),

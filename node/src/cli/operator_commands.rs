@@ -10,8 +10,8 @@ use crate::cli::arguments::common::KeyOption;
 use node_api::{
     Exit, Failure, Query,
     views::{
-        AttemptRow, ExplanationView, FrozenView, IncidentRow, PeerRow, PeerState, Role, StatusView,
-        secrets::SecretRow,
+        AttemptRow, ExplanationView, FrozenView, FullMeshView, IncidentRow, PeerRow, PeerState,
+        Role, StatusView, secrets::SecretRow,
     },
 };
 use node_net::identity::Token;
@@ -52,23 +52,22 @@ pub(super) fn create_token(session: &Session, options: TokenOptions) -> Result<(
     Ok(())
 }
 
-/// Creates a token that contains the addresses of this host and of some voters.
+/// Creates a token that contains the addresses of this host and of the voters.
 pub(super) fn new_token(
     session: &Session,
     options: TokenOptions,
 ) -> Result<Zeroizing<String>, Failure> {
     let operator = session.operator(options.key)?;
-    let status: StatusView = session.ask_for(Query::Status)?;
-    let is_own = |row: &&PeerRow| row.name == status.own;
-    let votes = |row: &&PeerRow| {
-        row.state == PeerState::Up && matches!(row.role, Role::Leader | Role::Voter)
-    };
-    let own = status.hosts.iter().filter(is_own);
-    let known = own.chain(status.hosts.iter().filter(|row| votes(row) && !is_own(row)));
+    let mut addresses = session.ask_for::<FullMeshView>(Query::Mesh)?.join_addresses;
+    if addresses.is_empty() {
+        let StatusView { own, mut hosts, .. } = session.ask_for(Query::Status)?;
+        hosts.retain(|row| row.name == own || matches!(row.role, Role::Leader | Role::Voter));
+        addresses.extend(hosts.iter().flat_map(|row| row.address.parse::<std::net::SocketAddr>()));
+    }
     let seed: Zeroizing<[u8; 32]> = Zeroizing::new(rand::random());
     let trust_version = operator.trust().version;
     let token = Token::create(rand::random(), *seed, operator.mesh_id, trust_version)
-        .with_addresses(known.filter_map(|row| row.address.parse().ok()));
+        .with_all_addresses(addresses);
     let grant = TokenGrant {
         id: TokenId(token.id()),
         verifying_key: token.verifying_key(),
@@ -98,8 +97,9 @@ pub(super) fn remove_peer(
     force: bool,
     key: KeyOption,
 ) -> Result<(), Failure> {
-    let operator = session.operator(key)?;
-    let PeerRow { name, id: peer, state, .. } = session.ask_for(Query::Peer { name })?;
+    let operator = session.operator(key.clone())?;
+    let FullMeshView { web_urls, entrances, .. } = session.ask_for(Query::Mesh)?;
+    let PeerRow { name, id: peer, state, address, .. } = session.ask_for(Query::Peer { name })?;
     if let Some(runs) = may_run(state).filter(|_| !force) {
         let message = format!(
             "host {name} {runs}: run `hearten leave` on it, or stop its agent first, or use --force"
@@ -107,7 +107,7 @@ pub(super) fn remove_peer(
         return Err(Failure::new(Exit::Conflict, message));
     }
     // Otherwise, hosts that are down now would still accept it as a voter when they return.
-    voters::withdraw(session, &operator, peer).inspect_err(|failure| {
+    let had_vote = voters::withdraw(session, &operator, peer).inspect_err(|failure| {
         if failure.exit_code == Exit::Pending {
             format::message(&format!(
                 "{name} must lose its vote first: repeat this command after the review"
@@ -118,8 +118,15 @@ pub(super) fn remove_peer(
     format::message(&format!(
         "{name} ({peer}) is removed from the mesh; to come back, it has to join as a new host, with a new data directory"
     ));
+    let at = entrances.get(&name).copied().or(address.parse().ok()).map(|at| at.ip());
+    // A reinstalled machine has the same address.
+    if let Some(ip) = at.filter(|ip| entrances.iter().all(|(it, at)| *it == name || at.ip() != *ip))
+    {
+        super::phones::unlink(session, web_urls, ip, key.clone());
+    }
     // The agent that answers may be the removed one.
     match voters::others(session, Some(&name)) {
+        Ok(hosts) if had_vote => voters::offer_vote(session, &hosts, key)?,
         Ok(hosts) => voters::warn_of_few_votes(&hosts),
         Err(failure) => {
             format::message(&format!("warning: the remaining voters are unknown: {failure}"))

@@ -1,15 +1,18 @@
-//! `hearten operator invite --phone`: prepares the address for invited browsers, and links notifications to it.
+//! `hearten operator invite --phone`: prepares the addresses for invited browsers, and links notifications to them.
 
 use super::{
     arguments::{ChangeOptions, common::KeyOption},
-    browsers::{failed, fingerprint, self_signed},
+    browsers::failed,
     documents, format, host_choice,
     session::Session,
 };
-use node_api::{Exit, Failure};
+use node_api::{
+    Exit, Failure, Query,
+    views::{FullMeshView, PeerState, PeerView},
+};
 use node_setup::{
     config::Config,
-    phone_address::{PORT, PhoneFiles},
+    phone_address::{FINGERPRINT, PORT, PhoneFiles, url_of},
 };
 use protocol::{
     document::bundle::Source,
@@ -19,13 +22,18 @@ use protocol::{
     },
 };
 use std::{
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream},
     time::{Duration, Instant},
 };
-use toml_edit::{Array, DocumentMut, value};
+use toml_edit::{Array, DocumentMut, Item, value};
 
 /// The agent tries an address again after ten seconds.
 const OPENS_WITHIN: Duration = Duration::from_secs(20);
+
+const ASK_EVERY: Duration = Duration::from_millis(100);
+
+/// The most that `web_url` takes.
+pub(super) const URLS_MAX: usize = 8;
 
 /// The host and the port in an address without a path.
 fn parts(url: &str) -> Option<(&str, u16)> {
@@ -35,11 +43,18 @@ fn parts(url: &str) -> Option<(&str, u16)> {
     Some((host, port.parse().ok().filter(|port| *port > 0)?))
 }
 
-/// Returns the URL and the fingerprint of its certificate. `invite` keeps an invitation open, which opens the address.
-pub(super) fn open(
+/// Keeps an invitation open, which opens the addresses.
+type Invite<'a> = &'a dyn Fn() -> Result<(), Failure>;
+
+/// Lets this host serve phones, and without a `url` all voters too. Adds their addresses to `web_urls`.
+///
+/// Returns the address of this host, and what to tell the operator.
+pub(super) fn prepare(
     session: &Session,
     url: Option<&str>,
-    invite: impl Fn() -> Result<(), Failure>,
+    web_urls: &mut Vec<String>,
+    key: KeyOption,
+    invite: Invite<'_>,
 ) -> Result<(String, String), Failure> {
     if session.is_remote() {
         return Err(Failure::new(
@@ -47,30 +62,72 @@ pub(super) fn open(
             "run --phone as root on the host that should serve the phone",
         ));
     }
-    let (config, files) = (Config::load(session.data())?, PhoneFiles::of(session.data()));
-    let own = format!("https://{}", SocketAddr::new(config.advertise.ip(), PORT));
-    let url = url.map_or(own, |url| url.trim_end_matches('/').to_owned());
-    let (host, port) = parts(&url).ok_or_else(|| {
+    let config = Config::load(session.data())?;
+    let mut voters = session.ask_for::<FullMeshView>(Query::Mesh)?.entrances;
+    let own = voters.remove(config.name.as_str()).unwrap_or(config.advertise).ip();
+    voters.retain(|_, at| url.is_none() && at.ip() != own);
+    let url = url.map_or_else(|| url_of(own), |url| url.trim_end_matches('/').to_owned());
+    let mut advice = format!(
+        "the phone must reach these addresses; if it warns of a certificate, compare its SHA-256 fingerprint:\n{url}  {}",
+        open(session, &config, &url, invite)?
+    );
+    let before = web_urls.len();
+    for url in [url.clone()].into_iter().chain(voters.values().map(|at| url_of(at.ip()))) {
+        if !web_urls.contains(&url) && web_urls.len() < URLS_MAX {
+            web_urls.push(url);
+        }
+    }
+    if web_urls.len() > before {
+        link_notifications(session, web_urls, key);
+    }
+    let deadline = Instant::now() + OPENS_WITHIN;
+    for (name, at) in voters {
+        advice += &match fingerprint_of(session, &name, deadline, invite)? {
+            Some(fingerprint) => format!("\n{}  {fingerprint}", url_of(at.ip())),
+            None => format!(
+                "\nwarning: {name} serves no phones: it is down or older, or its log says why"
+            ),
+        };
+    }
+    Ok((url, advice))
+}
+
+/// It comes in the signed report of that host.
+fn fingerprint_of(
+    session: &Session,
+    host: &str,
+    deadline: Instant,
+    invite: Invite<'_>,
+) -> Result<Option<String>, Failure> {
+    loop {
+        invite()?;
+        let view: PeerView = session.ask_for(Query::Peer { name: host.to_owned() })?;
+        let fingerprint = view.facts.get(FINGERPRINT).map(|it| format::table::one_line(it));
+        if view.row.state != PeerState::Up {
+            return Ok(None);
+        } else if fingerprint.is_some() || Instant::now() > deadline {
+            return Ok(fingerprint);
+        }
+        std::thread::sleep(ASK_EVERY);
+    }
+}
+
+/// Returns the fingerprint of the certificate, when this host listens.
+fn open(
+    session: &Session,
+    config: &Config,
+    url: &str,
+    invite: Invite<'_>,
+) -> Result<String, Failure> {
+    let (host, port) = parts(url).ok_or_else(|| {
         Failure::new(
             Exit::Usage,
             format!("with --phone, write --url as https://HOST:{PORT}, not {url}"),
         )
     })?;
     let at = SocketAddr::new(config.listen.ip(), port);
-    if !files.address().is_ok_and(|known| known == Some(at)) {
-        TcpListener::bind(at).map_err(|error| {
-            failed(format!("cannot listen on {at}: {error}; name another port with --url"))
-        })?;
-    }
-    if !files.certificate.exists() {
-        let (key, certificate) = self_signed(vec![host.to_owned()])?;
-        files.store(&files.key, &key)?;
-        files.store(&files.certificate, &certificate)?;
-    }
-    let pem = std::fs::read(&files.certificate)
-        .map_err(node_setup::SetupError::file(&files.certificate))?;
-    let fingerprint = fingerprint(&pem)?;
-    files.store_address(at)?;
+    let files = PhoneFiles::of(session.data());
+    files.prepare(host, at)?;
     let local = match at.ip() {
         ip if !ip.is_unspecified() => ip,
         IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
@@ -81,21 +138,28 @@ pub(super) fn open(
         if began.elapsed() > OPENS_WITHIN {
             return Err(failed(format!("the agent has not opened {at} ({error}): see its log")));
         }
-        std::thread::sleep(Duration::from_millis(100));
+        std::thread::sleep(ASK_EVERY);
     }
-    Ok((url, fingerprint))
+    Ok(files.fingerprint()?)
 }
 
-/// Sets `web_url` to `all`, which has the new URL. The browser can act without that, so a failure is only a warning.
-pub(super) fn link_notifications(session: &Session, url: &str, all: &[String], key: KeyOption) {
+/// Takes the address of a removed host out of the links.
+pub(super) fn unlink(session: &Session, mut web_urls: Vec<String>, host: IpAddr, key: KeyOption) {
+    if web_urls.extract_if(.., |url| *url == url_of(host)).count() > 0 {
+        link_notifications(session, &web_urls, key);
+    }
+}
+
+/// Sets `web_url`. The browser can act without that, so a failure is only a warning.
+fn link_notifications(session: &Session, all: &[String], key: KeyOption) {
     let all = Array::from_iter(all);
-    let line = format!("web_url = {all}");
+    let line = if all.is_empty() { "# no web_url".to_owned() } else { format!("web_url = {all}") };
     format::message(&match set_web_url(session, all, key) {
         Ok(()) => format!(
-            "notifications link to {url} now; if you keep [mesh] in a file, add this there:\n{line}"
+            "the links in notifications have changed; if you keep [mesh] in a file, write this there:\n{line}"
         ),
         Err(failure) => format!(
-            "warning: notifications don't link to {url} ({failure}); add this to [mesh]:\n{line}"
+            "warning: the links in notifications have not changed ({failure}); write this in [mesh]:\n{line}"
         ),
     });
 }
@@ -108,10 +172,10 @@ fn set_web_url(session: &Session, urls: Array, key: KeyOption) -> Result<(), Fai
         Err(failure) => return Err(failure),
     };
     let mut new: DocumentMut = text.parse().map_err(failed)?;
-    new["mesh"]["web_url"] = value(urls);
+    new["mesh"]["web_url"] = if urls.is_empty() { Item::None } else { value(urls) };
     let change = ChangeOptions {
         key,
-        message: "link notifications to a host".to_owned(),
+        message: "change the links in notifications".to_owned(),
         ..ChangeOptions::default()
     };
     let sources = vec![Source { file: mesh.to_string(), text: new.to_string() }];

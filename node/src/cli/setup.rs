@@ -101,7 +101,8 @@ fn invite(session: &Session, founded: &Founded, command: &str) -> Result<(), Fai
         "\nMesh {mesh} is running, and {name} is its first host.\n\n\
          Run this on two more hosts within an hour:\n\n  hearten {command} {token}\n\n\
          Then run this here:\n{NEXT_STEPS}\n\
-         Your operator key is {key}. It can run commands on all hosts.\n",
+         Your operator key is {key}. It can run commands on all hosts.\n\
+         Copy it to a second host too, or it dies with this one.\n",
         mesh = founded.mesh,
         name = founded.name,
         token = token.as_str(),

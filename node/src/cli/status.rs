@@ -8,7 +8,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    views::{MaintenanceRow, StatusView, envelope::read, full_status::FullStatus},
+    views::{MaintenanceRow, StatusView, envelope::read, full_status::FullStatus, small_mesh},
 };
 
 /// The exit code is 0 if the leader has a quorum, and 6 if not. With `--check`, it is the exit code
@@ -63,9 +63,14 @@ fn summary(status: &StatusView) -> format::Text {
 }
 
 fn check(session: &Session) -> Result<u8, Failure> {
-    let status = session.ask_for::<StatusView>(Query::Status);
+    let status = session.ask_for::<FullStatus>(Query::Status);
     let (code, text) = match &status {
-        Ok(status) => (status.plugin_code(), status.headline()),
+        Ok(FullStatus { mesh, single_points, .. }) => {
+            let of_two = small_mesh::note(mesh.hosts.len()).filter(|_| mesh.hosts.len() == 2);
+            let notes = single_points.iter().map(String::as_str).chain(of_two);
+            let text = notes.fold(mesh.headline(), |text, note| format!("{text} · {note}"));
+            (mesh.plugin_code().max((!single_points.is_empty()).into()), text)
+        }
         Err(failure) => (3, failure.message.clone()),
     };
     let word = match code {

@@ -1,7 +1,7 @@
 //! `hearten host promote` and `hearten host demote`: change which hosts may vote.
 
 use super::{
-    format,
+    format, prompt,
     session::{Operator, Session},
 };
 use crate::cli::arguments::common::KeyOption;
@@ -11,6 +11,7 @@ use node_api::{
 };
 use protocol::types::id::PeerId;
 use serde::Deserialize;
+use std::io::IsTerminal;
 
 #[derive(Deserialize)]
 struct Host {
@@ -79,13 +80,34 @@ pub(super) fn others(session: &Session, demoted: Option<&str>) -> Result<Vec<Pee
     Ok(hosts)
 }
 
+/// It is most often the replacement of a removed host.
+fn newest_member(hosts: &[PeerRow]) -> Option<&PeerRow> {
+    let members = hosts.iter().filter(|row| row.role == Role::Member && row.state == PeerState::Up);
+    members.max_by_key(|row| row.since)
+}
+
+/// Asks the person at the terminal whether a member gets the vote of a removed host.
+pub(super) fn offer_vote(
+    session: &Session,
+    hosts: &[PeerRow],
+    key: KeyOption,
+) -> Result<(), Failure> {
+    let has_person = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
+    if let Some(PeerRow { name, .. }) = newest_member(hosts).filter(|_| has_person)
+        && prompt::ask(&format!("Give its vote to {name}? [y/N]"), false)?.starts_with(['y', 'Y'])
+    {
+        return promote(session, name.clone(), key);
+    }
+    warn_of_few_votes(hosts);
+    Ok(())
+}
+
 /// Names the next command.
 pub(super) fn warn_of_few_votes(hosts: &[PeerRow]) {
     if hosts.iter().filter(|row| row.role != Role::Member).count() >= 3 {
         return;
     }
-    let members = hosts.iter().filter(|row| row.role == Role::Member && row.state == PeerState::Up);
-    let next = match members.max_by_key(|row| row.since) {
+    let next = match newest_member(hosts) {
         Some(newest) => format!("run `hearten host promote {}`", newest.name),
         None => "add a host with `hearten token create`".to_owned(),
     };

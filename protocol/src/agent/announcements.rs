@@ -35,7 +35,7 @@ impl Agent {
     /// Passing results share one report per second.
     pub(super) fn publish_waiting_results(&mut self, now: Now, out: &mut Vec<Output>) {
         let (at, is_waiting) = self.published;
-        if is_waiting && now.mono >= at + Duration::from_secs(1) {
+        if self.context.take_path_news() || is_waiting && now.mono >= at + Duration::from_secs(1) {
             self.tell(now, out);
         }
     }
@@ -105,6 +105,7 @@ impl Agent {
         facts.extend(self.leader.dead_man_switch.check_in_fact());
         facts.extend(self.leader.notification_queue.notification_facts());
         facts.extend(self.quorum.fact(self.context.info.id));
+        facts.extend(self.context.path_facts());
         let report = Report {
             peer: self.context.info.id,
             generation: self.context.info.generation,

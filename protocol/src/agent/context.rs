@@ -65,8 +65,7 @@ pub struct AgentContext {
     pub(crate) pauses: crate::agent::local_pause::state::LocalPauses,
     pub(crate) self_health: SelfHealth,
     pub(crate) watched: WatchedPeers,
-    /// The hosts that answer neither a ping nor a TCP connection, although their agent runs.
-    pub(crate) mute_kernels: BTreeSet<PeerId>,
+    pub(crate) paths: crate::agent::paths::own::OwnPaths,
     /// What a round of probes takes longer, because hosts are far apart.
     pub(crate) travel_time: std::time::Duration,
 }

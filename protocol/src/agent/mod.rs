@@ -14,6 +14,7 @@
 //! - `local_starts`: starts the crashed services of this host without a quorum, and without a budget.
 //! - [`quorum_watch`]: notifies people if there is no leader that could do it.
 //! - [`alarms`]: notifies people of problems with the data of the mesh itself.
+//! - `paths`: who reaches whom, and at which addresses.
 //! - `protection`: what the mesh no longer survives, and which hosts can deliver a message.
 //! - [`clock_check`]: whether the clock of this host is good enough to lead.
 //! - [`voters`]: which hosts vote in the Raft group.
@@ -48,8 +49,9 @@ mod local_repair;
 mod local_starts;
 pub mod log_clock;
 mod mesh_secrets;
-mod mute_kernels;
 pub mod output;
+#[doc(hidden)]
+pub mod paths;
 pub mod peer_view;
 pub mod quorum_watch;
 mod replica;
@@ -156,7 +158,7 @@ impl Agent {
             view: View::default(),
             self_health: SelfHealth::default(),
             watched: WatchedPeers::default(),
-            mute_kernels: BTreeSet::new(),
+            paths: Default::default(),
             travel_time: Duration::ZERO,
             expected: OnceLock::new(),
             authorised: BTreeMap::new(),

@@ -2,7 +2,10 @@
 //! only and never authorize an action.
 
 use crate::{
-    agent::shared_replica::Verified,
+    agent::{
+        paths::facts::{self, Path},
+        shared_replica::Verified,
+    },
     ledger::Ledger,
     released::wording,
     types::{
@@ -36,6 +39,9 @@ pub struct View {
     ailing: BTreeMap<PeerId, BTreeSet<Name>>,
     /// The hosts that gossip does not hear, so that the leader does not have to scan all others.
     unheard: BTreeSet<PeerId>,
+    /// The paths that are not open, by the host that reports them.
+    pub(super) paths: BTreeMap<PeerId, BTreeMap<PeerId, Path>>,
+    pub(super) has_new_paths: bool,
     /// The number of rejected reports: the sender is not a member, or its signature or content is invalid.
     pub dropped: u64,
 }
@@ -85,6 +91,7 @@ impl View {
     pub(super) fn forget(&mut self, peer: PeerId) {
         self.peers.remove(&peer);
         self.ailing.remove(&peer);
+        self.paths.remove(&peer);
         self.unheard.remove(&peer);
     }
 
@@ -113,6 +120,9 @@ impl View {
         } else {
             self.ailing.insert(report.peer, ailing);
         }
+        let paths = Some(facts::paths(&report)).filter(|paths| !paths.is_empty());
+        self.has_new_paths |= self.paths.remove(&report.peer) != paths;
+        self.paths.extend(paths.map(|paths| (report.peer, paths)));
         let seen = self.peers.entry(report.peer).or_default();
         seen.report = Some(report);
         seen.details = details;

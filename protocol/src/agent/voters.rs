@@ -1,5 +1,5 @@
-//! Chooses the Raft voters among the hosts that operators let vote: an odd number, spread over
-//! zones.
+//! Chooses the Raft voters among the hosts that operators let vote: an odd number that reach each other, spread
+//! over zones.
 //!
 //! The leader computes the next change from the current state, so a lost change is simply computed
 //! again. New voters first receive the log as learners. Then all of them get their votes in one
@@ -71,11 +71,36 @@ struct Choice<'a> {
     rank: Rank,
 }
 
+impl Choice<'_> {
+    fn misses(&self, others: &[Choice<'_>], are_apart: AreApart<'_>) -> usize {
+        others.iter().filter(|other| are_apart(self.candidate.peer, other.candidate.peer)).count()
+    }
+}
+
 /// The next step towards the desired group.
 ///
 /// `candidates` contains all members of the mesh that may vote, and `me` is the leader.
 pub fn plan(me: PeerId, group: &RaftStatus, candidates: &[Candidate], voters_max: u32) -> Plan {
-    let chosen = choose(me, group, candidates, voters_max);
+    plan_by_reach(me, group, candidates, voters_max, &|_, _| false)
+}
+
+/// Whether two hosts can't talk to each other.
+type AreApart<'a> = &'a dyn Fn(PeerId, PeerId) -> bool;
+
+/// Like [`plan`]. A healthy voter gives its seat to a spare if more voters then reach each other.
+pub(super) fn plan_by_reach(
+    me: PeerId,
+    group: &RaftStatus,
+    candidates: &[Candidate],
+    voters_max: u32,
+    are_apart: AreApart<'_>,
+) -> Plan {
+    let gaps = |all: &[Choice<'_>]| all.iter().map(|it| it.misses(all, are_apart)).sum::<usize>();
+    let mut chosen = choose(me, group, candidates, voters_max, &|_, _| false);
+    if gaps(&chosen) > 0 {
+        let closer = choose(me, group, candidates, voters_max, are_apart);
+        chosen = std::cmp::min_by_key(chosen, closer, |all| gaps(all));
+    }
     let wanted: Voters =
         chosen.iter().map(|choice| (choice.candidate.peer, choice.raft_id)).collect();
     let has_vote =
@@ -138,6 +163,7 @@ fn choose<'a>(
     group: &RaftStatus,
     candidates: &'a [Candidate],
     voters_max: u32,
+    are_apart: AreApart<'_>,
 ) -> Vec<Choice<'a>> {
     let is_lost = |candidate: &Candidate| {
         let store = group.voters.get(&candidate.peer);
@@ -170,7 +196,8 @@ fn choose<'a>(
         let order = |(_, choice): &(usize, &Choice<'a>)| {
             let Candidate { peer, zone, healthy, .. } = choice.candidate;
             let learns = group.learners.get(peer) == Some(&choice.raft_id);
-            (choice.rank, !healthy, !learns, many(zone), *peer)
+            let reach = (choice.rank > Rank::Spare, choice.misses(&chosen, are_apart));
+            (reach, choice.rank, !healthy, !learns, many(zone), *peer)
         };
         let Some((place, _)) = choices.iter().enumerate().min_by_key(order) else { break };
         chosen.push(choices.swap_remove(place));
@@ -288,6 +315,22 @@ mod tests {
         let candidates: Vec<Candidate> = (1..).zip(zones).map(|(n, zone)| peer(n, zone)).collect();
         let group = Group::of(&candidates);
         assert!(group.votes(8) && group.votes(9));
+    }
+
+    #[test]
+    fn voter_that_misses_another_gives_its_seat_only_to_a_spare_that_misses_none() {
+        let mut status = Group::of(&peers(3)).status;
+        status.learners.insert(id(4), RaftId(4));
+        let change = |behind_routers: &[u64]| {
+            let is_hidden = |peer: PeerId| behind_routers.contains(&peer.bits());
+            let are_apart = |one, other| one != other && is_hidden(one) && is_hidden(other);
+            plan_by_reach(id(1), &status, &peers(4), 5, &are_apart).change
+        };
+        let better = [1, 2, 4].map(|n| (id(n), RaftId(n)));
+        assert_eq!(change(&[2, 3]), Some(MemberChange::SetVoters(better.into())));
+        for no_gain in [&[2, 3, 4][..], &[3]] {
+            assert_eq!(change(no_gain), Some(MemberChange::RemoveLearner(id(4), RaftId(4))));
+        }
     }
 
     #[test]

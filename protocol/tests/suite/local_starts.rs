@@ -278,3 +278,24 @@ fn message_about_a_start_names_the_outage_of_the_service_and_not_that_of_the_quo
     let text = messages(&driver).remove(0).text;
     assert!(text.contains("It lasted 1s."), "{text}");
 }
+
+#[test]
+fn message_promises_a_start_only_if_it_comes() {
+    let lost = |step: &str| {
+        format!("[[runbook]]\nname = 'lost'\non = {{ host = 'unreachable' }}\nstep = [{{ name = 'a', {step} }}]")
+    };
+    let request = "by = 'neighbor', http = { url = 'http://a/' }";
+    for (more, starts) in [
+        ("[limits]\nat_once = 1".to_owned(), false),
+        ("[limits]\nat_once = 1\nstarts_without_quorum = true".to_owned(), true),
+        (lost("fence = { agent = 'a', action = 'reboot' }"), true),
+        (lost("fence = { agent = 'a', action = 'off' }"), false),
+        (lost(&format!("{request}, reboot = true, settle = '1m'")), true),
+        (lost(request), false),
+    ] {
+        let mut driver = alone(&RECIPE.replace("#end", &(notifier("ops", "") + &more)));
+        crash(&mut driver, 70_000);
+        let promises = messages(&driver).remove(0).text.contains("may start their crashed");
+        assert_eq!((promises, driver.executed().len()), (starts, starts.into()), "{more}");
+    }
+}

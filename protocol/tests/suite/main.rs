@@ -81,6 +81,7 @@ mod ledger_trust;
 mod local_starts;
 mod log_repairs;
 mod message_examples;
+mod paths;
 mod pauses;
 mod protection;
 mod recovery;

@@ -59,6 +59,7 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::Survey(_)) => ("Survey", Member),
             Self::New(NewRequest::Deliver(_)) => ("Deliver", Voter),
             Self::New(NewRequest::Diagnose(_)) => ("Diagnose", Member),
+            Self::New(NewRequest::Inviting(_)) => ("Inviting", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -100,7 +101,7 @@ calls! {
         }
     ]
     NewPeer {
-        Member => Connect Survey Diagnose,
+        Member => Connect Survey Diagnose Inviting,
         Voter => Deliver,
     }
     Remote {

@@ -1,7 +1,12 @@
 //! The answer to `hearten status`: the state of the mesh, and what Hearten leaves alone.
 
 use super::{
-    StatusView, discovery::UnwatchedRow, old_recipes, secrets::MissingSecret, services::ServiceRow,
+    StatusView,
+    discovery::UnwatchedRow,
+    old_recipes,
+    secrets::MissingSecret,
+    service_warnings::{HELD_STARTS, holds_starts},
+    services::ServiceRow,
 };
 use protocol::{
     agent::Agent,
@@ -59,6 +64,15 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     lacks_recipes: bool,
+    /// Whether `[limits]` keeps hosts without a quorum from starting their crashed services.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(skip)]
+    holds_starts: bool,
+    /// What only one host has: the vote, or the operator's key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub single_points: Vec<String>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -102,6 +116,8 @@ impl FullStatus {
             outdated_runbooks: old_recipes::runbooks(agent),
             outdated_incidents: old_recipes::incidents(agent),
             lacks_recipes: old_recipes::lacks_new_ones(agent),
+            holds_starts: holds_starts(agent.ledger().documents().specs()),
+            single_points: agent.context().first_host_warnings(),
             services: ServiceRow::all(agent),
         }
     }
@@ -149,6 +165,8 @@ impl FullStatus {
                     old_recipes::REMEDY
                 )
             }))
+            .chain(self.single_points.iter().cloned())
+            .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
             .chain(paused)
             .chain(counts)
             .chain(self.unwatched.split_first().map(|(UnwatchedRow { host, what, .. }, rest)| {

@@ -17,8 +17,10 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 /// What an operator needs for signing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +70,14 @@ pub struct FullMeshView {
     #[serde(default)]
     #[doc(hidden)]
     pub has_host_index: bool,
+    /// Empty from release 0.3.0 and older.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub join_addresses: Vec<SocketAddr>,
+    /// The address at which the others reach each voter, and the host that answers.
+    #[serde(default)]
+    #[doc(hidden)]
+    pub entrances: BTreeMap<String, SocketAddr>,
 }
 
 impl FullMeshView {
@@ -75,10 +85,16 @@ impl FullMeshView {
         let (remote_operators, web_urls) =
             (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
         let has_mesh_wide_recipes = agent.ledger().format() >= since::SERVICES;
+        let hosts = agent.raft_status().voters.keys().copied().chain([agent.info().id]);
+        let entrance = |peer| {
+            Some((agent.ledger().roster().name(peer), *agent.context().addresses_of(peer).first()?))
+        };
         Some(Self {
             mesh: MeshView::of(agent, now)?,
             remote_operators,
             web_urls,
+            join_addresses: agent.context().join_addresses(None),
+            entrances: hosts.filter_map(entrance).collect(),
             has_mesh_wide_recipes,
             format: agent.ledger().format().0,
             has_shared_secrets: agent.ledger().format() >= since::LARGE_MESHES,
@@ -92,8 +108,8 @@ pub fn mesh_address(agent: &Agent, hosts_max: usize) -> Option<MeshAddress> {
     let ledger = agent.ledger();
     let mut hosts: Vec<_> = ledger.roster().members().collect();
     hosts.sort_by_cached_key(|(peer, _)| !ledger.may_vote(*peer));
-    let hosts = hosts.iter().take(hosts_max).map(|(_, member)| Contact {
-        address: member.info().address,
+    let hosts = hosts.iter().take(hosts_max).map(|(peer, member)| Contact {
+        address: *agent.context().addresses_of(*peer).first().unwrap_or(&member.info().address),
         public_key: member.info().public_key,
     });
     Some(MeshAddress { mesh: ledger.mesh()?.id, hosts: hosts.collect() })

@@ -6,8 +6,14 @@ use crate::{
 use node_agent::shared_agent::SharedAgent;
 use node_api::views::secrets::of_notifier;
 use node_host::secrets::Secrets;
+use node_setup::phone_address::{FINGERPRINT, PhoneFiles};
 use protocol::{
-    agent::{BOOT_ID, Input, failure_detector::witnesses::SERVICE_MANAGER, protection::couriers},
+    agent::{
+        BOOT_ID, Input,
+        failure_detector::witnesses::SERVICE_MANAGER,
+        paths::facts::of_addresses,
+        protection::{couriers, first_host::OPERATOR_KEY},
+    },
     document::Notifier,
     types::{health_report::TIME_ZONE, id::Name},
 };
@@ -28,6 +34,8 @@ pub(crate) struct FactCollector {
     pub(crate) problems: Problems,
     pub(crate) test_hooks: Arc<TestHooks>,
     pub(crate) secrets: Secrets,
+    pub(crate) data: std::path::PathBuf,
+    pub(crate) net: node_net::Net,
     pub(crate) applied: watch::Receiver<u64>,
 }
 
@@ -36,7 +44,7 @@ pub(crate) async fn collect(mut task: FactCollector) {
     let mut problems = task.problems.subscribe();
     loop {
         let mut facts =
-            task.test_hooks.effects().as_ref().map_or_else(facts, |effects| effects.facts());
+            task.test_hooks.effects().as_ref().map_or_else(|| facts(&task), |it| it.facts());
         let current = problems.borrow_and_update().clone();
         facts.extend(current.into_iter().map(|(fact, problem)| (fact.to_owned(), problem)));
         let revision = task.agent.lock().ledger().documents().revision();
@@ -77,7 +85,7 @@ fn lacking_secrets(agent: &SharedAgent, secrets: &Secrets) -> Option<(String, St
     )
 }
 
-fn facts() -> BTreeMap<String, String> {
+fn facts(task: &FactCollector) -> BTreeMap<String, String> {
     let system = rustix::system::uname();
     let text = |value: &std::ffi::CStr| value.to_string_lossy().into_owned();
     let mut facts = BTreeMap::from([
@@ -91,6 +99,13 @@ fn facts() -> BTreeMap<String, String> {
         facts.insert(BOOT_ID.to_owned(), boot_id.trim().to_owned());
     }
     facts.extend(node_host::system::time_zone().map(|zone| (TIME_ZONE.to_owned(), zone)));
+    let listed = task.agent.lock().info().address;
+    let own = task.net.local_addr().into_iter().flat_map(node_net::internal::own_addresses);
+    facts.extend(of_addresses(own.filter(|it| *it != listed && !it.ip().is_loopback())));
+    let key = node_setup::key_place::written_at(&task.data);
+    facts.extend(key.map(|at| (OPERATOR_KEY.to_owned(), format!("file {}", at.millis()))));
+    // Most hosts have no such certificate. A broken one is reported when its address is opened.
+    facts.extend(PhoneFiles::of(&task.data).fingerprint().map(|it| (FINGERPRINT.to_owned(), it)));
     // systemd sets this variable for its services. It restarts the agent after a failure.
     if std::env::var_os("INVOCATION_ID").is_some() {
         facts.insert(SERVICE_MANAGER.to_owned(), "systemd".to_owned());

@@ -24,10 +24,11 @@ pub(crate) async fn reach(
 ) -> Option<(String, bool)> {
     let (peer, name) = {
         let agent = daemon.agent();
-        let up =
-            agent.ledger().roster().running().filter(|(peer, _)| {
-                *peer != daemon.me && agent.view().is_alive(*peer) == Some(true)
-            });
+        let up = agent.ledger().roster().running().filter(|(peer, _)| {
+            *peer != daemon.me
+                && agent.view().is_alive(*peer) == Some(true)
+                && !agent.context().are_apart(daemon.me, *peer)
+        });
         let (peer, member) = up.max_by_key(|(peer, member)| {
             let is_preferred = Some(member.info().name.as_str()) == preferred;
             (is_preferred, rendezvous_hash::weight(daemon.me.bits(), *peer))

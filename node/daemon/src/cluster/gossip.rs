@@ -12,7 +12,7 @@
 use crate::cluster::{
     gossip_filter::generation_id,
     gossip_queue::{Gossip, REPORT},
-    gossip_transport::Streams,
+    gossip_transport::{Streams, alias},
 };
 use chitchat::{
     Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat,
@@ -239,7 +239,7 @@ fn start_exchanges(task: &GossipTask, handle: &ChitchatHandle, heard: &Heard) {
     } else {
         newcomers(task, heard)
     };
-    for address in peers.into_iter().filter_map(|peer| task.book.address(peer)) {
+    for address in peers.into_iter().map(alias) {
         if handle.gossip(address).is_err() {
             return;
         }

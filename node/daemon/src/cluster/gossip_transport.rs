@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use protocol::{agent::Input, types::id::PeerId};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::SocketAddr,
+    net::{Ipv6Addr, SocketAddr},
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
@@ -118,14 +118,28 @@ impl Socket for Port {
     }
 }
 
-/// The host with this address. A reinstalled machine can have two entries, and the newer one counts.
+/// The network in which no real host is (RFC 6666).
+const ALIASES: u128 = 0x100 << 112;
+
+/// chitchat knows hosts by their addresses, but hosts behind different routers can have the same one.
+pub(super) fn alias(peer: PeerId) -> SocketAddr {
+    (Ipv6Addr::from_bits(ALIASES | u128::from(peer.bits())), 0).into()
+}
+
+/// The host with this alias, or any running one with this address.
 fn peer_at(task: &GossipTask, address: SocketAddr) -> Option<PeerId> {
-    let (entries, agent) = (super::gossip::partners(task), task.agent.lock());
+    let entries = super::gossip::partners(task);
+    if let SocketAddr::V6(address) = address
+        && let Ok(bits) = u64::try_from(address.ip().to_bits() ^ ALIASES)
+    {
+        return Some(PeerId::from_random(bits)).filter(|peer| entries.contains_key(peer));
+    }
+    let agent = task.agent.lock();
     let roster = agent.ledger().roster();
     // chitchat mistakes earlier generations of this host for other hosts.
     let others = entries.iter().filter(|(peer, _)| **peer != task.me);
     let fitting = others.filter(|(_, host)| host.address == address).map(|(peer, _)| *peer);
-    fitting.max_by_key(|peer| (roster.is_running(*peer), roster.member(*peer).map(|one| one.since)))
+    fitting.max_by_key(|peer| (roster.is_running(*peer), rand::random::<u8>()))
 }
 
 /// Checks a message from another host, and returns the part of it that chitchat may read.
@@ -135,7 +149,7 @@ fn accept(
     from: PeerId,
     message: &[u8],
 ) -> Option<(SocketAddr, ChitchatMessage)> {
-    let address = task.book.address(from)?;
+    let address = task.book.contains(from).then(|| alias(from))?;
     let members = members(task);
     let filter = Filter {
         from,

@@ -7,7 +7,7 @@
 //!   [`protocol_gossip::pace`] slows it down while a large mesh is healthy.
 //! - In a large mesh, `uplink` sends the reports to a voter instead, and `health_relay` passes them on.
 //! - `address_search` finds the voters when their addresses have changed.
-//! - `peer_watch` and `probe` check whether a host answers.
+//! - `peer_watch` and `probe` check whether a host answers, and `path_survey` how it is reached.
 //! - `log_follower` receives the committed log from the `log_server` of a voter, and `raft_status` the leader's name.
 //!   `voter_search` finds a voter if this host knows none that answers.
 //! - `admission` lets hosts join; `removal` handles leaving the mesh.
@@ -29,12 +29,12 @@ pub(crate) mod gossip;
 pub(crate) mod gossip_filter;
 pub(crate) mod gossip_queue;
 mod gossip_transport;
-pub(crate) mod kernel_survey;
 pub(crate) mod leader_client;
 pub(crate) mod log_follower;
 pub(crate) mod log_quota;
 mod log_server;
 pub(crate) mod mesh_secrets;
+pub(crate) mod path_survey;
 pub(crate) mod peer_client;
 pub(crate) mod peer_watch;
 pub(crate) mod probe;

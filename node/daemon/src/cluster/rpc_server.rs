@@ -53,6 +53,10 @@ pub(crate) async fn answer_ask(
             };
             Envelope::New(NewResponse::Diagnose(diagnosis))
         }
+        Envelope::New(NewRequest::Inviting(_)) => {
+            crate::control::phone_address::open_if_listed(daemon)?;
+            PeerResponse::Heard.into()
+        }
         Envelope::New(NewRequest::Survey(_)) => {
             Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
         }

@@ -120,6 +120,10 @@ impl Handler for PeerRequestHandler {
             .ok()?
     }
 
+    fn addresses_of(&self, peer: PeerId) -> Vec<SocketAddr> {
+        self.daemon().map(|daemon| daemon.agent().context().addresses_of(peer)).unwrap_or_default()
+    }
+
     fn refused(&self, stranger: Contact) {
         if let Some(daemon) = self.daemon() {
             old_copy::ask_stranger(&daemon.old_copy_check(), stranger);

@@ -161,6 +161,7 @@ pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<
         }
         Request::KeepDrill { report } => crate::control::latest_drill::share(daemon, report).await,
         Request::InviteEverywhere { code } => {
+            super::phone_address::tell_voters(daemon);
             Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
         }
     }

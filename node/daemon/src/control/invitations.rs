@@ -21,6 +21,8 @@ struct Invitation {
 pub(crate) struct Invitations {
     /// By the hash of their code, so that the duration of a lookup reveals nothing.
     open: Mutex<BTreeMap<[u8; 32], Invitation>>,
+    /// Until when another host has an open invitation.
+    elsewhere: Mutex<Duration>,
     pub(crate) renewed: tokio::sync::Notify,
 }
 
@@ -36,8 +38,13 @@ impl Invitations {
         acceptance
     }
 
+    pub(crate) fn renew_elsewhere(&self, now: Duration) {
+        *self.elsewhere.lock() = now + LASTS;
+        self.renewed.notify_one();
+    }
+
     pub(crate) fn is_any_open(&self, now: Duration) -> bool {
-        self.open.lock().values().any(|it| it.until > now)
+        *self.elsewhere.lock() > now || self.open.lock().values().any(|it| it.until > now)
     }
 
     /// Whether the invitation is open, and no other browser has used it.

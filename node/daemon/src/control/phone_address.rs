@@ -1,11 +1,49 @@
 //! Keeps the address for phones open while the mesh has an invited browser, or an invitation is open.
 
-use crate::context::Daemon;
+use crate::{cluster::peer_client, context::Daemon};
+use node_api::internal::{InvitingRequest, NewRequest};
 use node_http::{Files, web::phones};
-use node_setup::phone_address::PhoneFiles;
+use node_setup::phone_address::{PORT, PhoneFiles, url_of};
+use protocol::internal::Envelope;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 const LOOK_EVERY: Duration = Duration::from_secs(10);
+
+const TELL_WITHIN: Duration = Duration::from_secs(2);
+
+/// Tells the other voters that an invitation is open here. The command repeats it, so one message may get lost.
+pub(crate) fn tell_voters(daemon: &Arc<Daemon>) {
+    for voter in daemon.raft_status().voters.into_keys().filter(|voter| *voter != daemon.me) {
+        let own = Arc::clone(daemon);
+        daemon.shutdown.work.spawn(async move {
+            let request = Envelope::New(NewRequest::Inviting(InvitingRequest {}));
+            if let Err(why) = peer_client::ask_any(&own, voter, &request, TELL_WITHIN).await {
+                tracing::debug!(%why, "a voter has not opened its address for phones");
+            }
+        });
+    }
+}
+
+/// Any member can claim that an invitation is open. So only an operator's `web_url` makes this host serve phones.
+pub(crate) fn open_if_listed(daemon: &Daemon) -> Result<(), String> {
+    let urls = daemon.agent().ledger().documents().web_urls();
+    let own = daemon.agent().context().addresses_of(daemon.me);
+    let listed = own.iter().map(SocketAddr::ip).find(|ip| urls.contains(&url_of(*ip)));
+    let ip = listed.filter(|ip| !ip.is_loopback()).ok_or("web_url has no address of this host")?;
+    let files = PhoneFiles::of(&daemon.data);
+    let prepare = || {
+        if files.address()?.is_none() {
+            files
+                .prepare(&ip.to_string(), SocketAddr::new(daemon.net().local_addr()?.ip(), PORT))?;
+            daemon.monitoring.problems.collect_facts_again();
+        }
+        anyhow::Ok(())
+    };
+    let prepared = prepare().inspect_err(|error| tracing::warn!(%error, "phones are not served"));
+    prepared.map_err(|error| error.to_string())?;
+    daemon.invitations.renew_elsewhere(daemon.now().mono);
+    Ok(())
+}
 
 pub(crate) async fn keep(daemon: Arc<Daemon>) {
     let files = PhoneFiles::of(&daemon.data);

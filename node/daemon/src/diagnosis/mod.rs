@@ -90,10 +90,11 @@ pub(crate) async fn diagnose(daemon: &Daemon) -> Vec<Finding> {
     let weaknesses = daemon.agent().context().weaknesses(at);
     findings.extend(weaknesses.into_iter().map(|Weakness { kind, summary, command }| match kind {
         WeaknessKind::Voters => Area::Agent.warning(summary, command),
+        WeaknessKind::Paths => Area::Ports.warning(summary, command),
         WeaknessKind::Secret(_) => Area::Notifiers.warning(summary, command),
     }));
     findings.extend(silent_places(daemon.agent().ledger()));
-    findings.extend(crate::cluster::kernel_survey::finding(daemon));
+    findings.extend(crate::cluster::path_survey::finding(daemon));
     let outdated = old_recipes::warning(&old_recipes::runbooks(&daemon.agent()));
     findings.extend(outdated.map(|warning| Area::Versions.problem(warning, old_recipes::REMEDY)));
     let pending = old_recipes::incident_warning(&old_recipes::incidents(&daemon.agent()));

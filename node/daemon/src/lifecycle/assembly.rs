@@ -80,6 +80,7 @@ pub(crate) async fn assemble(
         known
     };
     let book = Arc::new(Book::new(contacts(cached)));
+    known_hosts::load_routes(data).into_iter().for_each(|(peer, it)| book.set_route(peer, it));
     let answering: Arc<dyn node_net::Handler> = Arc::<PeerRequestHandler>::clone(&answerer);
     let net = NetConfig {
         key: key.clone(),

@@ -38,6 +38,8 @@ impl Daemon {
 
     pub(crate) fn fact_collector(&self) -> FactCollector {
         FactCollector {
+            data: self.data.clone(),
+            net: self.cluster.net.clone(),
             secrets: self.host.secrets.clone(),
             applied: self.log.applied.subscribe(),
             agent: self.agent.clone(),

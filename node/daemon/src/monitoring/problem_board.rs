@@ -28,6 +28,10 @@ impl Problems {
         self.facts.subscribe()
     }
 
+    pub(crate) fn collect_facts_again(&self) {
+        self.facts.send_modify(|_| {});
+    }
+
     /// Reports a problem, or its end, to the log and to the mesh.
     pub(crate) fn set(&self, fact: &'static str, problem: Option<String>) {
         self.facts.send_if_modified(|problems| {

@@ -18,9 +18,7 @@ pub(crate) async fn create(daemon: &Daemon, order: &WorkOrder) -> Result<String,
         let agent = daemon.agent();
         let ledger = agent.ledger();
         let target = ledger.incidents().get(&incident).map(|one| one.latest_target());
-        let voters = agent.raft_status().voters.keys().copied().filter(|peer| *peer != daemon.me);
-        let hosts = [daemon.me].into_iter().chain(voters).filter(|peer| Some(*peer) != target);
-        hosts.filter_map(|peer| Some(ledger.roster().member(peer)?.info().address)).collect()
+        agent.context().join_addresses(target)
     };
     let (id, verifying_key) = (TokenId(token.id()), token.verifying_key());
     let record = Record::ReplacementOffered { incident, attempt, token: id, verifying_key };
@@ -28,5 +26,5 @@ pub(crate) async fn create(daemon: &Daemon, order: &WorkOrder) -> Result<String,
         Refusal::Misassigned { why: format!("the join token was not stored: {failure}") }
     })?;
     outcome?;
-    Ok(token.with_addresses(addresses).text().to_string())
+    Ok(token.with_all_addresses(addresses).text().to_string())
 }

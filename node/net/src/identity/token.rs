@@ -22,8 +22,11 @@ const PREFIX: &str = "hearten1-";
 /// 8 bytes of id, 32 of seed, 32 of the mesh's ID, 8 of the version. The addresses follow.
 const FIXED_BYTES: usize = 80;
 
-/// More addresses would only make the token longer. One that answers is enough.
+/// How many addresses [`Token::with_addresses`] keeps.
 pub const ADDRESSES_MAX: usize = 3;
+
+/// Enough for all networks of a few hosts. Each one makes the token longer.
+const ALL_ADDRESSES_MAX: usize = 12;
 
 /// The checksum detects typing and pasting errors. It does not protect against attacks.
 const CHECKSUM_BYTES: usize = 4;
@@ -57,6 +60,14 @@ impl Token {
     #[must_use]
     pub fn with_addresses(mut self, addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.addresses = addresses.into_iter().take(ADDRESSES_MAX).collect();
+        self
+    }
+
+    /// Like [`Self::with_addresses`], with room for several networks. Older releases read them all.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_all_addresses(mut self, addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
+        self.addresses = addresses.into_iter().take(ALL_ADDRESSES_MAX).collect();
         self
     }
 

@@ -3,7 +3,7 @@
 use super::values::{parse_name, parse_one_label, parse_some_time};
 use crate::cli::arguments::common::{KeyOption, Shown};
 use clap::{Args, Subcommand};
-use node_setup::config::{Http, LISTEN};
+use node_setup::{address::EVERYWHERE, config::Http};
 use protocol::types::id::Name;
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
@@ -13,8 +13,8 @@ pub struct HostArguments {
     /// The name of this host. It must be unique in the mesh. Default: the host name.
     #[arg(long, env = "HEARTEN_NAME", value_parser = parse_name)]
     pub name: Option<Name>,
-    /// The UDP address to listen on. Port 0 selects a free port.
-    #[arg(long, env = "HEARTEN_LISTEN", value_name = "IP:PORT", default_value_t = LISTEN)]
+    /// The UDP address to listen on. The default covers IPv4 and IPv6. Port 0 selects a free port.
+    #[arg(long, env = "HEARTEN_LISTEN", value_name = "IP:PORT", default_value_t = EVERYWHERE)]
     pub listen: SocketAddr,
     /// The address that other hosts use to reach this one. Detected by default.
     #[arg(long, env = "HEARTEN_ADVERTISE", value_name = "IP[:PORT]", value_parser = node_setup::address::parse_advertised)]

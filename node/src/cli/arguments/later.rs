@@ -39,7 +39,8 @@ pub(crate) struct LaterApproveOptions {
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterInviteOptions {
-    /// Let this host serve invited browsers over HTTPS on port 4329, or on that of --url, and link notifications to it.
+    /// Let this host and the voters serve invited browsers over HTTPS on port 4329, and link notifications to them. With
+    /// --url, only this host does.
     #[arg(long)]
     pub(crate) phone: bool,
 }

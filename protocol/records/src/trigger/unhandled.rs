@@ -8,6 +8,10 @@ use crate::{
 use protocol_documents::Severity;
 
 impl Unhandled {
+    /// The summary of [`Self::Silence`] begins with this and a colon if the host still sends. Older agents show all of it.
+    #[doc(hidden)]
+    pub const NOTHING_GETS_IN: &str = "nothing reaches the host";
+
     pub(super) const fn properties(&self) -> Properties {
         let severity =
             if matches!(self, Self::Vote) { Severity::Warning } else { Severity::Critical };
@@ -49,7 +53,11 @@ impl Unhandled {
 
     pub(super) fn problem(&self, host: &str, summary: &str) -> Problem {
         let who = if self.has_no_host() { "" } else { host };
-        Problem { who: who.to_owned(), what: self.what(), details: summary.to_owned() }
+        let (what, details) = match (self, summary.split_once(": ")) {
+            (Self::Silence, Some((what @ Self::NOTHING_GETS_IN, rest))) => (what.to_owned(), rest),
+            _ => (self.what(), summary),
+        };
+        Problem { who: who.to_owned(), what, details: details.to_owned() }
     }
 
     pub(super) fn text(&self, host: &str, summary: &str) -> String {

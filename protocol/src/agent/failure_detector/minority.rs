@@ -5,6 +5,8 @@
 //! incidents about silent hosts, and it lets another voter try. If the next leader also hears only
 //! a minority, the hosts or the network are really down. Each leader therefore steps down once and
 //! then stays leader for a while.
+//!
+//! A leader also steps down for a voter that reaches more hosts, because it can't repair those that it misses.
 
 use crate::{
     agent::{Output, context::AgentContext, failure_detector::suspicion::SuspicionTracker},
@@ -26,6 +28,8 @@ const PEERS_MIN: usize = 3;
 pub(in crate::agent) struct Minority {
     pub(crate) since: Option<Duration>,
     pub(crate) stepped_down: Option<Duration>,
+    /// When it may next step down for a better voter, and how often it has done so.
+    makes_way: (Duration, u32),
 }
 
 impl Minority {
@@ -33,6 +37,21 @@ impl Minority {
     /// stepped down.
     pub(crate) const fn rest(&mut self) {
         self.since = None;
+    }
+
+    /// The pauses grow, because the better voter may never win.
+    fn make_way(&mut self, context: &AgentContext, now: Now, out: &mut Vec<Output>) {
+        let (due, times) = &mut self.makes_way;
+        if now.mono < *due {
+            return;
+        }
+        *due = now.mono + LASTS;
+        if let Some(better) = context.better_leader() {
+            *times += 1;
+            *due = now.mono + (LASTS * 2_u32.saturating_pow(*times)).min(NOT_AGAIN);
+            let why = format!("{} reaches more hosts", context.ledger.roster().name(better));
+            out.push(Output::StepDown { why });
+        }
     }
 
     /// Steps down after leading only a minority for [`LASTS`].
@@ -45,7 +64,7 @@ impl Minority {
     ) {
         if !suspicions.is_in_minority(context) {
             self.since = None;
-            return;
+            return self.make_way(context, now, out);
         }
         let since = *self.since.get_or_insert(now.mono);
         let lasted = now.mono >= since + LASTS;

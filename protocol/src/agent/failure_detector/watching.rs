@@ -8,6 +8,7 @@ use crate::{
             suspicion::SuspicionTracker,
             watched_peers::{CHOOSE_EVERY, TELL_EVERY},
         },
+        paths::facts::Path,
     },
     types::{id::PeerId, rendezvous_hash, time::Now},
 };
@@ -25,7 +26,7 @@ impl AgentContext {
         usize::try_from(self.ledger.settings().witnesses).unwrap_or(usize::MAX)
     }
 
-    /// The peers that this agent monitors: running, in the same cell, and with this agent among
+    /// The peers that this agent monitors: running, within reach, in the same cell, and with this agent among
     /// their best monitors.
     fn choose_watched_peers(&self) -> BTreeSet<PeerId> {
         let me = self.info.id;
@@ -38,16 +39,19 @@ impl AgentContext {
             .collect();
         let my_zone = self.ledger.roster().member(me).map(|member| member.zone());
         let watchers = self.watchers();
+        // Only the word of the monitor counts, or a host could get rid of its monitors.
+        let reaches = |monitor, peer| self.path(monitor, peer) != Path::Missing;
         let is_for_me = |peer: PeerId, zone: &str| {
             let own = rank(peer, my_zone == Some(zone), me);
             let better = able
                 .iter()
                 .filter(|(other, _)| *other != peer && *other != me)
-                .filter(|(other, other_zone)| rank(peer, *other_zone == zone, *other) < own);
+                .filter(|(other, other_zone)| rank(peer, *other_zone == zone, *other) < own)
+                .filter(|(other, _)| reaches(*other, peer));
             better.take(watchers).count() < watchers
         };
         mine.iter()
-            .filter(|(peer, zone)| *peer != me && is_for_me(*peer, zone))
+            .filter(|(peer, zone)| *peer != me && reaches(me, *peer) && is_for_me(*peer, zone))
             .map(|(peer, _)| *peer)
             .collect()
     }
@@ -61,6 +65,7 @@ impl SuspicionTracker {
         now: Now,
         out: &mut Vec<Output>,
     ) {
+        context.watched.stale |= std::mem::take(&mut context.view.has_new_paths);
         if context.watched.stale && now.mono >= context.watched.choose_at {
             context.watched.stale = false;
             context.watched.choose_at = now.mono + CHOOSE_EVERY;

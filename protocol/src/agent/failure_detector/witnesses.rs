@@ -144,6 +144,7 @@ impl SuspicionTracker {
         let since = |peer: &PeerId| self.unconfirmed.get(peer).copied().unwrap_or(now.mono);
         self.unconfirmed =
             in_question.iter().filter(is_open).map(|peer| (*peer, since(peer))).collect();
+        self.deaf.retain(|peer| self.unconfirmed.contains_key(peer));
         let mut findings: Vec<_> = in_question
             .extract_if(.., |peer| context.has_just_returned(*peer, now))
             .map(|peer| (peer, Finding::Answered))
@@ -233,8 +234,8 @@ impl SuspicionTracker {
         self.looks.insert(peer, look);
     }
 
-    /// The possible witnesses, best first: hosts that are heard, then hosts in other zones than the
-    /// suspect, then by hash.
+    /// The possible witnesses, best first: hosts that are heard and reach both sides, then hosts in other zones
+    /// than the suspect, then by hash.
     fn witnesses_for(
         &self,
         context: &AgentContext,
@@ -271,7 +272,9 @@ impl SuspicionTracker {
             .map(|(other, member)| {
                 let weight = rendezvous_hash::weight(peer.bits(), other);
                 (
-                    self.is_suspected(context, other),
+                    self.is_suspected(context, other)
+                        || context.are_apart(other, peer)
+                        || context.are_apart(other, context.info.id),
                     (member.zone() == zone, !cell.contains(&other)),
                     u64::MAX - weight,
                     other,
@@ -309,7 +312,11 @@ impl SuspicionTracker {
             .collect();
         if witnesses.iter().any(|testimony| testimony.seen.is_life()) {
             self.suspected.remove(&peer);
-            self.unconfirmed.remove(&peer);
+            if witnesses.iter().any(|testimony| testimony.seen == ProbeResult::Reached) {
+                self.unconfirmed.remove(&peer);
+            } else {
+                self.deaf.insert(peer);
+            }
             // Another host may be the only one that reaches the agent. Its word counts for a while.
             if look.has_witnesses && context.ledger.incidents.is_silent(peer) {
                 self.answering.insert(peer, now.mono + WORD_HOLDS);
@@ -325,7 +332,9 @@ impl SuspicionTracker {
         // A refusal comes from the kernel of the host, so the host is up and only its agent is down.
         // One is enough, because a firewall may hide the host from the other witnesses. Taking such a
         // host for unreachable could cut the power of a healthy host.
-        let refused = witnesses.iter().any(|testimony| testimony.seen == ProbeResult::Refused);
+        let refused = witnesses.iter().any(|WitnessReport { witness, seen, .. }| {
+            *seen == ProbeResult::Refused && !context.probes_itself(*witness, peer)
+        });
         let kind = if refused { Silence::AgentDown } else { Silence::Unreachable };
         let attested = context.ledger.attested(peer, context.info.id, &witnesses);
         if look.has_witnesses {
@@ -358,6 +367,12 @@ impl AgentContext {
             (is_fresh && member.since > silence.opened_at)
                 || (is_heard && self.view.changed(peer) > Some(silence.opened_at))
         })
+    }
+
+    /// Whether the witness has the address of that host, in another network.
+    fn probes_itself(&self, witness: PeerId, peer: PeerId) -> bool {
+        let address = |host| self.ledger.roster().member(host).map(|it| it.info().address);
+        self.are_apart(witness, peer) && address(witness) == address(peer)
     }
 
     /// Whether this is a voter, and so many other hosts run that it need not be a witness.

@@ -149,7 +149,9 @@ impl VoterChanges {
         }
         let voting = group.voters.keys().copied().filter(allowed).filter_map(candidate);
         // The usual case. It avoids looking at all other hosts.
-        if voters::is_complete(me, group, &voting.collect::<Vec<_>>(), voters_max) {
+        if voters::is_complete(me, group, &voting.collect::<Vec<_>>(), voters_max)
+            && !context.has_missing_paths()
+        {
             return;
         }
         let trust = context.ledger.mesh().map(|mesh| mesh.trust.voters()).unwrap_or_default();
@@ -157,7 +159,15 @@ impl VoterChanges {
         if self.awaits_candidates(context, now, &candidates) {
             return;
         }
-        let plan = voters::plan(me, group, &candidates, voters_max);
+        // The paths of a host that has just started are not known yet.
+        let is_new = |peer| {
+            let is_steady = candidates.iter().any(|it| it.peer == peer && it.steady);
+            !is_steady && !group.voters.contains_key(&peer) && context.has_missing_paths()
+        };
+        let are_apart = |one, other| {
+            one != other && (context.are_apart(one, other) || is_new(one) || is_new(other))
+        };
+        let plan = voters::plan_by_reach(me, group, &candidates, voters_max, &are_apart);
         for peer in plan.irreplaceable {
             report_lost_voter(proposals, context, now, peer, out);
         }

@@ -21,6 +21,7 @@ mod hold_timeouts;
 mod incident_steps;
 mod job_deadlines;
 mod ladders;
+mod lost_services;
 mod message;
 pub(super) mod notification_facts;
 pub mod notification_groups;

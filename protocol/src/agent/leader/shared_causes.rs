@@ -148,6 +148,7 @@ impl AgentContext {
         let server = details.server.as_ref();
         let mut text =
             server.and_then(|it| self.state_of_server(incident.peer, it)).unwrap_or_default();
+        text.extend(self.lost_services(incident));
         let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
         let same = checks.filter(|(check, state)| {
             Some(*check) != own

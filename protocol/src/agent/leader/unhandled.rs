@@ -1,5 +1,5 @@
 //! Opens incidents about problems that would otherwise reach no one: a silence that can't be
-//! confirmed, a missed job without a check, and an alert for an unknown host.
+//! confirmed, a host that only sends, a missed job without a check, and an alert for an unknown host.
 
 use super::notification_text::one_line;
 use crate::{
@@ -60,6 +60,7 @@ impl UnhandledTimer {
             OPEN_MAX.saturating_sub(context.ledger.open_incidents().filter(is_unhandled).count());
         let of_hosts = unconfirmed_silences(suspicions, context, now)
             .into_iter()
+            .chain(closed_hosts(context, at))
             .filter(|one| context.is_new(one));
         let of_senders =
             context.unwatched(at).chain(context.without_host(at)).filter(|one| context.is_new(one));
@@ -90,12 +91,28 @@ fn unconfirmed_silences(
                 "the leader does not trust its own probes".to_owned()
             }
         };
-        let summary = format!("{why}; nothing is repaired, so look at this host and its network");
+        let summary = if suspicions.deaf.contains(peer) {
+            nothing_gets_in("it still sends, but answers no other host")
+        } else {
+            format!("{why}; nothing is repaired, so look at this host and its network")
+        };
         let started = context.ledger.roster().member(*peer)?.since;
         let since = context.view.since(*peer).map_or(started, |since| since.max(started));
         Some((*peer, Unhandled::Silence, since, summary))
     });
     found.collect()
+}
+
+fn closed_hosts(context: &AgentContext, at: Timestamp) -> impl Iterator<Item = Found> {
+    context.closed_hosts().into_iter().filter_map(move |(peer, since)| {
+        let address = context.addresses_of(peer).first()?.ip();
+        let seen = format!("its agent runs, but {address} no longer answers pings or new callers");
+        Some((peer, Unhandled::Silence, since.min(at), nothing_gets_in(&seen)))
+    })
+}
+
+fn nothing_gets_in(seen: &str) -> String {
+    format!("{}: {seen}; look at its firewall and its network", Unhandled::NOTHING_GETS_IN)
 }
 
 /// Describes why the problem is over, or is handled elsewhere now.
@@ -114,6 +131,7 @@ pub(super) fn is_handled(
         Unhandled::Silence if !ledger.roster().is_running(peer) => {
             Some("the host was stopped on purpose".to_owned())
         }
+        Unhandled::Silence if context.closed_for(peer).next().is_some() => None,
         Unhandled::Silence => {
             suspicions.is_heard(context, peer).then(|| "the host answers again".to_owned())
         }

@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 /// For a step by a neighbor, only hosts that respond qualify. They are compared by these
 /// criteria, in this order:
 ///
-/// - they answer the leader's probes,
+/// - they answer the leader's probes, and have reached the affected host,
 /// - they have no refused or unknown attempt in this incident,
 /// - they are in the same zone,
 /// - they run no other step,
@@ -83,7 +83,9 @@ pub(super) fn choose_worker(
                     let weight = rendezvous_hash::weight(incident.id.0, *peer);
                     let owes = storms.has_pending_probe(*peer);
                     (
-                        owes || gave_no_testimony(incident, *peer),
+                        owes || gave_no_testimony(incident, *peer)
+                            || context.are_apart(*peer, target)
+                            || context.are_apart(*peer, context.info.id),
                         failed,
                         member.zone() != zone,
                         busy.contains(peer),

@@ -4,6 +4,7 @@
 //! `couriers` chooses the hosts that deliver a message if this one can't.
 
 pub mod couriers;
+pub mod first_host;
 pub(super) mod watch;
 
 use super::context::AgentContext;
@@ -21,6 +22,8 @@ pub enum WeaknessKind {
     Voters,
     /// With the name of the notifier.
     Secret(Name),
+    /// Some voters reach each other only through a third.
+    Paths,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +49,7 @@ impl AgentContext {
         }
         let notifiers = self.ledger.documents().notifier_specs();
         let secrets = notifiers.filter_map(|notifier| self.rare_secret(&notifier.name));
-        self.few_voters(at).into_iter().chain(secrets).collect()
+        self.few_voters(at).into_iter().chain(self.few_paths()).chain(secrets).collect()
     }
 
     fn few_voters(&self, at: Timestamp) -> Option<Weakness> {
@@ -71,6 +74,22 @@ impl AgentContext {
             _ => return None,
         };
         Some(Weakness { kind: WeaknessKind::Voters, summary, command })
+    }
+
+    fn few_paths(&self) -> Option<Weakness> {
+        let (roster, (lost, apart)) = (self.ledger.roster(), self.single_point()?);
+        let mut apart = apart.map(|peer| (roster.name(peer), peer));
+        apart.sort();
+        let [(one, peer), (other, _)] = apart;
+        let (lost, port) = (roster.name(lost), roster.member(peer)?.info().address.port());
+        let (cure, command) = match self.possible_voter().map(|peer| roster.name(peer)) {
+            Some(name) => (format!("let {name} vote"), format!("hearten host promote {name}")),
+            None => ("add a host that both reach".to_owned(), "hearten token create".to_owned()),
+        };
+        let summary = format!(
+            "most repairs stop if {lost} fails, because {one} and {other} don't reach each other; open or forward port {port}/udp to {one}, or {cure}"
+        );
+        Some(Weakness { kind: WeaknessKind::Paths, summary, command })
     }
 
     fn rare_secret(&self, notifier: &Name) -> Option<Weakness> {

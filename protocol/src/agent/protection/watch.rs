@@ -37,7 +37,7 @@ struct Seen {
 /// How long it has to last. An operator may be about to give the vote to another host.
 const fn grace(kind: &WeaknessKind) -> Duration {
     Duration::from_secs(match kind {
-        WeaknessKind::Voters => 60,
+        WeaknessKind::Voters | WeaknessKind::Paths => 60,
         WeaknessKind::Secret(_) => 5,
     })
 }
@@ -68,6 +68,7 @@ impl ProtectionWatch {
                 let title = "the mesh is less protected".to_owned();
                 let problem = match &weakness.kind {
                     WeaknessKind::Voters => "protection/voters".to_owned(),
+                    WeaknessKind::Paths => "protection/paths".to_owned(),
                     WeaknessKind::Secret(notifier) => format!("protection/secret/{notifier}"),
                 };
                 let content = Content {

@@ -16,7 +16,7 @@ use super::{
     },
 };
 use crate::{
-    document::{Runbook, Severity},
+    document::Severity,
     ledger::incident::NotificationKind,
     trigger::description::shortened,
     types::{
@@ -145,8 +145,11 @@ impl Agent {
                 sending.answered((now, at), Err(DeliveryError::this_time(why)));
                 continue;
             }
-            let content =
+            let mut content =
                 self.context.quorum_notice(*number, is_lost, outage, &self.quorum.named_before, at);
+            if is_lost && sending.tries > 0 {
+                self.context.blame_own_network(&mut content, at);
+            }
             if let Some(message) = self.context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
                 out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
@@ -187,6 +190,28 @@ impl AgentContext {
         let members = self.gossiping_members().into_iter();
         let group = members.filter(|(peer, member)| is_heard(*peer) && works(*peer, member));
         group.map(|(peer, _)| peer).collect()
+    }
+
+    /// A host that has reached neither another host nor the notifier knows nothing about the mesh.
+    fn blame_own_network(&self, content: &mut Content, at: Timestamp) {
+        let (group, host) = (self.reachable_group(at), &self.info.name);
+        if group == [self.info.id] && self.gossiping_members().len() > 1 {
+            let failures = problems::summary(&self.problems_in(&group, at), |_| true);
+            content.title = format!("{host} was cut off");
+            content.text = format!(
+                "{}: it has reached no other host, and could not send this at first. {failures}It has no quorum yet.",
+                content.title
+            );
+        }
+    }
+
+    fn starts_alone(&self, peer: PeerId) -> bool {
+        let member = self.ledger.roster().member(peer).filter(|_| self.ledger.frozen().is_none());
+        self.ledger.documents_for(peer).runbooks().any(|runbook| {
+            runbook.starts_after_a_crash()
+                && member.is_some_and(|member| runbook.selector.fits(&member.labels))
+                && self.ledger.may_start_alone(peer, runbook).is_ok()
+        })
     }
 
     /// The latest message that another host sent about this state of the quorum.
@@ -256,7 +281,7 @@ impl AgentContext {
             0 | 1 => "its only voter works again".to_owned(),
             voters => format!("{} of {voters} voters reach each other", voters / 2 + 1),
         };
-        let starts = self.ledger.documents().runbooks().any(Runbook::starts_after_a_crash);
+        let starts = group.iter().any(|peer| self.starts_alone(*peer));
         let local = match self.ledger.reserved().next() {
             Some(_) => ", except by hosts with a budget",
             None if starts => ", except that hosts may start their crashed services",

@@ -1,17 +1,27 @@
 //! A firewall can let only the agent of a host answer. If that agent hangs, the healthy host looks like a dead one.
 
-use super::{Agent, context::AgentContext};
+use super::facts::Path;
 use crate::{
+    agent::context::AgentContext,
     document::{Action, On, Step},
     ledger::incident::Incident,
-    types::{id::PeerId, outcome::Part, silence::Silence},
+    types::{outcome::Part, silence::Silence},
 };
 
 impl AgentContext {
+    /// Whether the kernel of the host has answered the leader, and one of its other witnesses if it has any.
+    fn would_hear_kernel(&self, incident: &Incident) -> bool {
+        let counts = |witness| self.path(witness, incident.peer) == Path::Open;
+        let all = incident.trigger.witnesses().iter();
+        let mut others =
+            all.filter(|it| it.seen.is_silence() && it.witness != self.info.id).peekable();
+        counts(self.info.id) && (others.peek().is_none() || others.any(|it| counts(it.witness)))
+    }
+
     /// Why people get the incident, if this step would treat a host as dead although its silence proves nothing.
-    pub(super) fn lacks_proof(&self, incident: &Incident, step: &Step) -> Option<String> {
+    pub(in crate::agent) fn lacks_proof(&self, incident: &Incident, step: &Step) -> Option<String> {
         let is_unproven = incident.trigger.silence() == Some(Silence::Unreachable)
-            && self.mute_kernels.contains(&incident.peer);
+            && !self.would_hear_kernel(incident);
         // A sequence that has begun must end.
         let begins = incident.next_part == Part::Act && incident.may_clear();
         if !is_unproven
@@ -30,21 +40,5 @@ impl AgentContext {
                 step.name
             )
         })
-    }
-}
-
-#[doc(hidden)]
-impl Agent {
-    /// Records whether the kernel of a host has answered while its agent did.
-    pub fn record_kernel_answer(&mut self, peer: PeerId, has_answered: bool) {
-        if has_answered {
-            self.context.mute_kernels.remove(&peer);
-        } else {
-            self.context.mute_kernels.insert(peer);
-        }
-    }
-
-    pub fn mute_kernels(&self) -> impl Iterator<Item = PeerId> {
-        self.context.mute_kernels.iter().copied()
     }
 }

@@ -1,0 +1,84 @@
+//! Says which services are lost with a host, and where they still run.
+
+use crate::{
+    agent::context::AgentContext,
+    document::spec::ProbeSpec,
+    ledger::incident::Incident,
+    record::{Trigger, Unhandled},
+    trigger::description::shortened,
+    types::{
+        id::{Name, PeerId},
+        silence::Silence,
+        verdict::Verdict,
+    },
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A phone shows little more.
+const SENTENCES_MAX: usize = 3;
+
+impl AgentContext {
+    /// Each sentence begins with a space. `None` if clients may still reach the host.
+    pub(super) fn lost_services(&self, incident: &Incident) -> Option<String> {
+        let is_lost = incident.trigger.silence() == Some(Silence::Unreachable)
+            || matches!(&incident.trigger, Trigger::Unhandled { summary, .. }
+                if summary.starts_with(Unhandled::NOTHING_GETS_IN));
+        let services = is_lost.then(|| self.services_with_clients(incident.peer))?;
+        let mut by_hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (service, checks) in services {
+            let others = self
+                .ledger
+                .roster()
+                .running()
+                .filter(|(peer, _)| *peer != incident.peer && self.is_serving(*peer, &checks));
+            let hosts = shortened(others.map(|(_, member)| member.info().name.to_string()));
+            by_hosts.entry(hosts).or_default().push(service);
+        }
+        let more: usize = by_hosts.values().skip(SENTENCES_MAX).map(Vec::len).sum();
+        let sentences = by_hosts.into_iter().take(SENTENCES_MAX).map(|(hosts, services)| {
+            let services = shortened(services.into_iter());
+            if hosts.is_empty() {
+                format!(" Lost, and on no other host: {services}.")
+            } else {
+                format!(" Lost there, but still on {hosts}: {services}.")
+            }
+        });
+        Some(sentences.chain((more > 0).then(|| format!(" And {more} more."))).collect())
+    }
+
+    /// The sites and servers in the last report of a host, each with its checks.
+    fn services_with_clients(&self, peer: PeerId) -> BTreeMap<String, BTreeSet<&Name>> {
+        let mut all: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for check in self.view.report(peer).into_iter().flat_map(|report| report.checks.keys()) {
+            let Some(spec) = self.ledger.documents().check_spec(check) else { continue };
+            let details = self.view.details(peer, check);
+            let is_site = matches!(spec.probe, ProbeSpec::Site(_));
+            let is_asked = is_site || matches!(spec.probe, ProbeSpec::Http(_) | ProbeSpec::Tcp(_));
+            let is_summary =
+                check.item().is_none() && (spec.items().is_some() || spec.is_unbound());
+            if details.is_absent
+                || details.is_stopped()
+                || (details.ports.is_empty() && (!is_asked || is_summary))
+            {
+                continue;
+            }
+            let service = Some(details.service).filter(|it| !it.is_empty() && !is_site);
+            let name = service.unwrap_or_else(|| check.item().unwrap_or(check.as_str()).to_owned());
+            all.entry(name).or_default().insert(check);
+        }
+        all
+    }
+
+    fn is_serving(&self, peer: PeerId, checks: &BTreeSet<&Name>) -> bool {
+        let known = checks.iter().filter_map(|it| Some((*it, self.view.check(peer, it)?.verdict)));
+        let mut known = known.peekable();
+        known.peek().is_some()
+            && self.view.is_alive(peer) != Some(false)
+            && !self.ledger.incidents.is_silent(peer)
+            && self.closed_for(peer).next().is_none()
+            && known.all(|(check, verdict)| {
+                let details = self.view.details(peer, check);
+                verdict == Verdict::Pass && !details.is_absent && !details.is_stopped()
+            })
+    }
+}

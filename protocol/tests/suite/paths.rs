@@ -1,0 +1,96 @@
+//! What follows if not all hosts reach each other.
+
+use crate::common::{
+    at,
+    calls::{messages, notifier},
+    driver::Driver,
+    id,
+};
+use protocol::agent::{Output, paths::own::PathSurvey};
+
+const CYCLE: &str = "[[runbook]]\nname = 'cycle'\non = { host = 'unreachable' }\n\
+    step = [{ name = 'cycle', fence = { agent = 'fence_ipmilan', action = 'reboot' } }]\n";
+
+fn mesh(size: u64, more: &str) -> Driver {
+    let mut driver = Driver::newest(size, &format!("{more}{}", notifier("ops", "")));
+    driver.pass(40_000);
+    driver
+}
+
+fn reached(is_open: bool) -> PathSurvey {
+    let listed = ([10, 0, 0, 3], 4327).into();
+    PathSurvey::Reached { listed, open_at: is_open.then_some(listed), has_kernel_answered: is_open }
+}
+
+fn survey(driver: &mut Driver, from: u64, to: u64, result: PathSurvey) {
+    let now = driver.clock(from);
+    while driver.host(from).agent.record_survey(now, id(to), result) {}
+    driver.pass(10_000);
+}
+
+fn steps_down(driver: &Driver) -> bool {
+    driver.count(|output| matches!(output, Output::StepDown { .. })) > 0
+}
+
+#[test]
+fn only_a_host_that_holds_the_voters_together_is_a_weakness() {
+    for (size, expected) in [(3, 1), (5, 0)] {
+        let mut driver = mesh(size, "");
+        let found = |it: &Driver| it.hosts[&1].agent.context().weaknesses(at(it.now));
+        survey(&mut driver, 2, 3, PathSurvey::OnlyOthers);
+        assert_eq!(found(&driver).len(), expected);
+        let words = "most repairs stop if web-1 fails, because web-2 and web-3 don't reach";
+        assert!(found(&driver).iter().all(|it| it.summary.starts_with(words)));
+        assert!(!steps_down(&driver));
+        survey(&mut driver, 2, 3, reached(true));
+        assert_eq!(found(&driver), []);
+    }
+}
+
+#[test]
+fn leader_steps_down_for_a_voter_that_reaches_more_hosts() {
+    let mut driver = mesh(3, "");
+    survey(&mut driver, 1, 3, PathSurvey::OnlyOthers);
+    assert!(steps_down(&driver));
+}
+
+#[test]
+fn closed_host_needs_two_voters_and_is_reported_each_time() {
+    let mut driver = mesh(3, CYCLE);
+    let reports = |driver: &mut Driver| {
+        driver.pass(60_000);
+        messages(driver).iter().filter(|it| it.title == "web-3: nothing reaches the host").count()
+    };
+    for earlier in 0..2 {
+        (1..=2).for_each(|voter| survey(&mut driver, voter, 3, reached(true)));
+        survey(&mut driver, 1, 3, reached(false));
+        assert_eq!(reports(&mut driver), earlier);
+        survey(&mut driver, 2, 3, reached(false));
+        assert_eq!(reports(&mut driver), earlier + 1);
+    }
+    assert_eq!(driver.executed(), []);
+}
+
+#[test]
+fn witness_that_a_kernel_has_never_answered_does_not_count_for_fencing() {
+    for (witness, has_answered) in [(1, false), (2, false), (2, true)] {
+        let mut driver = mesh(3, CYCLE);
+        survey(&mut driver, witness, 3, reached(has_answered));
+        driver.lies.extend([1, 2].map(|host| (host, protocol::record::ProbeResult::NoAnswer)));
+        driver.lied_about.insert(3);
+        driver.kill(3);
+        driver.pass(60_000);
+        assert_eq!(driver.executed().len(), usize::from(has_answered), "{}", driver.history());
+    }
+}
+
+#[test]
+fn host_that_was_cut_off_does_not_call_the_others_down() {
+    let mut driver = mesh(3, "");
+    driver.lose_leader();
+    driver.split(&[3]);
+    driver.channel = Err(());
+    driver.pass(100_000);
+    let of_three = messages(&driver).into_iter().rfind(|it| it.peer == "web-3");
+    assert_eq!(of_three.expect("it tries again").title, "web-3 was cut off");
+}
