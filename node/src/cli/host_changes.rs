@@ -18,7 +18,7 @@ use protocol::{
     record::operator_command::Action,
     types::{
         document_key::{DocumentKey, DocumentKind},
-        id::Name,
+        id::{Labels, Name},
         operators::{Role, Scope},
     },
 };
@@ -66,12 +66,28 @@ pub(super) fn label(
 ) -> Result<(), Failure> {
     let operator = documents::author(session, &change)?;
     let host: PeerRow = session.ask_for(Query::Peer { name })?;
+    let source = with_labels(session, &host, &labels)?;
+    documents::apply_sources(session, operator, vec![source], Vec::new(), change)
+}
+
+/// The labels in the document of a host. Unlike those that it reports, an operator has signed them.
+pub(super) fn signed_labels(session: &Session, host: &str) -> Result<Labels, Failure> {
+    let document = described(session, &key_of(host)?)?.map(|it| it.document);
+    Ok(if let Some(Document::Host(host)) = document { host.labels } else { Labels::new() })
+}
+
+/// The document of a host after these changes.
+pub(super) fn with_labels(
+    session: &Session,
+    host: &PeerRow,
+    labels: &[LabelChange],
+) -> Result<Source, Failure> {
     let key = key_of(&host.name)?;
     let text = described(session, &key)?
         .map_or_else(|| format!("[[host]]\nname = \"{}\"\n", host.name), |it| it.text);
-    let source = edited(&key, &text, |table| {
+    edited(&key, &text, |table| {
         let own = table.entry("labels").or_insert(value(InlineTable::new()));
-        for LabelChange { key, value: new } in &labels {
+        for LabelChange { key, value: new } in labels {
             let Some(own) = own.as_table_like_mut() else { break };
             match new {
                 Some(new) => drop(own.insert(key, value(new))),
@@ -87,8 +103,7 @@ pub(super) fn label(
         }
         own.as_inline_table_mut().into_iter().for_each(InlineTable::fmt);
         Ok(())
-    })?;
-    documents::apply_sources(session, operator, vec![source], Vec::new(), change)
+    })
 }
 
 /// Each part is skipped if it is done, so the same command finishes an interrupted renaming.

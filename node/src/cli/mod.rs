@@ -54,6 +54,7 @@ mod operator_keys;
 mod operators;
 mod pause;
 mod phones;
+mod power;
 mod prompt;
 mod proposal_text;
 mod recipes;
@@ -169,6 +170,7 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
     match command {
         LaterCommand::Watch(options) => watch::run(&session()?, options),
         LaterCommand::Export(options) => export::run(&session()?, &options.folder),
+        LaterCommand::AddPower(options) => power::add(&session()?, options),
         LaterCommand::Changes(options) => changes::run(&data_dir, &options),
     }
 }

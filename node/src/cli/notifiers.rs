@@ -86,7 +86,7 @@ fn answer(test: &NotifierTestView) -> String {
     format!("{notifier} ({kind}) on {host}: {}\n", table::text(&test.answer))
 }
 
-fn usage(message: impl Display) -> Failure {
+pub(super) fn usage(message: impl Display) -> Failure {
     Failure::new(Exit::Usage, message.to_string())
 }
 

@@ -4,7 +4,7 @@ use clap::Command;
 
 const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
-    ("Set up hosts", "up init token join run leave host agentless"),
+    ("Set up hosts", "up init token join run leave host agentless power"),
     ("Find services", "discover watch recipe import"),
     ("See the state", "status top changes doctor stats audit debug"),
     ("Write documents", "apply review document test drill simulate schema"),

@@ -1,7 +1,12 @@
 //! Commands that came after a release. Its enums of commands can't get variants.
 
-use super::{ChangeOptions, Cli, Since, common::Shown, values::parse_since};
+use super::{
+    ChangeOptions, Cli, Since,
+    common::Shown,
+    values::{parse_name, parse_since},
+};
 use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches};
+use protocol::types::id::Name;
 use std::path::PathBuf;
 
 /// Watch a service or a site.
@@ -42,11 +47,49 @@ pub(crate) struct ChangesOptions {
     pub(crate) shown: Shown,
 }
 
+/// Let neighbors power-cycle a host that has died.
+///
+/// It asks for what is missing, reads the power state of each host as a test, and signs a runbook. It switches nothing.
+/// Run it again for new hosts.
+#[derive(Debug, Args)]
+pub(crate) struct AddPowerOptions {
+    /// What controls the power.
+    pub(crate) kind: PowerKind,
+    /// Parameters of the fence agent, such as username=ops, or the url of a cloud's API. Leave out the password or the
+    /// token: the command asks for it, and stores it as a secret.
+    #[arg(value_name = "KEY=VALUE", value_parser = parse_pair)]
+    pub(crate) values: Vec<(String, String)>,
+    /// Only this host, with the address of its controller or the ID of its machine. Can be repeated.
+    #[arg(long = "host", value_name = "NAME=ID", value_parser = parse_pair)]
+    pub(crate) hosts: Vec<(String, String)>,
+    /// Tells several accounts apart. Default: the kind.
+    #[arg(long, value_parser = parse_name)]
+    pub(crate) name: Option<Name>,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub(crate) enum PowerKind {
+    Ipmi,
+    Proxmox,
+    Aws,
+    Hetzner,
+    Digitalocean,
+}
+
+fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').filter(|(key, value)| !key.is_empty() && !value.is_empty());
+    let (key, value) = pair.ok_or("write a name, \"=\" and a value")?;
+    Ok((key.to_owned(), value.to_owned()))
+}
+
 #[derive(Debug)]
 pub(crate) enum LaterCommand {
     Watch(WatchOptions),
     Export(ExportOptions),
     Changes(ChangesOptions),
+    AddPower(AddPowerOptions),
 }
 
 /// All commands.
@@ -54,8 +97,13 @@ pub(crate) fn root() -> Command {
     let watch = WatchOptions::augment_args(Command::new("watch"));
     let export = ExportOptions::augment_args(Command::new("export"));
     let changes = ChangesOptions::augment_args(Command::new("changes"));
+    let power = Command::new("power")
+        .about("Let neighbors power-cycle dead hosts")
+        .subcommand_required(true)
+        .arg_required_else_help(true)
+        .subcommand(AddPowerOptions::augment_args(Command::new("add")));
     Cli::command()
-        .subcommands([watch, changes])
+        .subcommands([watch, changes, power])
         .mut_subcommand("document", |all| all.subcommand(export))
 }
 
@@ -69,6 +117,7 @@ impl LaterCommand {
             ("document", Some(("export", own))) => {
                 ExportOptions::from_arg_matches(own).map(Self::Export)
             }
+            ("power", Some((_, own))) => AddPowerOptions::from_arg_matches(own).map(Self::AddPower),
             _ => return None,
         };
         Some(read.unwrap_or_else(|error| error.exit()))

@@ -1,0 +1,192 @@
+//! `hearten power add`: tests the access to the power of the hosts, and signs a runbook that uses it.
+
+mod machines;
+mod providers;
+
+use super::{
+    arguments::{LabelChange, later_commands::AddPowerOptions},
+    browsers::failed,
+    documents,
+    format::{self, table},
+    host_changes, host_choice,
+    notifiers::usage,
+    prompt, secrets,
+    session::Session,
+};
+use machines::Machines;
+use node_api::{
+    Exit, Failure, Query,
+    views::{PeerRow, PeerState, PeerView},
+};
+use node_host::http_client::HttpClient;
+use protocol::{
+    agent::paths::facts,
+    document::{Selector, bundle::Source, parse::parse},
+    types::id::{Name, parse_label},
+};
+use providers::{ACCOUNT_LABEL, Account, ID_LABEL, Provider, Switch};
+use std::collections::BTreeMap;
+use zeroize::Zeroizing;
+
+pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Failure> {
+    let AddPowerOptions { kind, values, hosts, name, change } = options;
+    let operator = documents::author(session, &change)?;
+    let hosts = chosen(session, hosts)?;
+    let (account, secret) = complete(Provider::of(kind), name, values)?;
+    let mut sources = vec![runbook(session, &account)?];
+    let machines =
+        Machines { account: &account, secret: &secret, http: HttpClient::new().map_err(failed)? };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    for (id, host) in runtime.map_err(failed)?.block_on(try_out(session, &machines, hosts))? {
+        let labels = [(ACCOUNT_LABEL, account.label.to_string()), (ID_LABEL, id)];
+        let labels = labels.map(|(key, it)| LabelChange { key: key.to_owned(), value: Some(it) });
+        sources.push(host_changes::with_labels(session, &host, &labels)?);
+    }
+    let neighbors = secrets::recipients(session, &Selector::default())?;
+    sources.push(secrets::sealed(session, account.document.clone(), &secret, &neighbors)?);
+    documents::apply_sources(session, operator, sources, Vec::new(), change)?;
+    if let Switch::FenceAgent { agent, .. } = account.provider.switch {
+        format::message(&format!(
+            "note: the other hosts need {agent} too: `apt install fence-agents`"
+        ));
+    }
+    format::message(
+        "note: only reading was tested; to test the rest, switch a spare host off without a shutdown",
+    );
+    Ok(())
+}
+
+/// The hosts, each with the ID that the command has for it.
+fn chosen(
+    session: &Session,
+    given: Vec<(String, String)>,
+) -> Result<Vec<(PeerRow, Option<String>)>, Failure> {
+    if given.is_empty() {
+        return Ok(session.rows(Query::Peers)?.into_iter().map(|host| (host, None)).collect());
+    }
+    given
+        .into_iter()
+        .map(|(name, id)| Ok((session.ask_for(Query::Peer { name })?, Some(id))))
+        .collect()
+}
+
+/// Asks for what the arguments lack. Also returns the secret.
+fn complete(
+    provider: Provider,
+    name: Option<Name>,
+    given: Vec<(String, String)>,
+) -> Result<(Account, Zeroizing<String>), Failure> {
+    let defaults = provider.defaults.iter().map(|(key, it)| ((*key).to_owned(), (*it).to_owned()));
+    let mut values = BTreeMap::from_iter(defaults.chain(given));
+    let secret = values.remove(provider.secret.0).map(Zeroizing::new);
+    let is_wrong = |key: &&String| match provider.switch {
+        Switch::FenceAgent { id: (id, _), .. } => *key == id,
+        Switch::Api(_) => *key != "url",
+    };
+    if let Some(key) = values.keys().find(is_wrong) {
+        return Err(usage(format!(
+            "{} takes no \"{key}\" here; name a machine with --host NAME=ID",
+            provider.word
+        )));
+    }
+    let ask = |(key, question): (&str, &str), is_secret| {
+        let answer = Some(prompt::ask(question, is_secret)?).filter(|answer| !answer.is_empty());
+        answer.ok_or_else(|| {
+            usage(format!(
+                "\"{key}\" is missing: type it, or send it to standard input ({question})"
+            ))
+        })
+    };
+    for question in provider.questions {
+        if !values.contains_key(question.0) {
+            values.insert(question.0.to_owned(), ask(*question, false)?.to_string());
+        }
+    }
+    let secret = secret.map_or_else(|| ask(provider.secret, true), Ok)?;
+    // A second line would be another parameter for the fence agent, such as an action.
+    if secret.contains(char::is_control) {
+        return Err(usage(format!("\"{}\" must be one line", provider.secret.0)));
+    }
+    let label = name.map_or_else(|| Name::parse(provider.word).map_err(usage), Ok)?;
+    let document = Name::parse(&format!("power-{label}")).map_err(usage)?;
+    Ok((Account { provider, label, document, values }, secret))
+}
+
+/// An equal runbook may exist, so that the same command adds new hosts.
+fn runbook(session: &Session, account: &Account) -> Result<Source, Failure> {
+    let source = Source { file: format!("runbook {}", account.document), text: account.runbook() };
+    let new = parse(&source).map_err(usage)?.remove(0).document;
+    match host_choice::document(session, new.key()) {
+        Ok(old) if old.document != new => Err(Failure::new(
+            Exit::Conflict,
+            format!("{} exists with other values: remove it, or choose another --name", new.key()),
+        )),
+        Err(failure) if failure.exit_code != Exit::NotFound => Err(failure),
+        Ok(_) | Err(_) => Ok(source),
+    }
+}
+
+/// The hosts by the IDs of their machines. A wrong ID would let Hearten reset another machine.
+async fn try_out(
+    session: &Session,
+    machines: &Machines<'_>,
+    hosts: Vec<(PeerRow, Option<String>)>,
+) -> Result<BTreeMap<String, PeerRow>, Failure> {
+    let mut found = BTreeMap::<String, PeerRow>::new();
+    for (host, given) in hosts {
+        let name = host.name.clone();
+        let refuse = |why: String| {
+            let why = why.replace(machines.secret, "[redacted]");
+            failed(format!("nothing was applied: {name}: {}", table::one_line(&why)))
+        };
+        let id = match given {
+            Some(id) => Some(id),
+            None => id_of(session, machines, &host).await.map_err(|it| refuse(it.message))?,
+        };
+        let Some(id) = id else {
+            format::message(&format!("{name}: left out, because it has no machine there"));
+            continue;
+        };
+        parse_label(&format!("{ID_LABEL}={id}")).map_err(|error| refuse(error.to_string()))?;
+        let is_on = machines.is_on(&id).await.map_err(refuse)?;
+        if !is_on && host.state == PeerState::Up {
+            return Err(refuse(format!(
+                "{id} is off, but the host is up, so that is another machine"
+            )));
+        }
+        format::message(&format!("{name}: {id} is {}", if is_on { "on" } else { "off" }));
+        if let Some(other) = found.insert(id.clone(), host) {
+            return Err(refuse(format!("{id} is the machine of {} too", other.name)));
+        }
+    }
+    if found.is_empty() {
+        return Err(usage(
+            "nothing was applied, because no host has a machine there: add --host NAME=ID",
+        ));
+    }
+    Ok(found)
+}
+
+/// The ID from an earlier run, from the API, or from the operator.
+async fn id_of(
+    session: &Session,
+    machines: &Machines<'_>,
+    host: &PeerRow,
+) -> Result<Option<String>, Failure> {
+    let mut labels = host_changes::signed_labels(session, &host.name)?;
+    if let Some((account, id)) = labels.remove(ACCOUNT_LABEL).zip(labels.remove(ID_LABEL)) {
+        return Ok((account == machines.account.label.as_str()).then_some(id));
+    }
+    match &machines.account.provider.switch {
+        Switch::FenceAgent { id: (_, question), .. } => {
+            let answer = prompt::ask(&format!("{question} of {}, or nothing", host.name), false)?;
+            Ok(Some(answer.to_string()).filter(|id| !id.is_empty()))
+        }
+        Switch::Api(api) => {
+            let view: PeerView = session.ask_for(Query::Peer { name: host.name.clone() })?;
+            let addresses = facts::addresses(&view.facts).chain(host.address.parse());
+            let addresses = Vec::from_iter(addresses.map(|address| address.ip()));
+            machines.find(api, &host.name, &addresses).await.map_err(failed)
+        }
+    }
+}
