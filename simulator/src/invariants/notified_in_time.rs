@@ -3,7 +3,7 @@
 //!
 //! The time starts when the problem begins, and again with each attempt to repair it. So a repair
 //! can take as long as its steps need, but it cannot stop unnoticed. While the mesh itself has a
-//! problem, such as a partition, the time does not start.
+//! problem, such as a partition, the time does not start, except for a single host that is cut off.
 
 use super::{
     Observed,
@@ -30,6 +30,9 @@ const LOOKS_EVERY: Duration = Duration::from_secs(1);
 /// gives up an attempt whose worker is gone, and repeats a notification that was not delivered.
 const MARGIN: Duration = Duration::from_secs(90);
 
+/// A host that is cut off, in one direction or in both, has an incident after this time.
+const CUT_SEEN_WITHIN: Duration = Duration::from_secs(120);
+
 /// How long a check can warn, or be unable to run, before this is a problem.
 const NOTICED_AFTER: Duration = Duration::from_secs(600);
 
@@ -55,9 +58,12 @@ impl Invariant for NotifiedInTime {
         self.next = world.time() + LOOKS_EVERY;
         let running = world.peers().iter().filter(|peer| world.runs(**peer)).count();
         let mesh = (world.elections(), running);
-        if mesh != self.mesh || !world.is_calm() || is_quiet(world) {
+        if mesh != self.mesh || is_quiet(world) {
             self.mesh = mesh;
             self.waiting.clear();
+        } else if !world.is_calm() {
+            let lone = world.lone_host().map(Problem::Silence);
+            self.waiting.retain(|problem, _| Some(problem) == lone.as_ref());
         }
         let mut before = std::mem::take(&mut self.waiting);
         for problem in problems(world) {
@@ -89,7 +95,10 @@ impl Invariant for NotifiedInTime {
             let waiting = before.remove(&problem).filter(|(_, before)| *before == attempts);
             let (since, _) = waiting.unwrap_or((world.time(), attempts));
             let plan = latest.and_then(|latest| latest.plan.as_ref());
-            let within = within(world, &problem, plan);
+            let is_unseen_cut =
+                latest.is_none() && matches!(problem, Problem::Silence(peer) if world.runs(peer));
+            let within =
+                if is_unseen_cut { CUT_SEEN_WITHIN } else { within(world, &problem, plan) };
             if world.time() > since + within {
                 let state = latest.map_or_else(
                     || "there is no incident".to_owned(),

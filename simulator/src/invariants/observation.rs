@@ -112,6 +112,11 @@ pub trait Observed: Debug {
     fn is_calm(&self) -> bool {
         self.is_led() && !self.may_be_divided()
     }
+    /// The host that can talk to no other one, if the mesh is calm otherwise. One direction may still work.
+    #[doc(hidden)]
+    fn lone_host(&self) -> Option<PeerId> {
+        None
+    }
     /// Returns the committed log from the first entry on.
     fn log(&self) -> &[Logged];
     fn truth(&self) -> &Ledger;

@@ -6,7 +6,7 @@ use crate::invariants::observation::whole;
 use protocol::{
     document::{Quiet, spec::CheckSpec},
     ledger::incident::{Fact, Incident},
-    record::Trigger,
+    record::{Trigger, Unhandled},
     types::{
         id::{Name, PeerId},
         incident_state::IncidentState,
@@ -40,8 +40,11 @@ pub(super) fn problems(world: &dyn Observed) -> Vec<Problem> {
         .filter(|(_, check)| documents.check_spec(check).is_none_or(|it| it.from.is_none()))
         .filter(|(peer, check)| is_there(world, *peer) && !is_explained(*peer, check))
         .map(|(peer, check)| Problem::Check(*peer, check.clone()));
-    let is_silent =
-        |peer: &&PeerId| !world.runs(**peer) && ledger.roster().member(**peer).is_some();
+    let lone = world.lone_host();
+    let is_silent = |peer: &&PeerId| {
+        (!world.runs(**peer) || (lone == Some(**peer) && ledger.roster().is_running(**peer)))
+            && ledger.roster().member(**peer).is_some()
+    };
     let silent = world.peers().iter().filter(is_silent).map(|peer| Problem::Silence(*peer));
     let missed =
         whole(ledger).job_store().jobs().filter(|job| job.trouble.is_some()).filter(|job| {
@@ -67,7 +70,10 @@ pub(super) fn incidents<'w>(
         (Problem::Check(peer, check), trigger) => {
             incident.peer == *peer && trigger.check() == Some(check)
         }
-        (Problem::Silence(peer), Trigger::Silent { .. }) => incident.peer == *peer,
+        (
+            Problem::Silence(peer),
+            Trigger::Silent { .. } | Trigger::Unhandled { problem: Unhandled::Silence, .. },
+        ) => incident.peer == *peer,
         (Problem::Silence(peer), Trigger::Storm { silent, .. }) => silent.contains(peer),
         (Problem::Job(name), Trigger::Job { job, .. }) => job == name,
         (Problem::Silence(_) | Problem::Job(_), _) => false,

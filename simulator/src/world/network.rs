@@ -39,6 +39,17 @@ impl Network {
             && self.conditions.loss_percent == 0
     }
 
+    /// The host that can talk to no other one, if that is the only fault of the network.
+    pub(crate) fn lone_host(&self, hosts: &[PeerId]) -> Option<PeerId> {
+        let of_cut = self.cuts.first().into_iter().flat_map(|(from, to)| [from, to]);
+        let lone = of_cut.chain(self.isolated.first()).find(|host| {
+            hosts.iter().all(|other| other == *host || !self.both_ways(**host, *other))
+                && self.cuts.iter().all(|(from, to)| [from, to].contains(host))
+                && self.isolated.iter().all(|other| other == *host)
+        });
+        lone.copied().filter(|_| self.parts.is_none() && self.conditions.loss_percent == 0)
+    }
+
     /// Whether two hosts can reach each other in both directions.
     pub(crate) fn both_ways(&self, one: PeerId, other: PeerId) -> bool {
         self.open(one, other) && self.open(other, one)

@@ -19,6 +19,18 @@ use std::{
     time::Duration,
 };
 
+impl World<'_> {
+    fn has_calm_hosts_and_channels(&self) -> bool {
+        let works = |host: &Host| !host.paused && host.disk.health == Disk::Well;
+        self.is_led()
+            && self.working_leader().is_some()
+            && self.channel_up
+            && self.notifiers_down.is_empty()
+            && self.time >= self.channel_works_at
+            && self.hosts.values().all(works)
+    }
+}
+
 impl Observed for World<'_> {
     fn time(&self) -> Duration {
         self.time
@@ -89,14 +101,12 @@ impl Observed for World<'_> {
     }
 
     fn is_calm(&self) -> bool {
-        let works = |host: &Host| !host.paused && host.disk.health == Disk::Well;
-        self.is_led()
-            && self.working_leader().is_some()
-            && self.network.is_whole_and_lossless()
-            && self.channel_up
-            && self.notifiers_down.is_empty()
-            && self.time >= self.channel_works_at
-            && self.hosts.values().all(works)
+        self.network.is_whole_and_lossless() && self.has_calm_hosts_and_channels()
+    }
+
+    fn lone_host(&self) -> Option<PeerId> {
+        let lone = self.network.lone_host(&self.order)?;
+        (self.has_calm_hosts_and_channels() && self.raft.leader != Some(lone)).then_some(lone)
     }
 
     fn log(&self) -> &[Logged] {

@@ -134,6 +134,11 @@ impl World<'_> {
         purpose: Purpose,
         seen: ProbeResult,
     ) {
+        // The calls of a host arrive, although nothing reaches it.
+        let calls = self.hosts[&peer].is_active()
+            && self.network.open(peer, from.peer)
+            && !self.network.open(from.peer, peer);
+        let seen = if calls && seen.is_silence() { ProbeResult::Heard } else { seen };
         match purpose {
             Purpose::Own => self.give(from, Input::Probed { peer, seen }),
             Purpose::Witness(asker) => {
