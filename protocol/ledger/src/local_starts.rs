@@ -14,11 +14,12 @@ use crate::{
     repair_rules,
 };
 use protocol_documents::{
-    Bounds, By, Mode, Rollout, Runbook,
+    Bounds, By, Mode, Rollout, Runbook, Step,
     spec::{OnSpec, Spec},
 };
 use protocol_records::{Position, Trigger, budget::Journal, local_start::LocalStart};
 use protocol_types::{
+    format::Format,
     id::{IncidentId, Labels, PeerId},
     incident_state::IncidentState,
     internal::since,
@@ -47,8 +48,15 @@ impl Ledger {
     /// Whether this runbook may give the work of an unreachable host to others.
     #[doc(hidden)]
     pub fn may_take_over(runbook: &Runbook) -> bool {
+        Self::may_take_over_in(runbook, since::PATHS)
+    }
+
+    /// The same, as an agent sees it that supports at most this format.
+    #[doc(hidden)]
+    pub fn may_take_over_in(runbook: &Runbook, format: Format) -> bool {
+        let is_harmless = |step: &Step| format >= since::PATHS && step.only_boots_host();
         let mut of_others = runbook.steps.iter().filter(|step| step.by != By::Affected);
-        let acts = of_others.any(|step| step.tells().is_none() && !step.only_boots_host());
+        let acts = of_others.any(|step| step.tells().is_none() && !is_harmless(step));
         let is_about_loss =
             matches!(runbook.on.spec(), OnSpec::Peer(silence) if *silence != Silence::AgentDown);
         acts && is_about_loss && runbook.mode != Mode::Shadow
@@ -57,6 +65,7 @@ impl Ledger {
     /// The document with which the others may replace a host while it is cut off.
     fn takeover(&self, peer: PeerId, labels: &Labels) -> Option<String> {
         let documents = self.documents_for(peer);
+        let format = self.roster.member(peer)?.info().run.format;
         let is_remote = |runbook: &Runbook| {
             let check = runbook.on.check().and_then(|name| documents.check_spec(name));
             check.is_some_and(|check| check.from.is_some() || check.is_judged_by_leader())
@@ -69,7 +78,7 @@ impl Ledger {
         let found = all.find(|(_, spec)| {
             matches!(spec, Spec::Ladder(_))
                 || matches!(spec, Spec::Runbook(runbook)
-                    if is_remote(runbook) || (Self::may_take_over(runbook) && runbook.selector.fits(labels)))
+                    if is_remote(runbook) || (Self::may_take_over_in(runbook, format) && runbook.selector.fits(labels)))
         });
         found.map(|(key, _)| key.to_string())
     }

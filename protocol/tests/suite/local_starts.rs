@@ -282,7 +282,9 @@ fn message_about_a_start_names_the_outage_of_the_service_and_not_that_of_the_quo
 #[test]
 fn message_promises_a_start_only_if_it_comes() {
     let lost = |step: &str| {
-        format!("[[runbook]]\nname = 'lost'\non = {{ host = 'unreachable' }}\nstep = [{{ name = 'a', {step} }}]")
+        format!(
+            "[[runbook]]\nname = 'lost'\non = {{ host = 'unreachable' }}\nstep = [{{ name = 'a', {step} }}]"
+        )
     };
     let request = "by = 'neighbor', http = { url = 'http://a/' }";
     for (more, starts) in [

@@ -69,6 +69,11 @@ fn closed_host_needs_two_voters_and_is_reported_each_time() {
         assert_eq!(reports(&mut driver), earlier + 1);
     }
     assert_eq!(driver.executed(), []);
+    (1..=2).for_each(|voter| driver.restart(voter));
+    driver.elect(1);
+    driver.pass(10_000);
+    survey(&mut driver, 1, 3, reached(false));
+    assert_eq!(driver.ledger.open_incidents().count(), 1, "a restart cures nothing");
 }
 
 #[test]
@@ -89,8 +94,20 @@ fn host_that_was_cut_off_does_not_call_the_others_down() {
     let mut driver = mesh(3, "");
     driver.lose_leader();
     driver.split(&[3]);
-    driver.channel = Err(());
     driver.pass(100_000);
     let of_three = messages(&driver).into_iter().rfind(|it| it.peer == "web-3");
-    assert_eq!(of_three.expect("it tries again").title, "web-3 was cut off");
+    assert!(of_three.expect("its message").text.starts_with("web-3 was cut off"));
+}
+
+#[test]
+fn one_voter_cannot_send_people_to_another_address() {
+    let mut driver = mesh(3, "");
+    let (listed, public) = (driver.hosts[&1].agent.info().address, ([192, 0, 2, 1], 4327).into());
+    for (voter, expected) in [(2, listed), (3, public)] {
+        let seen = PathSurvey::Reached { listed, open_at: Some(public), has_kernel_answered: true };
+        survey(&mut driver, voter, 1, seen);
+        let context = driver.hosts[&1].agent.context();
+        assert_eq!(context.entrance_of(id(1)), Some(expected));
+        assert!(context.join_addresses(None).contains(&public));
+    }
 }

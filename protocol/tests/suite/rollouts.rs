@@ -165,3 +165,14 @@ fn lock_does_not_block_the_rescue_of_its_holder() {
     mesh.wait(5);
     mesh.assign(silence, 3);
 }
+
+#[test]
+fn removed_host_holds_its_lock_until_the_time_that_the_refusal_names() {
+    let (mut mesh, incidents) = broken(3, "lock = 'db'");
+    mesh.upgrade();
+    mesh.assign(incidents[2], 3);
+    let until = mesh.incident(incidents[2]).in_flight().expect("it runs").until;
+    mesh.order(Action::RemovePeer { peer: id(3) }).expect("it is a member");
+    let why = mesh.assign_refused(incidents[1], 2).to_string();
+    assert!(why.ends_with(&format!("(removed, but its step may run until {until})")), "{why}");
+}

@@ -303,6 +303,7 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
                     NewRequest::Survey(Default::default()),
                     NewRequest::Deliver(Default::default()),
                     NewRequest::Diagnose(Default::default()),
+                    NewRequest::Inviting(Default::default()),
                 ];
                 let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
                 let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));

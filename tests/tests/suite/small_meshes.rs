@@ -77,7 +77,8 @@ fn replaced_voter_leaves_a_warning_until_the_new_host_is_promoted() -> Result<()
     ensure!(overview.contains(next) && !overview.contains("No action needed"), "{overview}");
     mesh[0].ok(&["host", "promote", "h4"])?;
     until("only the key is left", || {
-        plugin_line(&mesh[0]).filter(|it| !it.contains(next) && it.contains("operator key is on h1"))
+        plugin_line(&mesh[0])
+            .filter(|it| !it.contains(next) && it.contains("operator key is on h1"))
     })?;
     let laptop = mesh.folder().join("laptop.key").display().to_string();
     let public = mesh[0].ok(&["operator", "key", "--create", "--key", &laptop])?;

@@ -86,9 +86,8 @@ impl FullMeshView {
             (agent.ledger().remote_operators().clone(), agent.ledger().documents().web_urls());
         let has_mesh_wide_recipes = agent.ledger().format() >= since::SERVICES;
         let hosts = agent.raft_status().voters.keys().copied().chain([agent.info().id]);
-        let entrance = |peer| {
-            Some((agent.ledger().roster().name(peer), *agent.context().addresses_of(peer).first()?))
-        };
+        let entrance =
+            |peer| Some((agent.ledger().roster().name(peer), agent.context().entrance_of(peer)?));
         Some(Self {
             mesh: MeshView::of(agent, now)?,
             remote_operators,
@@ -109,7 +108,7 @@ pub fn mesh_address(agent: &Agent, hosts_max: usize) -> Option<MeshAddress> {
     let mut hosts: Vec<_> = ledger.roster().members().collect();
     hosts.sort_by_cached_key(|(peer, _)| !ledger.may_vote(*peer));
     let hosts = hosts.iter().take(hosts_max).map(|(peer, member)| Contact {
-        address: *agent.context().addresses_of(*peer).first().unwrap_or(&member.info().address),
+        address: agent.context().entrance_of(*peer).unwrap_or(member.info().address),
         public_key: member.info().public_key,
     });
     Some(MeshAddress { mesh: ledger.mesh()?.id, hosts: hosts.collect() })

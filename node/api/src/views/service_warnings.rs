@@ -33,7 +33,9 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         let Document::Runbook(runbook) = &parsed.document else { continue };
         let place = format!("{}:{}: runbook \"{}\"", parsed.file, parsed.line, runbook.name);
-        if Ledger::may_take_over(runbook) && after.documents.values().any(starts) {
+        if Ledger::may_take_over_in(runbook, ledger.format())
+            && after.documents.values().any(starts)
+        {
             warnings.push(format!(
                 "{place} lets others act on a host that is cut off, so its hosts no longer start crashed services without a quorum: narrow its `where` if you need that"
             ));

@@ -50,9 +50,11 @@ impl Schedule {
         let (context, votes) = (agent.context(), trust.may_vote(daemon.me));
         let mut called = BTreeSet::from_iter(context.doubtful_paths());
         called.retain(|peer| context.gossips_with(*peer));
-        self.next.retain(|peer, due| {
-            now < *due && !(called.contains(peer) && now + AGAIN_IF_BROKEN < *due)
-        });
+        let is_new_doubt =
+            |it: &PeerId| called.contains(it) && context.path(daemon.me, *it) != Path::Missing;
+        self.next
+            .retain(|it, due| now < *due && !(is_new_doubt(it) && now + AGAIN_IF_BROKEN < *due));
+        self.callers.retain(|peer| context.path(*peer, daemon.me) != Path::Open);
         self.callers
             .extend(called.iter().filter(|it| context.path(**it, daemon.me) == Path::Missing));
         called.extend(&self.callers);
@@ -101,8 +103,8 @@ async fn record(daemon: &Daemon, (peer, calls): (PeerId, bool)) -> (PeerId, Dura
     ) {
         _ if is_in_doubt => Duration::ZERO,
         (Some(Path::Open), false) => AGAIN_IF_LARGE,
-        (Some(Path::Closed(_) | Path::Missing) | None, true) => AGAIN_IF_BROKEN,
-        (Some(Path::Open | Path::NoPing), true) | (_, false) => AGAIN,
+        (Some(Path::Closed(_)) | None, true) => AGAIN_IF_BROKEN,
+        (Some(Path::Open | Path::NoPing | Path::Missing), true) | (_, false) => AGAIN,
     };
     (peer, pause)
 }
@@ -122,7 +124,8 @@ async fn survey(daemon: &Daemon, peer: PeerId, calls: bool) -> Option<PathSurvey
     let reached =
         |open_at, has_kernel_answered| PathSurvey::Reached { listed, open_at, has_kernel_answered };
     let is_open = !is_elsewhere() && kernel(listed).await?;
-    if (calls || !is_open) && !is_well().await {
+    let was_open = daemon.agent().context().has_answered_as_listed(peer);
+    if (calls || !is_open || (is_partner && was_open.is_none())) && !is_well().await {
         let is_missing = is_partner && is_reached_by_others(daemon, peer).await;
         return is_missing.then_some(PathSurvey::OnlyOthers);
     }
@@ -134,6 +137,14 @@ async fn survey(daemon: &Daemon, peer: PeerId, calls: bool) -> Option<PathSurvey
         false => Ok(None),
     };
     let entrance = entrance.inspect_err(|error| tracing::debug!(%error, "no survey")).ok()?;
+    // A firewall may let only the agents take another way.
+    if was_open == Some(true)
+        && entrance != Some(listed)
+        && is_elsewhere()
+        && kernel(listed).await?
+    {
+        return Some(reached(Some(listed), true));
+    }
     // A kernel at an address from which the agent doesn't send may belong to another machine.
     let route = net.book().route(peer)?;
     let is_its_own = entrance.is_some() || net.seen_at(peer).is_none_or(|seen| seen == route);

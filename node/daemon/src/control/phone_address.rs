@@ -27,8 +27,8 @@ pub(crate) fn tell_voters(daemon: &Arc<Daemon>) {
 /// Any member can claim that an invitation is open. So only an operator's `web_url` makes this host serve phones.
 pub(crate) fn open_if_listed(daemon: &Daemon) -> Result<(), String> {
     let urls = daemon.agent().ledger().documents().web_urls();
-    let own = daemon.agent().context().addresses_of(daemon.me);
-    let listed = own.iter().map(SocketAddr::ip).find(|ip| urls.contains(&url_of(*ip)));
+    let own = daemon.agent().context().entrance_of(daemon.me);
+    let listed = own.map(|at| at.ip()).filter(|ip| urls.contains(&url_of(*ip)));
     let ip = listed.filter(|ip| !ip.is_loopback()).ok_or("web_url has no address of this host")?;
     let files = PhoneFiles::of(&daemon.data);
     let prepare = || {

@@ -20,6 +20,8 @@ const LASTS: Duration = Duration::from_secs(2);
 /// How long a leader does not step down again.
 const NOT_AGAIN: Duration = Duration::from_secs(300);
 
+const MAKES_WAY_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+
 /// The smallest mesh for which this rule applies.
 const PEERS_MIN: usize = 3;
 
@@ -45,10 +47,12 @@ impl Minority {
         if now.mono < *due {
             return;
         }
+        // After a calm hour, this is a new matter.
+        *times *= u32::from(now.mono < *due + MAKES_WAY_PAUSE_MAX);
         *due = now.mono + LASTS;
         if let Some(better) = context.better_leader() {
             *times += 1;
-            *due = now.mono + (LASTS * 2_u32.saturating_pow(*times)).min(NOT_AGAIN);
+            *due = now.mono + (LASTS * 2_u32.saturating_pow(*times)).min(MAKES_WAY_PAUSE_MAX);
             let why = format!("{} reaches more hosts", context.ledger.roster().name(better));
             out.push(Output::StepDown { why });
         }

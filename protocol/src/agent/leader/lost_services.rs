@@ -1,10 +1,9 @@
 //! Says which services are lost with a host, and where they still run.
 
 use crate::{
-    agent::context::AgentContext,
+    agent::{context::AgentContext, paths::summaries},
     document::spec::ProbeSpec,
     ledger::incident::Incident,
-    record::{Trigger, Unhandled},
     trigger::description::shortened,
     types::{
         id::{Name, PeerId},
@@ -21,8 +20,10 @@ impl AgentContext {
     /// Each sentence begins with a space. `None` if clients may still reach the host.
     pub(super) fn lost_services(&self, incident: &Incident) -> Option<String> {
         let is_lost = incident.trigger.silence() == Some(Silence::Unreachable)
-            || matches!(&incident.trigger, Trigger::Unhandled { summary, .. }
-                if summary.starts_with(Unhandled::NOTHING_GETS_IN));
+            || summaries::is_deaf_or_closed(incident);
+        // A firewall that lets old connections through may also have left other ports open.
+        let lost =
+            if summaries::closed_address(incident).is_some() { "Probably lost" } else { "Lost" };
         let services = is_lost.then(|| self.services_with_clients(incident.peer))?;
         let mut by_hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (service, checks) in services {
@@ -38,9 +39,9 @@ impl AgentContext {
         let sentences = by_hosts.into_iter().take(SENTENCES_MAX).map(|(hosts, services)| {
             let services = shortened(services.into_iter());
             if hosts.is_empty() {
-                format!(" Lost, and on no other host: {services}.")
+                format!(" {lost}, and on no other host: {services}.")
             } else {
-                format!(" Lost there, but still on {hosts}: {services}.")
+                format!(" {lost} there, but still on {hosts}: {services}.")
             }
         });
         Some(sentences.chain((more > 0).then(|| format!(" And {more} more."))).collect())

@@ -8,6 +8,7 @@ use crate::{
         context::AgentContext,
         failure_detector::suspicion::{RoundResult, SuspicionTracker},
         leader::proposals::PendingProposals,
+        paths::{facts::Path, summaries},
     },
     ledger::{
         incident::{Incident, Subject},
@@ -92,7 +93,7 @@ fn unconfirmed_silences(
             }
         };
         let summary = if suspicions.deaf.contains(peer) {
-            nothing_gets_in("it still sends, but answers no other host")
+            summaries::of_deaf_host()
         } else {
             format!("{why}; nothing is repaired, so look at this host and its network")
         };
@@ -105,14 +106,18 @@ fn unconfirmed_silences(
 
 fn closed_hosts(context: &AgentContext, at: Timestamp) -> impl Iterator<Item = Found> {
     context.closed_hosts().into_iter().filter_map(move |(peer, since)| {
-        let address = context.addresses_of(peer).first()?.ip();
-        let seen = format!("its agent runs, but {address} no longer answers pings or new callers");
-        Some((peer, Unhandled::Silence, since.min(at), nothing_gets_in(&seen)))
+        let summary = summaries::of_closed_host(context.entrance_of(peer)?);
+        Some((peer, Unhandled::Silence, since.min(at), summary))
     })
 }
 
-fn nothing_gets_in(seen: &str) -> String {
-    format!("{}: {seen}; look at its firewall and its network", Unhandled::NOTHING_GETS_IN)
+/// The leader may have just started, and must have looked itself.
+fn may_still_be_closed(context: &AgentContext, incident: &Incident) -> bool {
+    let peer = incident.peer;
+    let is_unknown = peer != context.info.id && context.has_answered_as_listed(peer).is_none();
+    let is_closed_here = matches!(context.path(context.info.id, peer), Path::Closed(_));
+    summaries::closed_address(incident).is_some()
+        && (is_unknown || context.closed_hosts().contains_key(&peer) || is_closed_here)
 }
 
 /// Describes why the problem is over, or is handled elsewhere now.
@@ -131,7 +136,7 @@ pub(super) fn is_handled(
         Unhandled::Silence if !ledger.roster().is_running(peer) => {
             Some("the host was stopped on purpose".to_owned())
         }
-        Unhandled::Silence if context.closed_for(peer).next().is_some() => None,
+        Unhandled::Silence if may_still_be_closed(context, incident) => None,
         Unhandled::Silence => {
             suspicions.is_heard(context, peer).then(|| "the host answers again".to_owned())
         }

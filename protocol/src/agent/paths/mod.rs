@@ -3,24 +3,41 @@
 //! - `facts`: the paths and addresses in a health report.
 //! - `own`: what the surveys of this host have shown.
 //! - `topology`: what follows for the mesh: its addresses, its leader, and the host that it can't lose.
+//! - `summaries`: the words for a host that nothing reaches.
 //! - `proof`: whose probes can tell a dead host from a hung agent.
 
 pub mod facts;
 pub mod own;
 mod proof;
+pub(super) mod summaries;
 mod topology;
 
 use super::Agent;
-use crate::types::{id::PeerId, time::Now};
+use crate::{
+    ledger::incident::Subject,
+    record::Unhandled,
+    types::{id::PeerId, time::Now},
+};
 use facts::Path;
 use own::PathSurvey;
+use summaries::closed_address;
 
 #[doc(hidden)]
 impl Agent {
     /// Returns whether a second survey has to confirm the result.
     pub fn record_survey(&mut self, now: Now, peer: PeerId, survey: PathSurvey) -> bool {
         let at = self.log_now(now);
-        self.context.paths.record(peer, survey, at)
+        let context = &mut self.context;
+        let latest =
+            context.ledger.incidents.latest_about(peer, Subject::Unhandled(Unhandled::Silence));
+        let open = latest.filter(|one| !one.state.is_over());
+        if let Some((address, since)) =
+            open.and_then(|it| Some((closed_address(it)?, it.trigger.since())))
+            && let PathSurvey::Reached { listed, .. } = survey
+        {
+            context.paths.resume_closed(peer, (listed, address), since);
+        }
+        context.paths.record(peer, survey, at)
     }
 
     pub fn mute_kernels(&self) -> impl Iterator<Item = PeerId> {

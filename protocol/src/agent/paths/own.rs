@@ -49,6 +49,23 @@ impl OwnPaths {
         known.is_in_doubt
     }
 
+    /// After a restart, only the open incident shows that this host has once answered somewhere.
+    pub(super) fn resume_closed(
+        &mut self,
+        peer: PeerId,
+        entrance: (SocketAddr, SocketAddr),
+        since: Timestamp,
+    ) {
+        let known =
+            Known { path: Path::Closed(since), entrance: Some(entrance), is_in_doubt: false };
+        self.known.entry(peer).or_insert(known);
+        self.has_news = true;
+    }
+
+    pub(super) fn has_answered_as_listed(&self, peer: PeerId) -> Option<bool> {
+        Some(self.known.get(&peer)?.entrance.is_some_and(|(listed, open_at)| listed == open_at))
+    }
+
     pub(super) fn to(&self, peer: PeerId) -> Path {
         self.known.get(&peer).map(|known| known.path).unwrap_or_default()
     }

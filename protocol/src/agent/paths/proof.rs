@@ -15,7 +15,11 @@ impl AgentContext {
         let all = incident.trigger.witnesses().iter();
         let mut others =
             all.filter(|it| it.seen.is_silence() && it.witness != self.info.id).peekable();
-        counts(self.info.id) && (others.peek().is_none() || others.any(|it| counts(it.witness)))
+        // A leader that has just started knows nothing yet.
+        let is_informed = self.has_answered_as_listed(incident.peer).is_some();
+        counts(self.info.id)
+            && (is_informed || self.live_voters().all(counts))
+            && (others.peek().is_none() || others.any(|it| counts(it.witness)))
     }
 
     /// Why people get the incident, if this step would treat a host as dead although its silence proves nothing.

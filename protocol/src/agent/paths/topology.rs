@@ -3,7 +3,7 @@
 use super::facts::{self, Path};
 use crate::{
     agent::context::AgentContext,
-    types::{id::PeerId, time::Timestamp},
+    types::{id::PeerId, internal::since, time::Timestamp},
 };
 use std::{collections::BTreeMap, net::SocketAddr};
 
@@ -52,6 +52,22 @@ impl AgentContext {
         all
     }
 
+    /// The address of a host for people. No key checks it, so most other voters must agree on one that the log lacks.
+    pub fn entrance_of(&self, peer: PeerId) -> Option<SocketAddr> {
+        let others = self.raft_status.voters.keys().filter(|voter| **voter != peer);
+        let route =
+            |it: &PeerId| facts::by_host(self.view.report(*it)?, facts::ROUTES).remove(&peer);
+        let seen = Vec::from_iter(others.map(route));
+        let votes = |address| seen.iter().filter(|it| **it == Some(address)).count();
+        let agreed = seen.iter().flatten().copied().find(|it| votes(*it) * 2 > seen.len());
+        agreed.or(self.ledger.roster().member(peer).map(|member| member.info().address))
+    }
+
+    /// Whether the address in the log has answered this host. `None` before the first survey.
+    pub fn has_answered_as_listed(&self, peer: PeerId) -> Option<bool> {
+        self.paths.has_answered_as_listed(peer)
+    }
+
     /// The addresses for a join token. The best one of each host comes first, and voters before this host.
     pub fn join_addresses(&self, without: Option<PeerId>) -> Vec<SocketAddr> {
         let mut hosts = Vec::from_iter(self.live_voters().chain([self.info.id]));
@@ -91,22 +107,34 @@ impl AgentContext {
             && !self.ledger.incidents.is_silent(peer)
     }
 
-    fn live_voters(&self) -> impl Iterator<Item = PeerId> {
+    pub(super) fn live_voters(&self) -> impl Iterator<Item = PeerId> {
         self.raft_status.voters.keys().copied().filter(|voter| self.is_live(*voter))
     }
 
-    /// Since when each voter has found this host closed.
+    /// Since when each voter has found this host closed. One that finds all voters closed has the fault itself.
     pub(in crate::agent) fn closed_for(&self, peer: PeerId) -> impl Iterator<Item = Timestamp> {
+        let closed = |from, to| {
+            if let Path::Closed(since) = self.path(from, to) { Some(since) } else { None }
+        };
         self.live_voters().filter_map(move |voter| {
-            if let Path::Closed(since) = self.path(voter, peer) { Some(since) } else { None }
+            let since = closed(voter, peer)?;
+            let mut others = self.live_voters().filter(|it| ![voter, peer].contains(it)).peekable();
+            (others.peek().is_none() || others.any(|it| closed(voter, it).is_none()))
+                .then_some(since)
         })
     }
 
     /// The hosts whose agents still talk, although nothing new gets in any more.
     pub(in crate::agent) fn closed_hosts(&self) -> BTreeMap<PeerId, Timestamp> {
+        let surveys = |voter| {
+            self.ledger
+                .roster()
+                .member(voter)
+                .is_some_and(|it| it.info().run.format >= since::PATHS)
+        };
         let named = self.live_voters().filter_map(|voter| self.view.paths.get(&voter));
         let closed = named.flat_map(BTreeMap::keys).filter(|peer| {
-            let others = self.live_voters().filter(|voter| voter != *peer).count();
+            let others = self.live_voters().filter(|it| it != *peer && surveys(*it)).count();
             self.is_live(**peer) && self.closed_for(**peer).count() >= others.min(VOTERS_FOR_CLOSED)
         });
         closed.filter_map(|peer| Some((*peer, self.closed_for(*peer).min()?))).collect()

@@ -145,11 +145,8 @@ impl Agent {
                 sending.answered((now, at), Err(DeliveryError::this_time(why)));
                 continue;
             }
-            let mut content =
+            let content =
                 self.context.quorum_notice(*number, is_lost, outage, &self.quorum.named_before, at);
-            if is_lost && sending.tries > 0 {
-                self.context.blame_own_network(&mut content, at);
-            }
             if let Some(message) = self.context.message_without_incident(notifier, content, at) {
                 sending.begin(now);
                 out.push(Output::Notify { notifier: Box::new(notifier.notifier.clone()), message });
@@ -190,19 +187,6 @@ impl AgentContext {
         let members = self.gossiping_members().into_iter();
         let group = members.filter(|(peer, member)| is_heard(*peer) && works(*peer, member));
         group.map(|(peer, _)| peer).collect()
-    }
-
-    /// A host that has reached neither another host nor the notifier knows nothing about the mesh.
-    fn blame_own_network(&self, content: &mut Content, at: Timestamp) {
-        let (group, host) = (self.reachable_group(at), &self.info.name);
-        if group == [self.info.id] && self.gossiping_members().len() > 1 {
-            let failures = problems::summary(&self.problems_in(&group, at), |_| true);
-            content.title = format!("{host} was cut off");
-            content.text = format!(
-                "{}: it has reached no other host, and could not send this at first. {failures}It has no quorum yet.",
-                content.title
-            );
-        }
     }
 
     fn starts_alone(&self, peer: PeerId) -> bool {
@@ -267,6 +251,10 @@ impl AgentContext {
         let lost = match missing.len() {
             0 => String::new(),
             1 => format!("{} is down or cut off. ", missing[0]),
+            // One fault is likelier than several. The message may only arrive when the network is back.
+            _ if group == [self.info.id] => {
+                format!("{names} was cut off, unless all other hosts are down. ")
+            }
             _ => format!("{} are down or cut off. ", shortened(missing.into_iter())),
         };
         let problems = self.problems_in(&group, at);

@@ -80,18 +80,18 @@ class Layout:
     # The host that the mesh can't lose.
     single_point: str = ""
     notifier: str = OUTSIDE
-    # An older agent only listens on IPv4 by default.
-    old_options: tuple = ()
+    # What is needed besides if the first host runs release 0.3.0.
+    old_hints: dict = field(default_factory=dict)
 
 
-ON_IPV6 = {"notifier": f"[{V6}200]", "old_options": ("--listen", "[::]:4327")}
+ON_IPV6 = {"notifier": f"[{V6}200]", "old_hints": {"one": ["--listen", "[::]:4327", "--advertise", f"{V6}1"]}}
 LAYOUTS = {
     "lan": Layout(public),
-    "no-gateway": Layout(lambda place, number: plug(place, "world", f"{V4}{number}/24")),
+    "no-gateway": Layout(lambda place, number: plug(place, "world", f"{V4}{number}/24"), old_hints={"one": ["--advertise", f"{V4}1"]}),
     "ipv6-only": Layout(lambda place, number: public(place, number, [V6]), **ON_IPV6),
     "both-families": Layout(lambda place, number: public(place, number, [V6] if number == 2 else [V4, V6]), **ON_IPV6),
-    "vpn": Layout(vpn),
-    "interfaces": Layout(interfaces),
+    "vpn": Layout(vpn, old_hints={"one": ["--advertise", "100.64.0.1"]}),
+    "interfaces": Layout(interfaces, old_hints={"two": ["--via", "10.3.0.1:4327"], "three": ["--via", "10.4.0.1:4327"]}),
     "clouds-advertise": Layout(cloud, {"one": ["--advertise", f"{V4}1"]}),
     "clouds-via": Layout(cloud, {name: ["--via", f"{V4}1:4327"] for name in NAMES[1:]}),
     "one-home": Layout(homes(3)),

@@ -9,7 +9,7 @@ from .layouts import LAYOUTS, Layout, public, shell, two_cables
 from .mesh import expect, until
 
 DEAF = "three: nothing reaches the host"
-LOST = "Lost there, but still on one, two: shop."
+LOST = "lost there, but still on one, two: shop."
 # The hook, its rules, and the beginning of the right message.
 FIREWALLS = {
     "drops-input": ("input", "iifname != lo drop", DEAF),
@@ -34,7 +34,7 @@ def each_host(mesh, layout):
         host.crash_and_recover()
     warning = f"most repairs stop if {layout.single_point}"
     if layout.single_point:
-        until("the warning", lambda: warning in hosts[0].says("status", "--check"))
+        until("the warning", lambda: warning in hosts[1].says("status", "--check"))
     true = "the mesh is less protected" if layout.single_point else "$"
     only(true, mesh.messages)
     for place, host in enumerate(hosts):
@@ -50,7 +50,7 @@ def each_host(mesh, layout):
         host.power_on()
     mesh.settle()
     only(true, mesh.messages)
-    if not layout.single_point and warning in hosts[0].says("status", "--check"):
+    if not layout.single_point and warning in hosts[1].says("status", "--check"):
         raise Wrong("a false warning")
     warned = int(bool(layout.single_point))
     return f"3 joined, 3 repaired, {3 - warned} survived, {warned} warned, no false message"
@@ -72,7 +72,7 @@ def firewall(mesh, name):
     surveyed(three)
     wall(three, hook, rules)
     began = time.monotonic()
-    expect(LOST, mesh.message(beginning))
+    expect(LOST, mesh.message(beginning).lower())
     took = time.monotonic() - began
     if beginning != DEAF:
         until("its own attempt to notify", lambda: "could not deliver" in three.log.read_text())

@@ -118,13 +118,13 @@ class Mesh:
         """The commands of the README, with our own documents."""
         for number, name in enumerate(NAMES, 1):
             layout.connect(name, number)
-        first = self.join("one", *layout.hints.get("one", []))
+        hints = layout.hints | (layout.old_hints if self.old else {})
+        first = self.join("one", *hints.get("one", []), binary=self.old)
         token = until("the token", lambda: re.search(r"hearten1-\S+", first.log.read_text()))[0]
-        if "two" in layout.hints:
+        if "two" in hints:
             expect("--via PUBLIC-ADDRESS:4327", Host("two", self.binary).says("up", token))
-        joins = [("two", self.binary, ()), ("three", self.old, layout.old_options if self.old else ())]
-        for name, binary, options in joins:
-            self.join(name, token, *layout.hints.get(name, []), *options, binary=binary)
+        for name in NAMES[1:]:
+            self.join(name, token, *hints.get(name, []))
         self.settle()
         first.run("notifier", "add", "ntfy", f"http://{layout.notifier}/messages", "--name", "ops")
         self.messages.clear()
@@ -152,5 +152,5 @@ class Mesh:
         os.makedirs(folder, exist_ok=True)
         for host in self.hosts.values():
             shutil.copy(host.log, folder)
-        shown = [host.says("host", "show", name) + host.says("incident", "list", "--all") for name, host in self.hosts.items()]
+        shown = [host.says("host", "show", name) + host.says("incident", "list") for name, host in self.hosts.items()]
         Path(folder, "messages").write_text("\n".join([*self.messages, *shown]))
