@@ -59,8 +59,6 @@ pub type Routes = BTreeMap<PeerId, Route>;
 #[derive(Debug)]
 pub struct Book {
     routes: watch::Sender<Routes>,
-    /// Where new hosts have called from, if that is not their address in the log.
-    joined_from: Mutex<BTreeMap<PeerId, SocketAddr>>,
     entries: watch::Sender<Arc<Contacts>>,
     by_address: Mutex<Option<BTreeMap<(IpAddr, u16), PeerId>>>,
     is_partial: AtomicBool,
@@ -76,7 +74,6 @@ impl Book {
         Self {
             entries: watch::Sender::new(Arc::new(entries)),
             routes: watch::Sender::default(),
-            joined_from: Mutex::default(),
             by_address: Mutex::default(),
             is_partial: false.into(),
             guests: Mutex::default(),
@@ -147,7 +144,6 @@ impl Book {
 
     #[doc(hidden)]
     pub fn set_route(&self, peer: PeerId, route: Route) {
-        self.joined_from.lock().remove(&peer);
         self.routes.send_if_modified(|all| match route.at == route.listed {
             true => all.remove(&peer).is_some(),
             false => all.insert(peer, route) != Some(route),
@@ -157,18 +153,6 @@ impl Book {
     #[doc(hidden)]
     pub fn watch_routes(&self) -> watch::Receiver<Routes> {
         self.routes.subscribe()
-    }
-
-    /// An older agent only calls the addresses in the log, so this host may have to call first.
-    #[doc(hidden)]
-    pub fn note_join(&self, info: &PeerInfo, from: IpAddr) {
-        if from != info.address.ip() {
-            self.joined_from.lock().insert(info.id, SocketAddr::new(from, info.address.port()));
-        }
-    }
-
-    pub(crate) fn joined_from(&self, peer: PeerId) -> Option<SocketAddr> {
-        self.joined_from.lock().get(&peer).copied()
     }
 
     /// The member with exactly this address and port.

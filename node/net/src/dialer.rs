@@ -107,7 +107,10 @@ impl Shared {
         protocol: &[u8],
     ) -> Result<quinn::Connection, ConnectFailure> {
         // Hosts behind different routers can have the same address. The call would fill the own audit log.
-        if self.knocks && self.book.address(self.own) == Some(to.address) {
+        let is_own = |listen| crate::own_addresses::own_addresses(listen).contains(&to.address);
+        if self.book.address(self.own) == Some(to.address)
+            && self.endpoint.local_addr().is_ok_and(is_own)
+        {
             return Err(ConnectFailure::local("this host has that address itself"));
         }
         let config = self.identity.client(protocol, Some(to.public_key));

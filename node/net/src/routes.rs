@@ -34,9 +34,8 @@ impl Shared {
             Ok(answer) => return answer,
             Err(_elapsed) => None,
         };
-        let known = self.addresses_of(peer, listed.address);
-        let others = known.iter().copied().chain(self.book.joined_from(peer));
-        let others = BTreeSet::from_iter(others.filter(|address| *address != usual));
+        let mut others = self.addresses_of(peer, listed.address);
+        others.remove(&usual);
         let mut others = pin!(first_connection(others.into_iter().map(at)));
         let connection = match failure {
             Some(failure) => others.await.ok_or(failure)?,
@@ -46,11 +45,8 @@ impl Shared {
                 Some(connection) = &mut others => connection,
             },
         };
-        // The address from which it has joined may be that of a router, whose kernel says nothing about the host.
         let at = canonical(connection.remote_address());
-        if known.contains(&at) {
-            self.book.set_route(peer, Route { listed: listed.address, at });
-        }
+        self.book.set_route(peer, Route { listed: listed.address, at });
         Ok(connection)
     }
 

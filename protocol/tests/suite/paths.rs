@@ -6,7 +6,7 @@ use crate::common::{
     driver::Driver,
     id,
 };
-use protocol::agent::{Output, paths::own::PathSurvey};
+use protocol::agent::{Input, Output, paths::own::PathSurvey};
 
 const CYCLE: &str = "[[runbook]]\nname = 'cycle'\non = { host = 'unreachable' }\n\
     step = [{ name = 'cycle', fence = { agent = 'fence_ipmilan', action = 'reboot' } }]\n";
@@ -50,7 +50,12 @@ fn only_a_host_that_holds_the_voters_together_is_a_weakness() {
 #[test]
 fn leader_steps_down_for_a_voter_that_reaches_more_hosts() {
     let mut driver = mesh(3, "");
+    let facts = |name: &str| Input::Facts([(name.to_owned(), "x".to_owned())].into());
+    driver.tell(2, facts(protocol::types::health_report::CLOCK_PROBLEM));
     survey(&mut driver, 1, 3, PathSurvey::OnlyOthers);
+    assert!(!steps_down(&driver), "that voter could not lead");
+    driver.tell(2, facts("kernel"));
+    driver.pass(5_000);
     assert!(steps_down(&driver));
 }
 

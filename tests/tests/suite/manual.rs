@@ -14,10 +14,11 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 21] = [
+const ELSEWHERE: [&str; 22] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
+    "power add",
     "discover",
     "watch",
     "test services.toml",

@@ -33,17 +33,10 @@ pub(crate) async fn answer_applicant(
     binding: &JoinBinding,
     remote: SocketAddr,
 ) -> Vec<u8> {
-    let applicant = JoinRequest::decode(&request);
     match ask_leader(daemon, &PeerRequest::join(request, binding), JOIN_WITHIN).await {
         Ok(PeerResponse::Joined(answer)) => {
-            match (codec::decode(&answer), applicant) {
-                (Ok(JoinAnswer::Refused(refusal)), _) => {
-                    daemon.reject("join", &remote.ip().to_string(), &refusal.to_string());
-                }
-                (Ok(JoinAnswer::Accepted { .. } | JoinAnswer::Replaced { .. }), Ok(applicant)) => {
-                    daemon.cluster.book.note_join(applicant.info(), remote.ip());
-                }
-                _ => {}
+            if let Ok(JoinAnswer::Refused(refusal)) = codec::decode(&answer) {
+                daemon.reject("join", &remote.ip().to_string(), &refusal.to_string());
             }
             answer
         }

@@ -67,9 +67,9 @@ def cloud(place, number):
     behind_router(place, number, f"10.{number}.0", is_one_to_one=True)
 
 
-def homes(*numbers):
-    """All homes have the same private address."""
-    return lambda place, number: behind_router(place, number, "192.168.1") if number in numbers else public(place, number)
+def homes(networks):
+    """The private network of each host that is behind a router."""
+    return lambda place, number: behind_router(place, number, networks[number]) if number in networks else public(place, number)
 
 
 @dataclass
@@ -82,6 +82,8 @@ class Layout:
     notifier: str = OUTSIDE
     # What is needed besides if the first host runs release 0.3.0.
     old_hints: dict = field(default_factory=dict)
+    # That release doesn't tell the others where it sees them.
+    old_single_point: str = ""
 
 
 ON_IPV6 = {"notifier": f"[{V6}200]", "old_hints": {"one": ["--listen", "[::]:4327", "--advertise", f"{V6}1"]}}
@@ -92,8 +94,9 @@ LAYOUTS = {
     "both-families": Layout(lambda place, number: public(place, number, [V6] if number == 2 else [V4, V6]), **ON_IPV6),
     "vpn": Layout(vpn, old_hints={"one": ["--advertise", "100.64.0.1"]}),
     "interfaces": Layout(interfaces, old_hints={"two": ["--via", "10.3.0.1:4327"], "three": ["--via", "10.4.0.1:4327"]}),
-    "clouds-advertise": Layout(cloud, {"one": ["--advertise", f"{V4}1"]}),
-    "clouds-via": Layout(cloud, {name: ["--via", f"{V4}1:4327"] for name in NAMES[1:]}),
-    "one-home": Layout(homes(3)),
-    "two-homes": Layout(homes(2, 3), single_point="one"),
+    "clouds-advertise": Layout(cloud, {"one": ["--advertise", f"{V4}1"]}, old_single_point="one"),
+    "clouds-via": Layout(cloud, {name: ["--via", f"{V4}1:4327"] for name in NAMES[1:]}, old_single_point="one"),
+    "one-home": Layout(homes({3: "192.168.1"})),
+    "two-homes": Layout(homes({2: "192.168.1", 3: "192.168.1"}), single_point="one"),
+    "home-and-office": Layout(homes({2: "192.168.1", 3: "192.168.2"}), single_point="one"),
 }

@@ -30,18 +30,19 @@ def only(pattern, messages):
 
 def each_host(mesh, layout):
     hosts = list(mesh.set_up(layout))
+    single_point = layout.single_point or (layout.old_single_point if mesh.old else "")
     for host in hosts:
         host.crash_and_recover()
-    warning = f"most repairs stop if {layout.single_point}"
-    if layout.single_point:
+    warning = f"most repairs stop if {single_point}"
+    if single_point:
         until("the warning", lambda: warning in hosts[1].says("status", "--check"))
-    true = "the mesh is less protected" if layout.single_point else "$"
+    true = "the mesh is less protected" if single_point else "$"
     only(true, mesh.messages)
     for place, host in enumerate(hosts):
         mesh.settle()
         host.power_off()
         true += f"|{host.name}: the host (is unreachable|answers again|leads)"
-        if host.name == layout.single_point:
+        if host.name == single_point:
             until("the lost quorum", lambda: not hosts[1].status()["quorum"])
             true += "|.*quorum"
         else:
@@ -50,9 +51,9 @@ def each_host(mesh, layout):
         host.power_on()
     mesh.settle()
     only(true, mesh.messages)
-    if not layout.single_point and warning in hosts[1].says("status", "--check"):
+    if not single_point and warning in hosts[1].says("status", "--check"):
         raise Wrong("a false warning")
-    warned = int(bool(layout.single_point))
+    warned = int(bool(single_point))
     return f"3 joined, 3 repaired, {3 - warned} survived, {warned} warned, no false message"
 
 
