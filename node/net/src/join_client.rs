@@ -63,7 +63,7 @@ fn tried(attempts: &[(SocketAddr, String)]) -> String {
     attempts.join(", ")
 }
 
-/// What to do if the network is at fault.
+/// The advice if the network is at fault.
 fn cure(attempts: &[(SocketAddr, String)]) -> String {
     let with = |words| attempts.iter().find(|(_, what)| what.starts_with(words));
     match (with(SILENCE), with(NO_ROUTE)) {

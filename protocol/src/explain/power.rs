@@ -10,7 +10,7 @@ use crate::{
 pub const LEFT_OFF: &str = "the host was switched off, and not on again";
 pub const MAY_BE_OFF: &str = "the host may have been switched off, and not on again";
 
-/// What the power cycles of an incident have left. `None` if a later step has switched the host on.
+/// The words for a host that a power cycle has left off. `None` if a later step has switched the host on.
 pub(crate) fn left_off(incident: &Incident) -> Option<&'static str> {
     for attempt in incident.attempts.iter().rev().filter(|attempt| attempt.part == Part::Act) {
         let Action::Fence(fence) = &incident.step(attempt.step)?.action else { continue };

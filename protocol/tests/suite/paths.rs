@@ -1,4 +1,4 @@
-//! What follows if not all hosts reach each other.
+//! Meshes in which not all hosts reach each other.
 
 use crate::common::{
     at,

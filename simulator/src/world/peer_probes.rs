@@ -98,7 +98,12 @@ impl World<'_> {
             let delay = self.network.delay(&mut self.random);
             (delay, Event::ProbeArrives { from, peer, purpose })
         } else {
-            (PROBE_WITHIN, Event::ProbeEnds { from, peer, purpose, seen: ProbeResult::NoAnswer })
+            // The calls of a host can arrive, although nothing reaches it.
+            let is_one_way =
+                self.network.open(peer, from.peer) && !self.network.open(from.peer, peer);
+            let calls = is_one_way && self.hosts[&peer].is_active();
+            let seen = if calls { ProbeResult::Heard } else { ProbeResult::NoAnswer };
+            (PROBE_WITHIN, Event::ProbeEnds { from, peer, purpose, seen })
         };
         self.after(after, event);
     }
@@ -134,11 +139,6 @@ impl World<'_> {
         purpose: Purpose,
         seen: ProbeResult,
     ) {
-        // The calls of a host arrive, although nothing reaches it.
-        let calls = self.hosts[&peer].is_active()
-            && self.network.open(peer, from.peer)
-            && !self.network.open(from.peer, peer);
-        let seen = if calls && seen.is_silence() { ProbeResult::Heard } else { seen };
         match purpose {
             Purpose::Own => self.give(from, Input::Probed { peer, seen }),
             Purpose::Witness(asker) => {

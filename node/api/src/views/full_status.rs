@@ -68,7 +68,7 @@ pub struct FullStatus {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[schemars(skip)]
     holds_starts: bool,
-    /// What only one host has: the vote, or the operator's key.
+    /// Warnings if only one host has a vote, or the operator's key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     #[doc(hidden)]

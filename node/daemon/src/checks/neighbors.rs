@@ -1,6 +1,6 @@
 //! Lets a neighbor connect to a port of this host, to see what a visitor sees.
 //!
-//! The neighbor only connects to the address that the log has for the caller, and sends nothing.
+//! The neighbor only connects to the address that the log or the voters have for the caller, and sends nothing.
 
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::internal::{ConnectRequest, ConnectResponse, NewRequest, NewResponse};
@@ -47,7 +47,7 @@ pub(crate) async fn connect(
     caller: PeerId,
     request: &ConnectRequest,
 ) -> Result<ConnectResponse, String> {
-    let ip = daemon.agent().ledger().roster().member(caller).map(|one| one.info().address.ip());
+    let ip = daemon.agent().context().entrance_of(caller).map(|address| address.ip());
     let ip = ip.ok_or("this host doesn't know the address of the caller")?;
     let connected = timeout(CONNECT_WITHIN, TcpStream::connect((ip, request.port))).await;
     let has_connected = matches!(connected, Ok(Ok(_)));

@@ -50,10 +50,10 @@ impl Schedule {
         let (context, votes) = (agent.context(), trust.may_vote(daemon.me));
         let mut called = BTreeSet::from_iter(context.doubtful_paths());
         called.retain(|peer| context.gossips_with(*peer));
-        let is_new_doubt =
+        let is_newly_missed =
             |it: &PeerId| called.contains(it) && context.path(daemon.me, *it) != Path::Missing;
         self.next
-            .retain(|it, due| now < *due && !(is_new_doubt(it) && now + AGAIN_IF_BROKEN < *due));
+            .retain(|it, due| now < *due && !(is_newly_missed(it) && now + AGAIN_IF_BROKEN < *due));
         self.callers.retain(|peer| context.path(*peer, daemon.me) != Path::Open);
         self.callers
             .extend(called.iter().filter(|it| context.path(**it, daemon.me) == Path::Missing));
@@ -96,12 +96,12 @@ pub(crate) async fn run(daemon: Arc<Daemon>) {
 async fn record(daemon: &Daemon, (peer, calls): (PeerId, bool)) -> (PeerId, Duration) {
     let survey = Box::pin(survey(daemon, peer, calls)).await;
     let (now, mut agent) = (daemon.now(), daemon.agent());
-    let is_in_doubt = survey.is_some_and(|survey| agent.record_survey(now, peer, survey));
+    let is_unconfirmed = survey.is_some_and(|survey| agent.record_survey(now, peer, survey));
     let pause = match (
         survey.map(|_| agent.context().path(daemon.me, peer)),
         agent.context().gossips_with(peer),
     ) {
-        _ if is_in_doubt => Duration::ZERO,
+        _ if is_unconfirmed => Duration::ZERO,
         (Some(Path::Open), false) => AGAIN_IF_LARGE,
         (Some(Path::Closed(_)) | None, true) => AGAIN_IF_BROKEN,
         (Some(Path::Open | Path::NoPing | Path::Missing), true) | (_, false) => AGAIN,

@@ -1,4 +1,4 @@
-//! What each kind of power switch needs, and the runbook for it.
+//! The questions and the runbook for each kind of power switch.
 
 use crate::cli::arguments::later_commands::PowerKind;
 use protocol::types::id::Name;

@@ -80,7 +80,7 @@ pub struct SuspicionTracker {
     pub(crate) results: BTreeMap<PeerId, (Duration, RoundResult)>,
     /// Since when each suspected host has neither answered nor been confirmed silent.
     pub(crate) unconfirmed: BTreeMap<PeerId, Duration>,
-    /// Those of them that still send.
+    /// The unconfirmed hosts that still send.
     pub(crate) deaf: BTreeSet<PeerId>,
 }
 

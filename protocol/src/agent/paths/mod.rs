@@ -1,4 +1,4 @@
-//! Who reaches whom. The driver surveys the paths to other hosts, and each host reports those that are not open.
+//! The driver surveys the paths to other hosts, and each host reports those that are not open.
 //!
 //! - `facts`: the paths and addresses in a health report.
 //! - `own`: what the surveys of this host have shown.

@@ -1,4 +1,4 @@
-//! What the surveys of this host have shown.
+//! The results of this host's surveys.
 
 use super::facts::{self, Path};
 use crate::types::{id::PeerId, time::Timestamp};
@@ -24,7 +24,7 @@ struct Known {
     /// Its address in the log, and where it has last answered a new caller.
     entrance: Option<(SocketAddr, SocketAddr)>,
     /// The last survey was bad news.
-    is_in_doubt: bool,
+    is_unconfirmed: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -41,12 +41,12 @@ impl OwnPaths {
         let before = (known.path, known.route());
         let path = known.follow(survey, at);
         let is_bad_news = matches!(path, Path::Missing | Path::Closed(_)) && path != known.path;
-        known.is_in_doubt = is_bad_news && !known.is_in_doubt;
-        if !known.is_in_doubt {
+        known.is_unconfirmed = is_bad_news && !known.is_unconfirmed;
+        if !known.is_unconfirmed {
             known.path = path;
         }
         self.has_news |= before != (known.path, known.route());
-        known.is_in_doubt
+        known.is_unconfirmed
     }
 
     /// After a restart, only the open incident shows that this host has once answered somewhere.
@@ -57,7 +57,7 @@ impl OwnPaths {
         since: Timestamp,
     ) {
         let known =
-            Known { path: Path::Closed(since), entrance: Some(entrance), is_in_doubt: false };
+            Known { path: Path::Closed(since), entrance: Some(entrance), is_unconfirmed: false };
         self.known.entry(peer).or_insert(known);
         self.has_news = true;
     }
@@ -119,7 +119,7 @@ mod tests {
 
     const CLOSED: Path = Path::Closed(Timestamp::from_millis(7));
 
-    /// Each survey has the last byte of the address in the log, and of the one that answers. 0 is none.
+    /// Each survey has the last byte of the address in the log, and of the one that answers. With 0, none answers.
     fn after(surveys: &[(u8, u8)]) -> Path {
         let (mut paths, peer) = (OwnPaths::default(), PeerId::from_random(1));
         let address = |last| SocketAddr::from(([10, 0, 0, last], 4327));

@@ -1,4 +1,4 @@
-//! What follows from the paths of all hosts.
+//! Conclusions from the paths of all hosts.
 
 use super::facts::{self, Path};
 use crate::{

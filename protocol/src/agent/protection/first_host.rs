@@ -1,4 +1,4 @@
-//! What the setup has left on one host alone. `status` warns of it, but no one is woken.
+//! Finds a vote or a key that only one host has. `status` warns of it, but no one is woken.
 
 use crate::{agent::context::AgentContext, types::operators::Role};
 use std::collections::BTreeMap;

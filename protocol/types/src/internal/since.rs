@@ -36,5 +36,5 @@ pub const WORK: Format = Format(8);
 /// Hosts tell each other their changes. An undo that is found late is still offered, and a crash loop gets no start.
 pub const RELEASES: Format = Format(8);
 
-/// An agent that supports this format reports whom it reaches, and takes a power cycle for no takeover.
+/// An agent that supports this format reports its paths, and tells a power cycle from a takeover.
 pub const PATHS: Format = Format(8);

@@ -1,7 +1,7 @@
 """Networks for the hosts one, two and three. The bridge `world` stands for the internet."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Callable
 
 from ..system import run
 
