@@ -21,13 +21,17 @@ install -D -t %{buildroot}/usr/bin %{inputs}/hearten
 install -D -m 644 -t %{buildroot}/usr/share/man/man1 %{inputs}/man/*
 install -D -m 644 %{inputs}/completions.bash %{buildroot}/usr/share/bash-completion/completions/hearten
 install -D -m 644 -t %{buildroot}/usr/lib/systemd/system hearten.service
-install -D -m 644 -t %{buildroot}/usr/share/hearten strict.conf github-workflow.yml grafana-dashboard.json prometheus-rules.yml
+install -D -m 644 -t %{buildroot}/usr/share/hearten strict.conf github-workflow.yml grafana-dashboard.json prometheus-rules.yml hearten_holds.py
+for unit in dnf-automatic dnf-automatic-install; do
+    install -D -m 644 update-turns.conf %{buildroot}/usr/lib/systemd/system/$unit.service.d/hearten.conf
+done
 install -D -m 644 -t %{buildroot}/usr/share/doc/hearten/examples ../documents/*
 install -D -m 644 -t %{buildroot}/usr/share/licenses/hearten ../LICENSE-*
 
 %files
 /usr/bin/hearten
 /usr/lib/systemd/system/hearten.service
+/usr/lib/systemd/system/dnf-automatic*.service.d
 /usr/share/bash-completion/completions/hearten
 /usr/share/hearten
 %doc /usr/share/doc/hearten
@@ -43,6 +47,10 @@ if [ -d /run/systemd/system ]; then
     systemctl daemon-reload
     if [ "$1" = 1 ]; then systemctl start hearten.service; else systemctl try-restart hearten.service; fi
 fi
+# The folder of dnf's plugins has the version of Python in its name.
+for folder in /usr/lib/python3*/*-packages/dnf-plugins; do
+    if [ -d "$folder" ]; then ln -sf /usr/share/hearten/hearten_holds.py "$folder"; fi
+done
 set -- configure
 %include %{packaging}/debian/postinst
 
@@ -54,5 +62,6 @@ fi
 
 %postun
 [ "$1" = 0 ] || exit 0
+rm -f /usr/lib/python3*/*-packages/dnf-plugins/hearten_holds.py
 set -- remove
 %include %{packaging}/debian/postrm

@@ -1,6 +1,7 @@
 //! The inputs and outputs of an agent that came after release 0.2.0. Only Hearten's own crates use them.
 
 pub use crate::{
+    document::spec::guard::Guard,
     record::{
         internal::{AnyEntry, AnyRecord},
         local_start::LocalStart,
@@ -9,6 +10,7 @@ pub use crate::{
         envelope::Envelope,
         report::{CheckDetails, Server, SharedCause},
         service_status::ServiceStatus,
+        shared_change::{EditId, Packages},
     },
 };
 

@@ -36,3 +36,6 @@ mod trace;
 pub mod trial;
 pub mod user_files;
 mod world;
+
+#[doc(hidden)]
+pub use run::narrate;

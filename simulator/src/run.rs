@@ -52,3 +52,10 @@ pub(crate) fn run(scenario: &Scenario, seed: u64, keep_trace: bool) -> Run {
         trace: world.trace.into_lines(),
     }
 }
+
+/// Plays the text of a scenario, and returns what has happened as sentences. For the demo.
+pub fn narrate(text: &str) -> Result<Vec<String>, String> {
+    let scenario = crate::scenario::parse::parse("demo".to_owned(), "demo".to_owned(), text);
+    let Run { failure, summary_lines, .. } = run(&scenario.map_err(|it| it.to_string())?, 0, false);
+    failure.map_or(Ok(summary_lines), |it| Err(format!("{}: {}", it.rule, it.what)))
+}

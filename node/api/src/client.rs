@@ -2,6 +2,7 @@
 
 use crate::{
     exit_code::Exit,
+    host_requests::HostRequest,
     requests::{Answer, Failure, Request},
     server::REQUEST_BYTES_MAX,
     socket_path::Place,
@@ -17,6 +18,15 @@ use std::{
 
 /// Sends a request to the agent of a data directory.
 pub fn call(data: &Path, request: &Request) -> Answer {
+    send(data, request, request.patience())
+}
+
+#[doc(hidden)]
+pub fn call_host(data: &Path, request: &HostRequest) -> Answer {
+    send(data, request, request.patience())
+}
+
+fn send(data: &Path, request: &impl serde::Serialize, patience: Duration) -> Answer {
     let bytes = serde_json::to_vec(request)
         .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     if bytes.len() > REQUEST_BYTES_MAX {
@@ -26,10 +36,10 @@ pub fn call(data: &Path, request: &Request) -> Answer {
     let socket = data_dir::control_path(data);
     let stream = Place::of(&socket).and_then(|place| UnixStream::connect(place.path()));
     let mut stream = stream.map_err(|error| unreachable_daemon(data, &error))?;
-    let reply = exchange(&mut stream, &bytes, request.patience()).map_err(|error| {
+    let reply = exchange(&mut stream, &bytes, patience).map_err(|error| {
         let late = [io::ErrorKind::WouldBlock, io::ErrorKind::TimedOut].contains(&error.kind());
         Failure::unavailable(if late {
-            let seconds = request.patience().as_secs();
+            let seconds = patience.as_secs();
             format!("the agent did not answer within {seconds} s: look at its log")
         } else {
             format!("the agent went away before it answered: {error}")

@@ -3,8 +3,15 @@
 //! Add variants only at the end, each with one struct of numbered fields.
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
-use node_host::{changes::Diagnosis, survey::Survey};
+use node_host::{
+    changes::{
+        Diagnosis,
+        comparison::{Digests, LineDigest},
+    },
+    survey::Survey,
+};
 use protocol::{
+    agent::leader::update_turns::{Turn, TurnRequest},
     document::template::Facts,
     internal::{AnyEntry, Envelope},
     ledger::incident::NotificationKind,
@@ -35,6 +42,28 @@ pub enum NewRequest {
     Diagnose(DiagnoseRequest),
     /// Says that an invitation is open at the caller. A host whose address is in `web_url` then serves phones.
     Inviting(InvitingRequest),
+    /// Asks a healthy host about the settings of its services.
+    Compare(CompareRequest),
+    /// Asks the leader whether an automatic update may begin, or says how it has ended.
+    TakeTurn(TurnRequest),
+}
+
+numbered! {
+    pub struct CompareRequest {
+        /// A check that passes on the host that is asked, and the services that it involves at the caller.
+        1 => check: Option<Name>, since since::SHARED_CHANGES;
+        2 => services: Vec<String>, since since::SHARED_CHANGES;
+        3 => key: u64, since since::SHARED_CHANGES;
+        /// The lines to send. Without any, the answer has the digests of all.
+        4 => wanted: Vec<LineDigest>, since since::SHARED_CHANGES;
+    }
+}
+
+numbered! {
+    pub struct CompareResponse {
+        1 => digests: Digests, since since::SHARED_CHANGES;
+        2 => lines: std::collections::BTreeMap<LineDigest, String>, since since::SHARED_CHANGES;
+    }
 }
 
 numbered! {
@@ -89,6 +118,8 @@ numbered! {
 numbered! {
     pub struct ConnectRequest {
         1 => port: u16, since since::SERVICES;
+        /// A new connection to the caller's agent is enough.
+        2 => tries_agent: bool, since since::SHARED_CHANGES;
     }
 }
 
@@ -109,6 +140,8 @@ pub enum NewResponse {
     Survey(Survey),
     Deliver(DeliverResponse),
     Diagnose(Diagnosis),
+    Compare(CompareResponse),
+    Turn(Turn),
 }
 
 /// Refuses a new request that some host of a mesh with this format could not read.
@@ -124,7 +157,9 @@ pub fn check_format(request: &AnyRequest, format: Format) -> Result<(), Refusal>
             | NewRequest::Survey(_)
             | NewRequest::Deliver(_)
             | NewRequest::Diagnose(_)
-            | NewRequest::Inviting(_),
+            | NewRequest::Inviting(_)
+            | NewRequest::Compare(_)
+            | NewRequest::TakeTurn(_),
         ) => Ok(()),
     }
 }

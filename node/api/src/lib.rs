@@ -17,6 +17,8 @@ mod failures;
 pub mod finding;
 pub mod forward_error;
 #[doc(hidden)]
+pub mod host_requests;
+#[doc(hidden)]
 pub mod internal;
 pub mod job_socket;
 pub mod peer_messages;

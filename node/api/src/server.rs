@@ -7,10 +7,12 @@
 use crate::{
     access::{Listed, Who},
     exit_code::Exit,
+    host_requests::HostRequest,
     requests::{Answer, Failure, Request},
     socket_path::Place,
 };
 use async_trait::async_trait;
+use protocol::internal::Envelope;
 use serde_json::Value;
 use std::{
     io,
@@ -52,6 +54,11 @@ const MODE: u32 = 0o660;
 #[async_trait]
 pub trait Service: Send + Sync + 'static {
     async fn call(&self, request: Request) -> Result<Value, Failure>;
+
+    #[doc(hidden)]
+    async fn call_host(&self, _request: HostRequest) -> Result<Value, Failure> {
+        Err(Failure::unavailable("only an agent answers this request"))
+    }
 
     /// Reports a caller that may not use the socket.
     fn rejected(&self, _caller: &str, _reason: &str) {}
@@ -149,7 +156,10 @@ async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: 
             share.connections.try_acquire().map_err(|_full| reject(Exit::Unavailable, busy))?,
         );
         let request = read(&mut stream, share, &mut permits).await?;
-        let call = request.call();
+        let call = match &request {
+            Envelope::Released(request) => request.call(),
+            Envelope::New(request) => request.call(),
+        };
         // The handler verifies the signatures of operators.
         if call.who != class && !matches!(call.who, Who::Group | Who::Operator(_)) {
             return Err(reject(
@@ -157,6 +167,10 @@ async fn attend(mut stream: UnixStream, service: &dyn Service, [owners, group]: 
                 &format!("{}: use sudo", call.denial("this user")),
             ));
         }
+        let request = match request {
+            Envelope::Released(request) => request,
+            Envelope::New(request) => return service.call_host(request).await,
+        };
         // An upgrade mostly waits for other hosts. It must neither wait for a turn, nor take those of people.
         let is_upgrade = matches!(request, Request::Upgrade { .. });
         let _turn = if is_upgrade { None } else { Some(share.calls.acquire().await) };
@@ -179,7 +193,7 @@ async fn read<'a>(
     stream: &mut UnixStream,
     share: &'a Share,
     permits: &mut Vec<SemaphorePermit<'a>>,
-) -> Result<Request, Failure> {
+) -> Result<Envelope<Request, HostRequest>, Failure> {
     let mut bytes = Vec::new();
     let limit = u64::try_from(REQUEST_BYTES_MAX).unwrap_or(u64::MAX).saturating_add(1);
     let reading = async {
@@ -196,7 +210,7 @@ async fn read<'a>(
             let message = format!("the request is larger than {REQUEST_BYTES_MAX} bytes");
             Err(Failure::new(Exit::Failed, message))
         }
-        Ok(Ok(_)) => serde_json::from_slice(&bytes).map_err(|error| {
+        Ok(Ok(_)) => parse(&bytes).map_err(|error| {
             let message = format!(
                 "the agent doesn't understand this request: this command may be of another version ({error})"
             );
@@ -208,6 +222,11 @@ async fn read<'a>(
             Err(Failure::new(Exit::Failed, message))
         }
     }
+}
+
+fn parse(bytes: &[u8]) -> serde_json::Result<Envelope<Request, HostRequest>> {
+    let new = serde_json::from_slice(bytes).map(Envelope::New);
+    new.or_else(|_other| serde_json::from_slice(bytes).map(Envelope::Released))
 }
 
 async fn write(stream: &mut UnixStream, answer: Answer) -> io::Result<()> {

@@ -124,6 +124,8 @@ pub(crate) struct CheckParts {
     pub(crate) models: SharedModels,
     /// Checks take turns to start their processes.
     pub(crate) starts: tokio::sync::Mutex<()>,
+    /// The marker of the latest automatic update, and whether it may begin.
+    pub(crate) update: Mutex<Option<(PathBuf, node_api::host_requests::TurnView)>>,
     pub(crate) investigated: crate::changes::state::Investigated,
     pub(crate) discovery: Arc<crate::checks::discovery::State>,
 }

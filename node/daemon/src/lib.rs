@@ -21,6 +21,7 @@ mod control;
 mod diagnosis;
 mod effects;
 mod event_loop;
+mod guards;
 mod history;
 mod intake;
 mod kafka;

@@ -47,6 +47,8 @@ pub mod internal {
     };
 }
 pub mod inventory;
+#[doc(hidden)]
+pub mod lockout;
 mod managers;
 mod name_resolver;
 pub mod notifiers;

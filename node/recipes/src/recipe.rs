@@ -27,8 +27,8 @@ macro_rules! shipped {
 
 pub(crate) const SHIPPED: &[(&str, &str)] = shipped![
     "agent" "apache" "applications" "caddy" "certificate" "chrony" "containers" "cron" "disks" "drive" "failed-units"
-    "haproxy" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "programs" "rabbitmq"
-    "redis" "rolling" "sites" "sshd" "timer" "timesyncd" "work"
+    "haproxy" "lockout" "mariadb" "memcached" "memory" "nginx" "php-fpm" "postfix" "postgresql" "programs" "rabbitmq"
+    "redis" "rolling" "sites" "sshd" "timer" "timesyncd" "updates" "work"
 ];
 
 /// Leaves room for an instance within the names of documents and labels.
@@ -230,6 +230,14 @@ impl Recipe {
     #[doc(hidden)]
     pub const fn fits_format(&self, format: u32) -> bool {
         self.rule.format <= format
+    }
+
+    /// Whether it acts without a runbook.
+    #[doc(hidden)]
+    pub fn is_guard(&self) -> bool {
+        let tables = self.example().text.parse::<toml::Table>().unwrap_or_default();
+        let checks = tables.get("check").and_then(toml::Value::as_array);
+        checks.is_some_and(|all| all.iter().any(|it| it.get("guard").is_some()))
     }
 
     pub(crate) fn per_host(&self) -> Self {

@@ -9,7 +9,10 @@ use super::{
 };
 use node_api::{
     Exit, Failure,
-    views::{cause::CauseView, envelope::SCHEMA},
+    views::{
+        cause::{CauseView, SharedUndoView},
+        envelope::SCHEMA,
+    },
 };
 use node_host::changes::{
     Store,
@@ -92,9 +95,20 @@ pub(super) fn cause(id: IncidentId, cause: &CauseView) -> String {
         }
         shown += &table::indented(&difference.lines.join("\n"), "  ");
     }
+    let shared = cause.shared.as_ref().filter(|it| it.hosts.len() > 1);
+    if let Some(SharedUndoView { incident, change, hosts, .. }) = shared {
+        let hosts = table::wrapped(&hosts.join(", "), "The same change has broken: ", "  ");
+        shown += &format!(
+            "\n{hosts}To undo it on all of them: hearten approve {incident} --change {}",
+            table::one_line(change)
+        );
+    }
     if let Some(change) = &cause.change {
-        shown +=
-            &format!("\nTo undo it: hearten approve {id} --change {}\n", table::one_line(change));
+        let place = if shared.is_some() { " only here" } else { "" };
+        shown += &format!(
+            "\nTo undo it{place}: hearten approve {id} --change {}\n",
+            table::one_line(change)
+        );
     }
     shown + "\n"
 }

@@ -66,6 +66,8 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, format, .. } =
         session.ask_for(Query::Mesh)?;
     recipes.retain(|recipe| recipe.fits_format(format));
+    // A guard has no runbook that could stay in the shadow.
+    recipes.retain(|recipe| !(shadow && recipe.is_guard()));
     if has_mesh_wide_recipes {
         recipes.iter_mut().for_each(Recipe::make_mesh_wide);
     }
@@ -111,6 +113,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     if is_sample && plan.sources.iter().any(|it| it.file.starts_with("discovered/hosts/")) {
         plan.advice.push("Documents for each host cover only the hosts that were asked. In a mesh of this size, write a check with `each` instead.".to_owned());
     }
+    plan.advice.extend(guard_advice(&recipes, &plan, &existing, members));
     let versions = new_versions(&recipes, &existing.documents);
     let unedited = versions.iter().filter(|one| !one.is_edited);
     plan.sources.extend(unedited.map(|one| one.proposed.clone()));
@@ -147,6 +150,21 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         format::message(&table::wrapped(&note, "", "  "));
     }
     Ok(())
+}
+
+/// Says what the new guards do, and offers the one that is only signed on request.
+fn guard_advice(recipes: &[Recipe], plan: &Plan, existing: &Existing, hosts: usize) -> Vec<String> {
+    let lines = recipes.iter().filter(|it| it.is_guard()).filter_map(|recipe| {
+        let (name, summary) = (&recipe.name, recipe.summary());
+        let is_known =
+            existing.documents.keys().chain(&existing.removed).any(|it| it.name.as_str() == name);
+        if plan.services.iter().any(|it| it.name == *name) {
+            Some(format!("{name}: {summary}."))
+        } else {
+            (!is_known && hosts > 1).then(|| format!("Add --with {name}, and {summary}."))
+        }
+    });
+    lines.collect()
 }
 
 pub(super) fn existing(session: &Session) -> Result<Existing, Failure> {

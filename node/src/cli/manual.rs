@@ -24,6 +24,8 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/services.md"
     "guides/applications.md"
     "guides/changes.md"
+    "guides/bad-changes.md"
+    "guides/lockouts.md"
     "guides/troubleshooting.md"
     "guides/migrating.md"
     "guides/checks.md"

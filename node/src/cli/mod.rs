@@ -33,6 +33,7 @@ mod export;
 mod failures;
 mod follow;
 mod format;
+mod holds;
 mod host_changes;
 mod host_choice;
 mod hosts;
@@ -69,6 +70,7 @@ mod runbooks;
 mod secrets;
 mod service;
 mod session;
+mod settling;
 mod setup;
 mod signing;
 mod status;
@@ -78,6 +80,7 @@ mod streams;
 mod tests;
 mod top;
 mod track_record;
+mod update_hooks;
 mod upgrade;
 mod valid_documents;
 mod voters;
@@ -91,7 +94,7 @@ use arguments::{
     HostCommand, IncidentCommand, JobCommand, MaintenanceCommand, OperatorCommand, RunbookCommand,
     StreamCommand, TokenCommand,
     later::{Later, LaterUpOptions},
-    later_commands::{self, LaterCommand},
+    later_commands::{self, HoldCommand, LaterCommand},
 };
 use clap::FromArgMatches;
 use failures::failure;
@@ -171,6 +174,13 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
         LaterCommand::Watch(options) => watch::run(&session()?, options),
         LaterCommand::Export(options) => export::run(&session()?, &options.folder),
         LaterCommand::AddPower(options) => power::add(&session()?, options),
+        LaterCommand::Hold(HoldCommand::Hook { stage }) => update_hooks::run(&data_dir, stage),
+        LaterCommand::Hold(HoldCommand::List { here, shown }) => {
+            holds::list(&session()?, here, shown)
+        }
+        LaterCommand::Hold(HoldCommand::Lift { package, key }) => {
+            holds::lift(&session()?, &package, key)
+        }
         LaterCommand::Changes(options) => changes::run(&data_dir, &options),
     }
 }

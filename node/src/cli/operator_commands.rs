@@ -184,22 +184,32 @@ pub(super) fn approval(row: &IncidentRow, reason: String) -> Result<(String, Act
 }
 
 /// Adds the change to the reason of an approval. An undo is only approved for the difference that the person has seen.
+/// Also returns the hosts, if it is the change that several share.
 fn naming_change(
     session: &Session,
     row: &IncidentRow,
     given: Option<String>,
     reason: String,
-) -> Result<String, Failure> {
+) -> Result<(String, Vec<String>), Failure> {
     let (id, asked) = (row.id, row.next.as_ref().filter(|next| next.approve_until.is_some()));
     let refused =
         |why: String| Err(Failure::new(Exit::Conflict, format!("nothing was approved: {why}")));
     if !asked.is_some_and(|next| next.undoes) {
-        let other = format!("{id} does not ask for an undo; see `hearten incident explain {id}`");
-        return if given.is_some() { refused(other) } else { Ok(reason) };
+        let other = format!(
+            "{id} does not ask for an undo; see `hearten incident explain {id}`, or `hearten incident list` for other hosts"
+        );
+        return if given.is_some() { refused(other) } else { Ok((reason, Vec::new())) };
     }
     let ExplanationView { cause, .. } = session.ask_for(Query::Explain { id })?;
+    if let Some(shared) = cause.as_ref().and_then(|it| it.shared.clone())
+        && Some(&shared.change) == given.as_ref()
+    {
+        return Ok((with_change(&shared.change, &reason), shared.hosts_so_far));
+    }
     match (cause.as_ref().and_then(|cause| Some((cause, cause.change.as_ref()?))), given) {
-        (Some((_, current)), Some(given)) if *current == given => Ok(with_change(&given, &reason)),
+        (Some((_, current)), Some(given)) if *current == given => {
+            Ok((with_change(&given, &reason), Vec::new()))
+        }
         (Some((cause, _)), given) => {
             let why = if given.is_some() {
                 "that is not the present difference"
@@ -228,15 +238,22 @@ pub(super) fn approve(
 ) -> Result<(), Failure> {
     let row: IncidentRow = session.ask_for(Query::Incident { id })?;
     let given = session.later.options::<LaterApproveOptions>().change;
-    let (step, action) =
-        approval(&row, naming_change(session, &row, given, reason.unwrap_or_default())?)?;
+    let (reason, hosts) = naming_change(session, &row, given, reason.unwrap_or_default())?;
+    let (step, action) = approval(&row, reason)?;
     if let Some(other) =
         expected.filter(|name| row.next.as_ref().is_none_or(|next| next.step != *name))
     {
         let message = format!("nothing was approved: {id} waits for {step}, not for \"{other}\"");
         return Err(Failure::new(Exit::Conflict, message));
     }
-    let output = format!("{id} is approved: {step} starts as soon as all rules permit it");
+    let output = if hosts.len() > 1 {
+        let hosts = protocol::trigger::description::shortened(hosts.into_iter());
+        format!(
+            "the undo is approved for {hosts}: one host goes first, and the others follow if that has helped"
+        )
+    } else {
+        format!("{id} is approved: {step} starts as soon as all rules permit it")
+    };
     session.order_and_say(key, action, &output)
 }
 

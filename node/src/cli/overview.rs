@@ -9,7 +9,7 @@ const TASKS: [(&str, &str); 12] = [
     ("See the state", "status top changes doctor stats audit debug"),
     ("Write documents", "apply review document test drill simulate schema"),
     ("Watch services", "check job alert stream notifier"),
-    ("Handle incidents", "incident explain runbook approve deny"),
+    ("Handle incidents", "incident explain runbook approve deny hold"),
     ("Hold repairs", "maintenance pause unpause freeze unfreeze"),
     ("Manage access", "operator connect secret certificate"),
     ("Keep the mesh", "backup restore recover upgrade migrate"),

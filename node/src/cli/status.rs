@@ -1,7 +1,7 @@
 //! `hearten status`: shows a headline and the hosts, or one line for a monitoring system.
 
 use super::{
-    arguments::StatusOptions,
+    arguments::{StatusOptions, later::LaterStatusOptions},
     format::{self, Color, table},
     hosts,
     session::Session,
@@ -16,6 +16,9 @@ use node_api::{
 pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, Failure> {
     if options.check {
         return check(session);
+    }
+    if let LaterStatusOptions { wait: Some(lasts), timeout, except } = session.later.options() {
+        return super::settling::wait(session, (lasts, timeout), &except, options.shown);
     }
     let answer = session.ask(Query::Status)?;
     let full: FullStatus = read(&answer)?;

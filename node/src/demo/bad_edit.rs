@@ -42,6 +42,20 @@ pub(super) fn tell(stage: &Stage, teller: &Narrator) -> anyhow::Result<()> {
     teller.say("the file is restored, the edit is kept, and the shop answers again")
 }
 
+/// The same on three hosts.
+pub(super) fn tell_of_rollout(teller: &Narrator) -> anyhow::Result<()> {
+    teller.line("\nA deploy brings such an edit to three hosts.")?;
+    teller.say("the simulator plays this with the agent's own decisions, in virtual time")?;
+    let lines = simulator::narrate(include_str!("../../../scenarios/bad-edit-on-three-hosts.toml"));
+    let is_shown = |line: &&String| {
+        [" breaks ", "one message", "approves", "works again"].iter().any(|it| line.contains(it))
+    };
+    for line in lines.map_err(anyhow::Error::msg)?.iter().filter(is_shown) {
+        teller.indented("", line.trim_start())?;
+    }
+    teller.say("one message, one approval, and one host has tried the undo first")
+}
+
 fn start(stage: &Stage, file: &Path) -> anyhow::Result<Child> {
     let (text, mut shop) = (fs::read_to_string(file)?, Command::new(&stage.program));
     shop.args(["demo-service", "--listen", text.trim_start_matches("listen ").trim()]);

@@ -15,6 +15,7 @@ pub(super) fn tell(stage: &mut Stage, teller: &Narrator) -> anyhow::Result<()> {
     gather(stage, teller)?;
     heal_a_service(stage, teller)?;
     bad_edit::tell(stage, teller)?;
+    bad_edit::tell_of_rollout(teller)?;
     help_a_neighbor(stage, teller)?;
     outlive_the_leader(stage, teller)?;
     teller.line("\nThe incident log:\n")?;

@@ -48,6 +48,10 @@ pub trait Host {
     fn is_package_of(&self, _package: &str, _service: &Service) -> bool {
         false
     }
+    /// The paths that an installed package has.
+    fn files_of(&self, _package: &str) -> Vec<String> {
+        Vec::new()
+    }
     /// The command that installs this version of a package.
     fn install_command(&self, _package: &str, _version: &str) -> Option<String> {
         None
@@ -71,7 +75,7 @@ pub struct Change {
     pub(crate) added: Vec<String>,
     pub(crate) privacy: Privacy,
     /// The changes of the owner, the mode and the attributes.
-    access: Vec<String>,
+    pub(crate) access: Vec<String>,
     pub author: Option<Author>,
     /// A user has written each of its versions, so the service has written none.
     pub(crate) is_by_hand: bool,

@@ -1,7 +1,11 @@
 //! The cause of a failure, and the way to undo the change that it names.
 
 use crate::version::State;
-use protocol_types::{codec, internal::since, numbered};
+use protocol_types::{
+    codec,
+    internal::{shared_change::EditId, since},
+    numbered,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -18,6 +22,8 @@ numbered! {
         3 => differences: Vec<Difference>, since since::CHANGES;
         /// The digest of the differences that an approval would undo. Empty if there are none.
         4 => change: String, since since::CHANGES;
+        /// The same change as other hosts know it. It is only sent, because release 0.3.0 could not read it from the disk.
+        5 => edit: Option<EditId>, since since::SHARED_CHANGES;
     }
 }
 

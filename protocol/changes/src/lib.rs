@@ -9,14 +9,18 @@
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
 //! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
+//! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
+//! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
 #![doc(hidden)]
 
 mod change;
+pub mod comparison;
 mod credentials;
 mod diagnosis;
 mod events;
 mod history;
+pub mod lockout;
 pub mod log_lines;
 mod naming;
 mod passwords;
@@ -25,6 +29,7 @@ mod ranking;
 mod redaction;
 mod releases;
 mod service;
+mod shared;
 mod statements;
 mod suspects;
 #[cfg(test)]

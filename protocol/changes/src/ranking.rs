@@ -13,7 +13,11 @@ use crate::{
     version::Subject,
 };
 use protocol_documents::redaction::without_passwords;
-use protocol_types::{text::counted, time::Timestamp};
+use protocol_types::{
+    internal::shared_change::{EditId, Packages},
+    text::counted,
+    time::Timestamp,
+};
 use std::{collections::BTreeSet, time::Duration};
 
 /// A check can pass for this long after the fault.
@@ -72,6 +76,10 @@ pub struct Findings {
     pub basis: Basis,
     /// The part of the cause that says what the services wait for and log.
     pub symptoms: String,
+    /// What other hosts with the same change have too.
+    pub edit: Option<EditId>,
+    /// The new versions that have caused the failure.
+    pub packages: Packages,
 }
 
 /// The evidence for the named cause, weakest first.
@@ -152,8 +160,14 @@ impl Failure<'_> {
             hint: hints.join(". "),
             differences: differences.take(CHANGES_MAX).collect(),
             change: Undo::digest(&undo),
+            edit: None,
         };
-        Findings { diagnosis, undo, service: service.map(|one| one.name.clone()), basis, symptoms }
+        let lead = ranked.first().filter(|_| leads);
+        let edit =
+            Undo::edit_of(&undo, &ranked, &passwords).or_else(|| Some(lead?.edit(&passwords)));
+        let (service, packages) =
+            (service.map(|one| one.name.clone()), self.bad_packages(lead, &ranked));
+        Findings { diagnosis, undo, service, basis, symptoms, edit, packages }
     }
 
     /// Describes these services for a client on another host, without their logs. Earlier changes than `since`

@@ -13,7 +13,7 @@ use crate::{
 };
 
 const TITLE_CHARACTERS_MAX: usize = 40;
-const INSTALLS_WITHIN: std::time::Duration = std::time::Duration::from_secs(120);
+pub(crate) const INSTALLS_WITHIN: std::time::Duration = std::time::Duration::from_secs(120);
 
 impl Change {
     /// The folder, if this is another commit of a checkout.

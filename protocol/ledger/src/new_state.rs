@@ -12,10 +12,14 @@ numbered! {
         /// While fewer hosts may vote than before: how many did, and when the latest vote was lost.
         3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
         4 => cut_off: Option<crate::storm_brake::CutOff>, since since::PROTECTION;
+        5 => undo_questions: crate::shared_undos::Questions, since since::SHARED_CHANGES;
     }
 }
 
 numbered! {
     /// The state that each slice contains too. Each change of it is sent to all hosts.
-    pub(crate) struct SharedState {}
+    pub(crate) struct SharedState {
+        /// Oldest first, with those that have ended lately.
+        1 => holds: Vec<crate::package_holds::PackageHold>, since since::SHARED_CHANGES;
+    }
 }

@@ -28,3 +28,7 @@ pub struct EvidenceSummary {
     /// Other peers that have confirmed that they keep a copy.
     pub keepers: Vec<PeerId>,
 }
+
+/// Begins the output of a step that has decided to do nothing.
+#[doc(hidden)]
+pub const DECLINED: &str = "left alone: ";

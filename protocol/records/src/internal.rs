@@ -7,6 +7,7 @@ use protocol_types::{
     internal::{
         envelope::Envelope,
         numbered::{Numbered, is_default},
+        shared_change::{EditId, Packages},
         since,
     },
     numbered,
@@ -20,6 +21,18 @@ numbered! {
     pub struct RecordFields {
         /// `Restarted`: it goes back to the undo that was skipped, and not to the first step.
         1 => is_for_undo: bool, since since::RELEASES;
+        /// `Held`: the change that the question is about.
+        2 => edit: Option<EditId>, since since::SHARED_CHANGES;
+    }
+}
+
+numbered! {
+    /// These versions have caused an incident, so similar hosts leave them out.
+    pub struct BadPackages {
+        1 => incident: u64, since since::SHARED_CHANGES;
+        /// Empty if they have cut off the whole host.
+        2 => service: String, since since::SHARED_CHANGES;
+        3 => packages: Packages, since since::SHARED_CHANGES;
     }
 }
 
@@ -40,6 +53,7 @@ pub enum NewRecord {
     Extended(Box<Record>, RecordFields),
     /// It is about the host that writes it.
     StartedLocally(Box<LocalStart>),
+    PackagesHeld(Box<BadPackages>),
 }
 
 pub type AnyRecord = Envelope<Record, NewRecord>;
@@ -74,7 +88,7 @@ impl AnyEntry {
         match &self.record {
             Envelope::Released(record) => Some(record),
             Envelope::New(NewRecord::Extended(record, _)) => Some(record),
-            Envelope::New(NewRecord::StartedLocally(_)) => None,
+            Envelope::New(NewRecord::StartedLocally(_) | NewRecord::PackagesHeld(_)) => None,
         }
     }
 
@@ -89,6 +103,7 @@ impl AnyEntry {
             Envelope::Released(record) => record.author(),
             Envelope::New(NewRecord::Extended(record, _)) => record.author(),
             Envelope::New(NewRecord::StartedLocally(_)) => Author::Peer(self.by),
+            Envelope::New(NewRecord::PackagesHeld(_)) => Author::Leader,
         }
     }
 
@@ -102,6 +117,7 @@ impl AnyEntry {
             Envelope::Released(_) => return Ok(()),
             Envelope::New(NewRecord::Extended(_, fields)) => fields.since(),
             Envelope::New(NewRecord::StartedLocally(start)) => start.since(),
+            Envelope::New(NewRecord::PackagesHeld(_)) => since::SHARED_CHANGES,
         };
         if format < first.max(since::ENVELOPES) {
             let why = format!("the mesh still uses format {format}: upgrade all hosts first");

@@ -15,6 +15,7 @@ use protocol_types::{
     alert::AlertId,
     codec,
     id::{IncidentId, Name, PeerId},
+    internal::shared_change::EditId,
     operators::{Risk, Scope, Trust},
     time::Timestamp,
 };
@@ -144,6 +145,13 @@ impl Action {
             | Self::AllowRemote { .. }
             | Self::RenameHost { .. } => Risk::Trust,
         }
+    }
+
+    /// The change that it undoes, if it is an approval for several hosts.
+    #[doc(hidden)]
+    pub fn shared_edit(&self) -> Option<EditId> {
+        let Self::ApproveRequest { reason, .. } = self else { return None };
+        EditId::parse(change_in(reason)?)
     }
 
     /// Whether formats 4 and 5 lack it.

@@ -33,6 +33,7 @@ pub mod evidence_replicas;
 pub mod executor;
 pub mod failure_detector;
 mod forwarding;
+mod guards;
 mod notes;
 #[doc(hidden)]
 pub mod protection;

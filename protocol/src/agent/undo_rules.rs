@@ -14,10 +14,11 @@ use crate::{
         operator_command::{Action, change_in},
     },
     types::{
-        id::PeerId,
+        id::{Labels, Name, PeerId},
         internal::since,
         refusal::Refusal,
         time::{Now, Timestamp},
+        verdict::Verdict,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +36,17 @@ impl AgentContext {
         let is_due =
             self.ledger.skipped_undo(incident).is_some() && self.details_of(incident).can_undo;
         let restart = Record::Restarted { incident: incident.id };
-        is_due.then(|| RecordFields { is_for_undo: true }.add_to(restart, self.ledger.format()))
+        is_due.then(|| {
+            RecordFields { is_for_undo: true, edit: None }.add_to(restart, self.ledger.format())
+        })
+    }
+
+    /// Adds its change to a question about an undo.
+    pub(super) fn with_edit(&self, incident: &Incident, record: Record) -> AnyRecord {
+        let asks = matches!(record, Record::Held { refusal: Refusal::AwaitingApproval { .. }, .. })
+            && incident.next_step().is_some_and(|it| it.is_undo() && it.approve.is_some());
+        let edit = asks.then(|| self.details_of(incident).edit).flatten();
+        RecordFields { is_for_undo: false, edit }.add_to(record, self.ledger.format())
     }
 
     /// Skips a step that the host knows to be useless, so that no one is asked for it.
@@ -93,10 +104,25 @@ impl Agent {
         };
         let none = BTreeMap::new();
         let browsers = if rule.command_line { &none } else { &context.browsers };
-        let is_valid = (*id, *step, host.as_str())
-            == (incident.id, place, context.info.name.as_str())
+        let is_own =
+            (*id, *step, host.as_str()) == (incident.id, place, context.info.name.as_str());
+        let is_valid = (is_own || context.is_shared_approval(incident, place, signed))
             && signed.has_approvers(&context.trust, browsers);
         change_in(reason).filter(|_| is_valid).map(str::to_owned)
+    }
+
+    /// A host to compare with: it is up, and its service passes this check.
+    pub fn healthy_peer(&self, check: &Name) -> Option<PeerId> {
+        let (view, labels) = (self.view(), self.context.labels());
+        let healthy = self.ledger().roster().running().filter(|(peer, _)| {
+            *peer != self.info().id
+                && view.is_alive(*peer) != Some(false)
+                && view.check(*peer, check).is_some_and(|it| it.verdict == Verdict::Pass)
+                && !view.details(*peer, check).is_absent
+        });
+        let likeness =
+            |other: &Labels| other.iter().filter(|(key, it)| labels.get(*key) == Some(it)).count();
+        healthy.max_by_key(|(_, member)| likeness(&member.labels)).map(|(peer, _)| peer)
     }
 
     /// Whether the host of this incident may know its cause: it is about a service or a disk, and that host is up.

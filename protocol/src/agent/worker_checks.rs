@@ -11,7 +11,7 @@ use crate::{
         incident::{Attempt, Incident},
     },
     record::operator_command::{Action, SignedOrder},
-    types::{document_key::DocumentKind, outcome::Part, refusal::Refusal},
+    types::{document_key::DocumentKind, operators::Scope, outcome::Part, refusal::Refusal},
 };
 use std::collections::BTreeMap;
 
@@ -53,6 +53,23 @@ impl AgentContext {
         })
     }
 
+    /// Whether an approval for several hosts may be meant for this step. The undo then compares its own change.
+    pub(super) fn is_shared_approval(
+        &self,
+        incident: &Incident,
+        step: u32,
+        signed: &SignedOrder,
+    ) -> bool {
+        let is_by_browser = self.browsers.values().any(|key| *key == signed.signature.key);
+        signed.order.action.shared_edit().is_some()
+            && incident.peer == self.info.id
+            && incident.step(step).is_some_and(|it| it.is_undo())
+            && incident.opened_at <= signed.order.expires
+            && (is_by_browser
+                || signed.valid_signatures(&self.trust, &Scope(self.labels()))
+                    >= self.trust.thresholds.actions)
+    }
+
     /// Checks the signatures of the approval, if the step needs one.
     pub(super) fn check_approval(
         &self,
@@ -85,7 +102,8 @@ impl AgentContext {
         if incident
             .approved
             .values()
-            .any(|one| is_for_this(one) && one.has_approvers(&self.trust, browsers))
+            .filter(|one| is_for_this(one) || self.is_shared_approval(incident, attempt.step, one))
+            .any(|one| one.has_approvers(&self.trust, browsers))
         {
             return Ok(());
         }

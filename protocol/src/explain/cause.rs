@@ -9,7 +9,7 @@ use crate::{
 
 /// The output of a step of `hearten repair` begins like this if it has changed nothing.
 #[doc(hidden)]
-pub const DECLINED: &str = "left alone: ";
+pub const DECLINED: &str = crate::record::attempt_report::DECLINED;
 
 /// A second line may follow that quotes the log of the service.
 #[doc(hidden)]

@@ -91,6 +91,7 @@ mod rollback;
 mod rollouts;
 mod server_checks;
 mod service_hours;
+mod shared_changes;
 mod slices;
 mod specs;
 mod statistics;

@@ -25,12 +25,15 @@ mod limits;
 mod live_host_not_fenced;
 mod liveness;
 mod local_starts;
+mod lockout_first;
 mod no_quorum;
 mod notices;
 mod notified_in_time;
 pub mod observation;
+mod package_holds;
 mod problem;
 mod quorum;
+mod shared_undos;
 mod stale_terms;
 mod stop_not_undone;
 mod storm_brake;
@@ -86,6 +89,9 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(equal_slices::EqualSlices),
         Box::new(stop_not_undone::StopNotUndone),
         Box::new(local_starts::LocalStarts::default()),
+        Box::new(shared_undos::SharedUndos),
+        Box::new(package_holds::PackageHolds::default()),
+        Box::new(lockout_first::LockoutFirst),
     ]
 }
 

@@ -114,6 +114,8 @@ pub(crate) struct Event {
     /// The verdict of the broken check. Default: `fail`.
     #[serde(default, deserialize_with = "verdict")]
     pub(super) says: Option<Verdict>,
+    /// The edit or the package that breaks a service.
+    pub(super) change: Option<Name>,
     pub(super) labels: Option<Labels>,
     pub(super) job: Option<String>,
     pub(super) stream: Option<Name>,
@@ -132,6 +134,8 @@ pub(crate) struct Event {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum EventAction {
     Break,
+    BadEdit,
+    BadPackage,
     StopService,
     Mend,
     Flap,

@@ -174,6 +174,8 @@ pub(crate) enum ScenarioAction {
 pub(crate) enum HostAction {
     /// Breaks the service of a check. From now on, the check returns this verdict.
     Break(Name, Verdict),
+    /// A change makes this check fail, and its host offers an undo.
+    BadChange(Name, BadChange),
     /// The service of a check gets this state, for example because an admin stops it.
     SetStatus(Name, protocol::internal::ServiceStatus),
     Mend(Name),
@@ -210,6 +212,13 @@ pub(crate) enum HostAction {
     Answer(bool),
     /// The host writes its own documents to the log, without an operator's signature.
     Forge,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct BadChange {
+    pub(crate) name: Name,
+    /// A host that obeys a hold of it stays well.
+    pub(crate) is_package: bool,
 }
 
 impl ScenarioAction {

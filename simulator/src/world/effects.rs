@@ -70,6 +70,9 @@ impl World<'_> {
                 self.take_evidence(daemon, *incident, items);
             }
             Output::Notify { message, .. } => {
+                if !message.others.is_empty() {
+                    self.tell("", &format!("one message: {}", message.title));
+                }
                 let delay = self.random.millis(20, 200);
                 let others = message.others.iter().map(|other| (other.incident, other.notice));
                 for (incident, notice) in others.chain([(message.incident, message.notice)]) {

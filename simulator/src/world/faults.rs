@@ -119,6 +119,9 @@ impl World<'_> {
                 self.break_service((peer, check.clone()), *says);
                 self.note(peer, &format!("{check} breaks"));
             }
+            HostAction::BadChange(check, change) => {
+                self.make_bad_change((peer, check.clone()), change)
+            }
             HostAction::SetStatus(check, status) => {
                 self.set_status((peer, check.clone()), *status);
                 self.note(peer, &format!("the service of {check} is {}", status.as_str()));
@@ -387,9 +390,14 @@ impl World<'_> {
         let open = self.raft.truth.open_incidents().filter(waits);
         let ids: Vec<_> = open.map(|incident| incident.id).collect();
         for incident in ids {
-            let reason = REASON.to_owned();
+            let (reason, ledger) = (REASON.to_owned(), &self.raft.truth);
+            if let Some(shared) = ledger.undo_up_to(incident, ledger.last_at()).filter(|_| yes) {
+                let hosts =
+                    Vec::from_iter(shared.incidents().map(|it| ledger.roster().name(it.peer)));
+                self.tell("", &format!("an operator approves the undo for {}", hosts.join(", ")));
+            }
             self.order(match yes {
-                true => Action::Approve { incident },
+                true => self.approval_of_undo(incident).unwrap_or(Action::Approve { incident }),
                 false => Action::Deny { incident, reason },
             });
         }

@@ -1,11 +1,15 @@
 //! Simulated services. They break, and need time to start after a repair or a boot.
 
 use super::state::World;
-use crate::invariants::AttemptKey;
+use crate::{invariants::AttemptKey, scenario::BadChange};
 use protocol::types::{
-    id::{Name, PeerId},
+    id::{IncidentId, Name, PeerId},
     internal::{report::CheckDetails, service_status::ServiceStatus},
     verdict::Verdict,
+};
+use protocol::{
+    internal::EditId,
+    record::operator_command::{Action, with_change},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,6 +19,8 @@ pub(super) struct Services {
     pub(super) repaired: BTreeMap<(PeerId, Name), (AttemptKey, Duration)>,
     /// The state of each broken service that has been given one, and since when.
     statuses: BTreeMap<(PeerId, Name), (ServiceStatus, Duration)>,
+    /// The change that has broken each service.
+    changes: BTreeMap<(PeerId, Name), BadChange>,
     /// When each host was last powered on.
     pub(super) booted: BTreeMap<PeerId, Duration>,
 }
@@ -32,6 +38,7 @@ impl World<'_> {
     pub(super) fn break_service(&mut self, service: (PeerId, Name), verdict: Verdict) {
         self.services.repaired.remove(&service);
         self.services.statuses.remove(&service);
+        self.services.changes.remove(&service);
         self.broken.insert(service, verdict);
     }
 
@@ -45,6 +52,37 @@ impl World<'_> {
         let knows = check.is_some_and(|check| check.service.is_some());
         self.break_service(service.clone(), if knows { status.verdict() } else { Verdict::Fail });
         self.services.statuses.insert(service, (status, self.time));
+    }
+
+    pub(super) fn make_bad_change(&mut self, service: (PeerId, Name), change: &BadChange) {
+        let (peer, name) = (service.0, &change.name);
+        let host = &self.hosts[&peer];
+        let holds = host
+            .process
+            .as_ref()
+            .map(|it| it.agent.own_holds(host.now(self.time)))
+            .unwrap_or_default();
+        if change.is_package && holds.iter().any(|it| it.packages.contains_key(name.as_str())) {
+            return self.note(peer, &format!("the package {name} is left out"));
+        }
+        self.note(peer, &format!("{name} breaks {}", service.1));
+        self.set_status(service.clone(), ServiceStatus::AnswersWrongly);
+        self.services.changes.insert(service, change.clone());
+    }
+
+    /// The approval that the message about this incident prints.
+    pub(super) fn approval_of_undo(&self, id: IncidentId) -> Option<Action> {
+        let ledger = &self.raft.truth;
+        let (incident, (_, edit)) = (ledger.incidents().get(&id)?, ledger.undo_question(id)?);
+        let asked = incident.asked.filter(|_| incident.asks_for_undo())?;
+        Some(Action::ApproveRequest {
+            incident: id,
+            runbook: incident.plan.as_ref()?.name.clone(),
+            host: ledger.roster().name(incident.peer),
+            step: asked.step,
+            until: asked.until,
+            reason: with_change(&edit.to_string(), ""),
+        })
     }
 
     pub(super) fn given_status(
@@ -61,7 +99,14 @@ impl World<'_> {
             (None, Verdict::Fail) => ServiceStatus::Crashed,
             (None, Verdict::Pass | Verdict::Warn | Verdict::Unknown) => ServiceStatus::Serving,
         };
+        let change =
+            self.services.changes.get(service).filter(|_| self.broken.contains_key(service));
+        let package =
+            change.filter(|it| it.is_package).map(|it| (it.name.to_string(), "2".to_owned()));
         CheckDetails {
+            can_undo: change.is_some(),
+            edit: change.map(|it| EditId::of(&it.name)),
+            packages: package.into_iter().collect(),
             is_starting: status == ServiceStatus::Starting,
             status: Some(status),
             service: name.to_owned(),

@@ -9,6 +9,7 @@ use node::{
     net::StreamKind,
 };
 use node_api::{
+    host_requests::HostRequest,
     internal::{AnyRequest, NewRequest},
     remote::RemoteClient,
 };
@@ -152,14 +153,20 @@ fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
     open(host.data.clone(), 0o755)?;
     open(host.data.join("control.sock"), 0o666)?;
     for call in table::of(Interface::Control) {
-        let request = request(call, host, &SigningKey::from_bytes(&[9; 32]))?;
+        let released = host_request(call)
+            .is_none()
+            .then(|| request(call, host, &SigningKey::from_bytes(&[9; 32])))
+            .transpose()?;
+        let ask = || match host_request(call) {
+            Some(request) => Ok(node_api::client::call_host(&host.data, &request)),
+            None => released.as_ref().map(|it| control::call(&host.data, it)).context(call.name),
+        };
         for (caller, user, group, may) in [
             ("root", 0, 0, true),
             ("a user in the group", NOBODY, 0, call.who != Who::Owner),
             ("a user outside the group", NOBODY, NOBODY, false),
         ] {
-            let answer =
-                format!("{:?}", run_as(user, group, || Ok(control::call(&host.data, &request)))?);
+            let answer = format!("{:?}", run_as(user, group, ask)?);
             ensure!(!answer.contains("doesn't understand"), "{call:?}: {answer}");
             matrix.compare(
                 call,
@@ -241,7 +248,7 @@ fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
             "disabled" => drop(host.ok(&["operator", "remote", &name, "--off"])?),
             _ => {}
         }
-        for call in table::of(Interface::Remote) {
+        for call in table::of(Interface::Remote).filter(|it| host_request(it).is_none()) {
             let answer = match client.call(&request(call, host, &key)?) {
                 Err(failure) if failure.exit_code == Exit::NotAllowed => Err(failure.message),
                 other => Ok(format!("{other:?}")),
@@ -252,6 +259,17 @@ fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
     }
     ensure!(host.ok(&["audit"])?.contains("the-viewer has the role viewer"));
     matrix.finish()
+}
+
+/// A remote call has no form for these.
+fn host_request(call: &Call) -> Option<HostRequest> {
+    let (lasts, timeout, except) = Default::default();
+    let all = [
+        HostRequest::OwnHolds,
+        HostRequest::UpdateTurn { marker: "/".into() },
+        HostRequest::Settle { lasts, timeout, except },
+    ];
+    all.into_iter().find(|it| it.call().name == call.name)
 }
 
 /// Makes one call over QUIC. Fails if the agent rejects the caller.
@@ -304,6 +322,8 @@ fn agent_accepts_only_the_hosts_in_the_table() -> Result<()> {
                     NewRequest::Deliver(Default::default()),
                     NewRequest::Diagnose(Default::default()),
                     NewRequest::Inviting(Default::default()),
+                    NewRequest::Compare(Default::default()),
+                    NewRequest::TakeTurn(Default::default()),
                 ];
                 let new = new.into_iter().map(AnyRequest::New).find(|one| one.call() == *call);
                 let request = new.or_else(|| variant::<Ask>(call.name).ok().map(AnyRequest::from));

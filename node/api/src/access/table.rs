@@ -11,6 +11,7 @@ use super::rule::{
     },
 };
 use crate::{
+    host_requests::HostRequest,
     internal::{AnyRequest, NewRequest},
     peer_messages::PeerRequest,
     requests::{Query, Request},
@@ -60,6 +61,8 @@ impl Listed for AnyRequest {
             Self::New(NewRequest::Deliver(_)) => ("Deliver", Voter),
             Self::New(NewRequest::Diagnose(_)) => ("Diagnose", Member),
             Self::New(NewRequest::Inviting(_)) => ("Inviting", Member),
+            Self::New(NewRequest::Compare(_)) => ("Compare", Member),
+            Self::New(NewRequest::TakeTurn(_)) => ("TakeTurn", Member),
         };
         Call { interface: Interface::Peer, name, who }
     }
@@ -82,6 +85,10 @@ calls! {
             Operator(Author) => Apply,
             Operator(Admin) => ChangeTrust ChangeOperators Recover,
         }
+        Control: HostRequest {
+            Group => OwnHolds Settle,
+            Owner => UpdateTurn,
+        }
         Order: Action {
             Operator(Approver) => Freeze Unfreeze Close Approve ApproveRequest Deny Acknowledge
                 StartMaintenance EndMaintenance RunRunbook EndAlert RejectProposal PauseRepairs ReadEvidence,
@@ -101,7 +108,7 @@ calls! {
         }
     ]
     NewPeer {
-        Member => Connect Survey Diagnose Inviting,
+        Member => Connect Survey Diagnose Inviting Compare TakeTurn,
         Voter => Deliver,
     }
     Remote {
@@ -113,7 +120,8 @@ calls! {
         Operator(Approver) => Order Propose RunCheckOn TestNotifier PauseJob ReportAlert KeepDrill,
         Operator(Author) => Apply Discover,
         Operator(Admin) => ChangeTrust ChangeOperators Invite InviteEverywhere,
-        NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck,
+        NoOne => Leave RepairAudit Ledger RecoverySurvey Recover Upgrade PauseHost RunCheck
+            OwnHolds Settle UpdateTurn,
     }
     Http {
         Anyone => "GET /" "GET /ping" "GET /livez" "GET /readyz" "GET /style.css" "GET /live.js"

@@ -1,7 +1,11 @@
 //! The cause of an incident, as its host has found it.
 
 use node_host::changes::Diagnosis;
-use protocol::ledger::incident::Incident;
+use protocol::{
+    internal::EditId,
+    ledger::{Ledger, incident::Incident, internal::SharedUndo},
+    types::{id::IncidentId, time::Timestamp},
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -12,6 +16,20 @@ pub struct CauseView {
     pub differences: Vec<DifferenceView>,
     /// The digest for `hearten approve --change`, while the incident asks for an undo.
     pub change: Option<String>,
+    /// The approval that undoes this change on all hosts that ask about it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub shared: Option<SharedUndoView>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct SharedUndoView {
+    pub incident: IncidentId,
+    pub change: String,
+    pub hosts: Vec<String>,
+    /// Those that it covers if it names the explained incident instead.
+    pub hosts_so_far: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +53,34 @@ impl CauseView {
         let shown = diagnosis.differences.into_iter().filter(|it| it.is_undone || change.is_none());
         let differences =
             shown.map(|it| DifferenceView { title: it.title, lines: it.lines }).collect();
-        Some(Self { text, differences, change })
+        Some(Self { text, differences, change, shared: None })
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_other_hosts(
+        self,
+        ledger: &Ledger,
+        incident: &Incident,
+        shown: Option<EditId>,
+        at: Timestamp,
+    ) -> Self {
+        let hosts = |undo: &SharedUndo<'_>| {
+            undo.incidents().map(|it| ledger.roster().name(it.peer)).collect()
+        };
+        let shared = ledger
+            .undo_everywhere(incident.id, shown, at)
+            .filter(|_| self.change.is_some())
+            .map(|all| SharedUndoView {
+                incident: all.last.id,
+                change: all.edit.to_string(),
+                hosts: hosts(&all),
+                hosts_so_far: ledger
+                    .undo_up_to(incident.id, at)
+                    .as_ref()
+                    .map(hosts)
+                    .unwrap_or_default(),
+            });
+        Self { shared, ..self }
     }
 }

@@ -3,6 +3,7 @@
 use super::{
     StatusView,
     discovery::UnwatchedRow,
+    holds::HoldRow,
     old_recipes,
     secrets::MissingSecret,
     service_warnings::{HELD_STARTS, holds_starts},
@@ -73,6 +74,10 @@ pub struct FullStatus {
     #[schemars(skip)]
     #[doc(hidden)]
     pub single_points: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub holds: Vec<HoldRow>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -118,6 +123,7 @@ impl FullStatus {
             lacks_recipes: old_recipes::lacks_new_ones(agent),
             holds_starts: holds_starts(agent.ledger().documents().specs()),
             single_points: agent.context().first_host_warnings(),
+            holds: HoldRow::all(agent.ledger().package_holds(at)),
             services: ServiceRow::all(agent),
         }
     }
@@ -168,6 +174,7 @@ impl FullStatus {
             .chain(self.single_points.iter().cloned())
             .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
             .chain(paused)
+            .chain(self.holds.iter().take(SERVICES_NAMED_MAX).map(HoldRow::sentence))
             .chain(counts)
             .chain(self.unwatched.split_first().map(|(UnwatchedRow { host, what, .. }, rest)| {
                 let rest = if rest.is_empty() {

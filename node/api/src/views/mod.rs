@@ -18,6 +18,8 @@ mod document_warnings;
 pub mod documents;
 pub mod envelope;
 pub mod full_status;
+#[doc(hidden)]
+pub mod holds;
 mod incident;
 mod incident_row;
 pub mod jobs;

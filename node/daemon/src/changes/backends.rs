@@ -68,6 +68,8 @@ pub(super) async fn investigate(
     Ok(Explanation {
         diagnosis,
         undo: Vec::new(),
+        edit: None,
+        packages: Default::default(),
         shared_cause: Some(SharedCause::Service(server.host.clone())),
         server: Some(server),
         basis: Basis::Proof,

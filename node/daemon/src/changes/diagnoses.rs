@@ -12,6 +12,7 @@ use protocol::{
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name, PeerId},
+        internal::numbered::Numbered,
         refusal::Refusal,
         text::printable,
         verdict::Verdict,
@@ -64,7 +65,7 @@ pub(super) async fn ask(
 }
 
 fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis {
-    let Diagnosis { cause, hint, differences, change } = diagnosis;
+    let Diagnosis { cause, hint, differences, change, edit } = diagnosis;
     let difference = |one: Difference| Difference {
         title: map(one.title),
         lines: one.lines.into_iter().take(LINES_MAX).map(&map).collect(),
@@ -77,11 +78,17 @@ fn with_texts(diagnosis: Diagnosis, map: impl Fn(String) -> String) -> Diagnosis
         hint: map(hint),
         differences: differences.into_iter().take(DIFFERENCES_MAX).map(difference).collect(),
         change: Some(change).filter(is_digest).unwrap_or_default(),
+        edit,
     }
 }
 
 /// For an incident that is over, it returns what people were told last.
 pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, String> {
+    let Explanation { diagnosis, edit, .. } = explanation(daemon, id).await?;
+    Ok(Diagnosis { edit, ..diagnosis }.limited_to(daemon.agent().ledger().format()))
+}
+
+async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, String> {
     let mut investigated = daemon.checks.investigated.incidents.lock().await;
     investigated.retain(|_, at| at.elapsed() < FRESH_FOR);
     let (changes, known) = (&daemon.host.changes, daemon.host.changes.explanation(id));
@@ -94,12 +101,14 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
         Some(_) | None => investigated.contains_key(&id),
     };
     let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
-        return Ok(known.map(|known| known.diagnosis).unwrap_or_default());
+        return Ok(known.unwrap_or_default());
     };
-    let found = match of_check(daemon, &incident) {
+    let mut found = match of_check(daemon, &incident) {
         Some(found) if changes.changed_again(&found.undo).await?.is_none() => found,
         Some(_) | None => super::backends::investigate(daemon, symptom, true).await?,
     };
+    Box::pin(super::healthy_peer::add_comparison(daemon, incident.trigger.check(), &mut found))
+        .await;
     investigated.insert(id, Instant::now());
     let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
     let diagnosis = with_texts(found.diagnosis, |text| printable(&mask.redact(&text)).into_owned());
@@ -107,10 +116,11 @@ pub(crate) async fn own(daemon: &Daemon, id: IncidentId) -> Result<Diagnosis, St
     if let Some(known) =
         known.filter(|_| !has_offer && diagnosis.cause.is_empty() && diagnosis.change.is_empty())
     {
-        return Ok(known.diagnosis);
+        return Ok(known);
     }
-    changes.remember(id, &Explanation { diagnosis: diagnosis.clone(), ..found });
-    Ok(diagnosis)
+    let found = Explanation { diagnosis, ..found };
+    changes.remember(id, &found);
+    Ok(found)
 }
 
 /// Sends a cause that people were not told. An undo gets a separate question.
@@ -135,29 +145,20 @@ pub(super) fn send_late_cause(
     Ok(())
 }
 
-/// Whether today's rules allow exactly this offer of release 0.3.0.
-pub(super) async fn would_offer(
+/// Investigates a check of this host now. `None` if it is about neither a service nor a disk.
+pub(crate) async fn investigate_check(
     daemon: &Daemon,
-    id: IncidentId,
-    old: &Explanation,
+    name: &Name,
 ) -> Result<Option<Explanation>, String> {
     let symptom = {
         let agent = daemon.agent();
-        let name = agent.incident_of_step(id).and_then(|incident| incident.trigger.check());
-        name.and_then(|name| {
-            let summary = &agent.view().check(daemon.me, name)?.summary;
-            failures::symptom(
-                &agent.signed_check(name).ok()?.0,
-                &agent.view().details(daemon.me, name),
-                summary,
-            )
+        let known = agent.signed_check(name).ok().zip(agent.view().check(daemon.me, name));
+        known.and_then(|((check, _), state)| {
+            failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
         })
     };
     let Some(symptom) = symptom else { return Ok(None) };
-    let found =
-        Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await?;
-    Ok(Some(found)
-        .filter(|found| !found.undo.is_empty() && found.diagnosis.change == old.diagnosis.change))
+    Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await.map(Some)
 }
 
 /// The findings of the latest run of the check, unless a disk still has to be searched.

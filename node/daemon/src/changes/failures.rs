@@ -1,6 +1,9 @@
 //! Adds to the result of a failing check whether a change can be undone, and which cause it shares with others.
 
-use super::state::{Known, Search};
+use super::{
+    healthy_peer,
+    state::{Known, Search},
+};
 use crate::context::Daemon;
 use node_host::{
     changes::{Basis, Symptom},
@@ -126,10 +129,15 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
             }
         }
     }
-    if let Some(Known { found, .. }) = known.lock().get(&check.name) {
+    let has_peers = daemon.agent().ledger().roster().running().nth(1).is_some();
+    if let Some(Known { found, began, .. }) = known.lock().get(&check.name) {
+        details.is_searching |= has_peers
+            && healthy_peer::is_needed(found)
+            && began.elapsed() < healthy_peer::RECORDED_WITHIN;
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
+        (details.edit, details.packages) = (found.edit, found.packages.clone());
         // A loop can end when a backend returns, but not if the service's own change has caused it.
         let has_change = found.basis > Basis::Nothing && !found.diagnosis.differences.is_empty();
         let is_own = found.shared_cause == Some(SharedCause::Service(details.service.clone()));

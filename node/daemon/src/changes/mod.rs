@@ -3,6 +3,7 @@
 //! - `failures` adds what is known about a failure to the result of its check.
 //! - `diagnoses` answers the question for the cause of an incident, on any host.
 //! - `backends` asks the servers on other hosts for their changes.
+//! - `healthy_peer` compares a service that has never worked here with one that works elsewhere.
 //! - `evidence` masks the passwords of services in evidence.
 //! - `undo` carries out `hearten repair undo`.
 
@@ -10,6 +11,7 @@ pub(crate) mod backends;
 pub(crate) mod diagnoses;
 pub(crate) mod evidence;
 pub(crate) mod failures;
+pub(crate) mod healthy_peer;
 pub(crate) mod state;
 pub(crate) mod undo;
 

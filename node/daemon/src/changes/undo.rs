@@ -12,7 +12,7 @@ use protocol::{
     agent::{Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
-    internal::NewInput,
+    internal::{EditId, NewInput},
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name},
@@ -68,16 +68,26 @@ pub(crate) async fn run(
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
     let approved = approved
         .ok_or(format!("{DECLINED}no approval names a change, and the step needs `approve`"))?;
-    let offer = changes
-        .explanation(incident)
-        .filter(|it| it.diagnosis.change == approved && !it.undo.is_empty());
+    let shared = EditId::parse(&approved);
+    let is_approved = |it: &Explanation| {
+        !it.undo.is_empty()
+            && (it.diagnosis.change == approved || (shared.is_some() && it.edit == shared))
+    };
+    let present = async || {
+        diagnoses::investigate_check(daemon, &check.0.name).await.map(|it| it.filter(is_approved))
+    };
+    let offer = match changes.explanation(incident).filter(is_approved) {
+        // The question has shown the difference of another host.
+        None if shared.is_some() => present().await?,
+        known => known,
+    };
     let mut offer = offer
         .ok_or(format!("{DECLINED}change {approved} is not the one that this host offers now"))?;
     if let Some(path) = changes.changed_again(&offer.undo).await? {
         return Err(format!("{DECLINED}{path} has changed again since the question"));
     }
     if !offer.is_careful {
-        offer = diagnoses::would_offer(daemon, incident, &offer).await?.ok_or(format!(
+        offer = present().await?.ok_or(format!(
             "{DECLINED}an earlier release has offered change {approved}, which may hold data or other edits"
         ))?;
     }

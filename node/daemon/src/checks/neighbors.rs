@@ -14,6 +14,8 @@ use tokio::{net::TcpStream, time::timeout};
 
 /// It leaves time for a lost packet.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
+/// For its address in the log, and again for its others.
+const AGENT_WITHIN: Duration = Duration::from_secs(2);
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// Returns the name of the neighbor, and whether it could connect. `None` if none has answered.
@@ -35,11 +37,19 @@ pub(crate) async fn reach(
         })?;
         (peer, member.info().name.to_string())
     };
-    let request = Envelope::New(NewRequest::Connect(ConnectRequest { port }));
-    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await;
+    Some((name, ask(daemon, peer, ConnectRequest { port, tries_agent: false }).await?))
+}
+
+/// Whether this neighbor could connect. `None` if it has not answered.
+pub(crate) async fn ask(daemon: &Daemon, peer: PeerId, request: ConnectRequest) -> Option<bool> {
+    let within =
+        ANSWER_WITHIN + if request.tries_agent { 2 * AGENT_WITHIN } else { Duration::ZERO };
+    let answer =
+        peer_client::ask_any(daemon, peer, &Envelope::New(NewRequest::Connect(request)), within)
+            .await;
     let answer = answer.inspect_err(|why| tracing::debug!(%why, "a neighbor has not tried a port"));
     let Envelope::New(NewResponse::Connect(response)) = answer.ok()? else { return None };
-    Some((name, response.has_connected))
+    Some(response.has_connected)
 }
 
 pub(crate) async fn connect(
@@ -47,6 +57,16 @@ pub(crate) async fn connect(
     caller: PeerId,
     request: &ConnectRequest,
 ) -> Result<ConnectResponse, String> {
+    if request.tries_agent
+        && daemon
+            .net()
+            .find_entrance(caller, AGENT_WITHIN)
+            .await
+            .map_err(|it| it.to_string())?
+            .is_some()
+    {
+        return Ok(ConnectResponse { has_connected: true });
+    }
     let ip = daemon.agent().context().entrance_of(caller).map(|address| address.ip());
     let ip = ip.ok_or("this host doesn't know the address of the caller")?;
     let connected = timeout(CONNECT_WITHIN, TcpStream::connect((ip, request.port))).await;

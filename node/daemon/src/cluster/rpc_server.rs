@@ -57,6 +57,16 @@ pub(crate) async fn answer_ask(
             crate::control::phone_address::open_if_listed(daemon)?;
             PeerResponse::Heard.into()
         }
+        Envelope::New(NewRequest::Compare(request)) => Envelope::New(NewResponse::Compare(
+            Box::pin(crate::changes::healthy_peer::answer(daemon, request)).await?,
+        )),
+        Envelope::New(NewRequest::TakeTurn(request)) => {
+            let (now, leader) = (daemon.now(), daemon.raft_status().leader);
+            let turn = daemon.agent().take_turn(now, from, request);
+            turn.map_or(PeerResponse::NotLeader(leader).into(), |it| {
+                Envelope::New(NewResponse::Turn(it))
+            })
+        }
         Envelope::New(NewRequest::Survey(_)) => {
             Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
         }

@@ -16,6 +16,7 @@ use async_trait::async_trait;
 use node_api::{
     self as control, Exit, Failure, Query, Request, Service,
     forward_error::COMMAND_WITHIN,
+    host_requests::HostRequest,
     peer_messages::{Lookup, PeerRequest, PeerResponse},
     queries,
     views::{
@@ -75,6 +76,10 @@ impl Service for Operators {
 
     async fn call(&self, request: Request) -> Result<Value, Failure> {
         carry_out(&self.0, request).await
+    }
+
+    async fn call_host(&self, request: HostRequest) -> Result<Value, Failure> {
+        crate::guards::answer(&self.0, request).await
     }
 }
 
@@ -251,10 +256,19 @@ async fn explain(daemon: &Arc<Daemon>, id: IncidentId) -> Result<Value, Failure>
     let diagnosis =
         diagnosis.inspect_err(|why| tracing::info!(incident = %id, %why, "the cause is not known"));
     let incident = daemon.agent().ledger().incidents().get(&id).cloned();
-    if let Some(cause) =
-        incident.zip(diagnosis.ok()).and_then(|(one, it)| views::cause::CauseView::of(&one, it))
+    if let Some((incident, diagnosis)) = incident.zip(diagnosis.ok())
+        && let Some(cause) = views::cause::CauseView::of(&incident, diagnosis.clone())
     {
-        explanation["cause"] = json!(cause);
+        // A slice lacks the other hosts that the same approval would cover.
+        if diagnosis.edit.is_some()
+            && cause.change.is_some()
+            && let Err(why) = daemon.need_whole_ledger().await
+        {
+            tracing::info!(incident = %id, %why, "other hosts with this change are not known");
+        }
+        let at = daemon.log_now();
+        explanation["cause"] =
+            json!(cause.with_other_hosts(daemon.agent().ledger(), &incident, diagnosis.edit, at));
     }
     Ok(explanation)
 }

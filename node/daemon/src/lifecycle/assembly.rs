@@ -231,6 +231,7 @@ pub(crate) async fn assemble(
             service_watch,
             models: anomaly_store::load(data),
             starts: tokio::sync::Mutex::default(),
+            update: Default::default(),
             investigated: Default::default(),
             discovery: Arc::default(),
         },

@@ -251,6 +251,8 @@ impl Running {
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
         self.parts.spawn(crate::steps::local_pause::follow_package_manager(Arc::clone(daemon)));
         self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
+        self.parts.spawn(crate::guards::updates::follow_holds(Arc::clone(daemon)));
+        self.parts.spawn(crate::guards::lockout::watch(Arc::clone(daemon)));
         self.parts.spawn(crate::cluster::path_survey::run(Arc::clone(daemon)));
         self.parts.spawn(crate::control::phone_address::keep(Arc::clone(daemon)));
         self.parts.spawn(control_service::serve(Arc::clone(daemon), listener));

@@ -46,6 +46,7 @@ pub(crate) async fn add_to_message(
         match Box::pin(crate::changes::diagnoses::of_incident(daemon, incident.id)).await {
             Ok(found) if found.text().is_empty() => {}
             Ok(found) => {
+                message.forget_other_hosts_unless(found.edit);
                 return message.add_diagnosis(
                     notifier,
                     &incident,

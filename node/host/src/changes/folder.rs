@@ -65,7 +65,12 @@ impl WatchedFolder {
             sites: &BTreeSet::new(),
         };
         let found = failure.findings();
-        Explanation { diagnosis: found.diagnosis, undo: found.undo, ..Explanation::default() }
+        Explanation {
+            diagnosis: found.diagnosis,
+            undo: found.undo,
+            edit: found.edit,
+            ..Explanation::default()
+        }
     }
 
     pub fn undo(&self, all: &[Undo]) -> io::Result<()> {

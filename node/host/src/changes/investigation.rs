@@ -14,7 +14,7 @@ use crate::system::{Facts, filesystems::Filesystem, processes, sockets};
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
 use protocol::{
-    internal::{Server, SharedCause},
+    internal::{EditId, Packages, Server, SharedCause},
     types::time::Timestamp,
 };
 use protocol_changes::{
@@ -53,6 +53,10 @@ pub struct Explanation {
     pub involved: Vec<String>,
     /// Whether `undo` is only one change, of settings. Release 0.3.0 has offered more.
     pub is_careful: bool,
+    /// The change as other hosts know it.
+    pub edit: Option<EditId>,
+    #[serde(skip)]
+    pub packages: Packages,
     #[serde(skip)]
     pub shared_cause: Option<SharedCause>,
     /// The other host, and the port there, that an error names.
@@ -194,6 +198,8 @@ impl Investigation {
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,
                 is_careful: true,
+                edit: findings.edit,
+                packages: findings.packages,
                 involved: involved.iter().map(|one| one.name.clone()).collect(),
                 shared_cause: shared_cause.or(findings.service.map(SharedCause::Service)),
             }

@@ -56,6 +56,10 @@ impl Host for Lookup<'_> {
         packages::is_of(package, service)
     }
 
+    fn files_of(&self, package: &str) -> Vec<String> {
+        packages::files_of(package)
+    }
+
     fn install_command(&self, package: &str, version: &str) -> Option<String> {
         packages::install_command(package, version)
     }

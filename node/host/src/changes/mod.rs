@@ -11,6 +11,7 @@
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
 //! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
+//! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
@@ -48,6 +49,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod touches;
+pub mod updates;
 mod waits;
 mod watcher;
 
@@ -55,7 +57,7 @@ pub use folder::WatchedFolder;
 pub use holders::what_fills_disk;
 pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{
-    Diagnosis, Difference, Undo,
+    Diagnosis, Difference, Undo, comparison,
     internal::{Basis, TimelineEvent, loads_text},
 };
 pub use store::Store;
@@ -63,7 +65,7 @@ pub use store::Store;
 use crate::{
     containers::Container,
     managers::programs,
-    secrets::passwords::KnownPasswords,
+    secrets::{Mask, passwords::KnownPasswords},
     system::{
         Facts,
         service_memory::{uptime, wall_clock},
@@ -254,6 +256,34 @@ impl Changes {
         investigation.symptom.hangs = hangs;
         let runs = self.runs.lock().clone();
         investigation.for_client(facts, port, since, &runs).await
+    }
+
+    /// Looks at the recorded settings, without secrets. `names` are those of hosts, and their addresses.
+    pub async fn compare<T: Send + 'static>(
+        &self,
+        (key, names, secrets): (u64, BTreeSet<String>, Mask),
+        look: impl FnOnce(&comparison::Comparison<'_>) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let (services, store) = (self.services().await, self.store.clone());
+        let runs = self.runs.lock().clone();
+        let looking = run_blocking(move || {
+            let (history, host) = (&store.load(HISTORY), &Lookup(&store, &services));
+            let passwords = &Passwords::with_given(
+                history,
+                &Vec::from_iter(services.values()),
+                &runs.all(),
+                host,
+            );
+            look(&comparison::Comparison {
+                history,
+                services: &services,
+                host,
+                mask: &|line| secrets.redact(&passwords.hide(line)).into(),
+                names: &names,
+                key,
+            })
+        });
+        looking.await.map_err(|error| error.to_string())
     }
 
     /// The latest events, newest first. It doesn't wait for a scan.

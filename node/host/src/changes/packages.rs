@@ -12,12 +12,22 @@ const INSTALL_SECONDS: u32 = 400;
 
 /// This call blocks.
 pub(super) fn is_of(package: &str, service: &Service) -> bool {
-    let list = fs::read_to_string(format!("{LISTS}/{package}.list")).unwrap_or_default();
     // Each package lists the folders above its files.
     let is_its_folder =
         |path: &str| service.folders.contains(path) && path.matches('/').count() > 1;
     !service.is_container
-        && list.lines().any(|path| service.programs.contains(path) || is_its_folder(path))
+        && files_of(package)
+            .iter()
+            .any(|path| service.programs.contains(path) || is_its_folder(path))
+}
+
+/// A library has one list for each architecture. This call blocks.
+pub(super) fn files_of(package: &str) -> Vec<String> {
+    let list = fs::read_to_string(format!("{LISTS}/{package}.list")).unwrap_or_else(|_none| {
+        let pattern = format!("{LISTS}/{}:*.list", glob::Pattern::escape(package));
+        inventory::paths(&pattern).filter_map(|it| fs::read_to_string(it).ok()).collect()
+    });
+    list.lines().map(str::to_owned).collect()
 }
 
 pub(super) fn install_command(name: &str, version: &str) -> Option<String> {

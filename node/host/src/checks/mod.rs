@@ -24,6 +24,7 @@ mod disk;
 mod dns;
 mod file;
 mod file_content;
+mod guard;
 pub(crate) mod host_checks;
 pub(crate) mod http;
 mod http_body;
@@ -292,6 +293,7 @@ async fn probe(
         | ProbeSpec::Site(_)
         | ProbeSpec::Program(_)
         | ProbeSpec::Work(_) => unreachable!("`judge` runs these kinds"),
+        ProbeSpec::Guard(spec) => Box::pin(guard::probe(spec.guard)).await,
         ProbeSpec::Aggregate(_) => {
             CheckRun::new(Verdict::Unknown, "aggregates are computed by the leader, not on a host")
         }

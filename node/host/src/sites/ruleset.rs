@@ -26,7 +26,7 @@ const NLM_F_REQUEST: u16 = 1;
 const REQUEST_BYTES: u32 = 20;
 const GENERATION_AT: usize = 24;
 
-type Generation = [u8; 4];
+pub(crate) type Generation = [u8; 4];
 
 static KNOWN: Mutex<Option<(Generation, Option<String>)>> = Mutex::new(None);
 
@@ -62,7 +62,7 @@ pub(crate) async fn ruleset() -> Option<String> {
 }
 
 /// The kernel counts the changes of the rules. It refuses this question to all who may not list them.
-fn generation() -> Option<Generation> {
+pub(crate) fn generation() -> Option<Generation> {
     let (socket, mut answer) = (SOCKET.lock(), [0; 256]);
     let request: [&[u8]; 4] = [
         &REQUEST_BYTES.to_ne_bytes(),

@@ -38,6 +38,20 @@ pub(crate) struct LaterApproveOptions {
 }
 
 #[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterStatusOptions {
+    /// For a deploy: wait until all services of this host have served for this long, such as 30s. Otherwise, print the
+    /// cause, and exit with 7.
+    #[arg(long, value_name = "DURATION", value_parser = parse_some_time, conflicts_with = "check")]
+    pub(crate) wait: Option<Duration>,
+    /// How long the services may take to start.
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_some_time, requires = "wait")]
+    pub(crate) timeout: Duration,
+    /// A service or a check that need not serve. Can be repeated.
+    #[arg(long, value_name = "NAME", requires = "wait")]
+    pub(crate) except: Vec<String>,
+}
+
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterInviteOptions {
     /// Let this host and the voters serve invited browsers over HTTPS on port 4329, and link notifications to them. With
     /// --url, only this host does.

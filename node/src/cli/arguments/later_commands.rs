@@ -2,10 +2,10 @@
 
 use super::{
     ChangeOptions, Cli, Since,
-    common::Shown,
+    common::{KeyOption, Shown},
     values::{parse_name, parse_since},
 };
-use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches};
+use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches, Subcommand};
 use protocol::types::id::Name;
 use std::path::PathBuf;
 
@@ -84,8 +84,42 @@ fn parse_pair(text: &str) -> Result<(String, String), &'static str> {
     Ok((key.to_owned(), value.to_owned()))
 }
 
+/// List or lift the holds of packages that have broken a host.
+#[derive(Debug, Subcommand)]
+pub(crate) enum HoldCommand {
+    /// List the versions that similar hosts leave out.
+    List {
+        /// Only those that this host leaves out.
+        #[arg(long)]
+        here: bool,
+        #[command(flatten)]
+        shown: Shown,
+    },
+    /// Let all hosts install a held package again, and those that were held with it.
+    Lift {
+        /// Its name, as `hearten hold list` shows it.
+        package: String,
+        #[command(flatten)]
+        key: KeyOption,
+    },
+    /// apt and the units of automatic updates call this.
+    #[command(hide = true)]
+    Hook {
+        /// Where they are.
+        stage: HookStage,
+    },
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+pub(crate) enum HookStage {
+    NewLists,
+    AutomaticUpdate,
+    Installation,
+}
+
 #[derive(Debug)]
 pub(crate) enum LaterCommand {
+    Hold(HoldCommand),
     Watch(WatchOptions),
     Export(ExportOptions),
     Changes(ChangesOptions),
@@ -102,8 +136,11 @@ pub(crate) fn root() -> Command {
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(AddPowerOptions::augment_args(Command::new("add")));
+    let hold = HoldCommand::augment_subcommands(Command::new("hold"))
+        .subcommand_required(true)
+        .arg_required_else_help(true);
     Cli::command()
-        .subcommands([watch, changes, power])
+        .subcommands([watch, changes, power, hold])
         .mut_subcommand("document", |all| all.subcommand(export))
 }
 
@@ -117,6 +154,7 @@ impl LaterCommand {
             ("document", Some(("export", own))) => {
                 ExportOptions::from_arg_matches(own).map(Self::Export)
             }
+            ("hold", _) => HoldCommand::from_arg_matches(own).map(Self::Hold),
             ("power", Some((_, own))) => AddPowerOptions::from_arg_matches(own).map(Self::AddPower),
             _ => return None,
         };

@@ -116,6 +116,7 @@ pub enum Command {
     /// Convert the data directory of a stopped agent from format 1. The old directory stays unchanged.
     Migrate(MigrateOptions),
     /// Show the state of the mesh and its hosts.
+    #[command(args = later::declared::<later::LaterStatusOptions>())]
     Status(StatusOptions),
     /// Find problems with ports, clocks, disks, permissions, versions, certificates and notifiers.
     Doctor {

@@ -1,3 +1,4 @@
+mod other_hosts;
 mod passwords;
 mod releases;
 mod times;
@@ -56,6 +57,14 @@ impl Host for Copies {
 
     fn is_package_of(&self, package: &str, service: &Service) -> bool {
         package == "orders" && service.ports.contains(&9000)
+    }
+
+    fn files_of(&self, package: &str) -> Vec<String> {
+        vec![if package == "nginx-site" {
+            SITE.to_owned()
+        } else {
+            format!("/usr/lib/{package}.so.1")
+        }]
     }
 
     fn install_command(&self, package: &str, version: &str) -> Option<String> {

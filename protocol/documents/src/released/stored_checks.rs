@@ -98,6 +98,9 @@ fn stored_probe(spec: ProbeSpec, is_large: bool) -> Probe {
         | ProbeSpec::Site(SiteSpec { name, .. })
         | ProbeSpec::Program(ProgramSpec { name, .. })
         | ProbeSpec::Work(WorkSpec { name, .. }) => Probe::UnitWith { name, only_failed: true },
+        ProbeSpec::Guard(it) => {
+            Probe::UnitWith { name: it.guard.as_str().to_owned(), only_failed: true }
+        }
         ProbeSpec::Http(it) => http(it, is_large),
         ProbeSpec::Tcp(it) => tcp(it, is_large),
         ProbeSpec::Process(it) => {

@@ -44,6 +44,20 @@ impl Incident {
         !self.state.is_over() && asked.is_some_and(|step| step.is_undo())
     }
 
+    /// Whether it waits for an answer, or has run out of steps.
+    #[doc(hidden)]
+    pub fn needs_person(&self) -> bool {
+        self.asked.is_some() || self.state == IncidentState::HandedOver
+    }
+
+    /// Whether an undo is approved, and has not ended.
+    #[doc(hidden)]
+    pub fn has_approved_undo(&self) -> bool {
+        self.is_undoing()
+            || (self.approved.contains_key(&self.next_step_index)
+                && self.next_step().is_some_and(|it| it.is_undo()))
+    }
+
     /// Whether its runbook could only have undone a change, and no step has run.
     #[doc(hidden)]
     pub fn has_only_skipped_undo(&self) -> bool {
@@ -71,8 +85,19 @@ impl IncidentStore {
         order: &SignedOrder,
     ) -> Outcome {
         let step = self.question(context, id, operator)?;
+        self.record_approval(context, (id, step), operator, order)
+    }
+
+    fn record_approval(
+        &mut self,
+        context: &Context,
+        (id, step): (IncidentId, u32),
+        operator: &Signer,
+        order: &SignedOrder,
+    ) -> Outcome {
         let incident = self.still_open(id)?;
-        if operator.is_browser && incident.needs_approval().is_some_and(|rule| rule.command_line) {
+        let rule = incident.step(step).and_then(|it| it.approve.as_ref());
+        if operator.is_browser && rule.is_some_and(|rule| rule.command_line) {
             incident.note(context.at, context.by, Fact::ApprovedInBrowser(operator.name.clone()));
             return Ok(Effect::Done);
         }
@@ -129,13 +154,7 @@ impl IncidentStore {
         if question.until < context.at || question.step != incident.next_step_index {
             return Err(nothing);
         }
-        let key = HEXLOWER.encode(&operator.key);
-        let is_named = |by: &String| {
-            by.eq_ignore_ascii_case(&operator.name) || (by.len() >= 8 && key.starts_with(by))
-        };
-        if !approve.by.is_empty() && !approve.by.iter().any(is_named) {
-            return Err(Refusal::NotApprover);
-        }
+        check_approver(&approve, operator)?;
         Ok(question.step)
     }
 
@@ -166,6 +185,42 @@ impl Ledger {
         run_runbook(&mut copy, &context, runbook, peer, "as a trial")?;
         Ok((copy, IncidentId(position.index)))
     }
+}
+
+fn check_approver(approve: &Approve, operator: &Signer) -> Result<(), Refusal> {
+    let key = HEXLOWER.encode(&operator.key);
+    let is_named = |by: &String| {
+        by.eq_ignore_ascii_case(&operator.name) || (by.len() >= 8 && key.starts_with(by))
+    };
+    if !approve.by.is_empty() && !approve.by.iter().any(is_named) {
+        return Err(Refusal::NotApprover);
+    }
+    Ok(())
+}
+
+/// Approves the undo on all hosts that have asked about its change up to this incident, or on none.
+pub(super) fn approve_shared(
+    ledger: &mut Ledger,
+    context: &Context,
+    last: IncidentId,
+    operator: &Signer,
+    order: &SignedOrder,
+) -> Outcome {
+    let shared = ledger
+        .undo_up_to(last, context.at)
+        .filter(|it| Some(it.edit) == order.order.action.shared_edit());
+    let why = "it does not ask about this change; look at the incident again".to_owned();
+    let mut questions = Vec::new();
+    for incident in shared.ok_or(Refusal::WrongState { incident: last, why })?.incidents() {
+        let step = incident.asked.ok_or(Refusal::NothingToApprove { incident: incident.id })?.step;
+        let rule = incident.step(step).and_then(|it| it.approve.as_ref());
+        rule.map_or(Ok(()), |rule| check_approver(rule, operator))?;
+        questions.push((incident.id, step));
+    }
+    for question in questions {
+        ledger.incidents.record_approval(context, question, operator, order)?;
+    }
+    Ok(Effect::Done)
 }
 
 /// Opens an approval request. The leader holds the incident back until it is answered.

@@ -109,6 +109,7 @@ fn may_assign(
         let until = incident.asked.map_or(at, |asked| asked.until);
         return Err(Refusal::AwaitingApproval { incident: id, step, until });
     }
+    crate::shared_undos::rules::check_first_host(ledger, incident, at)?;
     Ok(step)
 }
 

@@ -25,7 +25,7 @@ use crate::{
     Ledger, Token, agentless_hosts, alert_silences, alerts, budgets, change_description,
     clock_correction, documents, history_size, jobs, local_starts,
     outcome::{Context, Effect, Outcome},
-    pauses, replacements, rollout, stream_offsets, voting,
+    package_holds, pauses, replacements, rollout, shared_undos, stream_offsets, voting,
 };
 use protocol_records::{
     Author, Entry, Position, Record, Trigger,
@@ -139,6 +139,7 @@ impl Ledger {
             }
             NewRecord::Extended(record, fields) => self.apply_record(context, record, fields),
             NewRecord::StartedLocally(start) => local_starts::log(self, context, start),
+            NewRecord::PackagesHeld(bad) => package_holds::rules::begin(self, context, bad),
         }
     }
 
@@ -149,7 +150,7 @@ impl Ledger {
         fields: &RecordFields,
     ) -> Outcome {
         // Each field is named, so that a new one can't be forgotten.
-        let RecordFields { is_for_undo } = fields;
+        let RecordFields { is_for_undo, edit } = fields;
         match record {
             Record::Founded(founding) => trust::bootstrap(self, context, founding),
             Record::Ordered { order } => operator_commands::order(self, context, order),
@@ -190,14 +191,21 @@ impl Ledger {
                 };
                 assignments::assign(self, context, *incident, &assignment)
             }
-            Record::Reported { incident, attempt, report } => {
-                self.incidents.report(context, *incident, *attempt, report)
-            }
-            Record::Lost { incident, attempt, reason } => {
-                self.incidents.mark_lost(context, *incident, *attempt, reason)
-            }
+            Record::Reported { incident, attempt, report } => self
+                .incidents
+                .report(context, *incident, *attempt, report)
+                .inspect(|_| shared_undos::rules::stop_if_useless(self, *incident)),
+            Record::Lost { incident, attempt, reason } => self
+                .incidents
+                .mark_lost(context, *incident, *attempt, reason)
+                .inspect(|_| shared_undos::rules::stop_if_useless(self, *incident)),
             Record::Held { incident, refusal } => {
-                incident_lifecycle::hold(self, context, *incident, refusal)
+                let before = self.incidents.known(*incident)?.asked;
+                let effect = incident_lifecycle::hold(self, context, *incident, refusal)?;
+                if self.incidents.known(*incident)?.asked != before {
+                    shared_undos::rules::record_question(self, context, *incident, *edit);
+                }
+                Ok(effect)
             }
             Record::Called { incident, step } => {
                 incident_lifecycle::call(self, context, *incident, *step)

@@ -7,7 +7,7 @@ use crate::{
     clock_correction,
     incident::ApprovalRequest,
     outcome::{Context, Effect, Outcome},
-    pauses, renames, storm_brake,
+    package_holds, pauses, renames, shared_undos, storm_brake,
 };
 use protocol_documents::Selector;
 use protocol_records::{
@@ -73,6 +73,13 @@ pub(crate) fn scope_of(ledger: &Ledger, action: &Action) -> Scope {
         peers.iter().map(host).reduce(Scope::union).unwrap_or_else(|| selector.scope())
     };
     let window = |name| ledger.windows.get(name).map(|one| hosts(&one.peers, &one.selector));
+    if let Action::ApproveRequest { incident, .. } = action
+        && action.shared_edit().is_some()
+        && let Some(shared) = ledger.undo_up_to(*incident, ledger.last_at)
+    {
+        let all = shared.incidents().map(|it| ledger.scope_of_incident(it.id));
+        return all.reduce(Scope::union).unwrap_or(Scope::MESH);
+    }
     let scope = match action {
         Action::Close { incident, .. }
         | Action::Approve { incident }
@@ -156,11 +163,17 @@ fn carry_out(
                 let why = "this request is no longer open; look at the incident again".to_owned();
                 return Err(Refusal::WrongState { incident: *incident, why });
             }
+            if signed.order.action.shared_edit().is_some()
+                && ledger.undo_question(*incident).is_some()
+            {
+                return approvals::approve_shared(ledger, context, *incident, operator, signed);
+            }
             ledger.incidents.approve(context, *incident, operator, signed)
         }
         Action::Deny { incident, reason } => {
             let reason = bounded(reason)?;
-            ledger.incidents.deny(context, *incident, operator, &reason)
+            let denied = ledger.incidents.deny(context, *incident, operator, &reason);
+            denied.inspect(|_| shared_undos::rules::leave_host_out(ledger, *incident))
         }
         Action::Acknowledge { incident } => {
             ledger.incidents.acknowledge(context, *incident, operator)
@@ -182,6 +195,7 @@ fn carry_out(
             None if alert_silences::apply::end_silence(ledger, name, context.at) => {
                 Ok(Effect::Done)
             }
+            None if package_holds::rules::lift(ledger, name, context.at) => Ok(Effect::Done),
             None => Err(Refusal::UnknownMaintenance { name: name.clone() }),
         },
         Action::RunRunbook { runbook, peer, reason } => {

@@ -12,7 +12,10 @@ pub(crate) mod items;
 pub mod manual_run;
 pub(crate) mod planning;
 mod quiet_time;
+mod removed_sites;
 mod service_events;
+#[doc(hidden)]
+pub mod settling;
 mod starting;
 pub(crate) mod suspended;
 
@@ -109,6 +112,7 @@ struct Moment {
 #[derive(Debug, Clone, Default)]
 pub struct CheckScheduler {
     tracked: BTreeMap<Name, ScheduledCheck>,
+    removed: removed_sites::RemovedSites,
     seed: u64,
     /// The format of the mesh, which decides about the defaults.
     format: Format,
@@ -307,6 +311,7 @@ impl CheckScheduler {
         let Some(tracked) = self.tracked.get_mut(name) else { return false };
         let Some(began) = tracked.running_since.take() else { return false };
         let before = tracked.essence();
+        self.removed.record(name, [&tracked.details, &details], mono);
         tracked.hear(began, mono);
         tracked.has_passed |= result == Verdict::Pass;
         if tracked.history.take(result) && self.format.has(Feature::NoHiddenFailure) {
@@ -463,6 +468,7 @@ impl ScheduledCheck {
             unstable_since,
             service,
             self.details.used_servers.clone(),
+            (self.details.edit, self.details.packages.clone()),
             (
                 self.details.is_absent,
                 self.details.is_blocked,

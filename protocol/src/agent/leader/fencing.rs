@@ -12,10 +12,20 @@ use crate::{
     },
     document::{Action, Power},
     fault_injection::{self, InjectedBug},
+    internal::Guard,
     ledger::incident::Incident,
     record::Record,
-    types::{format::Feature, outcome::Part, refusal::Refusal, silence::Silence, time::Now},
+    types::{
+        format::Feature,
+        outcome::Part,
+        refusal::Refusal,
+        silence::Silence,
+        time::{Now, Timestamp},
+    },
 };
+use std::time::Duration;
+
+const LOCKOUT_ENDS_WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) enum Fencing {
     Allowed,
@@ -45,6 +55,13 @@ impl AgentContext {
             && incident.trigger.silence() == Some(Silence::Unreachable)
             && self.ledger.has(Feature::CertainSilence)
             && !fault_injection::is_active(InjectedBug::FencedWithoutProbe)
+    }
+
+    /// Until then, the next step must not cut the power. The host may take back the change that has cut it off.
+    pub(super) fn lockout_ends_by(&self, incident: &Incident) -> Option<Timestamp> {
+        let may_return = self.needs_silence(incident, incident.next_step_index, incident.next_part)
+            && self.ledger.guard_of(incident.peer, Guard::Lockout).is_some();
+        may_return.then(|| incident.opened_at.plus(LOCKOUT_ENDS_WITHIN))
     }
 }
 

@@ -55,8 +55,10 @@ impl Leader {
                     Fencing::Instead(record) => Some(*record),
                 }
             });
-            if let Some(record) =
-                record.map(Into::into).or_else(|| context.offer_late_undo(incident))
+            let record = record.map(|record| context.with_edit(incident, record));
+            if let Some(record) = record
+                .or_else(|| self.update_turns.hold_packages(context, incident, at))
+                .or_else(|| context.offer_late_undo(incident))
             {
                 self.proposals.propose(context, now, Proposal::Step(incident.id), record, out);
             }
@@ -240,6 +242,9 @@ impl Leader {
             context.may_replace(incident, step).and_then(|()| context.may_reboot(incident, step))
         {
             return held(refusal);
+        }
+        if let Some(until) = context.lockout_ends_by(incident).filter(|until| at < *until) {
+            return held(Refusal::Settling { until });
         }
         let worker = match worker_choice::choose_worker(
             &self.suspicions,

@@ -9,8 +9,19 @@ use crate::{
         Notifier,
         template::{CAUSE, USUAL_TEXT, USUAL_TITLE},
     },
+    internal::EditId,
     types::id::IncidentId,
 };
+
+const SHARED_CHANGE: &str = "message shared change";
+
+impl Notification {
+    /// Call it before adding a diagnosis. The approval only covers other hosts if that shows their change.
+    #[doc(hidden)]
+    pub fn forget_other_hosts_unless(&mut self, shown: Option<EditId>) {
+        self.facts.retain(|key, edit| key != SHARED_CHANGE || EditId::parse(edit) == shown);
+    }
+}
 
 /// The parts in the order of the text. Any may be empty.
 #[derive(Debug, Default)]
@@ -30,12 +41,16 @@ pub(super) struct Message {
     /// The step that waits for approval, and the change that it would undo.
     pub(super) asked_step: String,
     pub(super) change: String,
+    /// They replace `change` and `other_questions`, once the message has shown the difference.
+    pub(super) shared_change: String,
+    pub(super) shared_question: String,
+    pub(super) other_questions: String,
     pub(super) closing: String,
     pub(super) link: String,
 }
 
 impl Message {
-    fn parts(&mut self) -> [(&'static str, &mut String); 11] {
+    fn parts(&mut self) -> [(&'static str, &mut String); 14] {
         [
             (USUAL_TITLE, &mut self.title),
             (CAUSE, &mut self.cause),
@@ -46,6 +61,9 @@ impl Message {
             ("message attempts", &mut self.attempts),
             ("message asked step", &mut self.asked_step),
             ("message change", &mut self.change),
+            (SHARED_CHANGE, &mut self.shared_change),
+            ("message shared question", &mut self.shared_question),
+            ("message other questions", &mut self.other_questions),
             ("message closing", &mut self.closing),
             ("link", &mut self.link),
         ]
@@ -84,14 +102,19 @@ impl Message {
         let (first, rest) = self.hint.split_at_checked(1).unwrap_or(("", &self.hint));
         let hint = framed(" ", &(first.to_uppercase() + rest), ".");
         let last_words = framed(" The last step said: ", &self.last_words, ".");
-        let change = framed(" --change ", &self.change, "");
+        let (change, others) = if self.change.is_empty() || self.shared_change.is_empty() {
+            (&self.change, &self.other_questions)
+        } else {
+            (&self.shared_change, &self.shared_question)
+        };
+        let change = framed(" --change ", change, "");
         let answers = format!(
             "\" waits for approval: `hearten approve {id}{change}` or `hearten deny {id}`."
         );
         let question = framed(" Step \"", &self.asked_step, &answers);
         let link = framed(" ", &self.link, "");
         format!(
-            "{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{closing}{link}"
+            "{title}{cause}{details}{hint}{reach}{last_words}{attempts}{question}{others}{closing}{link}"
         )
     }
 }

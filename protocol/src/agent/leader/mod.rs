@@ -34,12 +34,15 @@ mod recovery;
 mod remote_checks;
 mod replacing;
 mod shared_causes;
+mod shared_changes;
 mod side_effects;
 #[deprecated = "this module has no public items"]
 pub mod state;
 mod test_message;
 mod turns;
 mod unhandled;
+#[doc(hidden)]
+pub mod update_turns;
 mod verification;
 mod worker_choice;
 
@@ -83,6 +86,7 @@ pub struct Leader {
     leader_since: Option<Duration>,
     unreported_due: Duration,
     turns: turns::Turns,
+    pub(super) update_turns: update_turns::UpdateTurns,
 }
 
 impl Leader {
@@ -114,6 +118,7 @@ impl Leader {
         self.leader_checks.agentless_hosts.clear();
         self.failing_ladders.ladders.clear();
         self.leader_since = None;
+        self.update_turns.forget();
         self.voter_changes.changing_members = false;
     }
 

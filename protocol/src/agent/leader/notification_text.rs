@@ -97,7 +97,9 @@ impl AgentContext {
             }
             if notice.news == NotificationKind::Asked {
                 let ids = shortened(others.iter().map(|(other, _)| other.id.to_string()));
-                parts.closing += &format!(" The others need their own approvals: {ids}.");
+                let before = std::mem::take(&mut parts.closing);
+                parts.other_questions =
+                    format!("{before} The others need their own approvals: {ids}.");
             }
             facts.insert("host".to_owned(), words.who.clone());
         }
@@ -151,6 +153,10 @@ impl AgentContext {
             NotificationKind::Asked => {
                 (parts.reach, parts.attempts) =
                     (self.reach_of(incident), self.tried(incident, quotes));
+                parts.attempts.extend(self.useless_undos_of(incident));
+                if let Some((edit, text)) = self.shared_question(incident, at) {
+                    (parts.shared_change, parts.shared_question) = (edit.to_string(), text);
+                }
                 parts.asked_step =
                     incident.next_step().map(|step| step.name.clone()).unwrap_or_default();
                 Words { who, what, rest: format!("{details}.") }
@@ -172,7 +178,7 @@ impl AgentContext {
             NotificationKind::Resolved | NotificationKind::Repaired => Words {
                 who,
                 what: ended_because(incident),
-                rest: format!("{} ({id})", lasted(incident)),
+                rest: format!("{}{} ({id})", lasted(incident), self.holds_of(incident)),
             },
             NotificationKind::Recurring => {
                 let step = incident.repaired_by().and_then(|by| incident.step(by.step));

@@ -24,13 +24,22 @@ use crate::{
         time::Now,
     },
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The prefix of facts about undelivered notifications in the health report. The notification's key
 /// follows.
 const NOTICE_FACT: &str = "notice ";
 /// The maximum number of undelivered notifications in a health report, to keep it small.
 const REPORTED_MAX: usize = 8;
+/// So many changes at one time get their own messages.
+const EDITS_MAX: usize = 3;
+/// A message waits this long for the log, so that it can name a new hold of a package.
+const HELD_WITHIN: Duration = Duration::from_secs(10);
+
 /// Repeats or escalates unacknowledged notifications, and reports repairs that are on hold.
 pub(super) fn call_again(
     proposals: &mut PendingProposals,
@@ -84,7 +93,11 @@ impl NotificationQueue {
         let notifier = context.ledger.documents().notifier_spec(&notice.notifier);
         let waits = sending.again_at > now.mono;
         if sending.result.is_none() {
-            let is_over = incident.state.is_over() && notice.news.is_call();
+            // People must learn of a hold, which outlasts its incident.
+            let is_over = incident.state.is_over()
+                && notice.news.is_call()
+                && (sending.tries > 0
+                    || context.ledger.package_holds(at).all(|it| it.incident != id));
             let why = match notifier {
                 // The incident is over, so the notification is not repeated. Wait only for a
                 // pending response.
@@ -128,6 +141,11 @@ impl NotificationQueue {
         true
     }
 
+    fn put_off(&mut self, key: (IncidentId, u32), now: Now) {
+        let sending = self.on_their_way.entry(key).or_default();
+        sending.again_at = sending.again_at.max(now.mono + crate::agent::TICK);
+    }
+
     /// Sends notifications. Those about the same problem share one message.
     fn send_ready(
         &mut self,
@@ -139,7 +157,11 @@ impl NotificationQueue {
         let at = context.clock.now(now);
         // A notification without a group is alone in its own.
         let mut messages: BTreeMap<_, Vec<(&Incident, &Notice)>> = BTreeMap::new();
-        let mut without_copies = BTreeSet::new();
+        let (mut without_copies, mut paused_with) = (BTreeSet::new(), BTreeMap::new());
+        let edits = ready
+            .iter()
+            .filter_map(|(id, it)| context.edit_of(context.ledger.incidents().get(id)?, it));
+        let has_few_edits = BTreeSet::from_iter(edits).len() <= EDITS_MAX;
         for (id, notice) in ready {
             let Some(incident) = context.ledger.incidents().get(id) else { continue };
             let Some(notifier) = context.ledger.documents().notifier_spec(&notice.notifier) else {
@@ -156,17 +178,33 @@ impl NotificationQueue {
                 sending.again_at = until;
                 continue;
             }
+            // One change can make different checks fail.
+            let edit = context.edit_of(incident, notice).filter(|_| has_few_edits);
+            if let Some((key, edit)) = group.as_mut().zip(edit) {
+                paused_with.insert((*id, notice.number), key.clone());
+                key.4 = Name::parse(&format!("change-{edit}")).ok();
+            }
             let alone = group.is_none().then_some((*id, notice.number));
             messages.entry((group, alone)).or_default().push((incident, notice));
         }
-        for ((group, _), notices) in messages {
+        for ((group, _), mut notices) in messages {
+            // An approval of the latest question covers the earlier ones.
+            notices.sort_by_key(|(it, _)| {
+                Reverse(context.ledger.undo_question(it.id).filter(|_| it.asks_for_undo()))
+            });
             let Some((first, others)) = notices.split_first() else { continue };
             let keys: Vec<(IncidentId, u32)> =
                 notices.iter().map(|(incident, notice)| (incident.id, notice.number)).collect();
+            let is_new =
+                keys.iter().all(|key| self.on_their_way.get(key).is_none_or(|it| it.tries == 0));
+            if is_new && group.is_some() && context.awaits_more_hosts(&notices, at) {
+                keys.iter().for_each(|key| self.put_off(*key, now));
+                continue;
+            }
             for key in &keys {
                 self.on_their_way.entry(*key).or_default().begin(now);
             }
-            if let Some(group) = &group {
+            if let Some(group) = paused_with.get(&keys[0]).or(group.as_ref()) {
                 self.groups.send(group, &keys, now.mono);
             }
             let Some(notifier) = context.ledger.documents().notifier_spec(&first.1.notifier) else {
@@ -196,8 +234,19 @@ impl Agent {
             due.iter().map(|(incident, notice)| (*incident, notice.number)).collect();
         self.leader.notification_queue.look(now, &wanted);
         let mut ready = Vec::new();
+        let at = self.log_now(now);
         for one in &due {
-            if self.leader.notification_queue.is_ready(
+            let incident = self
+                .context
+                .ledger
+                .incidents()
+                .get(&one.0)
+                .filter(|_| at.since(one.1.due_at) < HELD_WITHIN);
+            if incident.is_some_and(|it| {
+                self.leader.update_turns.hold_packages(&self.context, it, at).is_some()
+            }) {
+                self.leader.notification_queue.put_off((one.0, one.1.number), now);
+            } else if self.leader.notification_queue.is_ready(
                 &mut self.leader.proposals,
                 &self.context,
                 now,

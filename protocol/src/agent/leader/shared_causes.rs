@@ -68,7 +68,7 @@ impl AgentContext {
                 && (earlier.news == NotificationKind::Asked
                     || !needs_question
                     || other.peer != incident.peer)
-                && (other.asks_for_undo() || other.is_undoing() || !incident.asks_for_undo())
+                && (other.asks_for_undo() || other.has_approved_undo() || !incident.asks_for_undo())
         };
         let same = self.ledger.open_incidents().filter(|other| {
             let has_cause = if other.peer == incident.peer {
@@ -149,6 +149,7 @@ impl AgentContext {
         let mut text =
             server.and_then(|it| self.state_of_server(incident.peer, it)).unwrap_or_default();
         text.extend(self.lost_services(incident));
+        text += &self.holds_of(incident);
         let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
         let same = checks.filter(|(check, state)| {
             Some(*check) != own

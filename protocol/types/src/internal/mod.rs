@@ -4,4 +4,5 @@ pub mod envelope;
 pub mod numbered;
 pub mod report;
 pub mod service_status;
+pub mod shared_change;
 pub mod since;

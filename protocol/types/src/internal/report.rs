@@ -4,7 +4,11 @@
 //! uplinks and relays pass them on unchanged. The receiver takes the entry out before anything
 //! reads the facts.
 
-use super::{service_status::ServiceStatus, since};
+use super::{
+    service_status::ServiceStatus,
+    shared_change::{EditId, Packages},
+    since,
+};
 use crate::{
     codec::{self, CodecError},
     health_report::Report,
@@ -55,6 +59,10 @@ numbered! {
         16 => is_given_up: bool, since since::RELEASES;
         /// Its starts fail because of a change that is still there.
         17 => is_broken_by_change: bool, since since::RELEASES;
+        /// The change that has broken it.
+        18 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        /// The new versions that have broken it.
+        19 => packages: Packages, since since::SHARED_CHANGES;
     }
 }
 

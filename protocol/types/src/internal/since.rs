@@ -38,3 +38,6 @@ pub const RELEASES: Format = Format(8);
 
 /// An agent that supports this format reports its paths, and tells a power cycle from a takeover.
 pub const PATHS: Format = Format(8);
+
+/// One approval undoes a change on several hosts, the log holds bad packages, and checks can have `guard`.
+pub const SHARED_CHANGES: Format = Format(8);

@@ -223,6 +223,14 @@ impl Names<'_> {
             EventAction::Break => {
                 peer(HostAction::Break(check()?, given.says.unwrap_or(Verdict::Fail)))
             }
+            EventAction::BadEdit | EventAction::BadPackage => {
+                let name = given.change.clone().ok_or_else(|| missing("change"))?;
+                let is_package = matches!(given.action, EventAction::BadPackage);
+                peer(HostAction::BadChange(
+                    check()?,
+                    crate::scenario::BadChange { name, is_package },
+                ))
+            }
             EventAction::StopService => {
                 peer(HostAction::SetStatus(check()?, protocol::internal::ServiceStatus::Stopped))
             }

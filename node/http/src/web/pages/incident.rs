@@ -146,7 +146,10 @@ fn actions(view: &View<'_>, incident: &Incident, change: Option<&str>) -> Markup
                 @if let Some((request, step)) = open_request(incident).zip(incident.next_step()) {
                     @if step.is_undo() && change.is_none() {
                         p.soft { "Its host has not said what it would undo, so this step can't be approved now." }
-                    } @else { (approval(view, incident, (request, step), change.unwrap_or_default())) }
+                    } @else {
+                        @if let Some(form) = shared_approval(view, incident) { (form) }
+                        (approval(view, incident, (request, step), change.unwrap_or_default()))
+                    }
                     (action("deny", "Deny", "no more steps run",
                         with_reason(&format!("The incident stays open until {resolves}."))))
                 }
@@ -189,6 +192,33 @@ fn approval(
             @if !step.is_undo() { (describe_step(step)) }
         }
     }
+}
+
+/// The undo on all hosts with the same change. It covers exactly those that it lists.
+fn shared_approval(view: &View<'_>, incident: &Incident) -> Option<Markup> {
+    let shown = view.from_hosts.diagnosis.as_ref()?.edit;
+    let shared = view
+        .ledger
+        .undo_everywhere(incident.id, shown, view.at)
+        .filter(|it| !it.earlier.is_empty())?;
+    let (request, count) = (shared.last.asked?, shared.incidents().count());
+    let hosts = Vec::from_iter(shared.incidents().map(|it| view.ledger.roster().name(it.peer)));
+    let [id, step, until, change] = [
+        shared.last.id.to_string(),
+        request.step.to_string(),
+        request.until.to_string(),
+        shared.edit.to_string(),
+    ];
+    let effect = html! {
+        p { "The same change has broken " (hosts.join(", ")) ". The undo goes to one host first, and stops if it doesn't help there." }
+    };
+    Some(html! {
+        details.approve id={ "approve-" (id) "-" (request.until.millis()) "-" (count) } open {
+            summary { strong { "Approve" } " " span { "the undo on " (count) " hosts" } }
+            (form("approve", &[("incident", &id), ("step", &step), ("until", &until), ("change", &change)], &effect,
+                &format!("Approve for {count} hosts")))
+        }
+    })
 }
 
 fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {

@@ -8,6 +8,7 @@ pub mod cpu;
 pub mod disk;
 pub mod dns;
 pub mod file;
+pub mod guard;
 pub mod http;
 pub mod icmp;
 pub mod job;
@@ -116,9 +117,14 @@ kinds! {
     Job(job::JobSpec),
     Program(program::ProgramSpec),
     Work(work::WorkSpec),
+    Guard(guard::GuardSpec),
 }
 
 impl ProbeSpec {
+    pub const fn guard(&self) -> Option<guard::Guard> {
+        if let Self::Guard(spec) = self { Some(spec.guard) } else { None }
+    }
+
     /// Whether the host finds its items, and learns what is normal for each.
     pub const fn is_learned(&self) -> bool {
         matches!(self, Self::Listener(_) | Self::Site(_) | Self::Program(_) | Self::Work(_))

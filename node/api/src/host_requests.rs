@@ -1,0 +1,49 @@
+//! Further requests on the control socket. They are about this host, so no remote machine can send them.
+
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
+
+/// apt must not wait long for an agent that hangs.
+const ANSWER_WITHIN: Duration = Duration::from_secs(4);
+const CAUSE_WITHIN: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HostRequest {
+    /// The holds that this host obeys.
+    OwnHolds,
+    /// Whether an automatic update may begin. The `marker` is a path that exists until it has ended.
+    UpdateTurn { marker: PathBuf },
+    /// Waits until the services have served for the time `lasts`.
+    Settle { lasts: Duration, timeout: Duration, except: BTreeSet<String> },
+}
+
+impl HostRequest {
+    pub(crate) const fn patience(&self) -> Duration {
+        match self {
+            Self::OwnHolds | Self::UpdateTurn { .. } => ANSWER_WITHIN,
+            Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TurnView {
+    Asking,
+    /// With the name of the host that goes first.
+    Waiting(String),
+    Granted,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SettledView {
+    pub host: String,
+    pub serves: bool,
+    /// How many checks have shown that it serves.
+    pub checks: usize,
+    /// The check that doesn't pass, its result, and the cause.
+    pub check: Option<String>,
+    pub summary: String,
+    pub cause: String,
+}

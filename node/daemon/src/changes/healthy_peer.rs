@@ -1,0 +1,117 @@
+//! Compares a service that has no good state on this host with one that works on another.
+
+use crate::{cluster::peer_client, context::Daemon};
+use node_api::internal::{CompareRequest, CompareResponse, NewRequest, NewResponse};
+use node_host::changes::{Basis, Diagnosis, Explanation, comparison};
+use protocol::{
+    internal::Envelope,
+    types::id::{Name, PeerId},
+};
+use std::{collections::BTreeSet, time::Duration};
+
+/// A message waits for it.
+const COMPARE_WITHIN: Duration = Duration::from_secs(6);
+const SERVICES_MAX: usize = 8;
+
+/// Right after the setup, both hosts need this long to record their services.
+pub(super) const RECORDED_WITHIN: Duration = Duration::from_secs(45);
+
+/// Whether the check has never passed, and nothing explains that.
+pub(super) fn is_needed(found: &Explanation) -> bool {
+    found.times.0 == found.times.1
+        && found.basis == Basis::Nothing
+        && found.undo.is_empty()
+        && !found.involved.is_empty()
+}
+
+/// The differences replace a hint that only says that nothing is known.
+pub(crate) async fn add_comparison(daemon: &Daemon, check: Option<&Name>, found: &mut Explanation) {
+    let Some(check) = check.filter(|_| is_needed(found)) else {
+        return;
+    };
+    let Some(peer) = daemon.agent().healthy_peer(check) else { return };
+    let compared = tokio::time::timeout(COMPARE_WITHIN, compare(daemon, peer, check, found)).await;
+    match compared.map_err(|late| late.to_string()).flatten() {
+        Ok(Some(Diagnosis { hint, differences, .. })) => {
+            found.diagnosis.hint = hint;
+            found.diagnosis.differences.splice(..0, differences);
+        }
+        Ok(None) => {}
+        Err(why) => tracing::info!(%check, why, "could not compare with a healthy host"),
+    }
+}
+
+async fn compare(
+    daemon: &Daemon,
+    peer: PeerId,
+    check: &Name,
+    found: &Explanation,
+) -> Result<Option<Diagnosis>, String> {
+    let key = rand::random();
+    let ask = |wanted| async move {
+        let request = CompareRequest {
+            check: Some(check.clone()),
+            services: found.involved.clone(),
+            key,
+            wanted,
+        };
+        match peer_client::ask_any(
+            daemon,
+            peer,
+            &Envelope::New(NewRequest::Compare(request)),
+            COMPARE_WITHIN,
+        )
+        .await
+        {
+            Ok(Envelope::New(NewResponse::Compare(answer))) => Ok(answer),
+            other => Err(other.err().unwrap_or_else(peer_client::unexpected).message),
+        }
+    };
+    let (theirs, services, errors) =
+        (ask(Vec::new()).await?.digests, found.involved.clone(), found.symptoms.clone());
+    let all = daemon
+        .host
+        .changes
+        .compare((key, names(daemon), daemon.host.secrets.mask()), move |it| {
+            it.mismatches(&services, &theirs, &errors)
+        })
+        .await?;
+    let wanted = Vec::from_iter(all.iter().flat_map(|it| it.only_there.clone()));
+    let lines = if wanted.is_empty() { Default::default() } else { ask(wanted).await?.lines };
+    Ok(comparison::describe(&all, &daemon.agent().ledger().roster().name(peer), &lines))
+}
+
+pub(crate) async fn answer(
+    daemon: &Daemon,
+    request: CompareRequest,
+) -> Result<CompareResponse, String> {
+    let CompareRequest { check, mut services, key, wanted } = request;
+    if check.is_none_or(|it| !daemon.agent().passing_checks().contains(&it)) {
+        return Err("that check doesn't pass here".to_owned());
+    }
+    let turn = tokio::time::timeout(COMPARE_WITHIN, daemon.checks.investigated.client_turn.lock());
+    let _turn = turn.await.map_err(|_late| "too many hosts ask")?;
+    services.truncate(SERVICES_MAX);
+    let comparing =
+        daemon.host.changes.compare((key, names(daemon), daemon.host.secrets.mask()), move |it| {
+            match wanted.is_empty() {
+                true => CompareResponse { digests: it.digests(&services), ..Default::default() },
+                false => {
+                    CompareResponse { lines: it.lines(&services, &wanted), ..Default::default() }
+                }
+            }
+        });
+    comparing.await
+}
+
+/// The names and addresses of all hosts, as far as this one knows them.
+fn names(daemon: &Daemon) -> BTreeSet<String> {
+    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    let own = node_net::internal::own_addresses((std::net::Ipv6Addr::UNSPECIFIED, 0).into());
+    let mut all = BTreeSet::from_iter(own.iter().map(|it| it.ip().to_string()));
+    all.extend(hostname.split('.').next().map(str::to_owned));
+    for (_, member) in daemon.agent().ledger().roster().members() {
+        all.extend([member.info().name.to_string(), member.info().address.ip().to_string()]);
+    }
+    all
+}

@@ -1,0 +1,28 @@
+//! Stops a bad change at the first host.
+//!
+//! - `settling` waits until this host has served for a while after a change.
+//! - `updates` waits for the turn of an automatic update, and passes holds on to it.
+//! - `lockout` takes back a change that has cut this host off, and `lockout_report` tells people.
+
+pub(crate) mod lockout;
+mod lockout_report;
+mod settling;
+pub(crate) mod updates;
+
+use crate::context::Daemon;
+use node_api::{Failure, host_requests::HostRequest, queries::json};
+use std::sync::Arc;
+
+pub(crate) async fn answer(
+    daemon: &Arc<Daemon>,
+    request: HostRequest,
+) -> Result<serde_json::Value, Failure> {
+    match request {
+        HostRequest::OwnHolds => json(&updates::own_holds(daemon)),
+        HostRequest::UpdateTurn { marker } => json(&updates::ask_for_turn(daemon, marker)),
+        HostRequest::Settle { lasts, timeout, except } => {
+            let settled = settling::wait(daemon, (lasts, timeout), except).await;
+            json(&Box::pin(settling::explained(daemon, settled)).await)
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The updates that apt or dnf would install, and those that they must leave out. All calls here block.
+
+use super::{access::Writer, host_texts::PACKAGES};
+use crate::{inventory::is_installed, system::package_managers::PackageManager};
+use node_disk::durable_file::write_durably;
+use protocol::{internal::Packages, types::internal::shared_change::is_plain_package};
+use std::{fs, io, os::unix::fs::PermissionsExt, path::Path};
+
+/// Only unattended-upgrades reads its key. `hearten.service` removes it when the agent ends.
+const EXCLUSIONS: &str = "/etc/apt/apt.conf.d/81hearten-holds";
+const APT_HOOKS: &str = "/etc/apt/apt.conf.d/80hearten";
+const DNF_PLUGIN: &str = "/usr/share/hearten/hearten_holds.py";
+
+const ASK_SECONDS: u32 = 120;
+
+fn has_apt() -> bool {
+    fs::metadata(PACKAGES).is_ok_and(|file| file.len() > 0)
+}
+
+pub(crate) fn has_hooks() -> bool {
+    Path::new(if has_apt() { APT_HOOKS } else { DNF_PLUGIN }).exists()
+}
+
+fn ask(words: &[&str]) -> io::Result<String> {
+    Writer::Agent.output(ASK_SECONDS, words)
+}
+
+fn pairs<'a>(all: impl Iterator<Item = (&'a str, &'a str)>) -> Packages {
+    all.map(|(name, version)| (name.to_owned(), version.to_owned())).collect()
+}
+
+/// The newer versions of installed packages.
+pub fn pending() -> io::Result<Packages> {
+    if has_apt() {
+        Ok(upgrades_in(&ask(&["apt-get", "--simulate", "dist-upgrade"])?))
+    } else if PackageManager::of_this_host().is_some() && is_installed("dnf") {
+        let all = ask(&[
+            "dnf",
+            "--quiet",
+            "repoquery",
+            "--upgrades",
+            "--latest-limit=1",
+            "--queryformat=%{name} %{evr}\n",
+        ])?;
+        Ok(pairs(all.lines().filter_map(|it| it.split_once(' '))))
+    } else {
+        Ok(Packages::new())
+    }
+}
+
+fn upgrades_in(plan: &str) -> Packages {
+    pairs(plan.lines().filter_map(|line| {
+        let ["Inst", name, _, new, ..] = Vec::from_iter(line.split(' '))[..] else { return None };
+        Some((name.split(':').next()?, new.strip_prefix('(')?))
+    }))
+}
+
+/// The name and the version in a `.deb`.
+pub fn in_file(path: &str) -> io::Result<Packages> {
+    let shown = ask(&["dpkg-deb", "--show", "--", path])?;
+    Ok(pairs(shown.trim().split_once('\t').into_iter()))
+}
+
+/// Makes unattended-upgrades leave out exactly these versions. It only knows names, so call this again for new lists.
+pub fn exclude(held: &[(String, String)]) -> io::Result<()> {
+    let is_candidate = |(name, version): &&(String, String)| {
+        // It fails for a package that this host doesn't know.
+        let shown = || ask(&["apt-cache", "show", "--no-all-versions", name]).unwrap_or_default();
+        has_apt()
+            && is_plain_package(name, version)
+            && shown().lines().any(|it| it.strip_prefix("Version: ") == Some(version))
+    };
+    let lines = String::from_iter(held.iter().filter(is_candidate).map(|(name, _)| {
+        format!(
+            "Unattended-Upgrade::Package-Blacklist:: \"{}(:.*)?$\";\n",
+            name.replace('.', "[.]").replace('+', "[+]")
+        )
+    }));
+    let (path, text) = (
+        Path::new(EXCLUSIONS),
+        format!("// Hearten writes and removes this file: see `hearten hold list`.\n{lines}"),
+    );
+    if lines.is_empty() {
+        return if path.exists() { fs::remove_file(path) } else { Ok(()) };
+    }
+    write_durably(path, text.as_bytes(), 0o644)?;
+    // apt complains to each user who can't read it.
+    fs::set_permissions(path, fs::Permissions::from_mode(0o644))
+}
+
+/// The folder in /proc of the unattended-upgrades that has started this process.
+pub fn calling_updater() -> Option<String> {
+    let status = |pid: &str| fs::read_to_string(format!("/proc/{pid}/status")).ok();
+    let field = |pid: &str, key: &str| {
+        Some(status(pid)?.lines().find_map(|it| it.strip_prefix(key))?.trim().to_owned())
+    };
+    let callers = std::iter::successors(field("self", "PPid:"), |pid| field(pid, "PPid:"));
+    let updaters =
+        callers.filter(|pid| field(pid, "Name:").is_some_and(|it| it == "unattended-upgr"));
+    updaters.last().map(|pid| format!("/proc/{pid}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn plan_of_apt_gives_the_upgrades_but_no_new_packages() {
+        let plan = "Inst libc6:i386 [2.36-9] (2.36-9+deb12u4 Debian:12.5/stable [i386]) []\n\
+            Inst extra (1 localhost [all])\nConf shop (1:3 localhost [all])\n";
+        assert_eq!(
+            super::upgrades_in(plan),
+            [("libc6".to_owned(), "2.36-9+deb12u4".to_owned())].into()
+        );
+    }
+}

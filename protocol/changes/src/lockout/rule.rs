@@ -1,0 +1,88 @@
+//! What one rule of nftables or iptables can do to the packets of the neighbors.
+
+use super::{lifeline::Lifeline, tables::Table};
+
+const SOURCES: [&str; 2] = ["saddr", "-s"];
+const DESTINATIONS: [&str; 2] = ["daddr", "-d"];
+const DEVICES: [&str; 6] = ["iif", "iifname", "oif", "oifname", "-i", "-o"];
+
+/// The members of an ipset are not read. These hold only attackers.
+const BAN_LISTS: [&str; 3] = ["f2b-", "crowdsec", "sshguard"];
+
+pub(super) struct Rule<'a>(Vec<&'a str>);
+
+impl<'a> Rule<'a> {
+    pub(super) fn new(line: &'a str) -> Self {
+        // A text in quotes is one word.
+        let words = line.split('"').enumerate().flat_map(|(place, part)| {
+            part.split(move |c: char| place % 2 == 0 && (c.is_whitespace() || c == ','))
+        });
+        Self(words.filter(|it| !it.is_empty()).collect())
+    }
+
+    pub(super) fn has(&self, verdicts: &[&str]) -> bool {
+        self.0.iter().any(|word| verdicts.iter().any(|it| word.eq_ignore_ascii_case(it)))
+    }
+
+    pub(super) fn drops(&self) -> bool {
+        self.has(&["drop", "reject", "queue", "nfqueue"])
+    }
+
+    /// The titles of the chains to which it may jump. Those of iptables include its verdict.
+    pub(super) fn jumps(&self) -> impl Iterator<Item = String> {
+        self.values(&["jump", "goto", "-j", "-g"]).flatten().map(|name| format!("chain {name}"))
+    }
+
+    /// The values that follow each of these words, unless they are negated.
+    fn values(&self, keys: &[&str]) -> impl Iterator<Item = Vec<&'a str>> {
+        let words = &self.0;
+        let places = (0..words.len())
+            .filter(move |at| keys.contains(&words[*at]) && !words[..*at].ends_with(&["!"]));
+        places.filter_map(|at| match &words[at + 1..] {
+            [] | ["!=" | "vmap" | "." | "&", ..] => None,
+            ["{", rest @ ..] => Some(rest.iter().copied().take_while(|it| *it != "}").collect()),
+            [one, ..] => Some(vec![*one]),
+        })
+    }
+
+    fn has_only_other(&self, keys: &[&str], table: &Table, lifeline: &Lifeline) -> bool {
+        let is_other =
+            |text: &str| text.split(' ').next().and_then(|it| lifeline.is_in(it)) == Some(false);
+        self.values(keys).any(|all| {
+            all.iter().all(|word| match word.strip_prefix('@') {
+                Some(set) => table
+                    .part(&format!("set {set}"))
+                    .is_some_and(|it| it.lines.iter().all(|it| is_other(it))),
+                None => is_other(word),
+            })
+        })
+    }
+
+    /// Whether it is only about other addresses or interfaces, as the rules of fail2ban, Docker or a VPN are.
+    pub(super) fn is_about_others(&self, table: &Table, lifeline: &Lifeline) -> bool {
+        self.has_only_other(&SOURCES, table, lifeline)
+            || self.has_only_other(&DESTINATIONS, table, lifeline)
+            || self
+                .values(&DEVICES)
+                .any(|all| all.iter().all(|it| !it.starts_with('@') && !lifeline.has_device(it)))
+            || self
+                .values(&["--match-set"])
+                .flatten()
+                .any(|set| BAN_LISTS.iter().any(|it| set.starts_with(it)))
+    }
+
+    /// Whether it lets another machine, such as a bastion, reach this TCP port.
+    pub(super) fn admits_other(&self, port: u16, table: &Table, lifeline: &Lifeline) -> bool {
+        let is_local = self
+            .values(&SOURCES)
+            .flatten()
+            .any(|it| ["127.", "::1", "fe80:"].iter().any(|start| it.starts_with(start)));
+        let has_other_purpose =
+            self.0.iter().any(|it| ["port", "icmp", "udp"].iter().any(|word| it.contains(word)));
+        self.has_only_other(&SOURCES, table, lifeline)
+            && (self.has(&["accept"]) || self.jumps().any(|it| table.part(&it).is_some()))
+            && !is_local
+            && !self.has(&["lo"])
+            && (self.has(&[&port.to_string()]) || !has_other_purpose)
+    }
+}

@@ -1,0 +1,38 @@
+//! The versions of packages that have broken a host. Similar hosts leave them out for a while.
+//!
+//! A hold rests on the word of one host, and may delay a security update. So it is reported, ends by itself, and can't
+//! be renewed.
+
+pub(crate) mod rules;
+
+use protocol_types::{
+    id::{IncidentId, PeerId},
+    internal::shared_change::Packages,
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+pub const HOLD_LASTS: Duration = Duration::from_secs(72 * 3_600);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PackageHold {
+    /// The index of its record.
+    pub number: u64,
+    pub incident: IncidentId,
+    pub peer: PeerId,
+    /// The name of that host, which a slice may lack.
+    pub host: String,
+    /// It is for the hosts that run this service. If that is empty, it is for all.
+    pub service: String,
+    pub packages: Packages,
+    pub since: Timestamp,
+    pub until: Timestamp,
+}
+
+impl PackageHold {
+    /// The released orders have no action for a hold. So it ends like a maintenance of this name.
+    pub fn name(&self) -> String {
+        format!("package-hold-{}", self.number)
+    }
+}
