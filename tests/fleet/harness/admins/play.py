@@ -8,6 +8,8 @@ from pathlib import Path
 from ..play import save_logs
 from ..system import Wrong, require
 from . import (
+    bad_changes,
+    bad_packages,
     broken_servers,
     containers,
     crashes,
@@ -17,6 +19,7 @@ from . import (
     idle_services,
     jobs,
     large_mesh,
+    lockouts,
     lone_hosts,
     looking,
     managers,
@@ -27,6 +30,7 @@ from . import (
     passwords,
     pinned_hosts,
     quiet_outages,
+    rollouts,
     safe_undo,
     stops,
     twins,
@@ -38,7 +42,8 @@ from .scene import Scene
 from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, deploys, safe_undo, passwords, looking, mistaken_hosts,
-          managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day]
+          managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day,
+          bad_changes, bad_packages, lockouts, rollouts]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 

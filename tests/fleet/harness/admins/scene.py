@@ -59,6 +59,8 @@ class Scene:
         # A host without systemd has started its agent already.
         if not admin.api("status"):
             token = re.search(r"hearten1-\S+", admin.run("hearten up --service"))[0]
+            if len(others) > 2:
+                token = admin.run(f"hearten token create --uses {len(others)} 2>/dev/null").strip()
             for host in others:
                 host.run(f"hearten up --service {token}")
         wait_for("a complete mesh", self.fleet.is_complete, pause=1)
