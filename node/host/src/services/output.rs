@@ -62,7 +62,10 @@ impl Output {
     pub(super) fn add_request(&mut self, line: &str) -> bool {
         let Some((method, target, status)) = request_in(line) else { return false };
         // Our own requests prove nothing.
-        if !line.contains("\"hearten/") {
+        // The probe of a recipe has no headers, so that the server itself refuses it.
+        let is_probe =
+            line.contains("\"GET / HTTP/1.1\" 400 ") && line.trim_end().ends_with("\"-\" \"-\"");
+        if !line.contains("\"hearten/") && !is_probe {
             self.requests.add(&method, &target, status);
         }
         self.has_requests = true;
@@ -194,6 +197,8 @@ mod tests {
     fn own_requests_are_not_counted() {
         let mut output = Output::default();
         output.add(&LINE.replace("curl", "hearten/1"), None);
+        output
+            .add(r#"::1 - - [01/Jan/2027:18:01:19 +0000] "GET / HTTP/1.1" 400 157 "-" "-""#, None);
         assert!(output.has_requests && output.requests == Requests::default());
     }
 
