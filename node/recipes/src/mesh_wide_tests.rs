@@ -109,7 +109,7 @@ fn unedited_documents_become_what_a_new_mesh_gets() {
         for (key, new) in
             fresh.documents.iter().filter(|(key, _)| !key.name.as_str().starts_with("failed"))
         {
-            let is_for_all = ["agent", "disks", "memory", "programs", "sites", "work"]
+            let is_for_all = ["agent", "disks", "memory", "programs", "sites", "updates", "work"]
                 .iter()
                 .any(|it| key.name.as_str().starts_with(it));
             assert!(is_for_all || mesh.documents[key].is_like(new), "{key}");

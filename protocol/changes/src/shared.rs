@@ -7,7 +7,7 @@ use crate::{
     ranking::Failure,
     redaction::Privacy,
     releases::INSTALLS_WITHIN,
-    suspects::{ONE_CHANGE_WITHIN, Ranked, earlier},
+    suspects::{ONE_CHANGE_WITHIN, Ranked, UNNAMED_WITHIN, earlier},
     version::{Kind, State, Subject},
 };
 use protocol_types::internal::shared_change::{EditId, Packages};
@@ -75,8 +75,26 @@ impl Ranked {
 }
 
 impl Failure<'_> {
-    /// The updates that have brought the leading change. If none leads, those that the service has just failed to start with.
     pub(crate) fn bad_packages(&self, lead: Option<&Ranked>, ranked: &[Ranked]) -> Packages {
+        let suspects = Some(self.suspect_updates(lead, ranked)).filter(|it| !it.is_empty());
+        suspects.or_else(|| self.own_update().filter(|_| lead.is_none())).unwrap_or_default()
+    }
+
+    /// A fresh update of the failing service itself. It may have run for a moment, or want a port that is taken.
+    fn own_update(&self) -> Option<Packages> {
+        let update = self.history.change_since(
+            &Subject::Packages,
+            earlier(self.failed_at, UNNAMED_WITHIN),
+            self.host,
+        )?;
+        let (place, name) =
+            self.package_in(&update).filter(|_| update.began_at <= self.failed_at)?;
+        let version = update.undo_of_package(&name)?.replaced?.content;
+        self.focus().is_none_or(|it| it == place).then(|| [(name, version)].into())
+    }
+
+    /// The updates that have brought the leading change. If none leads, those that the service has just failed to start with.
+    fn suspect_updates(&self, lead: Option<&Ranked>, ranked: &[Ranked]) -> Packages {
         let own = ranked.iter().find(|it| it.change.subject == Subject::Packages && !it.has_worked);
         let since = lead.map_or(self.passed_at, |it| it.change.at.min(self.passed_at));
         let recent =

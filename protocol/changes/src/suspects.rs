@@ -424,7 +424,7 @@ impl Failure<'_> {
     }
 
     /// The service whose package has changed, and the name of that package.
-    fn package_in(&self, change: &Change) -> Option<(usize, String)> {
+    pub(crate) fn package_in(&self, change: &Change) -> Option<(usize, String)> {
         let find = |is_its: &dyn Fn(&ServiceNow, &str) -> bool| {
             self.involved.iter().enumerate().rev().find_map(|(place, now)| {
                 Some((place, change.packages().find(|name| is_its(now, name))?.to_owned()))

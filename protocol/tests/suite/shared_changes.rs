@@ -267,6 +267,18 @@ fn versions_are_held_if_their_first_host_is_lost_before_they_have_passed() {
     }
 }
 
+#[test]
+fn failure_during_a_trial_holds_its_versions_unless_it_has_another_cause() {
+    for (edit, is_held) in [(None, true), (Some(EditId::of(&"typo")), false)] {
+        let mut driver = mesh(GUARD);
+        turn(&mut driver, 2, "2", UpdateStage::Running);
+        breaks(&mut driver, 2, Packages::new());
+        driver.host(2).details.get_mut("site").expect("set above").edit = edit;
+        driver.pass(200_000);
+        assert_eq!(obeys(&driver, 3), is_held, "{}", driver.history());
+    }
+}
+
 /// The check has this verdict for so many seconds after the deploy.
 fn deploy(check: &str, verdict: Verdict, seconds: u64) -> Settled {
     let mut driver =

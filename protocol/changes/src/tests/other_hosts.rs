@@ -54,6 +54,9 @@ fn only_the_updates_behind_the_failure_are_suspected() {
         server
     };
     assert_eq!(suspects(down("failed"), "less orders", 10_001), "orders");
+    let without_port =
+        Server { shortages: vec!["nginx holds port 80".to_owned()], ..down("in use") };
+    assert_eq!(suspects(without_port, "less orders", 9_800), "orders");
     assert_eq!(suspects(down("libz.so.1: undefined symbol"), "less libz", 10_001), "libz");
     assert_eq!(suspects(down("failed"), "less libz", 10_001), "less libz");
     assert_eq!(suspects(down("failed"), "less libz", 5_000), "", "an old update");

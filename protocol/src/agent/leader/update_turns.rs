@@ -25,6 +25,9 @@ use std::{
 /// A silent host keeps its turn this long. By then, its versions are held.
 const TURN_LASTS: Duration = Duration::from_secs(600);
 const PROOF_LASTS: Duration = Duration::from_secs(86_400);
+
+/// A host gets this long to find the package that has broken it. Then all of its trial are held.
+const FOUND_WITHIN: Duration = Duration::from_secs(90);
 const TRIALS_MAX: usize = 64;
 const PACKAGES_MAX: usize = 512;
 
@@ -60,6 +63,7 @@ struct Trial {
     packages: Packages,
     services: BTreeSet<String>,
     has_passed: bool,
+    since: Timestamp,
     until: Timestamp,
 }
 
@@ -78,13 +82,15 @@ impl UpdateTurns {
         request: TurnRequest,
         at: Timestamp,
     ) -> Turn {
-        self.0.retain(|other, it| at < it.until && *other != peer);
+        self.0.retain(|_, it| at < it.until);
+        let earlier = self.0.remove(&peer).filter(|_| request.stage == UpdateStage::Running);
         let plain = request.packages.into_iter().filter(|(name, it)| is_plain_package(name, it));
         let has_passed = request.stage == UpdateStage::Passed;
         let trial = Trial {
             packages: plain.take(PACKAGES_MAX).collect(),
             services: context.services_of(peer),
             has_passed,
+            since: earlier.map_or(at, |it| it.since),
             until: at.plus(if has_passed { PROOF_LASTS } else { TURN_LASTS }),
         };
         let turn = match request.stage {
@@ -137,19 +143,28 @@ impl UpdateTurns {
         if !incident.needs_person() && !incident.notices.iter().any(|it| it.news.is_call()) {
             return None;
         }
-        let (service, packages) = if incident.trigger.silence() == Some(Silence::Unreachable)
-            && !incident.trigger.is_shutdown()
-        {
-            let trial = self.0.get(&incident.peer).filter(|it| !it.has_passed && at < it.until)?;
-            (String::new(), trial.packages.clone())
-        } else {
-            let details =
-                Some(context.details_of(incident)).filter(|it| !it.packages.is_empty())?;
-            match details.shared_cause {
-                Some(SharedCause::Service(service)) => (service, details.packages),
-                Some(SharedCause::Disk(_)) | None => (details.service, details.packages),
-            }
+        let trial = self
+            .0
+            .get(&incident.peer)
+            .filter(|it| !it.has_passed && at < it.until && it.since <= incident.opened_at);
+        let is_lost = incident.trigger.silence() == Some(Silence::Unreachable)
+            && !incident.trigger.is_shutdown();
+        let details = context.details_of(incident);
+        let service = match details.shared_cause {
+            Some(SharedCause::Disk(_)) => return None,
+            Some(SharedCause::Service(service)) => service,
+            None => Some(details.service).filter(|it| is_lost || !it.is_empty())?,
         };
+        let is_unexplained = |_: &&Trial| {
+            let mut all = context.view.all_details(incident.peer);
+            is_lost
+                || (at.since(incident.opened_at) >= FOUND_WITHIN
+                    && all.all(|(_, it)| {
+                        it.packages.is_empty() && it.edit.is_none() && it.server.is_none()
+                    }))
+        };
+        let found = Some(details.packages).filter(|it| !it.is_empty());
+        let packages = found.or_else(|| Some(trial.filter(is_unexplained)?.packages.clone()))?;
         let bad = BadPackages { incident: incident.id.0, service, packages };
         context.ledger.hold_for(&bad, at)?;
         Some(Envelope::New(NewRecord::PackagesHeld(bad.into())))

@@ -56,11 +56,11 @@ def guard(scene):
 
 
 def begin(scene, host, before):
-    """Returns when the neighbors have confirmed the new state. The agent saves each look, and a new route causes one."""
+    """Returns when the neighbors have confirmed the new state. The agent saves each look, and any event of the kernel causes one."""
     host.run(f"{CLEAR}; {before}")
     wait_for("a complete mesh", scene.fleet.is_complete, 170, 1)
-    for verb in ["add", "delete"] * 2:
-        host.run(f"touch /tmp/since; ip route {verb} 192.0.2.9 dev eth0")
+    for _ in range(3):
+        host.run(f"touch /tmp/since; ip address change {host.address}/24 dev eth0")
         wait_for("a look", lambda: host.succeeds("test /var/lib/hearten/lockout-watch -nt /tmp/since"), pause=1)
     scene.fleet.provider.notifications.clear()
 
@@ -103,7 +103,8 @@ def lockouts_by_rules(scene, admin, _other, host):
         scene, admin, host,
         Lockout("a wrong network", nftables(f"{STATEFUL}; ip saddr 10.0.1.0/24 tcp dport 443 accept"),
                 nftables(f"{STATEFUL}; ip saddr 10.0.0.0/24 accept"), "/etc/nftables.conf"),
-        Lockout("a flush below policy DROP", "iptables -F", f"{BAN}; iptables -A INPUT -m conntrack ! --ctstate INVALID -j ACCEPT; iptables -P INPUT DROP"),
+        Lockout("a flush below policy DROP", "iptables -F", f"{BAN}; iptables -A INPUT -m conntrack ! --ctstate INVALID -j ACCEPT; iptables -P INPUT DROP; iptables -S >/tmp/rules",
+                proof="iptables -S | diff /tmp/rules -"),
         Lockout("all output dropped", f"iptables -A OUTPUT -o eth0 -j DROP; {BAN}", proof="iptables -S INPUT | grep f2b; ! iptables -S | grep DROP"),
         Lockout("a chain among those of iptables", "nft add rule ip filter own iif eth0 drop",
                 f"{BAN}; nft 'add chain ip filter own {{ type filter hook input priority 1; }}'",

@@ -18,7 +18,7 @@ from .situation import Topic
 situation = Topic()
 
 # The way of each change, and whether it breaks the shop.
-CHANGES = [("edit", True)] * 7 + [("package", True)] * 3 + [("edit", False)] * 16 + [("package", False)] * 4
+CHANGES = [("edit", True)] * 7 + [("package", True)] * 3 + [("edit", False)] * 18 + [("package", False)] * 2
 BETWEEN_HOSTS = 2
 TRY = r"""for folder in /run /srv /var/log /var/lib/nginx; do mount -t tmpfs none $folder; done
     ip link set lo up; mkdir /srv/shop /var/log/nginx; echo shop >/srv/shop/index.html
@@ -35,13 +35,15 @@ def works(texts):
 def draw(dice, texts, way, is_bad):
     while True:
         text, description, _ = mistakes.make(dice, texts[way])
-        if works(texts | {way: text}) != is_bad:
+        # Without that line, both servers share a file. The shop would work until the next restart of nginx.
+        if "drop `pid" not in description and works(texts | {way: text}) != is_bad:
             return text, description
 
 
 @situation(hosts=[f"web-{number}" for number in range(1, 11)], seconds=3000, downloads=UPDATER, on_request=True)
 def ten_hosts(scene, *hosts):
-    """Ten bad changes and twenty harmless ones. $SEED chooses them."""
+    """Ten bad changes and twenty harmless ones. $SEED chooses them. With $HALF set to 0 or 1, two fleets share the work."""
+    changes = CHANGES[int(os.environ["HALF"])::2] if "HALF" in os.environ else CHANGES
     seed = int(os.environ.get("SEED") or random.randrange(10**6))
     dice, numbers, bad_versions = random.Random(seed), iter(range(2, 99)), set()
     texts = {"edit": PROXY, "package": prepare(scene, hosts)}
@@ -64,7 +66,7 @@ def ten_hosts(scene, *hosts):
             deploy(host, text, "restart")
             time.sleep(BETWEEN_HOSTS)
 
-    for way, is_bad in dice.sample(CHANGES, len(CHANGES)):
+    for way, is_bad in dice.sample(changes, len(changes)):
         text, description = draw(dice, texts, way, is_bad)
         scene.fleet.provider.notifications.clear()
         roll_out(way, text, is_bad)
