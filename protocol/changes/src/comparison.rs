@@ -28,7 +28,7 @@ const FILES_MAX: usize = 200;
 const DIGESTS_MAX: usize = 4_000;
 const LINE_CHARACTERS_MAX: usize = 100;
 
-/// Of a line as it is, and of that line without the names and addresses of hosts. One equal digest is enough.
+/// The digest of a line, and that of the line without the names and addresses of hosts. One equal digest is enough.
 pub type LineDigest = [EditId; 2];
 
 /// By path.

@@ -76,7 +76,7 @@ pub struct Findings {
     pub basis: Basis,
     /// The part of the cause that says what the services wait for and log.
     pub symptoms: String,
-    /// What other hosts with the same change have too.
+    /// Other hosts with the same change have the same one.
     pub edit: Option<EditId>,
     /// The new versions that have caused the failure.
     pub packages: Packages,

@@ -1,4 +1,4 @@
-//! What other hosts can learn from a failure: which change it was, and which new packages.
+//! Names the change and the new packages behind a failure, for other hosts.
 
 use crate::{
     change::Change,

@@ -1,4 +1,4 @@
-//! What the guards of a host may do: hold packages, wait for a turn, and take back a lockout.
+//! Says what the guards of a host may do: hold packages, wait for a turn, and take back a lockout.
 
 use super::{
     Agent,

@@ -28,7 +28,7 @@ pub struct SharedUndoView {
     pub incident: IncidentId,
     pub change: String,
     pub hosts: Vec<String>,
-    /// Those that it covers if it names the explained incident instead.
+    /// The hosts that it covers if it names the explained incident instead.
     pub hosts_so_far: Vec<String>,
 }
 

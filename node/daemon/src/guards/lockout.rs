@@ -100,7 +100,7 @@ impl<'a> Watcher<'a> {
         Ok(self.network.insert(network).clone())
     }
 
-    /// Those of the last look that still run, and further ones.
+    /// Keeps the neighbors of the last look while they run, and adds further ones.
     fn neighbors(&self) -> Vec<PeerId> {
         let mut all = self.daemon.agent().neighbors_to_ask();
         all.sort_by_key(|peer| !self.watch.neighbors().any(|it| it == *peer));

@@ -39,7 +39,7 @@ impl News {
 
     /// Whether there are any since the last call.
     pub fn take(&mut self) -> bool {
-        // An overflow is news too.
+        // An overflow also means that something has changed.
         let has_event = |_: &usize| {
             recv(&self.routing, &mut [0; 16][..], RecvFlags::DONTWAIT) != Err(Errno::AGAIN)
         };

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::IpAddr};
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Lifeline {
-    /// Those of the neighbors, of the gateways, and of this host.
+    /// They belong to the neighbors, the gateways, and this host.
     pub(super) addresses: BTreeSet<IpAddr>,
     pub(super) devices: BTreeSet<String>,
 }

@@ -1,4 +1,4 @@
-//! What one rule of nftables or iptables can do to the packets of the neighbors.
+//! Says what one rule of nftables or iptables can do to the packets of the neighbors.
 
 use super::{lifeline::Lifeline, tables::Table};
 

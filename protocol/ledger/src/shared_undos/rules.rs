@@ -1,4 +1,4 @@
-//! Whom an approval covers, and why one host goes first.
+//! Decides which hosts an approval covers, and lets one of them go first.
 
 use super::Question;
 use crate::{
