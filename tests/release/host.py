@@ -49,7 +49,8 @@ class Host(RealAgent):
             **variables,
         }
         log = folder / f"{name}.log"
-        super().__init__(name, [binary], self.variables, log, cwd=folder, timeout=PATIENCE_SECONDS)
+        # `review` replays incidents, which takes minutes on a busy machine.
+        super().__init__(name, [binary], self.variables, log, cwd=folder, timeout=5 * PATIENCE_SECONDS)
 
     run = RealAgent.cli
 
