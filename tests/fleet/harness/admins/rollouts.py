@@ -29,7 +29,8 @@ TRY = r"""for folder in /run /srv /var/log /var/lib/nginx; do mount -t tmpfs non
 
 def works(texts):
     """Asks a real nginx outside the fleet."""
-    return attempt("unshare", "--net", "--mount", "--pid", "--kill-child", "sh", "-ec", TRY, "-", texts["edit"], texts["package"]).returncode == 0
+    site = texts["edit"].replace("NAME", "web-1 10.0.0.1")
+    return attempt("unshare", "--net", "--mount", "--pid", "--kill-child", "sh", "-ec", TRY, "-", site, texts["package"]).returncode == 0
 
 
 def draw(dice, texts, way, is_bad):
