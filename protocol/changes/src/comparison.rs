@@ -138,7 +138,7 @@ impl Comparison<'_> {
         all.filter(|(digest, _)| wanted.contains(digest)).collect()
     }
 
-    /// The files with few differences. Those that the `errors` refer to come first.
+    /// The files with few differences. A file comes first if the `errors` refer to it.
     pub fn mismatches(&self, services: &[String], theirs: &Digests, errors: &str) -> Vec<Mismatch> {
         if theirs.is_empty() || !is_small(theirs) {
             return Vec::new();

@@ -44,7 +44,7 @@ fn content(state: &Option<State>) -> Option<&String> {
 }
 
 impl Undo {
-    /// It covers each path of the undo. `None` if there is none.
+    /// It covers each path of the undo. `None` for an empty undo.
     pub(crate) fn edit_of(
         all: &[Self],
         ranked: &[Ranked],

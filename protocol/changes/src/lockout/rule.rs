@@ -28,7 +28,7 @@ impl<'a> Rule<'a> {
         self.has(&["drop", "reject", "queue", "nfqueue"])
     }
 
-    /// The titles of the chains to which it may jump. Those of iptables include its verdict.
+    /// The titles of the chains to which it may jump. For iptables, they include its verdict.
     pub(super) fn jumps(&self) -> impl Iterator<Item = String> {
         self.values(&["jump", "goto", "-j", "-g"]).flatten().map(|name| format!("chain {name}"))
     }
