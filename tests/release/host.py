@@ -17,7 +17,7 @@ ADDRESSES = {"voter": "127.83.0.1", "member": "127.83.0.2", "lost": "127.83.0.3"
 PORT, HTTP_PORT = 9327, 9328
 
 # As long as `PATIENCE` in the suite. Tests that pass don't wait longer because of it.
-PATIENCE_SECONDS = int(os.environ.get("HEARTEN_PATIENCE_SECONDS", "60"))
+PATIENCE_SECONDS = int(os.environ.get("HEARTEN_PATIENCE_SECONDS", "180"))
 
 PR_SET_PDEATHSIG = 1
 LIBC = ctypes.CDLL(None)
@@ -50,7 +50,7 @@ class Host(RealAgent):
         }
         log = folder / f"{name}.log"
         # `review` replays incidents, which takes minutes on a busy machine.
-        super().__init__(name, [binary], self.variables, log, cwd=folder, timeout=5 * PATIENCE_SECONDS)
+        super().__init__(name, [binary], self.variables, log, cwd=folder, timeout=2 * PATIENCE_SECONDS)
 
     run = RealAgent.cli
 

@@ -48,7 +48,7 @@ use std::{
 
 /// Default timeout for conditions. It is long, so that tests do not fail on a busy machine.
 /// Successful tests do not wait longer because of it.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const PATIENCE: Duration = Duration::from_secs(180);
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 

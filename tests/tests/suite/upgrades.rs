@@ -8,7 +8,7 @@ use std::{
     process::Stdio,
     time::{Duration, Instant},
 };
-use tests::{Host, Mesh, releases, until};
+use tests::{Host, Mesh, releases, until, until_within};
 
 fn state(host: &Host) -> Option<Value> {
     host.control(br#"{"upgrade": {"request": "state"}}"#).ok()?.ok()
@@ -60,12 +60,15 @@ fn two_releases_take_writes_together_until_all_hosts_are_upgraded() -> Result<()
 
     // A host on trial does not raise the format. After a crash, it runs the old binary.
     let slowly = ["upgrade", upgrade[1], "--watch", "1h", "--key", &key];
-    let mut rollout = mesh[0].command(&slowly).stderr(Stdio::null()).spawn()?;
-    let is_on_trial =
-        until("h4 is on trial", || state(&mesh[3]).filter(|now| now["is_on_trial"] == true));
+    let mut rollout = mesh[0].command(&slowly).stderr(Stdio::piped()).spawn()?;
+    // The download comes first, and the command allows it ten minutes.
+    let is_on_trial = until_within(Duration::from_secs(660), "h4 is on trial", || {
+        let is_on_trial = state(&mesh[3]).is_some_and(|now| now["is_on_trial"] == true);
+        (is_on_trial || !matches!(rollout.try_wait(), Ok(None))).then_some(is_on_trial)
+    });
     rollout.kill()?;
-    rollout.wait()?;
-    is_on_trial?;
+    let printed = String::from_utf8(rollout.wait_with_output()?.stderr)?;
+    ensure!(is_on_trial.context(printed.clone())?, "{printed}");
     assert_eq!(version(&mesh[3])?, new.version);
     assert_eq!(mesh[3].json(&["status"])?["format"], old.newest_format.0);
     mesh.hosts[3].kill()?;
