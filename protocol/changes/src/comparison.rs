@@ -7,6 +7,7 @@ use crate::{
     change::{Host, shortened},
     diagnosis::{Diagnosis, Difference},
     history::{History, target_of},
+    host_names::split,
     redaction::Privacy,
     service::{Role, Services},
     statements::statement,
@@ -101,18 +102,7 @@ impl Comparison<'_> {
     }
 
     fn without_hosts(&self, line: &str) -> String {
-        let (mut plain, mut rest) = (String::new(), line);
-        while let Some(first) = rest.chars().next() {
-            let ends = rest.char_indices().take(64).filter(|(_, c)| !c.is_alphanumeric());
-            let ends = ends.map(|(at, _)| at).chain([rest.len()]);
-            let begins_word = !plain.ends_with(char::is_alphanumeric);
-            let name = begins_word
-                .then(|| ends.filter(|end| *end > 0 && self.names.contains(&rest[..*end])).last())
-                .flatten();
-            plain.push(if name.is_some() { '\0' } else { first });
-            rest = &rest[name.unwrap_or(first.len_utf8())..];
-        }
-        plain
+        split(line, self.names).0
     }
 
     /// Empty if there are too many.

@@ -20,6 +20,7 @@ mod credentials;
 mod diagnosis;
 mod events;
 mod history;
+mod host_names;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
@@ -45,6 +46,7 @@ pub mod internal {
     pub use crate::{
         credentials::has_replaced_password,
         events::{Event, EventKind, TimelineEvent, loads_text},
+        host_names::HostNames,
         passwords::Given,
         pointers::is_read_by_all,
         ranking::Basis,

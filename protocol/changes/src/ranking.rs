@@ -7,6 +7,7 @@ use crate::{
     change::{Host, shortened},
     diagnosis::{Diagnosis, Difference, Undo},
     history::{FILES_COMPARED_MAX, History},
+    host_names::HostNames,
     passwords::{Given, Passwords},
     service::{Service, Services},
     suspects::{Link, Ranked, UNNAMED_WITHIN, earlier},
@@ -65,6 +66,7 @@ pub struct Failure<'a> {
     pub closed_ports: &'a BTreeSet<u16>,
     /// The names of the sites of the host.
     pub sites: &'a BTreeSet<String>,
+    pub hosts: &'a HostNames,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -163,8 +165,8 @@ impl Failure<'_> {
             edit: None,
         };
         let lead = ranked.first().filter(|_| leads);
-        let edit =
-            Undo::edit_of(&undo, &ranked, &passwords).or_else(|| Some(lead?.edit(&passwords)));
+        let edit = Undo::edit_of(&undo, &ranked, &passwords, self.hosts)
+            .or_else(|| Some(lead?.edit(&passwords, self.hosts)));
         let (service, packages) =
             (service.map(|one| one.name.clone()), self.bad_packages(lead, &ranked));
         Findings { diagnosis, undo, service, basis, symptoms, edit, packages }

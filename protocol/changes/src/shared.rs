@@ -3,6 +3,7 @@
 use crate::{
     change::Change,
     diagnosis::Undo,
+    host_names::HostNames,
     passwords::Passwords,
     ranking::Failure,
     redaction::Privacy,
@@ -18,7 +19,7 @@ const PACKAGES_MAX: usize = 8;
 impl Change {
     /// Templates give each host its own file, so only the changed lines count. But the digest of a hidden line could be
     /// guessed, and a person can't approve it for a file that is not the same.
-    fn edit(&self, passwords: &Passwords) -> EditId {
+    fn edit(&self, passwords: &Passwords, hosts: &HostNames) -> EditId {
         let lines = || self.removed.iter().chain(&self.added);
         let is_shown = |line: &String| {
             passwords.hide(self.privacy.shown(line)).split(' ').eq(line.split_whitespace())
@@ -34,7 +35,7 @@ impl Change {
             self.kinds(),
             &self.access,
             contents,
-            has_lines.then_some([&self.removed, &self.added]),
+            has_lines.then(|| hosts.template_of([&self.removed, &self.added])),
         ))
     }
 }
@@ -49,13 +50,14 @@ impl Undo {
         all: &[Self],
         ranked: &[Ranked],
         passwords: &Passwords,
+        hosts: &HostNames,
     ) -> Option<EditId> {
         let edits = all.iter().map(|undo| {
             let mut changes = ranked.iter().flat_map(|one| one.parts.iter().chain([&one.change]));
             let change = changes.find(|it| it.undo().as_ref() == Some(undo));
             change.map_or_else(
                 || EditId::of(&(&undo.path, content(&undo.good), content(&undo.replaced))),
-                |it| it.edit(passwords),
+                |it| it.edit(passwords, hosts),
             )
         });
         (!all.is_empty()).then(|| EditId::of(&Vec::from_iter(edits)))
@@ -64,11 +66,11 @@ impl Undo {
 
 impl Ranked {
     /// For a change without an undo.
-    pub(crate) fn edit(&self, passwords: &Passwords) -> EditId {
+    pub(crate) fn edit(&self, passwords: &Passwords, hosts: &HostNames) -> EditId {
         let word = self.word.as_ref().filter(|_| self.change.subject == Subject::Packages);
         let package = word.and_then(|name| self.change.undo_of_package(name));
         package.map_or_else(
-            || self.change.edit(passwords),
+            || self.change.edit(passwords, hosts),
             |it| EditId::of(&(&it.path, content(&it.replaced))),
         )
     }

@@ -1,6 +1,7 @@
 //! Asks the servers that a failing service uses on other hosts what has happened to them.
 
 use super::diagnoses;
+use super::host_names;
 use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
 use node_api::internal::{ClientFailure, DiagnoseRequest};
@@ -21,6 +22,7 @@ pub(super) async fn investigate(
     is_thorough: bool,
 ) -> Result<Explanation, String> {
     let (hangs, host) = (symptom.hangs, &daemon.host);
+    let symptom = Symptom { hosts: host_names::of(daemon), ..symptom };
     let found = Box::pin(host.changes.investigate(&host.facts, symptom, is_thorough)).await?;
     let since = match found.basis {
         Basis::Nothing => Timestamp::default(),

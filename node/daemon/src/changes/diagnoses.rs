@@ -157,7 +157,8 @@ pub(crate) async fn investigate_check(
             failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
         })
     };
-    let Some(symptom) = symptom else { return Ok(None) };
+    let Some(mut symptom) = symptom else { return Ok(None) };
+    symptom.hosts = super::host_names::of(daemon);
     Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await.map(Some)
 }
 

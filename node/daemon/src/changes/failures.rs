@@ -49,6 +49,7 @@ pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) 
         service,
         disk,
         hangs,
+        hosts: Default::default(),
     })
 }
 

@@ -1,5 +1,6 @@
 //! Compares a service that has no good state on this host with one that works on another.
 
+use super::host_names;
 use crate::{cluster::peer_client, context::Daemon};
 use node_api::internal::{CompareRequest, CompareResponse, NewRequest, NewResponse};
 use node_host::changes::{Basis, Diagnosis, Explanation, comparison};
@@ -7,7 +8,7 @@ use protocol::{
     internal::Envelope,
     types::id::{Name, PeerId},
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 /// A message waits for it.
 const COMPARE_WITHIN: Duration = Duration::from_secs(6);
@@ -72,7 +73,7 @@ async fn compare(
     let all = daemon
         .host
         .changes
-        .compare((key, names(daemon), daemon.host.secrets.mask()), move |it| {
+        .compare((key, host_names::of(daemon).all, daemon.host.secrets.mask()), move |it| {
             it.mismatches(&services, &theirs, &errors)
         })
         .await?;
@@ -92,26 +93,12 @@ pub(crate) async fn answer(
     let turn = tokio::time::timeout(COMPARE_WITHIN, daemon.checks.investigated.client_turn.lock());
     let _turn = turn.await.map_err(|_late| "too many hosts ask")?;
     services.truncate(SERVICES_MAX);
-    let comparing =
-        daemon.host.changes.compare((key, names(daemon), daemon.host.secrets.mask()), move |it| {
-            match wanted.is_empty() {
-                true => CompareResponse { digests: it.digests(&services), ..Default::default() },
-                false => {
-                    CompareResponse { lines: it.lines(&services, &wanted), ..Default::default() }
-                }
-            }
-        });
+    let comparing = daemon.host.changes.compare(
+        (key, host_names::of(daemon).all, daemon.host.secrets.mask()),
+        move |it| match wanted.is_empty() {
+            true => CompareResponse { digests: it.digests(&services), ..Default::default() },
+            false => CompareResponse { lines: it.lines(&services, &wanted), ..Default::default() },
+        },
+    );
     comparing.await
-}
-
-/// The names and addresses of all hosts, as far as this one knows them.
-fn names(daemon: &Daemon) -> BTreeSet<String> {
-    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    let own = node_net::internal::own_addresses((std::net::Ipv6Addr::UNSPECIFIED, 0).into());
-    let mut all = BTreeSet::from_iter(own.iter().map(|it| it.ip().to_string()));
-    all.extend(hostname.split('.').next().map(str::to_owned));
-    for (_, member) in daemon.agent().ledger().roster().members() {
-        all.extend([member.info().name.to_string(), member.info().address.ip().to_string()]);
-    }
-    all
 }

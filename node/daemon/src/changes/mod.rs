@@ -12,6 +12,7 @@ pub(crate) mod diagnoses;
 pub(crate) mod evidence;
 pub(crate) mod failures;
 pub(crate) mod healthy_peer;
+mod host_names;
 pub(crate) mod state;
 pub(crate) mod undo;
 

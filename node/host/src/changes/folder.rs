@@ -63,6 +63,7 @@ impl WatchedFolder {
             shortages: &[],
             closed_ports: &BTreeSet::new(),
             sites: &BTreeSet::new(),
+            hosts: &Default::default(),
         };
         let found = failure.findings();
         Explanation {

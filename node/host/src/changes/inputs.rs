@@ -216,6 +216,7 @@ mod replay {
                 shortages: &self.shortages,
                 closed_ports: &self.closed_ports,
                 sites: &self.sites,
+                hosts: &Default::default(),
             };
             let findings = failure.findings();
             let (cause, hint) = (&findings.diagnosis.cause, &findings.diagnosis.hint);

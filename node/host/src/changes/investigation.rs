@@ -17,6 +17,7 @@ use protocol::{
     internal::{EditId, Packages, Server, SharedCause},
     types::time::Timestamp,
 };
+use protocol_changes::internal::HostNames;
 use protocol_changes::{
     Diagnosis, Failure, History, Mentions, ServiceNow, Services, Undo,
     internal::{Basis, other_edit},
@@ -41,6 +42,7 @@ pub struct Symptom {
     pub disk: Option<String>,
     /// Requests get no answer in time.
     pub hangs: bool,
+    pub hosts: HostNames,
 }
 
 /// Stored on the host as JSON, so a new field needs a default.
@@ -175,6 +177,7 @@ impl Investigation {
                 ),
                 closed_ports: &self.closed_ports(&proc, &involved),
                 sites: &sites,
+                hosts: &self.symptom.hosts,
             };
             let findings = failure.findings();
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
@@ -236,6 +239,7 @@ impl Investigation {
                 shortages: &shortages,
                 closed_ports: &BTreeSet::new(),
                 sites: &BTreeSet::new(),
+                hosts: &self.symptom.hosts,
             };
             failure.for_client(since)
         });

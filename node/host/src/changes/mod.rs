@@ -37,7 +37,7 @@ pub mod listing;
 mod loads;
 mod logs;
 mod lookup;
-mod packages;
+pub(crate) mod packages;
 mod recorder;
 mod release_link;
 pub(crate) mod reload;
@@ -58,7 +58,7 @@ pub use holders::what_fills_disk;
 pub use investigation::{Explanation, Symptom};
 pub use protocol_changes::{
     Diagnosis, Difference, Undo, comparison,
-    internal::{Basis, TimelineEvent, loads_text},
+    internal::{Basis, HostNames, TimelineEvent, loads_text},
 };
 pub use store::Store;
 

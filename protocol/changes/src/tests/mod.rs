@@ -86,6 +86,7 @@ struct Server {
     services: Services,
     involved: Vec<ServiceNow>,
     shortages: Vec<String>,
+    hosts: internal::HostNames,
 }
 
 impl Server {
@@ -104,8 +105,13 @@ impl Server {
                 ..ServiceNow::default()
             });
         }
-        let mut server =
-            Self { history: History::default(), services, involved, shortages: Vec::new() };
+        let mut server = Self {
+            history: History::default(),
+            services,
+            involved,
+            shortages: Vec::new(),
+            hosts: Default::default(),
+        };
         server.write(SITE, "listen 80;\nproxy_pass http://127.0.0.1:9000;", 1);
         server.write(MAIN, "gzip off;", 1);
         server.write(ENVIRONMENT, "MODE=live\nCACHE=cache.internal\nDB_PASSWORD=hunter22", 1);
@@ -188,6 +194,7 @@ impl Server {
             involved: &self.involved,
             shortages: &self.shortages,
             closed_ports: &BTreeSet::new(),
+            hosts: &self.hosts,
             sites: &["shop", "wiki.example"].map(str::to_owned).into(),
         };
         ask(&failure)

@@ -23,6 +23,29 @@ fn same_edit_has_one_id_although_the_files_differ() {
 }
 
 #[test]
+fn name_of_a_host_only_counts_if_the_edit_chooses_that_host() {
+    let edit = |own: &str, before: &str, after: &str| {
+        let mut server = edited(own, 9000);
+        server.hosts.own = [own.to_owned()].into();
+        server.hosts.all = ["web-1", "web-10", "db-1", "db-2"].map(str::to_owned).into();
+        for (line, second) in [(before, 2), (after, 10_001)] {
+            server.write(MAIN, &format!("gzip on;\n{}", line.replace("OWN", own)), second);
+        }
+        server.findings().edit.expect("it leads")
+    };
+    for (before, here, there) in [
+        ("server OWN:80;", "server OWN:81;", "server OWN:81;"),
+        ("server OWN:80;", "", ""),
+        ("server web-1:80;", "server web-1:81;", "server web-1:81;"),
+        ("server OWN:80;", "server OWN:81;", "server OWN:82;"),
+        ("server OWN:80;", "server db-1:80;", "server db-2:80;"),
+    ] {
+        let is_same = edit("web-1", before, here) == edit("web-10", before, there);
+        assert_eq!(is_same, here == there, "{before} {here} {there}");
+    }
+}
+
+#[test]
 fn hidden_line_is_the_same_edit_only_in_the_same_file() {
     let edit = |zone: &str| {
         let mut server = Server::new();
