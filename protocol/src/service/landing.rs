@@ -14,9 +14,16 @@ pub struct Landing {
     pub files: Vec<String>,
     /// It asks for one password.
     pub is_login: bool,
+    /// It is the page that the package of the web server brings.
+    pub is_placeholder: bool,
 }
 
 impl Landing {
+    /// Whether the placeholder of the web server has replaced a real page. Older records only differ in their title.
+    pub fn has_lost_content_of(&self, before: &Self) -> bool {
+        self.is_placeholder && !before.is_placeholder && self.title != before.title
+    }
+
     /// Whether redirects now end at a page that has nothing in common with the earlier one.
     pub fn is_foreign_to(&self, before: &Self) -> bool {
         let words = |title: &'_ str| {
@@ -42,7 +49,7 @@ mod tests {
             path: path.into(),
             title: title.into(),
             files: vec![file.into()],
-            is_login: false,
+            ..Landing::default()
         };
         let (before, setup) = (page("/", "Tea shop", "/a.css"), page("/setup", "Setup", "/b.css"));
         assert!(setup.is_foreign_to(&before) && !before.is_foreign_to(&setup));

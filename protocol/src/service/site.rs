@@ -59,6 +59,8 @@ pub enum PageFlaw {
     OtherSite(String),
     #[error("now redirects its visitors from {from} to {to}, which is another page")]
     Diverted { from: String, to: String },
+    #[error("answers with the default page of its web server")]
+    Placeholder,
     #[error("answers with an empty page")]
     Empty,
     #[error("answers with a download instead of a page")]

@@ -30,6 +30,17 @@ pub(super) fn files_of(package: &str) -> Vec<String> {
     list.lines().map(str::to_owned).collect()
 }
 
+/// Whether the file is as a package of dpkg has installed it. This call blocks.
+pub(crate) fn is_as_shipped(path: &str) -> bool {
+    let dpkg = |verb: &str, what: &str| {
+        let output = Writer::Agent.output(PLAN_SECONDS, &["dpkg", verb, what]);
+        output.inspect_err(|error| tracing::debug!(%error, "a file has no known package")).ok()
+    };
+    let owner = dpkg("--search", path).unwrap_or_default();
+    let changed = owner.split_once(": ").and_then(|(package, _)| dpkg("--verify", package));
+    changed.is_some_and(|all| !all.lines().any(|line| line.ends_with(path)))
+}
+
 pub(super) fn install_command(name: &str, version: &str) -> Option<String> {
     if Path::new(LISTS).exists() {
         return Some(format!("apt-get install {name}={version}"));

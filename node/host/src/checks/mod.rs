@@ -45,6 +45,7 @@ pub(crate) mod result;
 mod service;
 mod site;
 mod site_log;
+mod site_placeholder;
 mod site_visit;
 mod smart;
 mod systemd_unit;

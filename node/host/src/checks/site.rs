@@ -5,6 +5,7 @@ use super::{
     result::CheckRun,
     service::{self, Judged},
     site_log::SiteLog,
+    site_placeholder::Placeholder,
     site_visit::{NeededFiles, Visit, visit},
     tools::Tools,
 };
@@ -42,6 +43,7 @@ struct Memory {
     neighbor_due: Duration,
     has_expired: bool,
     files: NeededFiles,
+    placeholder: Placeholder,
 }
 
 pub(super) async fn probe(
@@ -88,19 +90,21 @@ pub(super) async fn probe(
     let (began, is_accepted) = (Instant::now(), service::accept(facts, url, environment));
     let refusal = refusal(facts, site).await?;
     let before = facts.services().get(url).expected.site.landing.filter(|_| !is_accepted);
-    let Visit { answer, text, has_expired, is_announced, flaw, is_whole, landing } = match refusal {
-        Some((status, _)) => {
-            let text = format!(
-                "answers {}",
-                StatusCode::from_u16(status).map_err(|error| error.to_string())?
-            );
-            Visit {
-                has_expired: memory.has_expired,
-                ..Visit::plain(SiteAnswer::Status(status), text)
+    let Visit { answer, text, has_expired, is_announced, flaw, is_whole, mut landing } =
+        match refusal {
+            Some((status, _)) => {
+                let text = format!(
+                    "answers {}",
+                    StatusCode::from_u16(status).map_err(|error| error.to_string())?
+                );
+                Visit {
+                    has_expired: memory.has_expired,
+                    ..Visit::plain(SiteAnswer::Status(status), text)
+                }
             }
-        }
-        None => visit(site, check.timeout, &mut memory.files, before.as_ref()).await?,
-    };
+            None => visit(site, check.timeout, &mut memory.files, before.as_ref()).await?,
+        };
+    let took = began.elapsed();
     memory.has_expired = has_expired;
     let titles = facts.shared::<Mutex<Titles>>();
     if is_accepted {
@@ -112,8 +116,15 @@ pub(super) async fn probe(
         .filter(|page| !page.title.is_empty())
         .and_then(|page| titles.lock().record(url, &page.title, uptime()))
         .filter(|_| site.name.is_some());
-    let flaw = flaw.or(other.map(PageFlaw::OtherSite));
-    let took = began.elapsed();
+    let mut flaw = flaw.or(other.map(PageFlaw::OtherSite));
+    if let Some(page) = &mut landing {
+        page.is_placeholder = memory.placeholder.has_title(&site.unit, &page.title).await?;
+        // The content of a site without a name may have moved to one with a name.
+        let may_have_moved = site.name.is_none() && all.iter().any(|it| it.name.is_some());
+        if !may_have_moved && before.as_ref().is_some_and(|it| page.has_lost_content_of(it)) {
+            flaw = Some(PageFlaw::Placeholder);
+        }
+    }
     let (finding, history) = facts.services().update_site(url, |history| {
         if let (true, SiteAnswer::Status(status)) = (is_accepted, answer) {
             history.normal = Some(status);
@@ -121,10 +132,9 @@ pub(super) async fn probe(
         let finding = history.judge(answer);
         history.had_whole_page |= is_whole;
         // A title can change with each visit, and the history is written to the disk.
-        let is_known = landing
-            .as_ref()
-            .zip(before.as_ref())
-            .is_some_and(|(a, b)| a.path == b.path && a.files == b.files);
+        let is_known = landing.as_ref().zip(before.as_ref()).is_some_and(|(a, b)| {
+            a.path == b.path && a.files == b.files && a.is_placeholder == b.is_placeholder
+        });
         if is_whole && flaw.is_none() && !is_known {
             history.landing = landing;
         }

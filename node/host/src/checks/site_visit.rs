@@ -193,13 +193,13 @@ async fn flaw_of(
         page.extend_from_slice(&chunk);
     }
     let files = needed_by(&page, response.url());
-    let title = TITLE.captures(&page).map(|found| String::from_utf8_lossy(&found[1]).into_owned());
     *landing = Some(Landing {
         // A session can follow the path.
         path: response.url().path().chars().take_while(|c| *c != ';').take(TITLE_MAX).collect(),
-        title: title.unwrap_or_default().chars().take(TITLE_MAX).collect(),
+        title: title_of(&page),
         files: files.iter().map(|file| file.path().to_owned()).collect(),
         is_login: PASSWORD.find_iter(&page).count() == 1,
+        is_placeholder: false,
     });
     if page.trim_ascii().is_empty() {
         return Ok(Some(PageFlaw::Empty));
@@ -222,6 +222,11 @@ async fn flaw_of(
         *known = NeededFiles { urls: files, asked_at: uptime(), flaw };
     }
     Ok(known.flaw.clone())
+}
+
+pub(super) fn title_of(page: &[u8]) -> String {
+    let title = TITLE.captures(page).map(|found| String::from_utf8_lossy(&found[1]).into_owned());
+    title.unwrap_or_default().chars().take(TITLE_MAX).collect()
 }
 
 fn needed_by(page: &[u8], url: &Url) -> Vec<Url> {

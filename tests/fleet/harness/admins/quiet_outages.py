@@ -164,3 +164,14 @@ def visitors_stay_on_the_host(scene, host):
     stored = host.run("grep -rlaE '203.0.113.9|q=42tea' /var/lib/hearten || true").strip()
     if stored or "connection of [address]" not in evidence or "203.0.113.9" in evidence:
         raise Missed(f"{stored} {evidence}")
+
+
+@situation()
+def default_page_of_the_server(scene, host):
+    """One site loses its root. Another keeps its pages in the folder of the package, and gets a new title."""
+    host.run("mkdir /usr/share/nginx/news; echo '<title>News' >/usr/share/nginx/news/index.html; echo '<title>Shop' >/srv/shop/index.html")
+    put(host, "/etc/nginx/sites-enabled/default", "server { server_name shop;", "root /srv/shop;", "}", "server { server_name news; root news; }")
+    host.run("systemctl restart nginx")
+    scene.protect()
+    host.run("sleep 15; echo '<title>Today' >/usr/share/nginx/news/index.html; sed -i /srv/d /etc/nginx/sites-enabled/default; systemctl reload nginx")
+    reports_only(scene, ["shop answers with the default page of its web server"])
