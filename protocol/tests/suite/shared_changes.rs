@@ -257,6 +257,24 @@ fn one_host_tries_a_version_first_and_then_all_similar_ones_follow() {
 }
 
 #[test]
+fn no_order_of_requests_lets_two_similar_hosts_try_an_unproven_version() {
+    use UpdateStage::{Running, Unproven, Waiting};
+    let (driver, mut first) = (&mut mesh(GUARD), None);
+    // All sequences of four moves by three hosts. A host that has the turn goes on, or gives up.
+    for step in (0..6_u64.pow(4)).flat_map(|moves| (0..4).map(move |at| moves / 6_u64.pow(at) % 6)) {
+        let (host, gives_up) = (2 + step % 3, step >= 3);
+        if first == Some(host) {
+            turn(driver, host, "2", if gives_up { Unproven } else { Running });
+            first = first.filter(|_| !gives_up);
+        } else {
+            let goes = turn(driver, host, "2", Waiting).waits_for.is_none();
+            assert_eq!(goes, first.is_none(), "{host} beside {first:?}");
+            first = first.or(Some(host));
+        }
+    }
+}
+
+#[test]
 fn versions_are_held_if_their_first_host_is_lost_before_they_have_passed() {
     for (stage, is_held) in [(UpdateStage::Running, true), (UpdateStage::Passed, false)] {
         let mut driver = mesh(GUARD);

@@ -4,6 +4,7 @@ import re
 import time
 from dataclasses import dataclass
 
+from ..play import reboot
 from ..system import Wrong, run, wait_for
 from .approval import UNDO, differences, disk
 from .bad_changes import THREE, expect
@@ -144,6 +145,17 @@ def lockouts_by_routing(scene, admin, _other, host):
         Lockout("a wrong address", "ip address flush dev eth0; ip address add 10.0.1.3/24 dev eth0"),
         Lockout("the link is set down", "ip link set eth0 down"),
         Lockout("a routing rule", "ip route add blackhole default table 7; ip rule add lookup 7"))
+
+
+@situation(hosts=THREE, seconds=300)
+def lockout_and_reboot(scene, admin, _other, host):
+    """The boot loads the rules. The file that the message names is all that has to be corrected."""
+    host.run("systemctl enable nftables; cp /etc/nftables.conf /root/good")
+    message = end_all(scene, admin, host, Lockout("a file of nftables", nftables("iif lo accept"), file="/etc/nftables.conf"))
+    admin.run(f"ssh {host.address} cp /root/good /etc/nftables.conf")
+    reboot(host)
+    expect(lambda: host.succeeds("systemctl is-active nftables") and is_reached(admin, host) and scene.fleet.is_complete(), scene.messages)
+    return message
 
 
 @situation(hosts=THREE, seconds=200)

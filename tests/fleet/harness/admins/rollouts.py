@@ -43,8 +43,8 @@ def draw(dice, texts, way, is_bad):
 
 @situation(hosts=[f"web-{number}" for number in range(1, 11)], seconds=3000, downloads=UPDATER, on_request=True)
 def ten_hosts(scene, *hosts):
-    """Ten bad changes and twenty harmless ones. $SEED chooses them. With $HALF set to 0 or 1, two fleets share the work."""
-    changes = CHANGES[int(os.environ["HALF"])::2] if "HALF" in os.environ else CHANGES
+    """Ten bad changes and twenty harmless ones. $SEED chooses them. With $THIRD set to 0, 1 or 2, three fleets share the work."""
+    changes = CHANGES[int(os.environ["THIRD"])::3] if "THIRD" in os.environ else CHANGES
     seed = int(os.environ.get("SEED") or random.randrange(10**6))
     dice, numbers, bad_versions = random.Random(seed), iter(range(2, 99)), set()
     texts = {"edit": PROXY, "package": prepare(scene, hosts)}
