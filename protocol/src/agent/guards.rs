@@ -43,9 +43,9 @@ impl Agent {
 
     /// `None` unless this host leads.
     pub fn take_turn(&mut self, now: Now, peer: PeerId, request: TurnRequest) -> Option<Turn> {
-        let (at, context) = (self.log_now(now), &self.context);
+        let context = &self.context;
         context.raft_status.leads.then(|| match context.ledger.guard_of(peer, Guard::Updates) {
-            Some(_) => self.leader.update_turns.take(context, peer, request, at),
+            Some(_) => self.leader.give_turn(context, now, peer, request),
             None => Turn::default(),
         })
     }

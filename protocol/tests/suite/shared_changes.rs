@@ -257,11 +257,24 @@ fn one_host_tries_a_version_first_and_then_all_similar_ones_follow() {
 }
 
 #[test]
+fn new_leader_gives_no_turn_before_it_has_heard_of_the_running_trial() {
+    let driver = &mut mesh(GUARD);
+    assert!(turn(driver, 4, "2", UpdateStage::Waiting).is_first);
+    driver.elect(2);
+    driver.pass(2_000);
+    assert!(turn(driver, 3, "2", UpdateStage::Waiting).is_undecided);
+    turn(driver, 4, "2", UpdateStage::Running);
+    driver.pass(15_000);
+    assert_eq!(turn(driver, 3, "2", UpdateStage::Waiting).waits_for.as_deref(), Some("web-4"));
+}
+
+#[test]
 fn no_order_of_requests_lets_two_similar_hosts_try_an_unproven_version() {
     use UpdateStage::{Running, Unproven, Waiting};
     let (driver, mut first) = (&mut mesh(GUARD), None);
     // All sequences of four moves by three hosts. A host that has the turn goes on, or gives up.
-    for step in (0..6_u64.pow(4)).flat_map(|moves| (0..4).map(move |at| moves / 6_u64.pow(at) % 6)) {
+    for step in (0..6_u64.pow(4)).flat_map(|moves| (0..4).map(move |at| moves / 6_u64.pow(at) % 6))
+    {
         let (host, gives_up) = (2 + step % 3, step >= 3);
         if first == Some(host) {
             turn(driver, host, "2", if gives_up { Unproven } else { Running });

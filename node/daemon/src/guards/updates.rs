@@ -29,6 +29,9 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// It outlasts an election. Without a leader, the update just runs.
 const LEADER_WITHIN: Duration = Duration::from_secs(15);
+
+/// A host that waits already has more patience, because the trial may have taken the leader down.
+const LEADER_BACK_WITHIN: Duration = Duration::from_secs(300);
 const WAITS_MAX: Duration = Duration::from_secs(3_600);
 
 /// Thousands of hosts may wait, so their questions become rarer.
@@ -90,14 +93,21 @@ pub(super) fn ask_for_turn(daemon: &Arc<Daemon>, marker: PathBuf) -> TurnView {
 async fn follow(daemon: &Daemon, marker: &Path) {
     let show = |marker: &Path, view| *daemon.checks.update.lock() = Some((marker.to_owned(), view));
     let (began, mut packages) = (Instant::now(), pending().await);
+    let mut answered_at = None;
     let is_first = loop {
         packages.retain(|name, version| !is_held(daemon, name, version));
         if packages.is_empty() || began.elapsed() >= WAITS_MAX || !marker.exists() {
             break false;
         }
-        let Turn { waits_for, is_first } = tell(daemon, &packages, UpdateStage::Waiting).await;
-        let Some(host) = waits_for else { break is_first };
-        show(marker, TurnView::Waiting(host));
+        let turn = tell(daemon, &packages, UpdateStage::Waiting).await;
+        answered_at = turn.as_ref().map(|_| Instant::now()).or(answered_at);
+        match turn {
+            Some(Turn { waits_for: Some(host), .. }) => show(marker, TurnView::Waiting(host)),
+            Some(Turn { is_undecided: true, .. }) => {}
+            Some(Turn { is_first, .. }) => break is_first,
+            None if answered_at.is_some_and(|at| at.elapsed() < LEADER_BACK_WITHIN) => {}
+            None => break false,
+        }
         sleep((began.elapsed() / 10).clamp(LOOK_EVERY, PAUSE_MAX)).await;
     };
     let unwell = unwell_checks(daemon);
@@ -161,14 +171,14 @@ async fn pending() -> Packages {
     found.inspect_err(|error| tracing::warn!(%error, "the pending updates are not known, so they take no turn")).unwrap_or_default()
 }
 
-async fn tell(daemon: &Daemon, packages: &Packages, stage: UpdateStage) -> Turn {
+async fn tell(daemon: &Daemon, packages: &Packages, stage: UpdateStage) -> Option<Turn> {
     let request =
         Envelope::New(NewRequest::TakeTurn(TurnRequest { packages: packages.clone(), stage }));
     match leader_client::ask_leader_any(daemon, &request, LEADER_WITHIN).await {
-        Ok(Envelope::New(NewResponse::Turn(turn))) => turn,
+        Ok(Envelope::New(NewResponse::Turn(turn))) => Some(turn),
         other => {
-            tracing::info!(error = ?other.err(), "no leader gives this update a turn, so it just runs");
-            Turn::default()
+            tracing::info!(error = ?other.err(), "no leader gives this update a turn");
+            None
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::{
         internal::{shared_change::is_plain_package, since},
         numbered,
         silence::Silence,
-        time::Timestamp,
+        time::{Now, Timestamp},
     },
 };
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,8 @@ const PROOF_LASTS: Duration = Duration::from_secs(86_400);
 
 /// A host gets this long to find the package that has broken it. Then all of its trial are held.
 const FOUND_WITHIN: Duration = Duration::from_secs(90);
+/// A new leader has learned of all running trials after this time.
+const REPEATED_WITHIN: Duration = Duration::from_secs(15);
 const TRIALS_MAX: usize = 64;
 const PACKAGES_MAX: usize = 512;
 
@@ -55,6 +57,8 @@ numbered! {
         /// The name of the host that goes first.
         1 => waits_for: Option<String>, since since::SHARED_CHANGES;
         2 => is_first: bool, since since::SHARED_CHANGES;
+        /// The host must ask again.
+        3 => is_undecided: bool, since since::SHARED_CHANGES;
     }
 }
 
@@ -70,12 +74,28 @@ struct Trial {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UpdateTurns(BTreeMap<PeerId, Trial>);
 
+impl super::Leader {
+    pub(crate) fn give_turn(
+        &mut self,
+        context: &AgentContext,
+        now: Now,
+        peer: PeerId,
+        request: TurnRequest,
+    ) -> Turn {
+        let is_new = self.leader_since.is_none_or(|since| now.mono < since + REPEATED_WITHIN);
+        if is_new && request.stage == UpdateStage::Waiting {
+            return Turn { is_undecided: true, ..Turn::default() };
+        }
+        self.update_turns.take(context, peer, request, context.clock.now(now))
+    }
+}
+
 impl UpdateTurns {
     pub(super) fn forget(&mut self) {
         self.0.clear();
     }
 
-    pub(crate) fn take(
+    fn take(
         &mut self,
         context: &AgentContext,
         peer: PeerId,
@@ -95,7 +115,9 @@ impl UpdateTurns {
         };
         let turn = match request.stage {
             UpdateStage::Waiting => self.turn_of(context, &trial),
-            UpdateStage::Running | UpdateStage::Passed => Turn { is_first: true, waits_for: None },
+            UpdateStage::Running | UpdateStage::Passed => {
+                Turn { is_first: true, ..Turn::default() }
+            }
             UpdateStage::Unproven => Turn::default(),
         };
         if turn.is_first {
@@ -123,14 +145,14 @@ impl UpdateTurns {
                     Some((peer, _)) => {
                         return Turn {
                             waits_for: Some(context.ledger.roster().name(**peer)),
-                            is_first: false,
+                            ..Turn::default()
                         };
                     }
                     None => is_first = true,
                 }
             }
         }
-        Turn { waits_for: None, is_first }
+        Turn { is_first, ..Turn::default() }
     }
 
     /// The record that holds the versions behind this incident. A failure that a step repairs gets none.

@@ -56,7 +56,7 @@ def ten_hosts(scene, *hosts):
     def is_calm():
         status = hosts[0].api("status")
         incidents = (hosts[0].api("incidents") or {}).get("incidents", [])
-        return status and all(row["health"] == "passing" for row in status["hosts"]) and all(one["state"] == "resolved" for one in incidents)
+        return status and all(row["health"] == "passing" for row in status["hosts"]) and all(one["state"] in ("resolved", "closed") for one in incidents)
 
     def roll_out(way, text, is_bad):
         if way == "package":
