@@ -103,6 +103,17 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("without-quorum", "limits-and-maintenance", Some("Repair a host without a quorum")),
 ];
 
+/// How many further sections a search names.
+const RELATED_MAX: usize = 8;
+
+/// A heading with its text, including its subsections.
+struct Section<'a> {
+    /// 1 for the title of a page.
+    level: usize,
+    heading: &'a str,
+    text: &'a str,
+}
+
 impl Page {
     /// The word for `hearten help`: the name of the file.
     fn topic(&self) -> &'static str {
@@ -122,6 +133,9 @@ pub(super) fn help(topic: Option<&str>) -> Result<(), Failure> {
         ALL_TABLES.iter().copied().find(|table| reference::word_of(table) == wanted)
     {
         return format::page(&reference::document(table));
+    }
+    if let Some(text) = search(wanted) {
+        return format::page(&for_terminal(&text));
     }
     let topics = PAGES
         .iter()
@@ -144,8 +158,70 @@ fn text_of(topic: &str) -> Option<&'static str> {
 
 /// The section with this heading of the second level, including its subsections.
 fn section<'a>(markdown: &'a str, heading: &str) -> Option<&'a str> {
-    let start = markdown.find(&format!("\n## {heading}\n"))? + 1;
-    markdown.get(start..)?.split("\n## ").next()
+    let found = sections(markdown).into_iter().find(|it| it.level == 2 && it.heading == heading);
+    found.map(|it| it.text)
+}
+
+fn sections(markdown: &str) -> Vec<Section<'_>> {
+    let mut headings: Vec<(usize, usize, &str)> = Vec::new();
+    let (mut offset, mut is_code) = (0, false);
+    for line in markdown.split_inclusive('\n') {
+        is_code ^= line.starts_with("```");
+        let heading = line.trim_start_matches('#');
+        if !is_code && line.starts_with('#') {
+            headings.push((offset, line.len() - heading.len(), heading.trim()));
+        }
+        offset += line.len();
+    }
+    headings
+        .iter()
+        .filter_map(|&(start, level, heading)| {
+            let next = headings.iter().find(|&&(at, other, _)| at > start && other <= level);
+            // Leaves out the empty line before the next heading.
+            let end = next.map_or(markdown.len(), |&(at, ..)| at - 1);
+            Some(Section { level, heading, text: markdown.get(start..end)? })
+        })
+        .collect()
+}
+
+/// The words of a text, in lowercase and without the `s` of a plural.
+fn search_words(text: &str) -> Vec<String> {
+    text.to_lowercase()
+        .split(|c: char| !c.is_alphanumeric())
+        .map(|word| word.strip_suffix('s').unwrap_or(word).to_owned())
+        .filter(|word| !word.is_empty())
+        .collect()
+}
+
+/// The best section whose heading has all these words, followed by links to the others.
+/// A page of that name wins. Then guides come first, and wider sections before narrower ones.
+fn search(query: &str) -> Option<String> {
+    let wanted = search_words(query);
+    if wanted.is_empty() {
+        return None;
+    }
+    if let Some(page) = PAGES.iter().find(|page| search_words(page.topic()) == wanted) {
+        return Some(page.text.to_owned());
+    }
+    let mut found: Vec<(&str, Section<'_>)> = PAGES
+        .iter()
+        .flat_map(|page| sections(page.text).into_iter().map(move |it| (page.path, it)))
+        .filter(|(_, it)| {
+            let words = search_words(it.heading);
+            wanted.iter().all(|word| words.contains(word))
+        })
+        .collect();
+    found.sort_by_key(|(path, it)| (!path.starts_with("guides/"), it.level));
+    let (best_path, best) = found.first()?;
+    let related: Vec<String> = found
+        .iter()
+        .filter(|(path, it)| path != best_path || !best.text.contains(it.text))
+        .take(RELATED_MAX)
+        // A link can't contain brackets, as in the heading of a command.
+        .map(|(path, it)| format!("- [{}]({path})\n", it.heading.replace(['[', ']'], "")))
+        .collect();
+    let title = if related.is_empty() { "" } else { "\n## See also\n\n" };
+    Some(format!("{}{title}{}", best.text, related.concat()))
 }
 
 /// Replaces links to other pages by the command that shows them.
@@ -167,9 +243,36 @@ mod tests {
         for topic in ["notifications", "check", "[[runbook]]", "limits"] {
             assert!(help(Some(topic)).is_ok(), "{topic}");
         }
-        let error = help(Some("notification")).unwrap_err();
+        let error = help(Some("notifcations")).unwrap_err();
         assert_eq!(error.exit_code, Exit::NotFound);
         assert!(error.message.contains("did you mean \"notifications\""), "{error}");
+    }
+
+    #[test]
+    fn other_words_are_found_in_the_headings() {
+        for (query, start) in [
+            ("undo", "# Find what changed, and undo it\n"),
+            ("cron", "# Watch cron jobs and backups\n"),
+            ("git", "# Work in a team, and with Git\n"),
+            ("uninstall", "## Uninstall Hearten\n"),
+            ("Lost keys", "### If you have lost your key\n"),
+            ("notification", "# Get notified\n"),
+        ] {
+            assert!(search(query).is_some_and(|text| text.starts_with(start)), "{query}");
+            assert!(help(Some(query)).is_ok(), "{query}");
+        }
+        assert!(
+            for_terminal(&search("cron").unwrap()).contains("- Cron (`hearten help migrating`)")
+        );
+        for query in ["", "?", "ninstal"] {
+            assert_eq!(search(query), None, "{query}");
+        }
+    }
+
+    #[test]
+    fn comment_in_a_code_block_is_no_heading() {
+        let page = "## A\n\n```sh\n# comment\n```\n";
+        assert_eq!(section(page, "A"), Some(page));
     }
 
     #[test]

@@ -56,6 +56,7 @@ mod local_alerts;
 mod long_life;
 mod mail;
 mod manual;
+mod manual_output;
 mod membership;
 mod mesh_itself;
 mod mesh_secrets;

@@ -1,8 +1,9 @@
-//! Runs the commands that the manual shows, on a real mesh.
+//! Runs the commands that the manual shows, on a real mesh, and compares their output.
 //!
 //! The hosts have the names of the manual, and each page starts with its own documents. Checks run,
 //! but all hosts only observe, so no step of an example touches this machine.
 
+use crate::manual_output::is_shown;
 use anyhow::{Context, Result, ensure};
 use regex::Regex;
 use std::{
@@ -14,7 +15,7 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 24] = [
+const ELSEWHERE: [&str; 23] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
@@ -24,7 +25,6 @@ const ELSEWHERE: [&str; 24] = [
     "discover",
     "watch",
     "test services.toml",
-    "import",
     "job run",
     // `up.rs` and `membership.rs`
     "up",
@@ -49,18 +49,28 @@ const ELSEWHERE: [&str; 24] = [
 ];
 
 /// Commands that do not succeed here, with a part of their output. The services of the
-/// examples are not installed.
-const OTHER_ENDS: [(&str, &str); 2] =
-    [("changes", "has no record of changes"), ("check run web", "web (http) on web-1: fail")];
+/// examples are not installed, and the drill is meant to find something.
+const OTHER_ENDS: [(&str, &str); 3] = [
+    ("changes", "has no record of changes"),
+    ("check run web", "web (http) on web-1: fail"),
+    ("drill", "surprise"),
+];
+
+/// Their output in the manual needs real services and packages.
+const NOT_COMPARED: [&str; 2] = ["changes", "hold list"];
+
+/// A command with one of these words is safe to repeat until the mesh has caught up.
+const REPEATABLE: [&str; 9] =
+    ["list", "explain", "record", "audit", "doctor", "drill", "--dry-run", "metrics", "readyz"];
 
 /// Gives the commands an incident with evidence that waits for approval.
 const PRACTICE: &str = r#"
 [[runbook]]
-name     = "practice"
+name     = "repair-database"
 on       = { operator = true }
 cooldown = "0s"
 evidence = [{ run = "echo evidence" }]
-step     = [{ name = "ask", run = "true", approve = true }]
+step     = [{ name = "restore from backup", run = "true", approve = true }]
 "#;
 
 /// For pages that use this check without showing it.
@@ -79,24 +89,42 @@ fn pages() -> Result<Vec<PathBuf>> {
     Ok(pages)
 }
 
-/// Returns the documents of a page, and the lines of its `console` blocks after a prompt. A line
-/// that ends with `\` continues on the next one.
-fn read(page: &Path) -> Result<(String, Vec<(String, String)>)> {
-    let (mut documents, mut commands, mut block) = (String::new(), Vec::new(), None);
+/// A command in a `console` block, and the lines below it.
+struct Example {
+    prompt: String,
+    line: String,
+    shown: String,
+}
+
+/// Returns the documents and the commands of a page, and saves each block `text NAME` as a file in
+/// `folder`. A line that ends with `\` continues on the next one.
+fn read(page: &Path, folder: &Path) -> Result<(String, Vec<Example>)> {
+    let (mut documents, mut commands) = (String::new(), Vec::new());
     let text = fs::read_to_string(page)?.replace("\\\n", " ");
-    for line in text.lines() {
-        match (block, line.strip_prefix("```")) {
-            (None, Some(kind)) => block = Some(kind),
-            (Some(_), Some(_)) => block = None,
-            (Some("toml"), None) => writeln!(documents, "{line}")?,
-            (Some("console"), None) => {
-                let prompt = line.split_once("$ ").or_else(|| line.split_once("# "));
-                commands.extend(prompt.filter(|(host, _)| !host.contains(' ')).map(own));
-            }
-            (_, None) => {}
+    for block in text.split("\n```").skip(1).step_by(2) {
+        let (kind, code) = block.split_once('\n').context("a block is empty")?;
+        if kind == "toml" {
+            writeln!(documents, "{code}")?;
+        } else if kind == "console" {
+            commands.extend(examples(code));
+        } else if let Some(name) = kind.strip_prefix("text ") {
+            fs::write(folder.join(name), format!("{code}\n"))?;
         }
     }
     Ok((documents, commands))
+}
+
+fn examples(block: &str) -> Vec<Example> {
+    let mut found: Vec<Example> = Vec::new();
+    for text in block.lines() {
+        let command = text.split_once("$ ").or_else(|| text.split_once("# "));
+        if let Some((prompt, line)) = command.filter(|(host, _)| !host.contains(' ')).map(own) {
+            found.push(Example { prompt, line, shown: String::new() });
+        } else if let Some(last) = found.last_mut() {
+            last.shown.extend([text, "\n"]);
+        }
+    }
+    found
 }
 
 fn own((host, command): (&str, &str)) -> (String, String) {
@@ -154,6 +182,18 @@ fn run(mesh: &Mesh, prompt: &str, line: &str) -> Result<(i32, String)> {
     Ok((code, String::from_utf8(text)?))
 }
 
+/// Like [`run`], but repeats a command that only reads until it prints what the manual shows.
+fn run_until_shown(mesh: &Mesh, prompt: &str, line: &str, shown: &str) -> Result<(i32, String)> {
+    let command = line.split_once(" # ").map_or(line, |(command, _)| command);
+    if command.split([' ', '/']).any(|word| REPEATABLE.contains(&word)) {
+        let attempt = || run(mesh, prompt, line).ok().filter(|(_, real)| is_shown(shown, real));
+        if let Ok(result) = until("the output is that of the manual", attempt) {
+            return Ok(result);
+        }
+    }
+    run(mesh, prompt, line)
+}
+
 /// Each page removes the notifiers of the page before it, perhaps while a message waits for them.
 fn finds_only_removed_notifiers(diagnosis: &str) -> bool {
     let text = diagnosis.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -175,8 +215,15 @@ fn new_incident(host: &Host) -> Result<String> {
             "done",
         ])?;
     }
-    let opened =
-        host.json(&["runbook", "run", "practice", "--host", &host.name, "--reason", "test"])?;
+    let opened = host.json(&[
+        "runbook",
+        "run",
+        "repair-database",
+        "--host",
+        &host.name,
+        "--reason",
+        "test",
+    ])?;
     let id = opened["id"].as_str().context("an id")?;
     until("it waits for approval", || {
         let incident = host.json(&["incident", "show", id]).ok()?;
@@ -188,8 +235,9 @@ fn new_incident(host: &Host) -> Result<String> {
 /// Starts a host in a mesh of its own. It has no document of the manual, so it may run steps.
 fn practice_host(mesh: &Mesh) -> Result<Host> {
     let mut host = Host::new(&mesh.folder(), "practice")?;
+    "db-1".clone_into(&mut host.name);
     let address = host.address.to_string();
-    host.start_with(&["up", "--name", "practice", "--listen", &address, "--http", "off"], &[])?;
+    host.start_with(&["up", "--name", "db-1", "--listen", &address, "--http", "off"], &[])?;
     let file = mesh.folder().join("practice.toml");
     fs::write(&file, PRACTICE)?;
     host.ok(&["apply", &file.to_string_lossy()])?;
@@ -207,9 +255,11 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
     let address = Regex::new(r#"(url +=) "https://[^"/]+"#)?;
     let file = mesh.folder().join("documents/page.toml");
     fs::create_dir(mesh.folder().join("documents"))?;
-    let (mut count, mut wrong) = (0, String::new());
+    let (mut count, mut compared, mut wrong) = (0, 0_usize, String::new());
     for page in pages()? {
-        let (documents, commands) = read(&page)?;
+        let (documents, commands) = read(&page, &mesh.folder())?;
+        // This machine may have a web server.
+        let documents = documents.replace("//127.0.0.1/", "//127.0.0.1:1/");
         // No message may leave this machine.
         let documents = address.replace_all(&documents, format!("$1 \"{server}"));
         fs::write(&file, if documents.is_empty() { WEB } else { &documents })?;
@@ -222,7 +272,7 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
                 .all(|host| host.revision().ok() == applied["revision"].as_u64())
                 .then_some(())
         })?;
-        for (prompt, line) in commands {
+        for Example { prompt, line, shown } in commands {
             let command = line.trim_start_matches("sudo ").trim_start_matches("hearten ");
             let is_ours = command != line || line.contains("curl ");
             let is_elsewhere =
@@ -248,7 +298,17 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
             } else {
                 line.clone()
             };
-            let (code, message) = run(&mesh, &prompt, &line)?;
+            let is_exempt = NOT_COMPARED.iter().any(|start| command.starts_with(start));
+            let shown = if is_exempt { "" } else { shown.as_str() };
+            let (code, message) = run_until_shown(&mesh, &prompt, &line, shown)?;
+            compared += usize::from(!shown.is_empty());
+            if !is_shown(shown, &message) {
+                writeln!(
+                    wrong,
+                    "{}: {line}\nshows:\n{shown}but prints:\n{message}",
+                    page.display()
+                )?;
+            }
             let is_expected = OTHER_ENDS
                 .iter()
                 .any(|(start, output)| command.starts_with(start) && message.contains(output));
@@ -265,5 +325,6 @@ fn commands_in_the_manual_do_what_it_says() -> Result<()> {
     eprintln!("{count} commands of the manual were run");
     ensure!(wrong.is_empty(), "{wrong}");
     ensure!(count > 45, "only {count} commands were found");
+    ensure!(compared > 25, "only {compared} commands show their output");
     Ok(())
 }
