@@ -96,6 +96,12 @@ impl Runbook {
         self.cooldown == Duration::from_secs(60) && self.starts_after_a_crash()
     }
 
+    /// Whether it does more than notify people, or record what it would do.
+    #[doc(hidden)]
+    pub fn acts(&self) -> bool {
+        self.mode != Mode::Shadow && self.steps.iter().any(|step| step.tells().is_none())
+    }
+
     #[doc(hidden)]
     pub fn respects_stops(&self) -> bool {
         self.steps.iter().all(|step| self.is_careful(step))

@@ -48,6 +48,7 @@ mod guards;
 pub mod history_size;
 mod host_names;
 mod host_table;
+mod ignored;
 pub mod incident;
 pub mod incident_store;
 #[doc(hidden)]
@@ -67,6 +68,7 @@ mod permissions;
 pub mod proposals;
 pub mod recent_repairs;
 pub mod record_limits;
+mod recovery_time;
 mod released;
 pub mod renames;
 mod repair_credit;

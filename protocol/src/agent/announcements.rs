@@ -113,7 +113,8 @@ impl Agent {
             checks: self.checks.states(),
             facts,
         };
-        let details = self.checks.report_details();
+        let mut details = self.checks.report_details();
+        details.is_quiet = self.context.pauses.is_quiet;
         self.context.view.keep(report.clone().into(), details.clone());
         out.push(Output::Publish(self.context.for_sending(report, details)));
     }

@@ -43,9 +43,10 @@ impl Agent {
 
     /// `None` unless this host leads.
     pub fn take_turn(&mut self, now: Now, peer: PeerId, request: TurnRequest) -> Option<Turn> {
-        let context = &self.context;
+        let (at, context) = (self.log_now(now), &self.context);
+        let leads_for = now.mono.saturating_sub(self.leader.leader_since.unwrap_or(now.mono));
         context.raft_status.leads.then(|| match context.ledger.guard_of(peer, Guard::Updates) {
-            Some(_) => self.leader.give_turn(context, now, peer, request),
+            Some(_) => self.leader.update_turns.take(context, peer, request, at, leads_for),
             None => Turn::default(),
         })
     }

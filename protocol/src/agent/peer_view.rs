@@ -134,6 +134,10 @@ impl View {
         self.ailing.iter().filter_map(|(peer, checks)| Some((*peer, self.report(*peer)?, checks)))
     }
 
+    pub(super) fn is_quiet(&self, peer: PeerId) -> bool {
+        self.peers.get(&peer).is_some_and(|seen| seen.details.is_quiet)
+    }
+
     pub fn set_liveness(&mut self, peer: PeerId, alive: bool, at: Timestamp) {
         let seen = self.peers.entry(peer).or_default();
         if seen.alive != Some(alive) {

@@ -107,7 +107,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Lost(number, reason) => {
             format!("attempt {number} is given up, its outcome is unknown: {reason}")
         }
-        Fact::Held(refusal) => format!("on hold: {refusal}"),
+        Fact::Held(refusal) => format!("on hold: {}", way_out::reason(incident, refusal)),
         Fact::Called(notifier) => format!("notifier \"{notifier}\" is to notify a person"),
         Fact::Notified(number) => notified(incident, *number),
         Fact::Resolved(trigger) => format!("resolved: {trigger}"),
@@ -119,6 +119,10 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Denied(place, operator, reason) => {
             format!("step {} is denied by operator {operator}: {reason}", step(incident, *place))
         }
+        Fact::ApprovedInBrowser(name) if incident.next_step().is_some_and(|step| step.is_undo()) => format!(
+            "{name} approved in a browser; the step also needs the command at the top of `hearten incident explain {}`",
+            incident.id
+        ),
         Fact::ApprovedInBrowser(name) => format!(
             "{name} approved in a browser; the step also needs `hearten approve {}`",
             incident.id

@@ -1,6 +1,9 @@
 //! Explains why an incident is waiting, and which rule holds it back.
 
-use super::{still_in_effect, way_out::way_out};
+use super::{
+    still_in_effect,
+    way_out::{reason, way_out},
+};
 use crate::{
     document::By,
     ledger::{
@@ -115,7 +118,7 @@ pub fn waiting(
         return timed("settling", text, until);
     }
     let ended_at = incident.last_attempt().and_then(|attempt| attempt.ended_at);
-    let recovered_at = ended_at.map(|at| at.plus(incident.time_to_recover(ledger.format())));
+    let recovered_at = ended_at.map(|at| at.plus(ledger.time_to_recover(incident)));
     if incident.state == IncidentState::Verifying
         && incident.may_clear()
         && let Some(until) = recovered_at.filter(|until| *until > at)
@@ -138,7 +141,11 @@ pub fn waiting(
         ),
         Some(refusal) => Some(Waiting {
             code: refusal.word(),
-            text: format!("{refusal}{}", way_out(ledger, incident, &refusal, at)),
+            text: format!(
+                "{}{}",
+                reason(incident, &refusal),
+                way_out(ledger, incident, &refusal, at)
+            ),
             until: ends_at(&refusal),
             rule: Some(refusal),
         }),

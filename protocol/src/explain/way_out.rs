@@ -6,6 +6,19 @@ use crate::{
     types::{refusal::Refusal, time::Timestamp},
 };
 
+/// The text of a refusal. The approval of an undo must name the change, which only its host knows.
+pub(super) fn reason(incident: &Incident, refusal: &Refusal) -> String {
+    if let Refusal::AwaitingApproval { incident: id, step, until } = refusal
+        && incident.step(*step).is_some_and(|step| step.is_undo())
+    {
+        return format!(
+            "step {} of {id} waits for approval until {until}: use the command at the top of `hearten incident explain {id}`, or `hearten deny {id}`",
+            step + 1
+        );
+    }
+    refusal.to_string()
+}
+
 /// Begins with a semicolon. Empty if the refusal itself says everything.
 pub(super) fn way_out(
     ledger: &Ledger,

@@ -47,6 +47,7 @@ mod certain_silence;
 mod check_overrides;
 mod clock_correction;
 mod common;
+mod daily_use;
 mod default_limits;
 mod document_tests;
 mod documents;

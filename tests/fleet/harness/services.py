@@ -100,7 +100,7 @@ def fault(fleet, host, service, what):
 
     def problems():
         # A site in front of a frozen service fails first, and rightly so.
-        others = r'again and again|check "sites:' if what == "frozen" else "again and again"
+        others = r'again and again|problem: localhost\b|check "sites:' if what == "frozen" else "again and again"
         return [line for line in fleet.provider.notifications if " problem: " in line and not re.search(others, line)]
 
     unit, earlier = unit_of(host, service), {one["id"] for one in host.api("incidents")["incidents"]}

@@ -147,6 +147,7 @@ pub(super) async fn probe(
         serving::record_answer(facts, &site.unit);
     }
     memory.passed = None;
+    let lacks_only_a_file = matches!(flaw, Some(PageFlaw::MissingFile { .. }));
     let (problem, may_pass) = match finding {
         SiteFinding::CannotBeAsked => {
             return Ok(Judged::absent(format!("{url} can't be asked: {text}"), &site.unit));
@@ -204,7 +205,10 @@ pub(super) async fn probe(
         (false, true) => ServiceStatus::Frozen,
         (false, false) => ServiceStatus::AnswersWrongly,
     };
-    judged(CheckRun::new(status.verdict(), format!("{url} {problem}")), Some(status))
+    let mut result =
+        judged(CheckRun::new(status.verdict(), format!("{url} {problem}")), Some(status))?;
+    result.details.has_page = !may_pass || lacks_only_a_file;
+    Ok(result)
 }
 
 /// The status of a site that has refused us, and the pause until it is asked again.

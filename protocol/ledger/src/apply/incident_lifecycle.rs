@@ -271,6 +271,9 @@ pub(crate) fn open(
             notifier_failures::notify_through_others(ledger, context, id, notifier)
         }
         Trigger::Job { .. } => jobs::apply::notify_of_job(ledger, trigger, Telling::Told),
+        Trigger::Unhandled { problem: protocol_records::Unhandled::Job(job), .. } => {
+            jobs::apply::allow_votes(ledger, job)
+        }
         Trigger::Silent { .. }
         | Trigger::Check { .. }
         | Trigger::Ladder { .. }

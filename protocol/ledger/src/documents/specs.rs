@@ -16,9 +16,11 @@ use protocol_documents::{
     },
     validate::{stored_after, validate_specs},
 };
+use protocol_records::Trigger;
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
-    id::Name,
+    id::{Labels, Name},
+    verdict::Verdict,
 };
 use std::{
     borrow::Cow,
@@ -89,6 +91,19 @@ impl Incident {
 impl DocumentStore {
     pub fn specs(&self) -> &Specs {
         &self.specs
+    }
+
+    /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo alone is no repair.
+    pub fn has_repair(&self, check: &Name, labels: &Labels) -> bool {
+        let failure = Trigger::Check {
+            check: check.clone(),
+            verdict: Verdict::Fail,
+            since: Default::default(),
+            summary: String::new(),
+        };
+        self.runbook_for(&failure, labels)
+            .is_some_and(|it| it.acts() && !it.steps.iter().all(Step::is_undo))
+            || self.ladder_for(check, labels).is_some()
     }
 
     /// For the name of an item, this is the check that covers it.

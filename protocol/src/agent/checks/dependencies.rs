@@ -1,5 +1,6 @@
 //! Check dependencies: a failing parent check mutes its children, so that one cause opens one
-//! incident. The checks of one service depend on each other without `depends_on`.
+//! incident. The checks of one service depend on each other without `depends_on`. Among these, one
+//! without a runbook mutes none that has one.
 //!
 //! Each host evaluates this itself, because only it knows when each of its checks ran. When a child
 //! turns bad, its parents run immediately, and the child stays muted until all of them have a
@@ -18,6 +19,12 @@ use std::{collections::BTreeMap, time::Duration};
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
 impl CheckScheduler {
+    /// Records which checks a runbook or a ladder answers. Returns whether that changes what is muted.
+    pub(super) fn set_repairs(&mut self, has_repair: impl Fn(&Name) -> bool) -> bool {
+        self.tracked.iter_mut().for_each(|(name, tracked)| tracked.has_repair = has_repair(name));
+        self.mute()
+    }
+
     /// Schedules the checks whose results are needed now: the parents of a child that turned bad,
     /// and the children of a parent that recovered.
     pub(super) fn ask_around(&mut self, mono: Duration) {
@@ -90,7 +97,9 @@ impl<'a> Family<'a> {
 
     fn parents(&self, child: &ScheduledCheck) -> impl Iterator<Item = &'a ScheduledCheck> {
         let others = self.by_service.get(child.details.service.as_str()).into_iter().flatten();
-        let below = others.copied().filter(|other| other.layer() < child.layer());
+        let below = others
+            .copied()
+            .filter(|other| other.layer() < child.layer() && !other.would_block_repair_of(child));
         child.check.depends_on.iter().filter_map(|name| self.all.get(name)).chain(below)
     }
 }
@@ -107,6 +116,10 @@ impl ScheduledCheck {
         } else {
             2 + u8::from(matches!(probe, ProbeSpec::Site(_) | ProbeSpec::Work(_)))
         }
+    }
+
+    fn would_block_repair_of(&self, child: &Self) -> bool {
+        self.fails() && child.has_repair && !self.has_repair
     }
 
     fn muted_by(&self, family: &Family<'_>) -> Option<Name> {

@@ -79,6 +79,7 @@ struct ScheduledCheck {
     bad_in_row: u32,
     good_in_row: u32,
     has_passed: bool,
+    has_repair: bool,
     /// Whether it has had another verdict than `pass`. The leader then needs to see it pass.
     was_bad: bool,
     state: Option<CheckState>,
@@ -153,6 +154,7 @@ impl CheckScheduler {
                 bad_in_row: 0,
                 good_in_row: 0,
                 has_passed: false,
+                has_repair: false,
                 was_bad: false,
                 state: None,
                 details: CheckDetails::default(),
@@ -405,6 +407,7 @@ impl CheckScheduler {
         let set = self.tracked.iter().filter(|(_, tracked)| !is_default(&tracked.details));
         ReportDetails {
             checks: set.map(|(name, tracked)| (name.clone(), tracked.details.clone())).collect(),
+            ..Default::default()
         }
     }
 

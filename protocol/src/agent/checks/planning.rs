@@ -34,8 +34,12 @@ impl Agent {
                 is_chosen
             });
             self.items.expand(&mut mine);
+            let (ledger, labels) = (&self.context.ledger, self.context.labels());
+            mine.retain(|check| !ledger.ignores(&labels, &check.name, check));
             removed =
                 self.checks.set_specs(mine.into_iter(), now.mono, self.context.info.id.bits());
+            let documents = ledger.documents_for(self.context.info.id);
+            removed |= self.checks.set_repairs(|check| documents.has_repair(check, &labels));
         }
         let at = self.context.clock.now(now);
         if self.checks.expire(now.mono, at) || removed {

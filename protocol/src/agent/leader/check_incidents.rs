@@ -52,8 +52,11 @@ pub(super) fn open_failing_checks(
         }
         for check in checks {
             let meant = context.ledger.documents_for(peer).check_spec(check);
-            let meant =
-                meant.filter(|meant| meant.selector.fits(&member.labels) && meant.from.is_none());
+            let meant = meant.filter(|meant| {
+                meant.selector.fits(&member.labels)
+                    && meant.from.is_none()
+                    && !context.ledger.ignores(&member.labels, check, meant)
+            });
             let known = meant.zip(report.checks.get(check));
             let trigger = known.and_then(|(meant, state)| {
                 context.needed(member, report, (check, meant), state, at)

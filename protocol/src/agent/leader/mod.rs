@@ -16,6 +16,7 @@ mod check_incidents;
 mod check_recovery;
 pub(super) mod dead_man_switch;
 mod duties;
+mod effects;
 mod fencing;
 mod hold_timeouts;
 mod incident_steps;
@@ -83,7 +84,7 @@ pub struct Leader {
     pub(super) voter_changes: VoterChanges,
     failing_ladders: FailingLadders,
     unhandled_timer: UnhandledTimer,
-    leader_since: Option<Duration>,
+    pub(super) leader_since: Option<Duration>,
     unreported_due: Duration,
     turns: turns::Turns,
     pub(super) update_turns: update_turns::UpdateTurns,

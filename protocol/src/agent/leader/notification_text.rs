@@ -1,6 +1,6 @@
 //! The text of notifications, for a person who reads it on a phone at night.
 //!
-//! It begins with the host, the problem and its cause. Then it says what was tried and why it did not
+//! It begins with the effect, the host and the cause. Then it says what was tried and why it did not
 //! help, or what holds the repair back.
 
 use super::{message::Message, notification_facts::RAN_MAX};
@@ -68,6 +68,21 @@ impl AgentContext {
         let quotes = self.ledger.documents().quotes(&notice.notifier);
         let problem = self.problem(incident, quotes);
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
+        let effect_of = |incident: &Incident| match notice.news {
+            _ if explain::power::left_off(incident).is_some() => None,
+            NotificationKind::Called | NotificationKind::Asked => self.effect_of(incident),
+            NotificationKind::Resolved | NotificationKind::Repaired => self.recovery_of(incident),
+            NotificationKind::Recurring | NotificationKind::Closed => None,
+        };
+        // A title with several hosts must be true for each of them.
+        let effect = effect_of(incident).filter(|own| {
+            others
+                .iter()
+                .all(|(it, _)| it.peer == incident.peer || effect_of(it).as_ref() == Some(own))
+        });
+        if effect.is_some() && !notice.news.is_call() {
+            words.rest = format!(": {}{}", words.what, words.rest);
+        }
         if !others.is_empty() {
             // The items of one check can fail together on one host.
             let all = || others.iter().map(|(other, _)| *other);
@@ -103,7 +118,8 @@ impl AgentContext {
             }
             facts.insert("host".to_owned(), words.who.clone());
         }
-        (parts.title, parts.details) = (words.title(), words.rest);
+        let title = effect.map_or_else(|| words.title(), |it| format!("{it} on {}", words.who));
+        (parts.title, parts.details) = (title, words.rest);
         if let Some(owner) = &incident.owner {
             parts.closing += &format!(" Owner: {owner}.");
         }

@@ -17,10 +17,12 @@ use crate::{
     ledger::{
         apply::incident_closing::OVER,
         incident::{Incident, Notice},
+        repair_rules::may_notify,
     },
     record::{DeliveryStatus, Record},
     types::{
         id::{IncidentId, Name},
+        refusal::Refusal,
         time::Now,
     },
 };
@@ -40,6 +42,9 @@ const EDITS_MAX: usize = 3;
 /// A message waits this long for the log, so that it can name a new hold of a package.
 const HELD_WITHIN: Duration = Duration::from_secs(10);
 
+/// After a quiet pause, services get this long to start. Reminders and escalations wait twice as long.
+const QUIET_AFTER_PAUSE: Duration = Duration::from_secs(45);
+
 /// Repeats or escalates unacknowledged notifications, and reports repairs that are on hold.
 pub(super) fn call_again(
     proposals: &mut PendingProposals,
@@ -51,7 +56,14 @@ pub(super) fn call_again(
     let mut due = Vec::new();
     for incident in context.ledger.open_incidents() {
         let calls = context.ledger.calls_to_come(incident, at);
-        let calls = calls.into_iter().filter(|(_, due)| *due <= at);
+        let is_held = || {
+            context.is_kept_quiet(incident, at, 2 * QUIET_AFTER_PAUSE)
+                || matches!(
+                    may_notify(&context.ledger, incident, at),
+                    Err(Refusal::Maintenance { .. })
+                )
+        };
+        let calls = calls.into_iter().filter(|(_, due)| *due <= at && !is_held());
         due.extend(calls.map(|(notifier, _)| (incident.id, notifier)));
     }
     for (incident, notifier) in due {
@@ -125,6 +137,10 @@ impl NotificationQueue {
         sending.due_at = due_at.unwrap_or(notice.due_at);
         if let Some(until) = notifier.policy.quiet_until(notice.severity(incident.severity), at) {
             sending.quiet_until = now.mono + until.since(at);
+            return false;
+        }
+        if notice.news.is_call() && context.is_kept_quiet(incident, at, QUIET_AFTER_PAUSE) {
+            sending.quiet_until = now.mono + crate::agent::TICK;
             return false;
         }
         if sending.tries == 0 && context.is_covered(incident, notice, at) {

@@ -75,6 +75,7 @@ impl AgentContext {
                 cause.is_some() && self.details_of(other).shared_cause == cause
             } else {
                 server.as_ref().is_some_and(|server| self.is_about(other, server))
+                    && !self.is_kept_quiet(other, at, Duration::ZERO)
             };
             has_cause && (other.severity, &other.owner) == (incident.severity, &incident.owner)
         });
@@ -163,6 +164,19 @@ impl AgentContext {
         names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));
         names.extend(self.dependents_of(incident));
         let mut users = self.users_of(incident);
+        // Another site of this server may still be in its waiting time. This message would cover it.
+        let unclear = self.view.all_details(incident.peer).filter(|(check, it)| {
+            details.shared_cause.is_some()
+                && it.is_starting
+                && it.service == details.service
+                && Some(*check) != own
+        });
+        users.extend(
+            unclear
+                .filter_map(|(check, _)| check.item())
+                .filter(|it| *it != details.service)
+                .map(str::to_owned),
+        );
         users.retain(|user| !names.contains(user));
         if !names.is_empty() {
             text += &format!(" This also affects {}.", shortened(names.into_iter()));

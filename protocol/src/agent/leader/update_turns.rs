@@ -13,7 +13,7 @@ use crate::{
         internal::{shared_change::is_plain_package, since},
         numbered,
         silence::Silence,
-        time::{Now, Timestamp},
+        time::Timestamp,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -74,34 +74,22 @@ struct Trial {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct UpdateTurns(BTreeMap<PeerId, Trial>);
 
-impl super::Leader {
-    pub(crate) fn give_turn(
-        &mut self,
-        context: &AgentContext,
-        now: Now,
-        peer: PeerId,
-        request: TurnRequest,
-    ) -> Turn {
-        let is_new = self.leader_since.is_none_or(|since| now.mono < since + REPEATED_WITHIN);
-        if is_new && request.stage == UpdateStage::Waiting {
-            return Turn { is_undecided: true, ..Turn::default() };
-        }
-        self.update_turns.take(context, peer, request, context.clock.now(now))
-    }
-}
-
 impl UpdateTurns {
     pub(super) fn forget(&mut self) {
         self.0.clear();
     }
 
-    fn take(
+    pub(crate) fn take(
         &mut self,
         context: &AgentContext,
         peer: PeerId,
         request: TurnRequest,
         at: Timestamp,
+        leads_for: Duration,
     ) -> Turn {
+        if leads_for < REPEATED_WITHIN && request.stage == UpdateStage::Waiting {
+            return Turn { is_undecided: true, ..Turn::default() };
+        }
         self.0.retain(|_, it| at < it.until);
         let earlier = self.0.remove(&peer).filter(|_| request.stage == UpdateStage::Running);
         let plain = request.packages.into_iter().filter(|(name, it)| is_plain_package(name, it));

@@ -65,6 +65,12 @@ impl LeaderChecks {
                 if known.is_none_or(|check| !check.is_about(&member.info().name, &member.labels)) {
                     return Some(format!("check \"{check}\" no longer applies to this host"));
                 }
+                if known.is_some_and(|it| context.ledger.ignores(&member.labels, check, it)) {
+                    return Some(format!(
+                        "{} is ignored now",
+                        check.item().unwrap_or(check.as_str())
+                    ));
+                }
                 let state = self.state_of(context, incident.peer, check)?;
                 if let Some(reason) = context.yields_to_others(incident) {
                     return Some(reason);
@@ -191,7 +197,13 @@ impl AgentContext {
             return true;
         }
         let settle = incident.step(attempt.step).map_or(Duration::ZERO, |step| step.settle);
-        let recovered_at = ended_at.plus(incident.time_to_recover(self.ledger.format()));
+        let recovered_at = ended_at.plus(self.ledger.time_to_recover(incident));
+        // The host doesn't wait for the sender of an alert before it gives up on a step.
+        if at < recovered_at
+            && recovered_at > ended_at.plus(incident.time_to_recover(self.ledger.format()))
+        {
+            return false;
+        }
         match &incident.trigger {
             Trigger::Storm { .. }
             | Trigger::NotifierFailed { .. }

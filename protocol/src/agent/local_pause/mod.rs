@@ -48,6 +48,12 @@ impl Agent {
         Ok(())
     }
 
+    /// Says whether the manual pause also holds the messages about the services of this host.
+    #[doc(hidden)]
+    pub const fn set_quiet(&mut self, is_quiet: bool) {
+        self.context.pauses.is_quiet = is_quiet;
+    }
+
     /// Whether the log has all pauses of this host.
     pub fn has_logged_pauses(&self) -> bool {
         self.context.pauses.unlogged.is_empty()
@@ -70,6 +76,9 @@ impl Agent {
             self.checks.run_failed_now(now.mono);
         }
         self.recheck_after_pause(now);
+        if self.context.view.is_quiet(self.context.info.id) != self.context.pauses.is_quiet {
+            self.tell(now, out);
+        }
         let Some((count, (pause, end))) = self.context.pauses.unlogged.front().cloned() else {
             return;
         };
@@ -80,6 +89,22 @@ impl Agent {
 }
 
 impl AgentContext {
+    /// Whether a quiet pause holds the messages about this incident, or did so within the time `after`.
+    pub(super) fn is_kept_quiet(
+        &self,
+        incident: &Incident,
+        at: Timestamp,
+        after: Duration,
+    ) -> bool {
+        let peer = incident.peer;
+        self.view.is_quiet(peer)
+            && self.ledger.pauses_of(peer, Timestamp::default()).any(|(pause, end)| {
+                pause.source == PauseSource::Manual
+                    && at < end.plus(after)
+                    && self.ledger.check_pause(incident, peer, (pause, end)).is_err()
+            })
+    }
+
     fn own_pauses(&self, now: Now) -> impl Iterator<Item = (&Pause, Timestamp)> {
         let active = self.pauses.active.values().filter(move |(_, end)| now.mono < *end);
         let at = self.clock.now(now);

@@ -17,6 +17,8 @@ pub(crate) struct LocalPauses {
     pub(super) active: BTreeMap<PauseSource, Timed>,
     /// The latest pause of each source, even if it is over, with its end in the log's time.
     pub(super) latest: BTreeMap<PauseSource, (Pause, Timestamp)>,
+    /// Whether the latest manual pause also holds messages.
+    pub(crate) is_quiet: bool,
     pub(super) count: u64,
     /// With their numbers, oldest first.
     pub(super) unlogged: VecDeque<(u64, Timed)>,

@@ -63,6 +63,8 @@ numbered! {
         18 => edit: Option<EditId>, since since::SHARED_CHANGES;
         /// The new versions that have broken it.
         19 => packages: Packages, since since::SHARED_CHANGES;
+        /// The site fails, but still shows its first page.
+        20 => has_page: bool, since since::DAILY_USE;
     }
 }
 
@@ -88,6 +90,8 @@ numbered! {
     pub struct ReportDetails {
         /// Checks with default details are left out.
         1 => checks: BTreeMap<Name, CheckDetails>, since since::CHECK_DETAILS;
+        /// The latest manual pause of the host also holds the messages about its services.
+        2 => is_quiet: bool, since since::DAILY_USE;
     }
 }
 

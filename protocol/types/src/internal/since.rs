@@ -41,3 +41,6 @@ pub const PATHS: Format = Format(8);
 
 /// One approval undoes a change on several hosts, the log holds bad packages, and checks can have `guard`.
 pub const SHARED_CHANGES: Format = Format(8);
+
+/// Pauses can be quiet, hosts ignore services, votes count without a check, and senders of alerts get time to end them.
+pub const DAILY_USE: Format = Format(8);

@@ -47,7 +47,7 @@ def supervisord_programs(scene, host):
     host.run("systemctl enable --now supervisor")
     play(scene, host, "supervisorctl", "supervisord")
     host.run("supervisorctl stop looping; touch /run/broken; supervisorctl restart fatal || true")
-    if not (asked := happens(lambda: scene.problems("programs:supervisord/fatal", APPROVAL))):
+    if not (asked := happens(lambda: scene.problems("problem: supervisord/fatal ", APPROVAL))):
         raise Missed(f"a program was given up: {scene.messages()}")
     wait_until(host, "supervisorctl status fatal | grep FATAL")
     host.run(f"rm /run/broken; {re.search(APPROVAL, asked[0])[1]}")

@@ -167,7 +167,7 @@ def database_on_another_host(scene, host, other):
     if "cart.service on web-1" not in message:
         raise Missed(f"the message doesn't list what uses the database: {message}")
     # The site may be the first to fail.
-    if any("It needs redis-server.service on db-1" not in text for text in scene.problems("problem: web-1")) or message != scene.problems()[-1]:
+    if any("It needs redis-server.service on db-1" not in text for text in scene.problems("problem: ([^:]* on )?web-1")) or message != scene.problems()[-1]:
         raise FalseAlarm(f"{scene.problems()}")
     return f"{scene.problems()}"
 

@@ -1,0 +1,33 @@
+//! How long a step has to take effect.
+
+use crate::{Ledger, incident::Incident};
+use protocol_documents::spec::ProbeSpec;
+use protocol_types::internal::since;
+use std::time::Duration;
+
+/// By default, Prometheus scrapes and evaluates once a minute, and Alertmanager sends an end up to five minutes later.
+const ALERT_ENDS_WITHIN: Duration = Duration::from_secs(7 * 60 + 30);
+
+#[doc(hidden)]
+impl Ledger {
+    /// Without a `settle` of its own, a successful step also waits for the sender of its alert.
+    pub fn time_to_recover(&self, incident: &Incident) -> Duration {
+        let usual = incident.time_to_recover(self.format());
+        let awaits_sender = || {
+            let (last, member) = (incident.last_attempt()?, self.roster.member(incident.peer)?);
+            let ProbeSpec::Alert(probe) =
+                &self.check_spec_for(incident.peer, incident.trigger.check()?)?.probe
+            else {
+                return None;
+            };
+            let mut alerts = self.alerts().firing(last.assigned_at).map(|(_, it)| &it.alert);
+            Some(
+                incident.step(last.step)?.settle.is_zero()
+                    && alerts.any(|it| it.ends_at.is_none() && self.alert_fits(probe, it, member)),
+            )
+        };
+        let waits =
+            self.format() >= since::DAILY_USE && !usual.is_zero() && awaits_sender() == Some(true);
+        if waits { ALERT_ENDS_WITHIN } else { usual }
+    }
+}

@@ -1,0 +1,176 @@
+//! What people wish every day: quiet during their work, no lost repair, and messages about their services.
+
+use crate::common::{
+    at,
+    calls::{called, messages, notifier},
+    driver::{Driver, Effect},
+    jobs, next_revision, seconds,
+};
+use protocol::{
+    internal::{CheckDetails, ServiceStatus},
+    record::{
+        Record,
+        pause::{Pause, PauseSource},
+    },
+    types::{
+        alert::{Alert, AlertEvent},
+        job::{JobEvent, JobRef, Signal},
+        verdict::Verdict,
+    },
+};
+
+const WEB: &str = "[[check]]\nname = 'web'\ntcp = 'a:1'\nservice = 'shop'\nevery = '5s'\n";
+const UNIT: &str =
+    "[[check]]\nname = 'unit'\nunit = 'shop.service'\nservice = true\nevery = '5s'\n";
+
+fn runbook(check: &str) -> String {
+    format!(
+        "[[runbook]]\nname = '{check}'\non = {{ check = '{check}' }}\nstep = [{{ name = 'for {check}', run = 'true' }}]\n"
+    )
+}
+
+fn mesh(documents: &str) -> Driver {
+    let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "repeat = '2m'")));
+    shop_is(&mut driver, ServiceStatus::Serving);
+    driver
+}
+
+fn shop_is(driver: &mut Driver, status: ServiceStatus) {
+    let details = CheckDetails {
+        status: Some(status),
+        service: "shop.service".to_owned(),
+        ..Default::default()
+    };
+    driver.host(2).details = ["web", "unit"].map(|it| (it.to_owned(), details.clone())).into();
+    driver.host(2).verdict = status.verdict();
+    driver.pass(30_000);
+}
+
+fn pause(driver: &mut Driver, lasts: u64, is_quiet: bool) {
+    let (now, lasts) = (driver.clock(2), seconds(lasts));
+    let pause =
+        Pause { source: PauseSource::Manual, lasts, reason: "deploy".to_owned(), except: None };
+    driver.host(2).agent.pause(now, pause, lasts).expect("it is valid");
+    driver.host(2).agent.set_quiet(is_quiet);
+    driver.pass(2_000);
+}
+
+fn apply(driver: &mut Driver, text: &str) {
+    driver
+        .write(Record::DocumentsApplied { bundle: next_revision(&driver.ledger, text) })
+        .expect("it is valid");
+}
+
+#[test]
+fn check_of_the_unit_only_mutes_another_if_it_has_a_repair_itself() {
+    let shadow = runbook("unit") + "mode = 'shadow'\n";
+    for (more, step) in
+        [(String::new(), "for web"), (shadow, "for web"), (runbook("unit"), "for unit")]
+    {
+        let mut driver = mesh(&format!("{WEB}{UNIT}{}{more}", runbook("web")));
+        shop_is(&mut driver, ServiceStatus::Crashed);
+        assert_eq!(driver.steps(), [step]);
+    }
+    let mut driver = mesh(&format!("{WEB}{UNIT}{}", runbook("web")));
+    shop_is(&mut driver, ServiceStatus::Stopped);
+    assert!(driver.steps().is_empty());
+}
+
+#[test]
+fn titles_say_what_has_happened_to_the_service() {
+    let mut driver = mesh(WEB);
+    shop_is(&mut driver, ServiceStatus::Crashed);
+    shop_is(&mut driver, ServiceStatus::Serving);
+    let titles = Vec::from_iter(messages(&driver).into_iter().map(|it| it.title));
+    assert_eq!(titles, ["shop.service is down on web-2", "shop.service works again on web-2"]);
+}
+
+#[test]
+fn quiet_pause_only_reports_what_outlasts_it() {
+    for (is_quiet, end, expected) in [
+        (false, ServiceStatus::Serving, [1, 2]),
+        (true, ServiceStatus::Serving, [0, 0]),
+        (true, ServiceStatus::Crashed, [0, 1]),
+    ] {
+        let mut driver = mesh(WEB);
+        pause(&mut driver, 600, is_quiet);
+        shop_is(&mut driver, ServiceStatus::Crashed);
+        let during = messages(&driver).len();
+        pause(&mut driver, 0, is_quiet);
+        shop_is(&mut driver, end);
+        driver.pass(30_000);
+        assert_eq!([during, messages(&driver).len()], expected, "{:?}", driver.messages());
+    }
+}
+
+#[test]
+fn host_that_falls_silent_in_a_quiet_pause_is_reported() {
+    let mut driver = mesh(WEB);
+    pause(&mut driver, 3_600, true);
+    driver.kill(2);
+    driver.pass(100_000);
+    assert_eq!(called(&driver, "ops"), 1);
+}
+
+#[test]
+fn maintenance_holds_reminders_until_its_end() {
+    let mut driver = mesh(WEB);
+    shop_is(&mut driver, ServiceStatus::Crashed);
+    apply(&mut driver, "[[maintenance]]\nname = 'work'\ncron = '* * * * *'\nlasts = '1h'\n");
+    driver.pass(150_000);
+    assert_eq!(called(&driver, "ops"), 1);
+    apply(&mut driver, "[[remove]]\nkind = 'maintenance'\nname = 'work'\n");
+    driver.until("the reminder", |driver| called(driver, "ops") == 2);
+}
+
+#[test]
+fn ignored_service_ends_its_incident_and_only_on_that_host() {
+    let mut driver = mesh(&format!("{WEB}{UNIT}"));
+    shop_is(&mut driver, ServiceStatus::Crashed);
+    apply(&mut driver, "[[host]]\nname = 'web-2'\nlabels = { ignored_1 = 'shop.service' }\n");
+    driver.pass(30_000);
+    assert_eq!([1, 2].map(|n| driver.host(n).agent.own_checks().count()), [2, 0]);
+    assert_eq!(driver.ledger.open_incidents().count(), 0);
+    assert!(
+        driver.messages().last().is_some_and(|it| it.contains("is ignored now")),
+        "{:?}",
+        driver.messages()
+    );
+}
+
+#[test]
+fn step_waits_for_the_sender_of_its_alert_but_not_forever() {
+    let mut driver =
+        mesh(&format!("[[check]]\nname = 'web'\nalert = {{ host = 'web-2' }}\n{}", runbook("web")));
+    driver.effects.insert("for web".to_owned(), Effect::InVain);
+    let alert =
+        Alert::new([("host".to_owned(), "web-2".to_owned())].into(), "", at(driver.now), None)
+            .expect("it has a label");
+    driver.host(2).verdict = Verdict::Fail;
+    driver
+        .write(Record::AlertEventsReceived { words: vec![AlertEvent::Fires(alert)] })
+        .expect("accepted");
+    driver.pass(330_000);
+    assert_eq!((driver.steps().len(), called(&driver, "ops")), (1, 0));
+    driver.pass(180_000);
+    assert_eq!(called(&driver, "ops"), 1);
+}
+
+#[test]
+fn vote_mutes_a_job_that_no_check_selects() {
+    for (votes, expected) in [(false, 2), (true, 1)] {
+        let mut driver = mesh("");
+        jobs::reserve(&mut driver, "work", "");
+        for signal in [Signal::Fail(None), Signal::Success, Signal::Fail(None)] {
+            jobs::ping(&mut driver, "work", signal);
+            driver.pass(40_000);
+            if votes {
+                jobs::send(
+                    &mut driver,
+                    JobEvent::Vote { job: JobRef::Name("work".to_owned()), up: false },
+                );
+            }
+        }
+        assert_eq!(called(&driver, "ops"), expected, "{:?}", driver.messages());
+    }
+}
