@@ -42,6 +42,9 @@ use std::{collections::BTreeMap, time::Duration};
 use tokio_util::sync::CancellationToken;
 use webhook::{Post, Request};
 
+/// A slow receiver has the message already, and would get it again. The leader repeats it after 30 seconds.
+const ANSWER_WITHIN: Duration = Duration::from_secs(25);
+
 /// The header with the signature of the body: `sha256=` and the HMAC-SHA256 in hexadecimal.
 const SIGNATURE: &str = "x-hearten-signature";
 
@@ -71,10 +74,10 @@ pub async fn send_spec(
             let http = http.with(
                 &notifier.client,
                 |name| secrets.of_proxy(&message.peer, name),
-                webhook::TIMEOUT,
+                ANSWER_WITHIN,
             );
             let http = http.await.map_err(DeliveryError::this_time)?;
-            let sent = webhook::send_request(&http, request, webhook::TIMEOUT).await;
+            let sent = webhook::send_request(&http, request, ANSWER_WITHIN).await;
             let through = proxy.map(|proxy| format!("through the proxy {}: ", proxy.address()));
             let accepted = sent.map_err(|error| DeliveryError {
                 why: through.unwrap_or_default() + &mask.apply(error.why),
