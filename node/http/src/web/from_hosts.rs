@@ -86,13 +86,27 @@ fn surveyed(agent: &Agent, uri: &Uri) -> Vec<PeerId> {
     if hosts.len() > HOSTS_PER_PAGE { Vec::new() } else { hosts }
 }
 
+/// The hosts that are up and have a service. Each service gets one before any gets a second.
+fn hosts_of_board(agent: &Agent) -> Vec<PeerId> {
+    let (services, roster) = (ServiceRow::all(agent), agent.ledger().roster());
+    let is_up =
+        |peer: &PeerId| roster.is_running(*peer) && agent.view().is_alive(*peer) != Some(false);
+    let first = services.iter().filter_map(|service| {
+        service.hosts.iter().filter_map(|one| Some(find_peer(agent, &one.host)?.0)).find(is_up)
+    });
+    let checks: BTreeSet<&Name> =
+        services.iter().flat_map(|service| &service.hosts).map(|one| &one.check).collect();
+    let others = roster.running().map(|(peer, _)| peer).filter(|peer| {
+        is_up(peer) && checks.iter().any(|check| agent.view().check(*peer, check).is_some())
+    });
+    let mut seen = BTreeSet::new();
+    first.chain(others).filter(|peer| seen.insert(*peer)).take(HOSTS_PER_PAGE).collect()
+}
+
 /// The hosts whose history a page needs, and the check.
 fn questions(agent: &Agent, uri: &Uri, query: &Parameters) -> Option<(Vec<PeerId>, Option<Name>)> {
     if uri.path() == "/" {
-        let services = ServiceRow::all(agent);
-        let worst = services.iter().filter_map(|one| find_peer(agent, &one.hosts.first()?.host));
-        let hosts: BTreeSet<PeerId> = worst.map(|(peer, _)| peer).collect();
-        return Some((hosts.into_iter().take(HOSTS_PER_PAGE).collect(), None));
+        return Some((hosts_of_board(agent), None));
     }
     if let Some(name) = uri.path().strip_prefix("/hosts/") {
         let (peer, _) = find_peer(agent, name)

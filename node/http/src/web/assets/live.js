@@ -33,7 +33,16 @@ function replace(html) {
   }
   enhance(fresh);
   const focused = old.contains(document.activeElement) && document.activeElement;
-  for (const kept of all('details[id]', old)) fresh.querySelector(`#${CSS.escape(kept.id)}`)?.replaceWith(kept);
+  for (const kept of all('details[id]', old)) {
+    const twin = fresh.querySelector(`#${CSS.escape(kept.id)}`);
+    if (twin?.matches('.fresh')) {
+      // Its content is live. The summary stays, because it may have the focus.
+      const [summary, ...content] = twin.children;
+      kept.firstElementChild.replaceChildren(...summary.childNodes);
+      kept.replaceChildren(kept.firstElementChild, ...content);
+    }
+    twin?.replaceWith(kept);
+  }
   old.replaceWith(fresh);
   // The focus never moves to another button, because that could approve a step by accident.
   const same = focused.isConnected ? focused : all('a', fresh).find(link => link.href === focused.href);

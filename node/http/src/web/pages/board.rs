@@ -8,42 +8,75 @@ use super::{
 };
 use maud::{Markup, html};
 use node_api::views::{discovery::UnwatchedRow, find_peer, services::ServiceRow};
-use protocol::history::{Excerpt, Times};
+use protocol::{
+    history::{Excerpt, Slot, Times},
+    types::time::Timestamp,
+};
+use std::collections::BTreeMap;
 
 pub(super) fn services(view: &View<'_>, all: &[ServiceRow]) -> Markup {
-    let histories = all.iter().take(ROWS_MAX).filter_map(|service| history_of(view, service));
-    let window = Window::fitting(view.period(), view.at, histories);
+    let histories: Vec<_> =
+        all.iter().take(ROWS_MAX).map(|service| histories_of(view, service)).collect();
+    let window = Window::fitting(view.period(), view.at, histories.iter().flatten().copied());
     html! {
         section.board id="board" { @if !all.is_empty() {
             h2 { a href="/checks" { "Services" } }
             table {
                 thead { tr { th { "Service" } th { "Last " (window.in_words()) } th.num { "Response" } } }
-                tbody { @for service in all.iter().take(ROWS_MAX) { (row(view, service, window)) } }
+                tbody { @for (service, own) in all.iter().zip(&histories) { (row(view, service, own, window)) } }
             }
             @if all.len() > ROWS_MAX { p.soft { "And " (counted(all.len() - ROWS_MAX, "other service")) "." } }
         } }
     }
 }
 
-/// The bar and the time are those of its worst host.
-fn history_of<'a>(view: &View<'a>, service: &ServiceRow) -> Option<&'a Excerpt> {
-    let worst = service.hosts.first()?;
-    let (peer, _) = find_peer(view.agent, &worst.host)?;
-    view.history(peer).ok()?.iter().find(|one| one.name == worst.check)
+/// One history for each host that has answered: that of the check that saw most of an outage.
+fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
+    let trouble = |one: &Excerpt| one.day.fail_ms.saturating_add(one.day.warn_ms);
+    let of_hosts = view.from_hosts.histories.keys().filter_map(|peer| {
+        let is_about_it = |one: &Excerpt| {
+            let details = view.agent.view().details(*peer, &one.name);
+            !service.is_site && details.status.is_some() && details.service == service.name
+        };
+        let own = view.history(*peer).ok()?.iter().filter(|one| {
+            service.hosts.iter().any(|host| host.check == one.name)
+                || (trouble(one) > 0 && is_about_it(one))
+        });
+        own.max_by_key(|one| trouble(one))
+    });
+    of_hosts.collect()
 }
 
-fn row(view: &View<'_>, service: &ServiceRow, window: Window) -> Markup {
-    let Some(worst) = service.hosts.first() else { return html! {} };
-    let history = history_of(view, service);
+/// Adds up the slots of several hosts.
+fn merged<'a>(slots: impl IntoIterator<Item = &'a Slot<Times>>) -> Vec<Slot<Times>> {
+    let mut all: BTreeMap<Timestamp, Times> = BTreeMap::new();
+    for slot in slots {
+        let sum = all.entry(slot.at).or_default();
+        *sum = [*sum, slot.value].into_iter().sum();
+    }
+    all.into_iter().map(|(at, value)| Slot { at, value }).collect()
+}
+
+fn availability(service: &ServiceRow, histories: &[&Excerpt]) -> String {
+    let mut day: Times = histories.iter().map(|one| one.day).sum();
     // A stopped service only warns, but it is not available. A plain check warns if it is slow.
-    let availability = |day: Times| {
-        let is_plain = service.name == worst.check.as_str();
-        checks::percent(if is_plain {
-            day
-        } else {
-            Times { warn_ms: 0, fail_ms: day.fail_ms.saturating_add(day.warn_ms), ..day }
-        })
-    };
+    if !service.hosts.iter().any(|one| service.name == one.check.as_str()) {
+        day = Times { warn_ms: 0, fail_ms: day.fail_ms.saturating_add(day.warn_ms), ..day };
+    }
+    // The history may not have the current outage yet.
+    day.fail_ms = day.fail_ms.max(u64::from(service.is_down()));
+    let (share, known, all) = (checks::percent(day), histories.len(), service.host_count());
+    if known < all { format!("{share} on {known} of {all} hosts") } else { share }
+}
+
+fn row(view: &View<'_>, service: &ServiceRow, histories: &[&Excerpt], window: Window) -> Markup {
+    let Some(worst) = service.hosts.first() else { return html! {} };
+    let verdicts = merged(histories.iter().flat_map(|one| &one.verdicts));
+    // The time is that of the worst host that has answered.
+    let history = service.hosts.iter().find_map(|host| {
+        let (peer, _) = find_peer(view.agent, &host.host)?;
+        view.history(peer).ok()?.iter().find(|one| one.name == host.check)
+    });
     let latest = history.and_then(|one| one.metrics.first()).map(|metric| &metric.latest);
     let time = latest.filter(|it| it.label == "time" && it.unit == "s" && !service.is_down());
     let serving = service.states.get("serving").filter(|count| **count < service.host_count());
@@ -53,7 +86,10 @@ fn row(view: &View<'_>, service: &ServiceRow, window: Window) -> Markup {
             a href={ "/checks/" (worst.check.base()) "?host=" (worst.host) } { (service.name.trim_end_matches(".service")) }
             span.sum.plain { (service.summary()) @if let Some(count) = serving { "; serving on " (count) } }
         }
-        td.strip { @if let Some(history) = history { (window.strip(&history.verdicts)) span.sum.plain { (availability(history.day)) } } }
+        td.strip {
+            @if histories.is_empty() { span.sum.plain { "no data" } }
+            @else { (window.strip(&verdicts)) span.sum.plain { (availability(service, histories)) } }
+        }
         td.num { @if let Some(time) = time { (with_unit(time.value * 1_000.0, "ms")) } }
     } }
 }
@@ -92,5 +128,19 @@ fn gauge(used: u32) -> Markup {
             rect.(if used < 90 { "good" } else { "bad" }) width=(percent(f64::from(used) / 100.0)) height="6" rx="3" {}
         }
         span { (used) "\u{a0}%" }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_of_one_host_stays_in_the_bar() {
+        let slot = |pass_ms, fail_ms| Slot {
+            at: Timestamp::default(),
+            value: Times { pass_ms, fail_ms, ..Times::default() },
+        };
+        assert_eq!(merged(&[slot(60, 0), slot(50, 10)]), [slot(110, 10)]);
     }
 }

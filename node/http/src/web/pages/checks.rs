@@ -43,6 +43,23 @@ pub(super) fn percent(times: Times) -> String {
     times.percent().map_or_else(|| "no data".to_owned(), |text| text.replace(' ', "\u{a0}"))
 }
 
+/// A check with `each` is only in use where it has found something.
+pub(super) fn is_used_on(view: &View<'_>, check: &CheckSpec, peer: PeerId) -> bool {
+    !check.is_unbound()
+        || !is_recorded(check)
+        || verdict_of(view.agent, peer, &check.name).is_some()
+}
+
+pub(super) fn is_used(view: &View<'_>, check: &CheckSpec) -> bool {
+    !is_recorded(check)
+        || check.is_judged_by_leader()
+        || view
+            .ledger
+            .roster()
+            .selected(&check.selector)
+            .any(|(peer, _)| is_used_on(view, check, peer))
+}
+
 pub(super) fn list(view: &View<'_>) -> Markup {
     let mut ailing: BTreeMap<Name, BTreeSet<PeerId>> = BTreeMap::new();
     for (peer, report, checks) in view
@@ -59,6 +76,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
         }
     }
     let mut all: Vec<&CheckSpec> = view.ledger.documents().check_specs().collect();
+    let unused = view.hide_unused(&mut all, |check| is_used(view, check));
     let head = view.live(html! { h1 id="head" { (counted(all.len(), "check")) } });
     all.sort_by_key(|check| !ailing.contains_key(&check.name));
     let (checks, more) =
@@ -70,14 +88,14 @@ pub(super) fn list(view: &View<'_>) -> Markup {
                 tbody { @for check in checks { tr {
                     @let bad = ailing.get(&check.name).map_or(0, BTreeSet::len);
                     th scope="row" {
-                        (if bad > 0 { Mark::Down } else { Mark::Healthy }) a href={ "/checks/" (check.name) } { (check.name) }
+                        (if bad > 0 { Mark::Down } else if is_used(view, check) { Mark::Healthy } else { Mark::Off }) a href={ "/checks/" (check.name) } { (check.name) }
                         span.sum.plain { (check.probe.kind()) @if is_recorded(check) { ", every " (duration(check.every)) } }
                     }
                     td.num { (if check.is_unbound() { hosts_running(view.agent, check).len() } else { view.ledger.roster().selected(&check.selector).count() }) }
                     td.num { (bad) }
                 } } }
             }
-            (more)
+            (more) (unused)
         }
     });
     html! { (head) (forms::search(view, "Name of a check")) (table) }

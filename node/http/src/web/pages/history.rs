@@ -10,7 +10,7 @@ use super::{
 use maud::{Markup, html};
 use protocol::ledger::{
     changes::ChangeKind,
-    incident::Subject,
+    incident::{Fact, Subject},
     statistics::{DAY, DAYS_MAX, Grouping, Tally},
 };
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -67,6 +67,7 @@ fn days(view: &View<'_>) -> Markup {
     // The number of all incidents and of the repaired ones, by their age in days.
     let mut days: BTreeMap<u64, [u32; 2]> = BTreeMap::new();
     let (mut all, mut repaired, mut notified) = (0_usize, 0, 0);
+    let mut approved = 0_usize;
     for incident in view.ledger.recent_incidents(view.at, DAYS_MAX).filter(breakdown::filter(view))
     {
         let day =
@@ -74,7 +75,12 @@ fn days(view: &View<'_>) -> Markup {
         let is_repaired = incident.was_repaired();
         *day = [day[0] + 1, day[1] + u32::from(is_repaired)];
         all += 1;
-        repaired += usize::from(is_repaired);
+        let was_approved = incident
+            .timeline
+            .iter()
+            .any(|line| matches!(line.fact, Fact::Approved(..) | Fact::ApprovedInBrowser(_)));
+        repaired += usize::from(is_repaired && !was_approved);
+        approved += usize::from(is_repaired && was_approved);
         notified += usize::from(incident.has_notified());
     }
     let most = days.values().map(|day| day[0]).max().unwrap_or(0);
@@ -82,7 +88,10 @@ fn days(view: &View<'_>) -> Markup {
         header id="head" {
             @if let Some(share) = (repaired * 100).checked_div(all) {
                 h1 { (share) " % repaired automatically" }
-                p.lead { (counted(all, "incident")) " in 30 days. On-call was notified for " (notified) "." }
+                p.lead {
+                    (counted(all, "incident")) " in 30 days. On-call was notified for " (notified) "."
+                    @if approved > 0 { " " (counted(approved, "repair")) " needed approval." }
+                }
                 (legend())
                 svg height="56" role="img" aria-label={ "Up to " (most) " incidents per day" } {
                     @for age in 0..DAYS_MAX {

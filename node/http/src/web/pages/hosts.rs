@@ -10,8 +10,15 @@ use super::{
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
 use node_api::views::{Health, PeerRow, PeerState, check_history::is_recorded, find_peer};
-use protocol::{history::Period, ledger::incident::Incident, types::id::PeerId};
+use protocol::{
+    history::Period,
+    ledger::incident::Incident,
+    types::{id::PeerId, verdict::Verdict},
+};
 use std::collections::BTreeMap;
+
+/// A host with more passing checks shows them folded.
+const UNFOLDED_MAX: usize = 6;
 
 pub(super) struct MarkedHost<'a> {
     pub(super) row: &'a PeerRow,
@@ -132,7 +139,9 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
     let runbooks = documents.runbooks().filter(|runbook| {
         let check = runbook.on.check().and_then(|check| documents.check_spec(check));
         runbook.selector.fits(&member.labels)
-            && check.is_none_or(|it| it.selector.fits(&member.labels))
+            && check.is_none_or(|it| {
+                it.selector.fits(&member.labels) && checks::is_used_on(view, it, peer)
+            })
     });
     Ok(html! {
         div.two {
@@ -157,6 +166,11 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
 fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     let recent = of_last_day(view).remove(&peer).unwrap_or_default();
     let checks = view.agent.view().report(peer).into_iter().flat_map(|report| &report.checks);
+    let mut checks: Vec<_> = checks.collect();
+    checks
+        .sort_by_key(|(_, state)| (state.verdict == Verdict::Pass, state.verdict != Verdict::Fail));
+    let passing = checks.iter().filter(|(_, state)| state.verdict == Verdict::Pass).count();
+    let shown = if passing > UNFOLDED_MAX { checks.len() - passing } else { checks.len() };
     let (window, history) = (view.window(), view.history(peer).unwrap_or_default());
     let host = view.ledger.roster().name(peer);
     let earlier = view
@@ -165,13 +179,11 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
         .values()
         .rev()
         .filter(|one| one.peer == peer && one.state.is_over());
-    html! {
-        section id="checks" {
-            h2 { "Latest results" }
-            (view.period_tabs())
+    let table = |skipped: usize, count: usize| {
+        html! {
             table {
                 thead { tr { th { "Check" } th { "Last " (window.in_words()) } th.num.wide { "Unchanged for" } } }
-                tbody { @for (name, state) in checks { tr {
+                tbody { @for (name, state) in checks.iter().copied().skip(skipped).take(count) { tr {
                     th scope="row" {
                         (checks::mark(Some(state.verdict)))
                         a href={ "/checks/" (name.base()) "?host=" (host) } { (name) }
@@ -190,6 +202,19 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                     }
                     td.num.wide { (view.age(state.since)) }
                 } } }
+            }
+        }
+    };
+    html! {
+        section id="checks" {
+            h2 { "Latest results" }
+            (view.period_tabs())
+            @if shown > 0 { (table(0, shown)) }
+            @if shown < checks.len() {
+                details.fresh id="passing" open[!view.query.text("period").is_empty()] {
+                    summary { (Mark::Healthy) " " (passing) " checks pass" }
+                    (table(shown, passing))
+                }
             }
             @let earlier: Vec<_> = earlier.take(10).collect();
             @if !earlier.is_empty() { h2 { "Earlier incidents" } (past_list(view, earlier)) }

@@ -24,6 +24,9 @@ use protocol::{
 /// A step that polls can have thousands of attempts. Only the latest entries are shown.
 const ENTRIES_MAX: usize = 200;
 
+/// So much of a title fits one line on a phone.
+const WORD_BYTES_MAX: usize = 20;
+
 const LIVE_LINES_MAX: usize = 30;
 const LIVE_BYTES_MAX: usize = 8 << 10;
 
@@ -42,12 +45,12 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                 (row.id) " on " a href={ "/hosts/" (row.host) } { (row.host) }
                 ", " (view.age(row.opened_at)) " ago"
             }
-            h1 { @if !problem.who.is_empty() { (problem.who) ": " } (problem.what) }
+            h1 { @if !problem.who.is_empty() { (problem.who) ": " } (title(&problem.what)) }
             @if let Some(cause) = &cause {
                 pre.cause { (cause.text) }
                 @for difference in cause.differences.iter().filter(|it| cause.differences.len() > 1 || !it.lines.is_empty()) {
                     @if !cause.is_about(difference) { p.soft { (difference.title) } }
-                    pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')] { (line) "\n" } } }
+                    pre.difference { @for line in &difference.lines { span.added[line.starts_with('+')].removed[line.starts_with('-')] { (line) "\n" } } }
                 }
             } @else if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
                 pre.cause { (cause) }
@@ -90,6 +93,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
                             ", revision " (incident.revision)
                         }
                     }
+                    @if let Some(check) = incident.trigger.check() { dt { "Check" } dd { (check) } }
                     dt { "Severity" } dd { (incident.severity.as_str()) }
                     @if let Some(owner) = &incident.owner { dt { "Owner" } dd { (owner) } }
                     dt { "Opened" } dd { (date(row.opened_at)) }
@@ -98,6 +102,17 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             }
         }
     })
+}
+
+/// A long address wraps at its punctuation, not inside a word.
+fn title(text: &str) -> Markup {
+    html! {
+        @for word in text.split_inclusive(' ') {
+            @if word.len() <= WORD_BYTES_MAX { (word) } @else {
+                @for part in word.split_inclusive(['.', '/', ':', '_', '@']) { (part) wbr; }
+            }
+        }
+    }
 }
 
 fn evidence(incident: &Incident) -> Markup {

@@ -39,7 +39,12 @@ pub(super) fn mark_of(incident: &Incident) -> Mark {
 
 pub(super) fn problem(view: &View<'_>, incident: &Incident) -> Problem {
     let roster = view.ledger.roster();
-    incident.trigger.problem(&roster.name(incident.peer), |peer| roster.name(peer))
+    let mut problem =
+        incident.trigger.problem(&roster.name(incident.peer), |peer| roster.name(peer));
+    if let Some(effect) = view.agent.context().effect_of(incident) {
+        problem.what = effect;
+    }
+    problem
 }
 
 /// What happens to an incident now, or how it ended.

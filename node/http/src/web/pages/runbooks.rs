@@ -18,8 +18,17 @@ use protocol::{
 
 pub(super) fn list(view: &View<'_>) -> Markup {
     let tallies = view.ledger.statistics(Grouping::Runbook, view.at, DAYS_MAX);
-    let all = || view.ledger.documents().runbooks();
-    let (runbooks, more) = view.paginate(all().filter(|one| view.is_wanted([one.name.as_str()])));
+    let documents = view.ledger.documents();
+    let mut all: Vec<_> = documents.runbooks().collect();
+    let unused = view.hide_unused(&mut all, |runbook| {
+        let check = runbook.on.check().and_then(|check| documents.check_spec(check));
+        let has_hosts = view.ledger.roster().selected(&runbook.selector).next().is_some();
+        tallies.contains_key(runbook.name.as_str())
+            || (has_hosts && check.is_none_or(|check| super::checks::is_used(view, check)))
+    });
+    let count = all.len();
+    let (runbooks, more) =
+        view.paginate(all.into_iter().filter(|one| view.is_wanted([one.name.as_str()])));
     let table = view.live(html! {
         section id="runbooks" {
             table {
@@ -39,10 +48,10 @@ pub(super) fn list(view: &View<'_>) -> Markup {
                     td.num.wide { @if tally.count > 0 { (date(tally.last)) } @else { "none" } }
                 } } }
             }
-            (more)
+            (more) (unused)
         }
     });
-    let head = view.live(html! { h1 id="head" { (counted(all().count(), "runbook")) } });
+    let head = view.live(html! { h1 id="head" { (counted(count, "runbook")) } });
     html! {
         (head) p.soft { "The latest " a href="/drill" { "drill" } " shows which faults they would miss." }
         (search(view, "Name of a runbook")) (table)

@@ -104,6 +104,16 @@ impl<'a> View<'a> {
         texts.into_iter().any(|text| text.as_ref().to_lowercase().contains(&wanted))
     }
 
+    /// Leaves out what no host uses, unless the user searches or asks for it. Returns a link to the rest.
+    pub(super) fn hide_unused<T>(&self, all: &mut Vec<T>, is_used: impl Fn(&T) -> bool) -> Markup {
+        let before = all.len();
+        if self.query.text("q").is_empty() && self.query.text("unused").is_empty() {
+            all.retain(is_used);
+        }
+        let hidden = before - all.len();
+        html! { @if hidden > 0 { p { a href="?unused=show" { "Show " (hidden) " that no host uses" } } } }
+    }
+
     /// The rows of the requested page, and what follows below them.
     pub(super) fn paginate<T>(&self, all: impl IntoIterator<Item = T>) -> (Vec<T>, Markup) {
         let skipped: usize = self.query.text("from").parse().unwrap_or(0);
