@@ -115,7 +115,8 @@ impl DocumentFiles {
             // Emacs and macOS put such files next to the real ones.
             let is_companion = name.starts_with(".#") || name.starts_with("._");
             if name.starts_with('.') && (is_companion || !is_toml) {
-                self.skipped.push(path);
+                // `document export` keeps its own record there.
+                self.skipped.extend((!name.starts_with(".hearten-")).then_some(path));
                 continue;
             }
             let found = fs::metadata(&path).map_err(|error| {

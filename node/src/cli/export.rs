@@ -7,13 +7,18 @@ use protocol::{
     text::counted,
     types::document_key::{DocumentKey, DocumentKind},
 };
+use sha2::{Digest, Sha256};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
     path::Path,
 };
+
+/// The hash and name of each exported file, so that the next export can tell edits.
+const RECORD: &str = ".hearten-export";
+
+const TESTS: &str = "tests.toml";
 
 /// `hearten test` refuses files without a test.
 const FIRST_TEST: &str = "# Add your own tests here: see `hearten help runbooks`.
@@ -54,28 +59,124 @@ fn files(view: &SourcesView) -> BTreeMap<String, String> {
         parse_tests(&source).is_ok_and(|tests| !tests.is_empty())
     };
     if !files.is_empty() && !files.values().any(has_test) {
-        files.insert("tests.toml".to_owned(), FIRST_TEST.to_owned());
+        files.insert(TESTS.to_owned(), FIRST_TEST.to_owned());
     }
     files
 }
 
-fn write(folder: &Path, files: &BTreeMap<String, String>) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
+fn hash(text: &str) -> String {
+    data_encoding::HEXLOWER.encode(&Sha256::digest(text))
+}
+
+fn keys(text: &str) -> BTreeSet<DocumentKey> {
+    written(&Source { file: String::new(), text: text.to_owned() }).into_keys().collect()
+}
+
+/// The names and texts of the *.toml files in a folder and below it, where `apply` looks too.
+fn existing(folder: &Path) -> io::Result<BTreeMap<String, String>> {
+    let mut found = BTreeMap::new();
     for entry in fs::read_dir(folder)? {
-        if entry?.path().extension().is_some_and(|extension| extension == "toml") {
-            return Err(io::Error::other(
-                "it has *.toml files already: remove them, or choose another directory",
-            ));
+        let entry = entry?;
+        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+        if entry.file_type()?.is_dir() && !name.starts_with('.') {
+            let inner = existing(&path)?.into_iter();
+            found.extend(inner.map(|(file, text)| (format!("{name}/{file}"), text)));
+        } else if name.to_ascii_lowercase().ends_with(".toml")
+            && !name.starts_with(".#")
+            && !name.starts_with("._")
+        {
+            let text = fs::read_to_string(path)
+                .map_err(|error| io::Error::other(format!("{name}: {error}")))?;
+            found.insert(name, text);
         }
     }
-    files.iter().try_for_each(|(name, text)| {
-        let mut options = fs::File::options();
-        // The address of a notifier can be as good as a password.
-        options
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(folder.join(name))?
-            .write_all(text.as_bytes())
-    })
+    Ok(found)
+}
+
+/// Replaces or removes only unedited files of an earlier export. Writes nothing if others conflict.
+fn write(folder: &Path, files: &BTreeMap<String, String>) -> io::Result<()> {
+    fs::create_dir_all(folder)?;
+    // Without a record, all files count as the user's.
+    let record = match fs::read_to_string(folder.join(RECORD)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        read => read?,
+    };
+    let earlier: BTreeMap<&str, &str> = record
+        .lines()
+        .filter_map(|line| line.split_once("  "))
+        .map(|(sum, name)| (name, sum))
+        .collect();
+    let exported: BTreeSet<DocumentKey> = files.values().flat_map(|text| keys(text)).collect();
+    let (mut kept, mut outdated, mut conflicts) = (BTreeSet::new(), Vec::new(), Vec::new());
+    for (name, text) in existing(folder)? {
+        let sum = earlier.get(name.as_str()).copied();
+        let is_ours = name != TESTS && (sum.is_some() || files.contains_key(&name));
+        if files.get(&name) == Some(&text) {
+            kept.insert(name);
+        } else if sum == Some(hash(&text).as_str()) && !folder.join(&name).is_symlink() {
+            outdated.push(name);
+        } else if is_ours || !keys(&text).is_disjoint(&exported) {
+            conflicts.push(name);
+        } else {
+            kept.insert(name);
+        }
+    }
+    if !conflicts.is_empty() {
+        return Err(io::Error::other(format!(
+            "nothing was written, because these files have your edits or repeat a document: {}; move them away, or choose another directory",
+            conflicts.join(", ")
+        )));
+    }
+    for name in outdated.iter().filter(|name| !files.contains_key(*name)) {
+        fs::remove_file(folder.join(name))?;
+    }
+    for (name, text) in files.iter().filter(|(name, _)| !kept.contains(*name)) {
+        replace(folder, name, text)?;
+    }
+    let lines = files.iter().map(|(name, text)| format!("{}  {name}\n", hash(text)));
+    replace(folder, RECORD, &String::from_iter(lines))
+}
+
+/// The file gets mode 0600, because the address of a notifier can be as good as a password.
+fn replace(folder: &Path, name: &str, text: &str) -> io::Result<()> {
+    let mut file = tempfile::NamedTempFile::new_in(folder)?;
+    file.write_all(text.as_bytes())?;
+    file.persist(folder.join(name))?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(name: &str, command: &str) -> (String, String) {
+        (
+            format!("check-{name}.toml"),
+            format!("[[check]]\nname = '{name}'\ncommand = '{command}'\n"),
+        )
+    }
+
+    #[test]
+    fn second_export_updates_its_own_files_and_keeps_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, own) = (folder.path(), check("own", "true"));
+        write(folder, &[check("a", "true"), check("b", "true")].into()).unwrap();
+        fs::write(folder.join(&own.0), &own.1).unwrap();
+        write(folder, &[check("a", "false")].into()).unwrap();
+        assert_eq!(existing(folder).unwrap(), BTreeMap::from([check("a", "false"), own]));
+    }
+
+    #[test]
+    fn edit_or_duplicate_stops_the_export_before_it_writes() {
+        for name in ["check-a.toml", "own.toml"] {
+            let folder = tempfile::tempdir().unwrap();
+            let folder = folder.path();
+            write(folder, &[check("a", "true")].into()).unwrap();
+            fs::write(folder.join(name), check("a", "edited").1).unwrap();
+            let before = existing(folder).unwrap();
+            let error = write(folder, &[check("a", "false")].into()).unwrap_err();
+            assert!(error.to_string().contains(name), "{error}");
+            assert_eq!(existing(folder).unwrap(), before);
+        }
+    }
 }

@@ -75,6 +75,10 @@ fn exported_documents_are_accepted_unchanged_and_never_overwrite_files() -> Resu
     mesh[0].ok(&["document", "export", &folder])?;
     mesh[0].ok(&["apply", "--check", "--prune", &folder])?;
     ensure!(mesh[0].ok(&["test", &folder])?.contains("nginx: it is started after a crash"));
+    mesh.apply("[limits]\nat_once = 4\n")?;
+    mesh[0].ok(&["document", "export", &folder])?;
+    mesh[0].ok(&["apply", "--check", "--prune", &folder])?;
+    fs::write(format!("{folder}/check-one.toml"), "# edited\n")?;
     mesh[0].refused(
         &["document", "export", &folder],
         Exit::Failed.code().into(),
