@@ -1,5 +1,6 @@
 //! Further requests on the control socket. They are about this host, so no remote machine can send them.
 
+use protocol::record::pause::Pause;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
@@ -16,12 +17,15 @@ pub enum HostRequest {
     UpdateTurn { marker: PathBuf },
     /// Waits until the services have served for the time `lasts`.
     Settle { lasts: Duration, timeout: Duration, except: BTreeSet<String> },
+    /// A pause that also holds the messages about the services of this host.
+    PauseQuietly(Pause),
 }
 
 impl HostRequest {
     pub(crate) const fn patience(&self) -> Duration {
         match self {
             Self::OwnHolds | Self::UpdateTurn { .. } => ANSWER_WITHIN,
+            Self::PauseQuietly(_) => CAUSE_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }
     }

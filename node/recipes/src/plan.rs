@@ -323,7 +323,8 @@ impl Existing {
         from.take_while(move |(key, _)| key.kind == kind).map(|(_, written)| &written.document)
     }
 
-    pub(crate) fn checks(&self) -> impl Iterator<Item = CheckSpec> {
+    #[doc(hidden)]
+    pub fn checks(&self) -> impl Iterator<Item = CheckSpec> {
         let checks = self.documents.iter().filter(|(key, _)| key.kind == DocumentKind::Check);
         checks.filter_map(|(_, one)| one.spec().as_check().cloned())
     }

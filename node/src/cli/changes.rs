@@ -87,17 +87,18 @@ fn text(listing: &Listing, with_lines: bool) -> String {
 
 /// The top of `hearten incident explain`.
 pub(super) fn cause(id: IncidentId, cause: &CauseView) -> String {
-    let mut shown = table::wrapped(&cause.text, "Cause: ", "  ");
+    let width = format::terminal_width();
+    let mut shown = table::flowed(&cause.text, "Cause: ", 2, width);
     for difference in &cause.differences {
         shown += "\n";
         if !cause.is_about(difference) {
-            shown += &table::wrapped(&difference.title, "", "  ");
+            shown += &table::flowed(&difference.title, "", 2, width);
         }
         shown += &table::indented(&difference.lines.join("\n"), "  ");
     }
     let shared = cause.shared.as_ref().filter(|it| it.hosts.len() > 1);
     if let Some(SharedUndoView { incident, change, hosts, .. }) = shared {
-        let hosts = table::wrapped(&hosts.join(", "), "The same change has broken: ", "  ");
+        let hosts = table::flowed(&hosts.join(", "), "The same change has broken: ", 2, width);
         shown += &format!(
             "\n{hosts}To undo it on all of them: hearten approve {incident} --change {}",
             table::one_line(change)

@@ -19,6 +19,7 @@ use node_api::{
         AppliedView, MeshView, PreviewView, TouchView,
         documents::{DocumentRow, DocumentView, RevisionRow},
         envelope::{self, SCHEMA},
+        protection::ProtectionChange,
     },
 };
 use protocol::{
@@ -45,6 +46,7 @@ use std::{
     path::PathBuf,
 };
 
+const SERVICES_NAMED_MAX: usize = 20;
 const ADDED_NAMED_MAX: usize = 10;
 
 pub(super) fn apply(session: &Session, mut options: ApplyOptions) -> Result<(), Failure> {
@@ -103,6 +105,14 @@ fn preview(
     refuse(&preview.problems, preview.more_problems, "nothing was applied")?;
     for warning in &preview.warnings {
         format::message(&format!("warning: {warning}"));
+    }
+    let services: Vec<ProtectionChange> =
+        answer.get("services").map(envelope::read).transpose()?.unwrap_or_default();
+    for change in services.iter().take(SERVICES_NAMED_MAX) {
+        format::message(&table::one_line(&change.to_string()));
+    }
+    if let more @ 1.. = services.len().saturating_sub(SERVICES_NAMED_MAX) {
+        format::message(&format!("… and {more} more: --dry-run --json lists all"));
     }
     Ok((answer, preview))
 }

@@ -4,7 +4,7 @@
 use super::{
     arguments::{ExplainOptions, IncidentListOptions},
     format::{
-        age,
+        self, age,
         table::{self, Cell, cells},
     },
     session::Session,
@@ -23,10 +23,15 @@ pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<()
         // the incident.
         let rows = incidents.iter().map(|incident| {
             let reasons = incident.failed_notification.iter().chain(&incident.waiting_for);
-            (row(incident), reasons.map(|why| table::wrapped(why, "  ", "  ")).collect())
+            (row(incident), reasons.map(|why| note(why)).collect())
         });
         table::with_notes(rows, |rows| table::narrow(rows, "no incidents"))
     })
+}
+
+/// A remark below the row of an incident.
+pub(super) fn note(text: &str) -> String {
+    table::flowed(text, "  ", 2, Some(table::COLUMNS))
 }
 
 /// A heading, and one line for each incident.
@@ -56,15 +61,15 @@ pub(super) fn incident(IncidentView { row, evidence, timeline, .. }: &IncidentVi
             table::indented(output.as_deref().unwrap_or_default(), "  | ")
         ));
     }
-    let lines =
-        timeline.iter().map(|one| line(Some(one.at), &format!("{:<12}", one.by), &one.text));
+    let lines = timeline.iter().map(|one| line(one.at, &format!("{:<12}", one.by), &one.text));
     shown + "\n" + &lines.collect::<String>()
 }
 
 pub(super) fn explanation(
     ExplanationView { id, state, cause, sentences, .. }: &ExplanationView,
 ) -> String {
-    let lines: String = sentences.iter().map(|one| line(one.at, "", &one.text)).collect();
+    let width = format::terminal_width();
+    let lines: String = sentences.iter().map(|one| sentence(one.at, &one.text, width)).collect();
     let cause = cause.as_ref().map(|cause| super::changes::cause(*id, cause)).unwrap_or_default();
     format!("{id} is {state}\n\n{cause}{lines}")
 }
@@ -82,9 +87,16 @@ pub(super) fn why_not(session: &Session, options: ExplainOptions) -> Result<(), 
     Ok(())
 }
 
-/// A sentence with its time.
-fn line(at: Option<Timestamp>, by: &str, text: &str) -> String {
+/// A sentence with its time, in whole seconds.
+fn sentence(at: Option<Timestamp>, text: &str, width: Option<usize>) -> String {
     let at = at.map(|at| at.to_string()).unwrap_or_default();
+    let at = at.split_once('.').map_or_else(|| at.clone(), |(seconds, _)| format!("{seconds}Z"));
+    let column = format!("{at:<22}");
+    table::flowed(text, &column, column.len(), width)
+}
+
+/// An entry of the timeline.
+fn line(at: Timestamp, by: &str, text: &str) -> String {
     format!("{at:<26}{by}{}\n", table::text(&text))
 }
 
@@ -92,6 +104,12 @@ fn line(at: Option<Timestamp>, by: &str, text: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn time_column_has_no_milliseconds() {
+        let at: Timestamp = serde_json::from_value(json!("2026-11-21T02:00:00.123Z")).unwrap();
+        assert_eq!(sentence(Some(at), "it fails", None), "2026-11-21T02:00:00Z  it fails\n");
+    }
 
     #[test]
     fn incident_is_shown_with_the_output_of_its_attempts() {

@@ -37,6 +37,7 @@ mod holds;
 mod host_changes;
 mod host_choice;
 mod hosts;
+mod ignore;
 mod import;
 mod incidents;
 mod job_run;
@@ -49,6 +50,7 @@ mod manual;
 mod manual_tests;
 mod migrate;
 mod newer_binary;
+mod notifier_list;
 mod notifiers;
 mod operator_commands;
 mod operator_keys;
@@ -172,6 +174,10 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
     };
     match command {
         LaterCommand::Watch(options) => watch::run(&session()?, options),
+        LaterCommand::Unwatch(options) => watch::end(&session()?, options),
+        LaterCommand::Ignore(options) => ignore::run(&session()?, options),
+        LaterCommand::ListNotifiers(shown) => notifier_list::list(&session()?, shown),
+        LaterCommand::RemoveNotifier(options) => notifier_list::remove(&session()?, options),
         LaterCommand::Export(options) => export::run(&session()?, &options.folder),
         LaterCommand::AddPower(options) => power::add(&session()?, options),
         LaterCommand::Hold(HoldCommand::Hook { stage }) => update_hooks::run(&data_dir, stage),

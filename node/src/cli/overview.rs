@@ -2,15 +2,22 @@
 
 use clap::Command;
 
+/// These come first, and are not repeated under their tasks.
+const DAILY: [(&str, &str); 3] = [
+    ("See what is up", "status top incident changes"),
+    ("Steer repairs", "approve deny pause unpause"),
+    ("Choose services", "watch unwatch ignore apply"),
+];
+
 const TASKS: [(&str, &str); 12] = [
     ("Try it", "demo"),
     ("Set up hosts", "up init token join run leave host agentless power"),
-    ("Find services", "discover watch recipe import"),
-    ("See the state", "status top changes doctor stats audit debug"),
-    ("Write documents", "apply review document test drill simulate schema"),
+    ("Find services", "discover recipe import"),
+    ("Look closer", "explain doctor stats audit debug"),
+    ("Write documents", "review document test drill simulate schema"),
     ("Watch services", "check job alert stream notifier"),
-    ("Handle incidents", "incident explain runbook approve deny hold"),
-    ("Hold repairs", "maintenance pause unpause freeze unfreeze"),
+    ("Handle incidents", "runbook hold"),
+    ("Hold repairs", "maintenance freeze unfreeze"),
     ("Manage access", "operator connect secret certificate"),
     ("Keep the mesh", "backup restore recover upgrade migrate"),
     ("Read the manual", "help"),
@@ -21,24 +28,27 @@ pub(super) fn text() -> String {
     let line =
         |(task, commands): (&str, &str)| format!("  {task:<18}{}\n", commands.replace(' ', ", "));
     format!(
-        "Hearten repairs your hosts while you sleep.\n\nUsage: hearten COMMAND\n\n{}\n\
+        "Hearten repairs your hosts while you sleep.\nUsage: hearten COMMAND\n\nEvery day:\n{}More:\n{}\n\
          Start with `hearten demo`, or with `hearten up --service` on your first host.\n\
          `hearten --help` describes all commands, and `hearten COMMAND --help` one.",
+        DAILY.map(line).concat(),
         TASKS.map(line).concat()
     )
 }
 
 /// Groups the commands in the help of `root`. clap has only one heading for all of them.
 pub(super) fn with_grouped_help(root: Command) -> Command {
-    let groups = TASKS.map(|(task, names)| group(&root, task, names)).join("\n");
+    let daily =
+        group(&root, "Every day", DAILY.into_iter().flat_map(|(_, names)| names.split(' ')));
+    let groups = TASKS.map(|(task, names)| group(&root, task, names.split(' '))).join("\n");
     root.help_template(format!(
-        "{{about}}\n\nUsage: {{usage}}\n\n{groups}\nOptions:\n{{options}}{{after-help}}"
+        "{{about}}\n\nUsage: {{usage}}\n\n{daily}\n{groups}\nOptions:\n{{options}}{{after-help}}"
     ))
 }
 
 /// Lets clap align and wrap the descriptions of these commands.
-fn group(root: &Command, task: &str, names: &'static str) -> String {
-    let described = names.split(' ').map(|name| {
+fn group(root: &Command, task: &str, names: impl Iterator<Item = &'static str>) -> String {
+    let described = names.map(|name| {
         let about = root.find_subcommand(name).and_then(Command::get_about);
         Command::new(name).about(about.cloned().unwrap_or_default())
     });
@@ -60,7 +70,8 @@ mod tests {
         let root = later_commands::root();
         let visible = root.get_subcommands().filter(|command| !command.is_hide_set());
         let mut commands: Vec<&str> = visible.map(Command::get_name).collect();
-        let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, names)| names.split(' ')).collect();
+        let mut listed: Vec<&str> =
+            DAILY.iter().chain(&TASKS).flat_map(|(_, names)| names.split(' ')).collect();
         commands.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, commands);
@@ -72,6 +83,7 @@ mod tests {
         let help = with_grouped_help(later_commands::root()).render_long_help().to_string();
         let words = help.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [
+            "Every day: status",
             "Try it: demo Run a small mesh",
             "Hold repairs: maintenance Put",
             "Options: --data-dir",

@@ -1,14 +1,17 @@
 //! `hearten pause` and `hearten unpause`: hold the repairs of a host. On the host itself, root needs no key.
 
 use super::{
-    arguments::{PauseOptions, REASON_OF_ROOT, later::OtherHost},
+    arguments::{
+        PauseOptions, REASON_OF_ROOT,
+        later::{LaterPauseOptions, OtherHost},
+    },
     format,
     session::{Session, needs_host},
 };
-use node_api::{Exit, Failure, Request, views::PausedView};
 use node_api::{
-    Query,
-    views::{MeshView, PeerView},
+    Exit, Failure, Query, Request, client,
+    host_requests::HostRequest,
+    views::{MeshView, PausedView, PeerView, envelope::read},
 };
 use node_daemon::local_pause;
 use node_setup::data_dir;
@@ -29,9 +32,11 @@ pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Fail
     let source = if apt { PauseSource::Apt } else { PauseSource::Manual };
     // A step can run this command, for example through apt. It must not hold its own incident.
     let except = std::env::var("HEARTEN_INCIDENT").ok().and_then(|id| IncidentId::parse(&id).ok());
-    let note = send(session, Pause { source, lasts, reason, except })?;
+    let is_quiet = session.later.options::<LaterPauseOptions>().quiet;
+    let note = send(session, Pause { source, lasts, reason, except }, is_quiet)?;
+    let held = if is_quiet { "repairs and messages" } else { "repairs" };
     format::message(&format!(
-        "the repairs of this host are paused for {}; `hearten unpause` ends that{note}",
+        "the {held} of this host are paused for {}; `hearten unpause` ends that{note}",
         format_span(lasts)
     ));
     Ok(())
@@ -64,7 +69,7 @@ pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
     }
     let end = |source| {
         let reason = "the pause was ended".to_owned();
-        send(session, Pause { source, lasts: Duration::ZERO, reason, except: None })
+        send(session, Pause { source, lasts: Duration::ZERO, reason, except: None }, false)
     };
     end(PauseSource::Apt)?;
     let note = end(PauseSource::Manual)?;
@@ -83,14 +88,20 @@ pub(super) fn unpause(session: &Session) -> Result<(), Failure> {
 }
 
 /// Returns a note for the user if the mesh does not know the change yet.
-fn send(session: &Session, pause: Pause) -> Result<&'static str, Failure> {
+fn send(session: &Session, pause: Pause, is_quiet: bool) -> Result<&'static str, Failure> {
     pause.validate().map_err(|why| Failure::new(Exit::Usage, why.to_string()))?;
     let is_member = data_dir::config_path(session.data()).exists();
-    match session.ask_for(Request::PauseHost { pause: pause.clone() }) {
+    let answer = if is_quiet {
+        client::call_host(session.data(), &HostRequest::PauseQuietly(pause.clone()))
+            .and_then(|it| read(&it))
+    } else {
+        session.ask_for(Request::PauseHost { pause: pause.clone() })
+    };
+    match answer {
         Ok(PausedView { logged: true, .. }) => Ok(""),
         Ok(_) => Ok("\nthe other hosts learn of it when the mesh has a leader"),
         Err(failure) if failure.exit_code == Exit::Unavailable && is_member => {
-            local_pause::save(session.data(), &pause).map_err(|error| {
+            local_pause::save_with(session.data(), &pause, is_quiet).map_err(|error| {
                 Failure::unavailable(format!(
                     "{failure}; the pause could not be saved either: {error}"
                 ))

@@ -1,15 +1,23 @@
-//! `hearten status`: shows a headline and the hosts, or one line for a monitoring system.
+//! `hearten status`: shows a headline, the services and the hosts, or one line for a monitoring system.
 
 use super::{
     arguments::{StatusOptions, later::LaterStatusOptions},
-    format::{self, Color, table},
+    format::{
+        self, Color,
+        table::{self, cells},
+    },
     hosts,
     session::Session,
 };
 use node_api::{
     Exit, Failure, Query,
-    views::{MaintenanceRow, StatusView, envelope::read, full_status::FullStatus, small_mesh},
+    views::{
+        MaintenanceRow, StatusView, envelope::read, full_status::FullStatus, services::ServiceRow,
+        small_mesh,
+    },
 };
+
+const SERVICES_MAX: usize = 10;
 
 /// The exit code is 0 if the leader has a quorum, and 6 if not. With `--check`, it is the exit code
 /// of a monitoring plugin.
@@ -24,17 +32,37 @@ pub(super) fn status(session: &Session, options: &StatusOptions) -> Result<u8, F
     let full: FullStatus = read(&answer)?;
     let status = &full.mesh;
     format::show(options.shown, &answer, || {
-        let notes: String =
-            full.notes().iter().map(|note| table::wrapped(note, "", "  ")).collect();
-        let mut text = summary(status);
+        let notes: String = full
+            .notes_without_services()
+            .iter()
+            .map(|note| table::wrapped(note, "", "  "))
+            .collect();
+        let mut text = summary(status, full.services());
         text.push_str(&format!("{notes}\n{}", hosts::narrow_table(&status.hosts)));
         text
     })?;
     Ok(if status.quorum { Exit::Done } else { Exit::Unavailable }.code())
 }
 
-/// The headline, whether a notifier is missing, the limits, and the active maintenance.
-fn summary(status: &StatusView) -> format::Text {
+/// The first `max` services and an empty line, or nothing. The agent sends problems first.
+pub(super) fn services_table(services: &[ServiceRow], max: usize) -> String {
+    if services.is_empty() {
+        return String::new();
+    }
+    let (shown, rest) = services.split_at(services.len().min(max));
+    let rows = shown.iter().map(|one| cells!(service = one.name, state = one.summary()));
+    let more = match (rest.len(), rest.iter().filter(|one| one.is_down()).count()) {
+        (0, _) => String::new(),
+        (count, 0) => format!("and {count} more: `hearten status --json`\n"),
+        (count, down) => {
+            format!("and {count} more, {down} with problems: `hearten status --json`\n")
+        }
+    };
+    format!("{}{more}\n", table::of(rows, ""))
+}
+
+/// The headline, the services, whether a notifier is missing, the limits, and maintenance.
+fn summary(status: &StatusView, services: &[ServiceRow]) -> format::Text {
     let color = match status.plugin_code() {
         0 => Color::Green,
         1 => Color::Yellow,
@@ -43,6 +71,9 @@ fn summary(status: &StatusView) -> format::Text {
     let wrapped = |line: &str| table::wrapped(line, "", "  ");
     let mut text = format::Text::default();
     text.push_colored(color, &wrapped(&status.headline()));
+    if !services.is_empty() {
+        text.push_str(&format!("\n{}", services_table(services, SERVICES_MAX)));
+    }
     if let Some(problem) = &status.notifier_problem {
         text.push_str(&wrapped(problem));
     }
@@ -84,4 +115,23 @@ fn check(session: &Session) -> Result<u8, Failure> {
     };
     format::data(&format!("{word} - {}\n", table::one_line(&text)))?;
     Ok(code)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn services_are_capped_and_hidden_problems_are_counted() {
+        let shop: ServiceRow = serde_json::from_value(serde_json::json!({
+            "name": "shop", "is_site": false, "states": { "stopped": 1 },
+            "hosts": [{ "host": "web-1", "check": "shop", "state": "stopped", "verdict": "fail",
+                        "since": "2026-11-21T02:00:00Z" }],
+        }))
+        .unwrap();
+        let shown = services_table(&[shop.clone(), shop], 1);
+        let start = "SERVICE  STATE\nshop     stopped on web-1\nand 1 more, 1 with problems";
+        assert!(shown.starts_with(start), "{shown}");
+        assert_eq!(services_table(&[], 1), "");
+    }
 }

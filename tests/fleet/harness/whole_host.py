@@ -21,7 +21,7 @@ PROBLEMS = {
     "certificate expires": ("true", r"CN ?= ?shop.*shop.pem expires", "true"),
     "daemon killed": ("systemctl kill --signal KILL worker", "", "systemctl is-active worker"),
     "job fails": ("! systemctl start backup", r"backup.service.*no tape", 'test "$(cat /run/backups)" = once'),
-    "timer stopped": ("systemctl stop backup.timer", "", "hearten status | grep 'backup.timer: stopped'; ! systemctl is-active backup.timer"),
+    "timer stopped": ("systemctl stop backup.timer", "", "hearten status | grep 'backup.timer  *stopped'; ! systemctl is-active backup.timer"),
     "disk full": ("fallocate -l $(($(df --output=avail -k / | tail -n 1) - 12000))K /srv/data", r"disks:/.* clear the cache of apt",
                   "test -s /srv/data"),
 }

@@ -15,6 +15,7 @@ use node_api::{
 };
 use node_setup::{connection::Connection, operator_key::OperatorKey};
 use protocol::record::check_request::{CheckRequest, SignedCheckRequest};
+use protocol::record::pause::{Pause, PauseSource};
 use protocol::{
     codec,
     document::bundle::Bundle,
@@ -267,6 +268,12 @@ fn host_request(call: &Call) -> Option<HostRequest> {
     let all = [
         HostRequest::OwnHolds,
         HostRequest::UpdateTurn { marker: "/".into() },
+        HostRequest::PauseQuietly(Pause {
+            source: PauseSource::Manual,
+            lasts: Duration::ZERO,
+            reason: String::new(),
+            except: None,
+        }),
         HostRequest::Settle { lasts, timeout, except },
     ];
     all.into_iter().find(|it| it.call().name == call.name)

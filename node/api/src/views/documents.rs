@@ -1,6 +1,11 @@
 //! Documents and revisions as JSON.
 
-use super::{document_warnings::warnings, service_warnings, time_zones::TimeZones};
+use super::{
+    document_warnings::warnings,
+    protection::{ProtectionChange, WatchedServices},
+    service_warnings,
+    time_zones::TimeZones,
+};
 use crate::views::envelope::{Row, SCHEMA, list};
 use protocol::{
     agent::Agent,
@@ -189,6 +194,17 @@ impl PreviewView {
 
     /// Large documents take long, so this needs no access to the agent.
     pub fn of_ledger(ledger: &Ledger, zones: &TimeZones, sources: &[Source]) -> Self {
+        Self::with_services(ledger, zones, sources, &WatchedServices::default()).0
+    }
+
+    /// Also says what these services gain or lose.
+    #[doc(hidden)]
+    pub fn with_services(
+        ledger: &Ledger,
+        zones: &TimeZones,
+        sources: &[Source],
+        services: &WatchedServices,
+    ) -> (Self, Vec<ProtectionChange>) {
         let documents = ledger.documents();
         let revision = documents.revision();
         let bundle = Bundle::new([0; 32], revision + 1, sources.to_vec());
@@ -200,11 +216,15 @@ impl PreviewView {
                 let changes = changes.iter().map(|change| TouchView::of(ledger, change, after));
                 let mut warnings = warnings(ledger, zones, sources, after);
                 warnings.extend(service_warnings::warnings(ledger, sources, &draft));
-                Self { changes: changes.collect(), warnings, ..view }
+                (
+                    Self { changes: changes.collect(), warnings, ..view },
+                    services.changes(ledger, &draft),
+                )
             }
-            Err(found) => {
-                Self { problems: found.list().to_vec(), more_problems: found.more(), ..view }
-            }
+            Err(found) => (
+                Self { problems: found.list().to_vec(), more_problems: found.more(), ..view },
+                Vec::new(),
+            ),
         }
     }
 }

@@ -141,6 +141,16 @@ impl FullStatus {
 
     /// One line for each thing that is not repaired, or not safely.
     pub fn notes(&self) -> Vec<String> {
+        self.notes_with(&self.services)
+    }
+
+    /// The notes below a table of the services.
+    #[doc(hidden)]
+    pub fn notes_without_services(&self) -> Vec<String> {
+        self.notes_with(&[])
+    }
+
+    fn notes_with(&self, services: &[ServiceRow]) -> Vec<String> {
         let paused = self.pauses.iter().map(|PauseRow { host, until, reason, .. }| {
             format!("{host} is paused until {until}: {reason}")
         });
@@ -159,7 +169,7 @@ impl FullStatus {
                     format!("upgrade all hosts, and run `{}`", old_recipes::REMEDY),
                 ]
             });
-        let down = self.services.iter().filter(|one| one.is_down()).take(SERVICES_NAMED_MAX);
+        let down = services.iter().filter(|one| one.is_down()).take(SERVICES_NAMED_MAX);
         partial
             .into_iter()
             .chain(down.map(|one| format!("{}: {}", one.name, one.summary())))

@@ -28,6 +28,8 @@ mod mesh;
 pub mod old_recipes;
 pub mod past;
 mod peer;
+#[doc(hidden)]
+pub mod protection;
 pub mod runbooks;
 pub mod secrets;
 mod service_warnings;

@@ -50,10 +50,14 @@ pub(super) fn warnings(ledger: &Ledger, sources: &[Source], after: &Draft) -> Ve
                     check.name
                 ));
             }
-            if let Some((other, _)) = rivals(runbook, &unit, after).find(|(other, theirs)| {
-                other.selector.overlaps(&runbook.selector)
-                    && theirs.selector.overlaps(&check.selector)
-            }) {
+            // With `service`, the check of the unit goes first, and mutes this one.
+            let is_muted = check.service.is_some() && !matches!(check.probe, ProbeSpec::Unit(_));
+            if !is_muted
+                && let Some((other, _)) = rivals(runbook, &unit, after).find(|(other, theirs)| {
+                    other.selector.overlaps(&runbook.selector)
+                        && theirs.selector.overlaps(&check.selector)
+                })
+            {
                 warnings.push(format!(
                     "{place} and runbook \"{}\" both repair {unit}: keep one, see `hearten help services`",
                     other.name
@@ -157,6 +161,8 @@ mod tests {
         let recipe = "[[check]]\nname = 'all'\nunit = '*'\n[[runbook]]\nname = 'all'\non = { check = 'all' }\n\
             step = [{ name = 'a', run = ['hearten', 'repair', 'start', '$HEARTEN_ITEM'] }]\n";
         let both = format!("{}{recipe}", OWN.replace("tcp =", "service = 'shop'\ntcp ="));
+        assert!(!warned(&both).contains("both repair"), "it adds to the recipe");
+        let both = both.replace("tcp = 'a:1'", "unit = 'shop.service'");
         assert!(warned(&both).contains("runbook \"all\" both repair shop.service"));
         // The sample has limits.
         let rest = warned(&both.replace("unit = '*'", "unit = '*'\nexcept = 'shop'"));

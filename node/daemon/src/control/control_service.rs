@@ -231,9 +231,15 @@ async fn answer(daemon: &Arc<Daemon>, query: Query) -> Result<Value, Failure> {
         if let Query::Preview { sources } = &query {
             let zones = TimeZones::of(&asked.agent());
             let ledger = Arc::clone(asked.agent().context().shared_ledger());
-            let mut preview = PreviewView::of_ledger(&ledger, &zones, sources);
+            let watched = views::protection::WatchedServices::of(&asked.agent());
+            let (mut preview, services) =
+                PreviewView::with_services(&ledger, &zones, sources, &watched);
             preview.warnings.extend(missing_secrets.iter().map(ToString::to_string));
-            return queries::json(&preview);
+            let mut answer = queries::json(&preview)?;
+            if !services.is_empty() {
+                answer["services"] = queries::json(&services)?;
+            }
+            return Ok(answer);
         }
         if query == Query::Status {
             let status = FullStatus::of(&asked.agent(), asked.now());

@@ -20,6 +20,9 @@ pub(crate) async fn answer(
     match request {
         HostRequest::OwnHolds => json(&updates::own_holds(daemon)),
         HostRequest::UpdateTurn { marker } => json(&updates::ask_for_turn(daemon, marker)),
+        HostRequest::PauseQuietly(pause) => {
+            crate::steps::local_pause::set_with(daemon, pause, true).await
+        }
         HostRequest::Settle { lasts, timeout, except } => {
             let settled = settling::wait(daemon, (lasts, timeout), except).await;
             json(&Box::pin(settling::explained(daemon, settled)).await)

@@ -3,14 +3,14 @@
 use crate::{context::Daemon, storage::saved_state};
 use node_agent::clock::Clock;
 use node_api::{
-    Failure,
+    Exit, Failure,
     views::{PausedView, envelope::SCHEMA},
 };
 use node_host::system::package_managers::{PackageManager, RUNS_AT_MOST};
 use protocol::{
     agent::Input,
     record::pause::{Pause, PauseSource},
-    types::time::Timestamp,
+    types::{internal::since, time::Timestamp},
 };
 use serde_json::{Value, json};
 use std::{io, path::Path, sync::Arc, time::Duration};
@@ -27,23 +27,55 @@ const AFTER_PACKAGES: Duration = Duration::from_secs(30);
 /// The latest pause of one source, and its start by the system clock.
 type Saved = Option<(Pause, Timestamp)>;
 
+const QUIET_FILE: &str = "pause-quiet";
+
+fn is_new_manual(pause: &Pause) -> bool {
+    pause.source == PauseSource::Manual && !pause.lasts.is_zero()
+}
+
 fn file(source: PauseSource) -> String {
     format!("pause-{}", source.as_str())
 }
 
 /// Saves a pause that starts now. The agent reads it when it starts.
 pub fn save(data: &Path, pause: &Pause) -> io::Result<()> {
+    save_with(data, pause, false)
+}
+
+/// Likewise, for a pause that may also hold messages.
+#[doc(hidden)]
+pub fn save_with(data: &Path, pause: &Pause, is_quiet: bool) -> io::Result<()> {
+    if is_new_manual(pause) {
+        saved_state::save(data, QUIET_FILE, &is_quiet)?;
+    }
     let saved: Saved = Some((pause.clone(), Clock::start().wall()));
     saved_state::save(data, &file(pause.source), &saved)
 }
 
 pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure> {
+    set_with(daemon, pause, false).await
+}
+
+pub(crate) async fn set_with(
+    daemon: &Daemon,
+    pause: Pause,
+    is_quiet: bool,
+) -> Result<Value, Failure> {
+    if is_quiet && daemon.agent().ledger().format() < since::DAILY_USE {
+        return Err(Failure::new(
+            Exit::Conflict,
+            "nothing is paused: upgrade all hosts, or leave out --quiet",
+        ));
+    }
     let now = daemon.now();
     daemon.agent().pause(now, pause.clone(), pause.lasts)?;
+    if is_new_manual(&pause) {
+        daemon.agent().set_quiet(is_quiet);
+    }
     tell_checks(daemon);
     daemon.tell(Input::Tick).await;
     let (data, until) = (daemon.data.clone(), daemon.log_now().plus(pause.lasts));
-    let saved = node_disk::blocking::run_blocking(move || save(&data, &pause)).await;
+    let saved = node_disk::blocking::run_blocking(move || save_with(&data, &pause, is_quiet)).await;
     if !matches!(saved, Ok(Ok(()))) {
         tracing::warn!(?saved, "could not save the pause, so a restart of the agent may end it");
     }
@@ -96,6 +128,8 @@ pub(crate) async fn follow_package_manager(daemon: Arc<Daemon>) {
 
 /// Continues the saved pauses. A command may have changed one while the agent did not run.
 pub(crate) fn resume(daemon: &Daemon) {
+    let is_quiet = saved_state::load(&daemon.data, QUIET_FILE);
+    daemon.agent().set_quiet(is_quiet);
     for source in [PauseSource::Manual, PauseSource::Apt] {
         let saved: Saved = saved_state::load(&daemon.data, &file(source));
         let Some((mut pause, began)) = saved else { continue };

@@ -86,6 +86,15 @@ pub(crate) struct OtherHost {
 }
 
 #[derive(Debug, Clone, Default, Args)]
+pub(crate) struct LaterPauseOptions {
+    /// Also hold the messages about the services of this host. Afterward, you hear what is still broken.
+    #[arg(long, conflicts_with_all = ["host", "apt"])]
+    pub(crate) quiet: bool,
+    #[command(flatten)]
+    _other: OtherHost,
+}
+
+#[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterCheckOptions {
     #[command(flatten)]
     pub(crate) one: OtherHost,

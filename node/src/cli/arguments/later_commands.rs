@@ -24,10 +24,44 @@ pub(crate) struct WatchOptions {
     pub(crate) change: ChangeOptions,
 }
 
+/// Leave a service alone on one host: no checks, repairs or messages.
+#[derive(Debug, Args)]
+pub(crate) struct IgnoreOptions {
+    /// A service or a site, as `hearten status` shows it, or a check.
+    pub(crate) name: String,
+    /// Another host than this one.
+    #[arg(long)]
+    pub(crate) host: Option<String>,
+    /// Watch it again.
+    #[arg(long)]
+    pub(crate) undo: bool,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+}
+
+/// Remove what `hearten watch` has added for a service or a site.
+#[derive(Debug, Args)]
+pub(crate) struct UnwatchOptions {
+    /// As you gave it to `hearten watch`, or as `hearten status` shows it.
+    pub(crate) name: String,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+}
+
+/// Remove a notifier, and the secrets that were added with it.
+#[derive(Debug, Args)]
+pub(crate) struct RemoveNotifierOptions {
+    /// Its name, as `hearten notifier list` shows it.
+    #[arg(value_parser = parse_name)]
+    pub(crate) name: Name,
+    #[command(flatten)]
+    pub(crate) change: ChangeOptions,
+}
+
 /// Write the active documents into a directory, for Git.
 #[derive(Debug, Args)]
 pub(crate) struct ExportOptions {
-    /// It is created if necessary, and must not contain *.toml files.
+    /// It is created if necessary. An earlier export in it is updated, but your own files and edits stay.
     #[arg(value_name = "DIR")]
     pub(crate) folder: PathBuf,
 }
@@ -121,6 +155,10 @@ pub(crate) enum HookStage {
 pub(crate) enum LaterCommand {
     Hold(HoldCommand),
     Watch(WatchOptions),
+    Unwatch(UnwatchOptions),
+    Ignore(IgnoreOptions),
+    ListNotifiers(Shown),
+    RemoveNotifier(RemoveNotifierOptions),
     Export(ExportOptions),
     Changes(ChangesOptions),
     AddPower(AddPowerOptions),
@@ -139,8 +177,15 @@ pub(crate) fn root() -> Command {
     let hold = HoldCommand::augment_subcommands(Command::new("hold"))
         .subcommand_required(true)
         .arg_required_else_help(true);
+    let unwatch = UnwatchOptions::augment_args(Command::new("unwatch"));
+    let ignore = IgnoreOptions::augment_args(Command::new("ignore"));
+    let notifiers = [
+        Shown::augment_args(Command::new("list")).about("List the notifiers").long_about(None),
+        RemoveNotifierOptions::augment_args(Command::new("remove")),
+    ];
     Cli::command()
-        .subcommands([watch, changes, power, hold])
+        .subcommands([watch, unwatch, ignore, changes, power, hold])
+        .mut_subcommand("notifier", |all| all.subcommands(notifiers))
         .mut_subcommand("document", |all| all.subcommand(export))
 }
 
@@ -150,6 +195,14 @@ impl LaterCommand {
         let (name, own) = matches.subcommand()?;
         let read = match (name, own.subcommand()) {
             ("watch", _) => WatchOptions::from_arg_matches(own).map(Self::Watch),
+            ("unwatch", _) => UnwatchOptions::from_arg_matches(own).map(Self::Unwatch),
+            ("ignore", _) => IgnoreOptions::from_arg_matches(own).map(Self::Ignore),
+            ("notifier", Some(("list", own))) => {
+                Shown::from_arg_matches(own).map(Self::ListNotifiers)
+            }
+            ("notifier", Some(("remove", own))) => {
+                RemoveNotifierOptions::from_arg_matches(own).map(Self::RemoveNotifier)
+            }
             ("changes", _) => ChangesOptions::from_arg_matches(own).map(Self::Changes),
             ("document", Some(("export", own))) => {
                 ExportOptions::from_arg_matches(own).map(Self::Export)

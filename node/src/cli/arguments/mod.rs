@@ -172,7 +172,7 @@ pub enum Command {
         #[command(subcommand)]
         command: RunbookCommand,
     },
-    /// Add and test notifiers.
+    /// Add, list, test and remove notifiers.
     Notifier {
         #[command(subcommand)]
         command: NotifierCommand,
@@ -253,7 +253,7 @@ pub enum Command {
         command: MaintenanceCommand,
     },
     /// Pause the repairs of a host. On the host itself, root needs no key.
-    #[command(args = later::declared::<later::OtherHost>())]
+    #[command(args = later::declared::<later::LaterPauseOptions>())]
     Pause(PauseOptions),
     /// End the pause of a host early.
     #[command(args = later::declared::<later::OtherHost>())]

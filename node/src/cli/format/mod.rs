@@ -99,12 +99,16 @@ fn write(text: &str) -> Result<(), Failure> {
 
 /// Prints Markdown. A terminal gets it rendered, and a file or pipe unchanged.
 pub(super) fn page(text: &str) -> Result<(), Failure> {
-    if !io::stdout().is_terminal() {
-        return data(text);
-    }
-    let columns = crossterm::terminal::size().ok().map(|(columns, _)| usize::from(columns));
-    let width = columns.filter(|columns| *columns > 0).unwrap_or(80).min(markdown::WIDTH_MAX);
-    write(&markdown::render(text, width))
+    let Some(width) = terminal_width() else { return data(text) };
+    write(&markdown::render(text, width.min(markdown::WIDTH_MAX)))
+}
+
+/// `None` if standard output is a file or a pipe.
+pub(super) fn terminal_width() -> Option<usize> {
+    io::stdout().is_terminal().then(|| {
+        let columns = crossterm::terminal::size().ok().map(|(columns, _)| usize::from(columns));
+        columns.filter(|columns| *columns > 0).unwrap_or(80)
+    })
 }
 
 /// Prints text that others wrote, such as evidence. A file or pipe gets it unchanged; a terminal

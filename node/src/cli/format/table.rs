@@ -106,7 +106,7 @@ pub(in crate::cli) fn one_line(string: &str) -> String {
 }
 
 /// The width of a small terminal.
-const COLUMNS: usize = 80;
+pub(in crate::cli) const COLUMNS: usize = 80;
 
 /// Breaks a line between words, so that it fits into a small terminal. `first` and `margin` begin the
 /// first and the following lines.
@@ -114,6 +114,45 @@ pub(crate) fn wrapped(text: &str, first: &str, margin: &str) -> String {
     let options = textwrap::Options::new(COLUMNS).initial_indent(first).subsequent_indent(margin);
     textwrap::fill(&one_line(text), options.word_splitter(textwrap::WordSplitter::NoHyphenation))
         + "\n"
+}
+
+/// Like [`wrapped`], but never breaks a word or a command in backticks. One that is too long for
+/// the margin begins further left. Without a width, the line stays whole.
+pub(in crate::cli) fn flowed(
+    text: &str,
+    first: &str,
+    margin: usize,
+    width: Option<usize>,
+) -> String {
+    let text = one_line(text);
+    let Some(width) = width else { return format!("{first}{text}\n") };
+    let (mut shown, mut column) = (first.to_owned(), first.chars().count());
+    for (place, word) in unbreakable_parts(&text).into_iter().enumerate() {
+        let (length, mut gap) = (word.chars().count(), usize::from(place > 0));
+        if column > 0 && column + gap + length > width {
+            shown.push('\n');
+            (column, gap) = (0, margin.min(width.saturating_sub(length)));
+        }
+        shown.push_str(&" ".repeat(gap));
+        shown.push_str(word);
+        column += gap + length;
+    }
+    shown + "\n"
+}
+
+fn unbreakable_parts(text: &str) -> Vec<&str> {
+    let (mut parts, mut start, mut in_command) = (Vec::new(), 0, false);
+    for (at, character) in text.char_indices() {
+        if character == '`' {
+            in_command = !in_command && text[at + 1..].contains('`');
+        } else if character == ' ' && !in_command {
+            parts.push(&text[start..at]);
+            start = at + 1;
+        }
+    }
+    parts.push(&text[start..]);
+    parts.retain(|part| !part.is_empty());
+    parts
 }
 
 /// Like [`of`], but without the last columns if the table is too wide for a small terminal.
@@ -157,6 +196,14 @@ mod tests {
         );
         assert_eq!(of([], "no hosts"), "no hosts\n");
         assert_eq!(lines(jobs[1][..3].to_vec()), "name           db\nschedule       5m\n");
+    }
+
+    #[test]
+    fn words_and_commands_stay_whole() {
+        let text = "run `a b c d` on /etc/a-b/cde";
+        assert_eq!(flowed(text, "> ", 2, Some(12)), "> run\n  `a b c d`\n  on\n/etc/a-b/cde\n");
+        assert_eq!(flowed(text, "> ", 2, None), format!("> {text}\n"));
+        assert_eq!(flowed("a `b c", "", 0, Some(4)), "a `b\nc\n");
     }
 
     #[test]

@@ -2,14 +2,19 @@
 
 mod screen;
 
-use super::{arguments::common::KeyOption, format::table, hosts, incidents, session::Session};
+use super::{
+    arguments::common::KeyOption, format::table, hosts, incidents, session::Session,
+    status::services_table,
+};
 use crossterm::{
     event::{self, Event, KeyCode, KeyModifiers},
     style::Attribute,
 };
 use node_api::{
     Exit, Failure, Query,
-    views::{Health, IncidentRow, PeerRow, PeerState, StatusView},
+    views::{
+        Health, IncidentRow, PeerRow, PeerState, full_status::FullStatus, services::ServiceRow,
+    },
 };
 use protocol::{record::operator_command::Action, types::id::IncidentId};
 use screen::{Line, Screen};
@@ -29,6 +34,7 @@ struct Top<'a> {
     /// The state of the mesh in one line, or why it is unknown.
     headline: String,
     is_frozen: bool,
+    services: Vec<ServiceRow>,
     hosts: Vec<PeerRow>,
     incidents: Vec<IncidentRow>,
     /// An ID and not a place, so that a new incident does not move the selection.
@@ -54,6 +60,7 @@ pub(super) fn run(session: &Session, key: KeyOption) -> Result<(), Failure> {
         key,
         headline: String::new(),
         is_frozen: false,
+        services: Vec::new(),
         hosts: Vec::new(),
         incidents: Vec::new(),
         selected: None,
@@ -105,7 +112,9 @@ impl Top<'_> {
     }
 
     fn refresh(&mut self) -> Result<(), Failure> {
-        let status: StatusView = self.session.ask_for(Query::Status)?;
+        let full: FullStatus = self.session.ask_for(Query::Status)?;
+        self.services = full.services().to_vec();
+        let status = full.mesh;
         (self.headline, self.is_frozen) = (status.headline(), status.frozen.is_some());
         self.hosts = status.hosts;
         self.hosts.sort_by_key(|host| {
@@ -138,19 +147,19 @@ impl Top<'_> {
             body.extend(text.iter().skip(*first).cloned());
             return body;
         }
+        let services =
+            lines(Attribute::Reset, &services_table(&self.services, (height / 4).max(1)));
+        let room = height.saturating_sub(services.len()) / 2;
+        body.extend(services);
         let mut rows = lines(Attribute::Reset, &incidents::rows(&self.incidents));
         body.push(rows.remove(0));
         if let Some(place) = self.place() {
             rows[place].0 = Attribute::Reverse;
-            // Incidents get half of the screen, and scroll with the selection.
-            body.extend(
-                rows.into_iter().skip((place + 1).saturating_sub(height / 2)).take(height / 2),
-            );
+            // Incidents get half of the rest, and scroll with the selection.
+            body.extend(rows.into_iter().skip((place + 1).saturating_sub(room)).take(room));
             let waits = self.incidents[place].waiting_for.as_deref();
             body.extend(
-                waits
-                    .into_iter()
-                    .flat_map(|why| lines(Attribute::Reset, &table::wrapped(why, "  ", "  "))),
+                waits.into_iter().flat_map(|why| lines(Attribute::Reset, &incidents::note(why))),
             );
         }
         body.extend(lines(Attribute::Reset, &format!("\n{}", hosts::narrow_table(&self.hosts))));

@@ -1,0 +1,100 @@
+//! `hearten ignore`: leaves a service alone on one host.
+
+use super::{
+    arguments::{LabelChange, later_commands::IgnoreOptions},
+    documents, format, host_changes,
+    session::{Session, needs_host},
+};
+use node_api::{
+    Exit, Failure, Query,
+    views::{PeerView, full_status::FullStatus},
+};
+use protocol::{
+    document::problem::did_you_mean,
+    ledger::internal::{IGNORED_LABEL, ignored_in},
+    types::{
+        id::{LABEL_BYTES_MAX, Labels},
+        internal::since,
+    },
+};
+use std::collections::BTreeSet;
+
+pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failure> {
+    let IgnoreOptions { name, host, undo, change } = options;
+    if host.is_none() && session.is_remote() {
+        return Err(needs_host());
+    }
+    let (operator, status) =
+        (documents::author(session, &change)?, session.ask_for::<FullStatus>(Query::Status)?);
+    if status.mesh.format < since::DAILY_USE.0 {
+        return Err(Failure::new(
+            Exit::Conflict,
+            "older agents can't ignore a service: upgrade all hosts first",
+        ));
+    }
+    let PeerView { row: host, checks, .. } =
+        session.ask_for(Query::Peer { name: host.unwrap_or_else(|| status.mesh.own.clone()) })?;
+    let checks = checks
+        .iter()
+        .map(|it| it.name.as_str())
+        .flat_map(|it| [it, it.split_once(':').map_or(it, |(_, item)| item)]);
+    let mut known = BTreeSet::from_iter(ignored_in(&host.labels).map(|(_, it)| it.as_str()));
+    if !undo {
+        // A row names only a few of its hosts.
+        let may_run_here = status.services().iter().filter(|it| {
+            !it.is_site
+                && (it.host_count() > it.hosts.len()
+                    || it.hosts.iter().any(|one| one.host == host.name))
+        });
+        known.extend(may_run_here.map(|it| it.name.as_str()).chain(checks));
+    }
+    let meant = BTreeSet::from_iter(known.iter().copied().filter(|it| is_name_of(&name, it)));
+    if meant.is_empty() {
+        let hint = did_you_mean(&name, known).unwrap_or_else(|| {
+            format!(
+                "see `hearten host show {}`, add --host, or end a watch with `hearten unwatch`",
+                host.name
+            )
+        });
+        let verb = if undo { "ignore" } else { "watch" };
+        return Err(Failure::not_found(format!("{} doesn't {verb} \"{name}\"; {hint}", host.name)));
+    }
+    if meant.iter().any(|it| it.len() > LABEL_BYTES_MAX) {
+        let message = format!(
+            "that name has more than {LABEL_BYTES_MAX} bytes: add it to `except` of its checks instead"
+        );
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    let source =
+        host_changes::with_labels(session, &host, &labels_for(&host.labels, &meant, undo))?;
+    let is_final = operator.is_some() && !change.propose;
+    documents::apply_sources(session, operator, vec![source], Vec::new(), change)?;
+    if is_final && !undo {
+        let name = shlex::try_quote(&name)
+            .map_err(|error| Failure::new(Exit::Usage, error.to_string()))?;
+        format::message(&format!(
+            "To watch it again: `hearten ignore {name} --host {} --undo`",
+            host.name
+        ));
+    }
+    Ok(())
+}
+
+/// A unit may lack its type, and a site its scheme.
+pub(super) fn is_name_of(typed: &str, full: &str) -> bool {
+    let (typed, full) = (typed.trim_end_matches('/'), full.trim_end_matches('/'));
+    [Some(full), full.strip_suffix(".service"), full.split_once("://").map(|it| it.1)]
+        .contains(&Some(typed))
+}
+
+fn labels_for(labels: &Labels, names: &BTreeSet<&str>, undo: bool) -> Vec<LabelChange> {
+    if undo {
+        let ended = ignored_in(labels).filter(|(_, name)| names.contains(name.as_str()));
+        return ended.map(|(key, _)| LabelChange { key: key.clone(), value: None }).collect();
+    }
+    let new = names.iter().filter(|name| ignored_in(labels).all(|(_, known)| known != *name));
+    let free = (1..)
+        .map(|number| format!("{IGNORED_LABEL}{number}"))
+        .filter(|key| !labels.contains_key(key));
+    new.zip(free).map(|(name, key)| LabelChange { key, value: Some((*name).to_owned()) }).collect()
+}
