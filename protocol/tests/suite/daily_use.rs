@@ -1,4 +1,4 @@
-//! What people wish every day: quiet during their work, no lost repair, and messages about their services.
+//! Daily use: quiet pauses, ignored services, muting, and the titles of messages.
 
 use crate::common::{
     at,

@@ -1,4 +1,4 @@
-//! What each service gains or loses with a change of the documents.
+//! Says what each service gains or loses with a change of the documents.
 
 use protocol::{
     agent::Agent,

@@ -9,6 +9,7 @@ use super::{
 use maud::{Markup, html};
 use node_api::views::{discovery::UnwatchedRow, find_peer, services::ServiceRow};
 use protocol::{
+    document::spec::ProbeSpec,
     history::{Excerpt, Slot, Times},
     types::time::Timestamp,
 };
@@ -36,7 +37,16 @@ fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
     let of_hosts = view.from_hosts.histories.keys().filter_map(|peer| {
         let is_about_it = |one: &Excerpt| {
             let details = view.agent.view().details(*peer, &one.name);
-            !service.is_site && details.status.is_some() && details.service == service.name
+            // A site names its web server, but has its own row.
+            let is_of_site = view
+                .ledger
+                .documents()
+                .check_spec(&one.name)
+                .is_some_and(|it| matches!(it.probe, ProbeSpec::Site(_)));
+            !service.is_site
+                && !is_of_site
+                && details.status.is_some()
+                && details.service == service.name
         };
         let own = view.history(*peer).ok()?.iter().filter(|one| {
             service.hosts.iter().any(|host| host.check == one.name)
