@@ -21,9 +21,11 @@ impl Ledger {
                 return None;
             };
             let mut alerts = self.alerts().firing(last.assigned_at).map(|(_, it)| &it.alert);
+            // It also holds once the alert has ended, because the check passes a moment later.
             Some(
                 incident.step(last.step)?.settle.is_zero()
-                    && alerts.any(|it| it.ends_at.is_none() && self.alert_fits(probe, it, member)),
+                    && !incident.source_labels.is_empty()
+                    && !alerts.any(|it| it.ends_at.is_some() && self.alert_fits(probe, it, member)),
             )
         };
         let waits =

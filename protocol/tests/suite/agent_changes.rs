@@ -223,7 +223,12 @@ fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
     let ops = driver.ledger.documents().notifier_spec(&name("ops")).expect("applied");
     message.add_diagnosis(ops, incident, ["it is full", "the mounts changed", "3fa9c1"]);
     let (text, id) = (message.text, incident.id);
-    assert!(text.starts_with("web-2: check \"site\" fails: it is full. Details: as it is. The mounts changed. The check"), "{text}");
+    assert!(
+        text.starts_with(
+            "site has errors on web-2: it is full. Details: as it is. The mounts changed. The check"
+        ),
+        "{text}"
+    );
     assert!(
         text.contains(&format!("`hearten approve {id} --change 3fa9c1` or `hearten deny {id}`")),
         "{text}"

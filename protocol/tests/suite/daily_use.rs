@@ -138,8 +138,8 @@ fn ignored_service_ends_its_incident_and_only_on_that_host() {
     );
 }
 
-#[test]
-fn step_waits_for_the_sender_of_its_alert_but_not_forever() {
+/// Its step has run five minutes ago.
+fn with_alert() -> (Driver, Alert) {
     let mut driver =
         mesh(&format!("[[check]]\nname = 'web'\nalert = {{ host = 'web-2' }}\n{}", runbook("web")));
     driver.effects.insert("for web".to_owned(), Effect::InVain);
@@ -148,10 +148,26 @@ fn step_waits_for_the_sender_of_its_alert_but_not_forever() {
             .expect("it has a label");
     driver.host(2).verdict = Verdict::Fail;
     driver
-        .write(Record::AlertEventsReceived { words: vec![AlertEvent::Fires(alert)] })
+        .write(Record::AlertEventsReceived { words: vec![AlertEvent::Fires(alert.clone())] })
         .expect("accepted");
     driver.pass(330_000);
     assert_eq!((driver.steps().len(), called(&driver, "ops")), (1, 0));
+    (driver, alert)
+}
+
+#[test]
+fn late_end_of_an_alert_is_no_failed_repair() {
+    let (mut driver, alert) = with_alert();
+    let end = AlertEvent::Ended { alert: alert.id(), starts_at: None, at: at(driver.now) };
+    driver.write(Record::AlertEventsReceived { words: vec![end] }).expect("accepted");
+    driver.pass(2_000);
+    shop_is(&mut driver, ServiceStatus::Serving);
+    assert_eq!(called(&driver, "ops"), 0);
+}
+
+#[test]
+fn step_waits_for_the_sender_of_its_alert_but_not_forever() {
+    let (mut driver, _) = with_alert();
     driver.pass(180_000);
     assert_eq!(called(&driver, "ops"), 1);
 }
