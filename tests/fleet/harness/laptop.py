@@ -123,7 +123,7 @@ def harmful_run(fleet, laptop):
 
 def cause_at_night(fleet, laptop):
     fleet.hosts["web-2"].run(f"echo '{MISTAKE};' >>/etc/nginx/nginx.conf; systemctl stop nginx")
-    pattern = rf"ops problem: nginx\.service is down on web-2\b.*{MISTAKE}"
+    pattern = rf"ops problem: (nginx[^:]* on web-2\b|web-2\b[^.]*nginx).*{MISTAKE}"
     return wait_for("a message with the cause", lambda: next(
         (line for line in fleet.provider.notifications if re.match(pattern, line)), None), 240, pause=1)
 

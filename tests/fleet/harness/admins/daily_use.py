@@ -60,7 +60,8 @@ def daily_wishes(scene, host):
         raise Harm(host.run("hearten document list"))
     host.run("hearten document export git; hearten document export git; hearten apply --check git")
 
-    own = re.sub(r"\[\[notifier\]\].*", "", example("README.md#restart-web"), flags=re.S).replace("/health", "/").replace("ops", "ntfy")
+    own = re.sub(r"\[\[notifier\]\].*", "", example("README.md#restart-web"), flags=re.S)
+    own = own.replace("/health", "/").replace("ops", "ntfy")
     host.run("cat >web.toml", input=own + "".join(f"\n[[remove]]\nkind = 'runbook'\nname = '{name}'" for name in ["nginx", "nginx-runs"]))
     printed += says(host, "hearten apply web.toml", "nginx.service on web-1 loses runbook/nginx, runbook/nginx-runs, and gains check/web, runbook/restart-web")
     host.run("sleep 10; systemctl kill -s KILL nginx; sleep 1")
