@@ -23,7 +23,7 @@ def says(host, command, *parts):
 def quiet_deploy(scene, host):
     """A deploy breaks the site, and restarts the agent. The script fails with the cause, and then the message comes."""
     protect(scene, [host])
-    script = re.search(r"```sh\n(set -e\nhearten pause.*?)```", (REPOSITORY / "node/book/guides/applications.md").read_text(), re.S)[1]
+    script = re.search(r"```sh\n(set -e\nhearten pause.*?)```", (REPOSITORY / "node/book/guides/applications.md").read_text(), re.DOTALL)[1]
     host.run("cat >/usr/local/bin/deploy-shop; chmod +x /usr/local/bin/deploy-shop", input="""#!/bin/sh
         systemctl restart hearten; sleep 30; sed -i s/8080/8081/ /etc/nginx/sites-enabled/default; systemctl reload nginx; sleep 70""")
     host.run("cat >deploy; (set +e; sh deploy; echo $? >code) >printed 2>&1 </dev/null &", input=script)
@@ -60,7 +60,7 @@ def daily_wishes(scene, host):
         raise Harm(host.run("hearten document list"))
     host.run("hearten document export git; hearten document export git; hearten apply --check git")
 
-    own = re.sub(r"\[\[notifier\]\].*", "", example("README.md#restart-web"), flags=re.S)
+    own = re.sub(r"\[\[notifier\]\].*", "", example("README.md#restart-web"), flags=re.DOTALL)
     own = own.replace("/health", "/").replace("ops", "ntfy")
     host.run("cat >web.toml", input=own + "".join(f"\n[[remove]]\nkind = 'runbook'\nname = '{name}'" for name in ["nginx", "nginx-runs"]))
     printed += says(host, "hearten apply web.toml", "nginx.service on web-1 loses runbook/nginx, runbook/nginx-runs, and gains check/web, runbook/restart-web")
