@@ -8,7 +8,7 @@ const NAME_CHARACTERS_MAX: usize = 64;
 #[derive(Debug, Clone, Default)]
 pub struct HostNames {
     pub own: BTreeSet<String>,
-    /// Those of all known hosts, including this one.
+    /// For all known hosts, including this one.
     pub all: BTreeSet<String>,
 }
 

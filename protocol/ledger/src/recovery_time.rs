@@ -10,7 +10,7 @@ const ALERT_ENDS_WITHIN: Duration = Duration::from_secs(7 * 60 + 30);
 
 #[doc(hidden)]
 impl Ledger {
-    /// Without a `settle` of its own, a successful step also waits for the sender of its alert.
+    /// Unless it has `settle`, a successful step also waits for the sender of its alert.
     pub fn time_to_recover(&self, incident: &Incident) -> Duration {
         let usual = incident.time_to_recover(self.format());
         let awaits_sender = || {
