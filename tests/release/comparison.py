@@ -19,6 +19,8 @@ VARIES, GROWS = read_rules()
 
 # Sentences about a deadline end with the time that remains.
 COUNTDOWN = re.compile(r" \(\w+ left\)")
+# Up to 0.3.0, the advice to close an incident lacked this option.
+REASON = " --reason …"
 
 
 def masked(answer, path):
@@ -29,7 +31,7 @@ def masked(answer, path):
         return {key: masked(value, f"{path}.{key}") for key, value in answer.items()}
     if isinstance(answer, list):
         return [masked(item, f"{path}[{place}]") for place, item in enumerate(answer)]
-    return COUNTDOWN.sub("", answer) if isinstance(answer, str) else answer
+    return COUNTDOWN.sub("", answer).replace(REASON, "") if isinstance(answer, str) else answer
 
 
 def differences(recorded, found, path):

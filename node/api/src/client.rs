@@ -88,7 +88,7 @@ fn unreachable_daemon(data: &Path, error: &io::Error) -> Failure {
         ));
     }
     Failure::unavailable(format!(
-        "{shown} holds no host: run `hearten init` or `hearten join` first, or name another --data-dir; on a laptop, run `hearten connect`"
+        "{shown} holds no host: run `hearten up --service` first, or name another --data-dir; on a laptop, run `hearten connect`"
     ))
 }
 
@@ -105,7 +105,7 @@ mod tests {
             assert_eq!(failure.exit_code, Exit::Unavailable);
             assert!(failure.message.contains(hint) && !failure.message.contains('\n'), "{failure}");
         };
-        fails("hearten init");
+        fails("hearten up --service");
         std::fs::write(data_dir::config_path(folder.path()), "").unwrap();
         fails("hearten run");
         DepartureMarker::Removed(None).keep(folder.path()).unwrap();

@@ -165,7 +165,7 @@ impl RemoteClient {
         faults.truncate(ADDRESSES_NAMED_MAX);
         spare.ok_or_else(|| {
             Failure::unavailable(format!(
-                "no host of the mesh can be reached over UDP ({}): check your network or VPN, or name another address with `hearten connect --via`",
+                "no host of the mesh can be reached over UDP ({}): check your network or VPN, or name another address with `hearten connect --via HOST:4327`",
                 faults.join("; ")
             ))
         })

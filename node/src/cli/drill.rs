@@ -38,7 +38,7 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
     } else {
         Some(Catalog::default().with(&documents::read(&paths)?).map_err(failed)?)
     };
-    let (mesh, catalog, now, live) = match (live_mesh::read(session), files) {
+    let (mut mesh, catalog, now, live) = match (live_mesh::read(session), files) {
         (Ok((mesh, catalog, view)), None) => (mesh, catalog, view.now, Some(view)),
         (Ok((mut mesh, _, view)), Some(files)) => {
             mesh.relabel(files.hosts());
@@ -57,6 +57,7 @@ pub(super) fn run(session: &Session, options: DrillOptions) -> Result<u8, Failur
         }
         (Err(failure), _) => return Err(failure),
     };
+    mesh.add_name_labels(&catalog);
     let drill = Drill { mesh: &mesh, catalog: &catalog, now, within };
     let mut end = Exit::Done;
     let surprises = if let Some(host) = host {

@@ -36,8 +36,16 @@ pub const GROUP_MIN: u32 = 3;
 impl fmt::Display for Bounds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let limits = [
-            (self.at_once, "", " repairs at once"),
-            (self.per_hour, "", " repairs per hour"),
+            (
+                self.at_once,
+                "",
+                if self.at_once == Some(1) { " repair at once" } else { " repairs at once" },
+            ),
+            (
+                self.per_hour,
+                "",
+                if self.per_hour == Some(1) { " repair per hour" } else { " repairs per hour" },
+            ),
             (self.share_percent, "one host or ", " % at once"),
             (self.at_once_per_zone, "", " per zone at once"),
             (self.min_healthy_percent, "at least ", " % healthy"),

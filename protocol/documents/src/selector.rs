@@ -8,6 +8,10 @@ use std::{
     fmt,
 };
 
+/// The label that has the name of a host, unless a user has set it.
+#[doc(hidden)]
+pub const HOST_LABEL: &str = "host";
+
 /// Matches hosts whose labels meet all of these conditions. An empty selector matches all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Selector(pub BTreeMap<String, Condition>);

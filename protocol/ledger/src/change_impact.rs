@@ -4,7 +4,7 @@ use crate::{Ledger, incident::Incident};
 use protocol_documents::{Action, Document, Runbook, Step, spec::Spec};
 use protocol_types::{
     document_key::{DocumentKey, DocumentKind},
-    id::{IncidentId, PeerId},
+    id::{IncidentId, Labels, PeerId},
     member::Member,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +28,13 @@ pub fn touched(
     let mut touched = ChangeImpact::default();
     for documents in [before, after] {
         let Some(document) = &documents.get(key).map(Document::to_spec) else { continue };
-        let of_it =
-            |(peer, member): (PeerId, &Member)| is_for(document, documents, member).then_some(peer);
+        // A runbook also follows the `where` of its check.
+        let names =
+            ledger.name_labels(document.selects_by_name() || key.kind == DocumentKind::Runbook);
+        let of_it = |(peer, member): (PeerId, &Member)| {
+            is_for(document, documents, member, &names.added_to(&member.labels, member))
+                .then_some(peer)
+        };
         touched.peers.extend(ledger.roster().hosts().filter_map(of_it));
         let about = ledger.open_incidents().filter(|incident| concerns(document, key, incident));
         let of_all = key.kind != DocumentKind::Maintenance;
@@ -39,8 +44,12 @@ pub fn touched(
     touched
 }
 
-fn is_for(document: &Spec, documents: &BTreeMap<DocumentKey, Document>, member: &Member) -> bool {
-    let labels = &member.labels;
+fn is_for(
+    document: &Spec,
+    documents: &BTreeMap<DocumentKey, Document>,
+    member: &Member,
+    labels: &Labels,
+) -> bool {
     match document {
         Spec::Host(host) => host.name == member.info().name,
         Spec::Check(check) => check.selector.fits(labels),
@@ -62,7 +71,7 @@ fn is_for(document: &Spec, documents: &BTreeMap<DocumentKey, Document>, member: 
 fn signal_is_for(
     runbook: &Runbook,
     documents: &BTreeMap<DocumentKey, Document>,
-    labels: &protocol_types::id::Labels,
+    labels: &Labels,
 ) -> bool {
     let Some(name) = runbook.on.check() else { return true };
     let key = DocumentKey { kind: DocumentKind::Check, name: name.clone() };

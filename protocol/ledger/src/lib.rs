@@ -58,6 +58,8 @@ mod later_state;
 mod local_starts;
 mod locks;
 pub mod members;
+#[doc(hidden)]
+pub mod name_labels;
 mod new_state;
 pub mod outcome;
 mod outline;

@@ -137,7 +137,7 @@ impl AgentContext {
 
     /// This host's labels. They select its checks.
     pub fn labels(&self) -> Labels {
-        self.ledger.documents().labels_of(&self.info)
+        self.ledger.with_name_label(self.ledger.documents().labels_of(&self.info), &self.info)
     }
 
     /// What a command on the worker can use about a host. The facts about another host must be

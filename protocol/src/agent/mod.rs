@@ -133,7 +133,8 @@ pub struct Agent {
     /// Whether this agent is the first one since its host has booted.
     has_booted: bool,
     /// The revision of the documents that the checks come from.
-    checks_of: Option<u64>,
+    /// The flag says whether this host had its name as a label.
+    checks_of: Option<(u64, bool)>,
     suspended: checks::suspended::SuspendedChecks,
     items: checks::items::KnownItems,
     /// The checks with `from` that this host runs, and the log index at which they were chosen.

@@ -36,7 +36,10 @@ impl AgentContext {
             let why = "the voter has not proven that this host has no [[host]] document".to_owned();
             return Err(Refusal::Misassigned { why });
         }
-        if plan.selector.fits(&signed.labels_of(&self.info)) {
+        if plan
+            .selector
+            .fits(&self.ledger.with_name_label(signed.labels_of(&self.info), &self.info))
+        {
             return Ok(());
         }
         Err(Refusal::Misassigned {

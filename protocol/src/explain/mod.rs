@@ -24,7 +24,7 @@ use crate::{
     record::{DeliveryStatus, Trigger},
     types::{
         document_key::{DocumentKey, DocumentKind},
-        id::PeerId,
+        id::{Name, PeerId},
         incident_state::IncidentState,
         outcome::{Outcome, Part},
         time::{Timestamp, format_span},
@@ -39,6 +39,13 @@ pub struct Sentence {
     pub at: Option<Timestamp>,
     /// A sentence without the final period.
     pub text: String,
+}
+
+/// What users call the thing that a check watches: its site or other item, or else the check itself.
+#[doc(hidden)]
+pub fn subject_of(check: &Name) -> &str {
+    let item = check.item().unwrap_or(check.as_str());
+    item.split_once("://").map_or(item, |(_, site)| site.trim_end_matches('/'))
 }
 
 pub const fn fact_name(fact: &Fact) -> &'static str {
@@ -120,7 +127,7 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
             format!("step {} is denied by operator {operator}: {reason}", step(incident, *place))
         }
         Fact::ApprovedInBrowser(name) if incident.next_step().is_some_and(|step| step.is_undo()) => format!(
-            "{name} approved in a browser; the step also needs the command at the top of `hearten incident explain {}`",
+            "{name} approved in a browser; the step also needs the command in `hearten incident explain {}`",
             incident.id
         ),
         Fact::ApprovedInBrowser(name) => format!(

@@ -87,7 +87,7 @@ pub fn waiting(
     {
         let (called, id) = (called(incident), incident.id);
         let text = format!(
-            "{called}; still in effect: {steps}; finish or revert that by hand, then run `hearten incident close {id}`"
+            "{called}; still in effect: {steps}; finish or revert that by hand, then run `hearten incident close {id} --reason …`"
         );
         return event("person", text);
     }
@@ -96,7 +96,7 @@ pub fn waiting(
         return event(
             "person",
             format!(
-                "{why}{}; it resolves by itself when {}, or with `hearten incident close {}`",
+                "{why}{}; it resolves by itself when {}, or with `hearten incident close {} --reason …`",
                 called(incident),
                 incident.trigger.wording().resolved_when,
                 incident.id

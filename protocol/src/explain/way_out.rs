@@ -12,7 +12,7 @@ pub(super) fn reason(incident: &Incident, refusal: &Refusal) -> String {
         && incident.step(*step).is_some_and(|step| step.is_undo())
     {
         return format!(
-            "step {} of {id} waits for approval until {until}: use the command at the top of `hearten incident explain {id}`, or `hearten deny {id}`",
+            "step {} of {id} waits for approval until {until}: use the command in `hearten incident explain {id}`, or `hearten deny {id}`",
             step + 1
         );
     }

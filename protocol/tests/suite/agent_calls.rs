@@ -285,8 +285,9 @@ fn repair_notification_names_the_step_that_helped() {
     let id = driver.incident().id;
     let title = "web-2: check \"web\" passes again after step \"restart\"";
     assert_eq!(message.title, title);
-    let expected =
-        format!("repaired OK restart: restart on web-2: succeeded|{title}. It lasted 1s. ({id})");
+    let expected = format!(
+        "repaired OK restart: restart on web-2: succeeded|{title}. The incident lasted 1s. ({id})"
+    );
     assert_eq!(message.text, expected);
 
     // The step does not help and a person is notified, so the later recovery is not reported as a

@@ -84,7 +84,7 @@ fn person_is_only_asked_about_an_undo_if_the_host_has_one() {
         ("shop", true, "Step \"undo\" waits for approval"),
         ("shop", false, "Step \"anyway\" waits for approval"),
         ("site", true, "Step \"undo\" waits for approval"),
-        ("site", false, "The check still passes on web-1, web-3. (INC-"),
+        ("site", false, "It still works on web-1, web-3. (INC-"),
     ] {
         let mut driver = mesh();
         fails(&mut driver, check, can_undo, None);
@@ -225,7 +225,7 @@ fn diagnosis_comes_before_the_details_and_the_command_names_the_change() {
     let (text, id) = (message.text, incident.id);
     assert!(
         text.starts_with(
-            "site has errors on web-2: it is full. Details: as it is. The mounts changed. The check"
+            "site has errors on web-2: it is full. Details: as it is. The mounts changed. It still"
         ),
         "{text}"
     );

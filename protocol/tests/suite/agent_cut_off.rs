@@ -104,7 +104,9 @@ fn second_site_gets_its_own_message_and_both_wait() {
         "{}",
         driver.history()
     );
-    assert!(texts(&driver, NotificationKind::Resolved).concat().contains("the storm has grown"));
+    assert!(
+        texts(&driver, NotificationKind::Resolved).concat().contains("further hosts are silent")
+    );
     (10..=11).for_each(|n| driver.restart(n));
     driver.pass(900_000);
     assert_eq!(driver.ledger.cut_off().map(|it| it.silences.len()), Some(3));

@@ -184,7 +184,7 @@ fn waiting_repairs_continue_after_the_storm_brake_is_released() {
         "they are no storm again"
     );
     let resolved = driver.count(
-        |output| matches!(output, Output::Notify { message, .. } if message.text.contains("the storm is over")),
+        |output| matches!(output, Output::Notify { message, .. } if message.text.contains("the outage no longer spreads")),
     );
     assert_eq!(resolved, 1);
 }

@@ -63,7 +63,7 @@ fn notification_says_what_was_tried_and_why_it_did_not_help() {
                  \"reinstall\" ran, but the problem remained. No step is left. ({id})"
             ),
             format!(
-                "web-2: check \"web\" passes again, 1s after step \"reinstall\". It lasted 1s. ({id})"
+                "web-2: check \"web\" passes again; step \"reinstall\" had not helped in time. The incident lasted 1s. ({id})"
             ),
         ]
     );

@@ -190,3 +190,77 @@ fn vote_mutes_a_job_that_no_check_selects() {
         assert_eq!(called(&driver, "ops"), expected, "{:?}", driver.messages());
     }
 }
+
+#[test]
+fn leftover_check_only_reports_a_crash_that_the_other_runbook_does_not_repair() {
+    for (end, count) in [(ServiceStatus::Serving, 0), (ServiceStatus::Crashed, 1)] {
+        let mut driver = mesh(&format!("{WEB}{UNIT}{}", runbook("web")));
+        shop_is(&mut driver, ServiceStatus::Crashed);
+        shop_is(&mut driver, end);
+        driver.pass(60_000);
+        let all = messages(&driver);
+        assert_eq!(
+            all.iter().filter(|it| it.text.contains("No runbook")).count(),
+            count,
+            "{all:?}"
+        );
+    }
+}
+
+#[test]
+fn message_with_a_cause_leaves_the_words_of_the_check_to_the_link() {
+    let link = "[mesh]\nweb_url = 'https://ops.example'\n";
+    for (more, status, has_details) in [
+        ("", ServiceStatus::AnswersWrongly, true),
+        ("", ServiceStatus::Crashed, false),
+        (link, ServiceStatus::AnswersWrongly, false),
+    ] {
+        let mut driver = mesh(&format!("{more}{WEB}"));
+        shop_is(&mut driver, status);
+        let mut message = messages(&driver).remove(0);
+        message.quote(
+            driver.ledger.documents().notifiers().next().expect("it was applied"),
+            "bad port",
+        );
+        assert!(message.text.contains(" on web-2: bad port."), "{}", message.text);
+        assert_eq!(message.text.contains("Details"), has_details, "{}", message.text);
+        shop_is(&mut driver, ServiceStatus::Serving);
+        let over = messages(&driver).remove(1).text;
+        assert!(
+            over.starts_with("shop.service works again on web-2. The incident lasted"),
+            "{over}"
+        );
+    }
+}
+
+#[test]
+fn where_selects_a_host_by_its_name_unless_others_have_that_label() {
+    let guest = "[[host]]\nname = 'web-3'\nlabels = { host = 'web-2' }\n";
+    for (condition, more, steps) in [
+        ("'web-2'", "", 1),
+        ("'web-1'", "", 0),
+        ("{ not = 'web-2' }", "", 0),
+        ("{ matches = '2$' }", "", 1),
+        ("'web-2'", guest, 0),
+    ] {
+        let selector = format!("where = {{ host = {condition} }}\n");
+        let mut driver = mesh(&format!("{WEB}{selector}{}{selector}{more}", runbook("web")));
+        shop_is(&mut driver, ServiceStatus::Crashed);
+        assert_eq!(driver.steps().len(), steps, "{condition} {more}");
+    }
+}
+
+#[test]
+fn own_runbook_does_not_hide_the_undo_of_another_check() {
+    let undo = "[[runbook]]\nname = 'undo'\non = { check = 'web' }\n[[runbook.step]]\nname = 'undo'\n\
+        run = ['hearten', 'repair', 'undo']\napprove = { within = '7d' }\n";
+    let mut driver = mesh(&format!("{WEB}{UNIT}{}{undo}", runbook("unit")));
+    for details in driver.host(2).details.values_mut() {
+        (details.status, details.can_undo) = (Some(ServiceStatus::AnswersWrongly), true);
+    }
+    driver.host(2).verdict = Verdict::Fail;
+    driver.pass(120_000);
+    let all = driver.messages().join("\n");
+    assert!(all.contains("Step \"undo\" waits for approval"), "{all}");
+    assert!(all.contains("This runbook has no step for an undo"), "{all}");
+}

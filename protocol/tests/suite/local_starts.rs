@@ -276,7 +276,7 @@ fn message_about_a_start_names_the_outage_of_the_service_and_not_that_of_the_quo
     driver.elect(1);
     driver.pass(10_000);
     let text = messages(&driver).remove(0).text;
-    assert!(text.contains("It lasted 1s."), "{text}");
+    assert!(text.contains("The incident lasted 1s."), "{text}");
 }
 
 #[test]

@@ -18,6 +18,7 @@ use protocol::{
         Record,
         internal::BadPackages,
         operator_command::{Action, with_change},
+        pause::{Pause, PauseSource},
     },
     types::{id::IncidentId, verdict::Verdict},
 };
@@ -353,4 +354,73 @@ fn deploy_fails_if_it_has_removed_a_site_or_left_a_service_stopped() {
             assert_eq!(Vec::from_iter(answers).pop(), Some(expected));
         }
     }
+}
+
+const SHOP: &str = "[[check]]\nname = \"shop\"\nunit = \"shop.service\"\nevery = \"1m\"\n";
+
+fn finds(driver: &mut Driver, check: &str, status: ServiceStatus) {
+    let is_starting = status == ServiceStatus::Starting;
+    let details = CheckDetails { status: Some(status), is_starting, ..serving(check) };
+    driver.host(2).details.insert(check.to_owned(), details);
+    driver.host(2).findings.insert(check.to_owned(), status.verdict());
+}
+
+/// The site waits for the shop, whose check has just found this status.
+fn deployed(status: ServiceStatus, is_paused: bool) -> Driver {
+    let mut driver = mesh(SHOP);
+    if is_paused {
+        let (now, lasts) = (driver.clock(2), Duration::from_secs(900));
+        let pause =
+            Pause { source: PauseSource::Manual, lasts, reason: "deploy".to_owned(), except: None };
+        driver.host(2).agent.pause(now, pause, lasts).expect("it is valid");
+    }
+    finds(&mut driver, "site", ServiceStatus::Starting);
+    finds(&mut driver, "shop", status);
+    let is_found = (0..200).any(|_| {
+        driver.pass(1_000);
+        verdict_of_shop(&mut driver) == Some(status.verdict())
+    });
+    assert!(is_found, "{}", driver.history());
+    driver
+}
+
+fn verdict_of_shop(driver: &mut Driver) -> Option<Verdict> {
+    driver.host(2).agent.view().check(id(2), &name("shop")).map(|it| it.verdict)
+}
+
+fn answer_within(driver: &mut Driver, seconds: u64) -> Option<Settled> {
+    let mut settling = Settling::new(Duration::from_secs(10), Default::default());
+    let mut answers = (0..seconds).map(|_| {
+        driver.pass(1_000);
+        let now = driver.clock(2);
+        driver.host(2).agent.settle(now, &mut settling)
+    });
+    answers.find(|it| !matches!(it, Settled::NotYet(_)))
+}
+
+#[test]
+fn deploy_fails_soon_only_if_nothing_will_start_the_service() {
+    use ServiceStatus::{CannotStart, Crashed, Looping, Starting};
+    for status in [CannotStart, Crashed] {
+        assert_eq!(answer_within(&mut deployed(status, true), 15), Some(Settled::No(name("shop"))));
+    }
+    for (status, is_paused) in [(Starting, true), (Looping, true), (Crashed, false)] {
+        assert_eq!(answer_within(&mut deployed(status, is_paused), 60), None, "{status:?}");
+    }
+}
+
+#[test]
+fn deploy_does_not_wait_for_the_interval_of_a_check() {
+    let mut driver = deployed(ServiceStatus::Starting, true);
+    finds(&mut driver, "site", ServiceStatus::Serving);
+    finds(&mut driver, "shop", ServiceStatus::Serving);
+    assert_eq!(answer_within(&mut driver, 25), Some(Settled::Yes(2)));
+}
+
+#[test]
+fn short_good_release_is_seen_during_a_pause() {
+    let mut driver = deployed(ServiceStatus::CannotStart, true);
+    finds(&mut driver, "shop", ServiceStatus::Serving);
+    driver.pass(12_000);
+    assert_eq!(verdict_of_shop(&mut driver), Some(Verdict::Pass));
 }

@@ -115,7 +115,11 @@ fn step_that_was_followed_by_a_late_recovery_runs_again() {
     mesh.pass(15_000);
     mesh.host(2).verdict = Verdict::Pass;
     mesh.until_state(1, Resolved);
-    assert!(resolution(&mesh).ends_with("s after step \"restart\""), "{}", resolution(&mesh));
+    assert!(
+        resolution(&mesh).ends_with("\"restart\" had not helped in time"),
+        "{}",
+        resolution(&mesh)
+    );
     restarted(&mut mesh);
     assert_eq!(mesh.steps(), ["restart", "restart"]);
 }

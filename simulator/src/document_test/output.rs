@@ -69,5 +69,5 @@ fn as_json(verdict: &Verdict<'_>) -> Value {
 }
 
 pub(crate) fn progress(name: &str, done: Duration, of: Duration) {
-    eprintln!("{name}: {} of {}", format_span(done), format_span(of));
+    eprintln!("{name}: simulated {} of {} in virtual time", format_span(done), format_span(of));
 }

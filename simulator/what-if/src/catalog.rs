@@ -79,6 +79,10 @@ impl Catalog {
         })
     }
 
+    pub(crate) fn selects_by_name(&self) -> bool {
+        self.specs.values().any(Spec::selects_by_name)
+    }
+
     pub(crate) fn checks(&self) -> impl Iterator<Item = &CheckSpec> {
         self.specs.values().filter_map(Spec::as_check)
     }

@@ -1,5 +1,6 @@
 //! The hosts of a mesh, with their labels and votes.
 
+use protocol::document::selector::HOST_LABEL;
 use protocol::types::id::{Labels, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,6 +71,20 @@ impl Mesh {
                 .iter_mut()
                 .filter(|host| host.name == name)
                 .for_each(|host| host.labels.extend(labels.clone()));
+        }
+    }
+
+    /// Gives the hosts their names as labels, as the mesh would for these documents.
+    #[doc(hidden)]
+    pub fn add_name_labels(&mut self, catalog: &crate::catalog::Catalog) {
+        if !catalog.selects_by_name() {
+            return;
+        }
+        let taken = BTreeSet::from_iter(
+            self.hosts.iter().filter_map(|it| it.labels.get(HOST_LABEL).cloned()),
+        );
+        for host in self.hosts.iter_mut().filter(|it| !taken.contains(it.name.as_str())) {
+            host.labels.entry(HOST_LABEL.to_owned()).or_insert_with(|| host.name.to_string());
         }
     }
 

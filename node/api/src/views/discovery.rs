@@ -24,7 +24,11 @@ pub fn sample(ledger: &Ledger) -> Vec<(PeerId, &Member)> {
     let most = if ledger.format() >= since::LARGE_MESHES { SAMPLE_MAX } else { usize::MAX };
     let (running, others): (Vec<_>, Vec<_>) =
         ledger.roster().members().partition(|(peer, _)| ledger.roster().is_running(*peer));
-    let mut hosts = in_turns(running, |&(_, member)| &member.labels);
+    let mut hosts = in_turns(running, |&(_, member)| {
+        Vec::from_iter(
+            member.labels.iter().filter(|(_, value)| *value != member.info().name.as_str()),
+        )
+    });
     hosts.extend(others);
     hosts.truncate(most);
     hosts

@@ -43,10 +43,11 @@ pub(super) fn warnings(
     let agentless = after.values().filter_map(|document| {
         if let Document::AgentlessHost(host) = document { Some(host.labels.clone()) } else { None }
     });
+    let names = ledger.name_labels(after.values().any(|it| it.to_spec().selects_by_name()));
     let members = ledger.roster().members().map(|(_, member)| {
         let mut labels = member.labels.clone();
         labels.extend(HostFacts::signed(after, &member.info().name).labels.clone());
-        labels
+        names.added_to(&labels, member).into_owned()
     });
     let hosts: Vec<Labels> = members.chain(agentless).collect();
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
@@ -64,7 +65,7 @@ pub(super) fn warnings(
         if let Some(warning) = zones.warning(ledger, &parsed) {
             warnings.push(format!("{}:{}: {warning}", parsed.file, parsed.line));
         }
-        for (title, selector) in selectors(parsed.spec()) {
+        for (title, selector) in parsed.spec().host_selectors() {
             if let Some(problem) = mismatch(selector, &hosts) {
                 warnings.push(format!("{}:{}: {title} {problem}", parsed.file, parsed.line));
             }
@@ -162,40 +163,6 @@ fn missing_facts(
         ))
     });
     missing.collect()
-}
-
-/// The selectors of a document that choose hosts, each with the name of what they belong to.
-fn selectors(document: &Spec) -> Vec<(String, &Selector)> {
-    match document {
-        Spec::Check(check) => {
-            let title = format!("check \"{}\"", check.name);
-            let mut all = vec![(title.clone(), &check.selector)];
-            for (number, one) in (1..).zip(&check.overrides) {
-                all.push((format!("override {number} of {title}"), &one.selector));
-            }
-            all
-        }
-        Spec::Ladder(ladder) => vec![(format!("ladder \"{}\"", ladder.name), &ladder.selector)],
-        Spec::Maintenance(window) => {
-            vec![(format!("maintenance \"{}\"", window.name), &window.selector)]
-        }
-        Spec::Runbook(runbook) => {
-            let title = format!("runbook \"{}\"", runbook.name);
-            let mut all = vec![(title.clone(), &runbook.selector)];
-            for step in &runbook.steps {
-                all.push((format!("step \"{}\" of {title}", step.name), &step.selector));
-            }
-            all
-        }
-        Spec::Notifier(_)
-        | Spec::Limits(_)
-        | Spec::Mesh(_)
-        | Spec::Remove(_)
-        | Spec::Stream(_)
-        | Spec::AgentlessHost(_)
-        | Spec::Secret(_)
-        | Spec::Host(_) => Vec::new(),
-    }
 }
 
 /// Says why a selector matches none of the hosts with these labels, and which labels exist. Returns

@@ -10,7 +10,7 @@ use protocol::{
 use std::collections::BTreeMap;
 
 pub const REMEDY: &str = "hearten discover --apply";
-pub const INCIDENT_REMEDY: &str = "hearten incident close ID";
+pub const INCIDENT_REMEDY: &str = "hearten incident close ID --reason …";
 
 fn is_old(agent: &Agent, runbook: &Runbook) -> bool {
     let check = runbook.on.check().and_then(|name| agent.ledger().documents().check(name));

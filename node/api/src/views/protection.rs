@@ -115,12 +115,14 @@ impl WatchedServices {
     /// The worst losses come first.
     pub(super) fn changes(&self, ledger: &Ledger, draft: &Draft) -> Vec<ProtectionChange> {
         let mut all = BTreeMap::<_, BTreeSet<String>>::new();
+        let names = ledger.name_labels(true);
         for ((peer, service), reported) in &self.0 {
-            let Some(host) = ledger.roster().member(*peer).map(|it| it.info()) else { continue };
+            let Some(member) = ledger.roster().member(*peer) else { continue };
+            let host = member.info();
             let with = |specs, documents: &BTreeMap<DocumentKey, Document>| {
                 let mut labels = host.labels.clone();
                 labels.extend(HostFacts::signed(documents, &host.name).labels.clone());
-                Protection::of(ledger, specs, &labels, service, reported)
+                Protection::of(ledger, specs, &names.added_to(&labels, member), service, reported)
             };
             let before = with(ledger.documents().specs(), ledger.documents().documents());
             let after = with(&draft.specs, &draft.documents);

@@ -116,8 +116,9 @@ pub fn unsealed_needs(
             if names.is_empty() {
                 continue;
             }
+            let name_labels = ledger.name_labels(true);
             for (peer, member) in ledger.roster().members() {
-                let mut labels = member.labels.clone();
+                let mut labels = name_labels.added_to(&member.labels, member).into_owned();
                 labels.extend(HostFacts::signed(documents, &member.info().name).labels.clone());
                 let is_sealed = |name: &Name| {
                     let key = DocumentKey { kind: DocumentKind::Secret, name: name.clone() };

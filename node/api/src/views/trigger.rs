@@ -152,7 +152,15 @@ impl TriggerView {
     /// A few words for a table.
     pub fn title(&self) -> String {
         match &self.cause {
-            Cause::Check { check, verdict, .. } => format!("check {check} {verdict}"),
+            Cause::Check { check, verdict, .. } => {
+                let state = match verdict.as_str() {
+                    "fail" => "fails",
+                    "warn" => "has a warning",
+                    "unknown" => "cannot be checked",
+                    other => other,
+                };
+                format!("{} {state}", protocol::explain::subject_of(check))
+            }
             Cause::Job { job, .. } => format!("job {job}"),
             Cause::Silent { silence, .. } => silence.clone(),
             Cause::Ladder { .. }

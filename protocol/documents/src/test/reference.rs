@@ -160,7 +160,11 @@ impl<'a> Reference<'a> {
     }
 
     fn runs_on(&mut self, place: Place, check: &Check, peer: &Name) {
-        let fits = self.test.peers.get(peer).is_some_and(|labels| check.selector.fits(labels));
+        let fits = self.test.peers.get(peer).is_some_and(|labels| {
+            let name = (crate::selector::HOST_LABEL.to_owned(), peer.to_string());
+            check.selector.fits(labels)
+                || check.selector.fits(&[name].into_iter().chain(labels.clone()).collect())
+        });
         if !fits {
             let message = format!(
                 "check \"{}\" does not run on \"{peer}\": the host's labels do not match the check's \"where\"",

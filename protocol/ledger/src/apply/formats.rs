@@ -90,6 +90,9 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
             ledger.later.since_index = ledger.position.index;
         }
     }
+    if may_change_hosts {
+        crate::name_labels::update(ledger);
+    }
 }
 
 /// Tells the stores which rules apply. They follow from the format and the documents, so a

@@ -6,7 +6,7 @@
 //! lowers it. A severity in a runbook or check wins over all labels, because operators signed it.
 
 use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
-use protocol_documents::{AlertProbe, Runbook, Severity, spec::ProbeSpec};
+use protocol_documents::{AlertProbe, Runbook, Severity, selector::HOST_LABEL, spec::ProbeSpec};
 use protocol_records::{Trigger, Unhandled};
 use protocol_types::{
     alert::{Alert, AlertEvent},
@@ -114,8 +114,13 @@ impl Roster {
     pub fn labels_of(&self, incident: &Incident) -> Labels {
         let mut labels = incident.source_labels.clone();
         if let Some(member) = self.current_or_former(incident.peer) {
-            let own = &member.labels;
-            labels.extend(own.iter().map(|(key, value)| (key.clone(), value.clone())));
+            let (mut own, info) = (member.labels.clone(), member.info());
+            // An alert or a job can name another host than the one that watches it.
+            let is_name = own.get(HOST_LABEL).is_some_and(|it| it == info.name.as_str());
+            if is_name && labels.contains_key(HOST_LABEL) && !info.labels.contains_key(HOST_LABEL) {
+                own.remove(HOST_LABEL);
+            }
+            labels.extend(own);
         }
         labels.extend(incident.owner.clone().map(|owner| ("owner".to_owned(), owner)));
         labels

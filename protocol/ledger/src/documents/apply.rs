@@ -159,6 +159,7 @@ pub(crate) fn apply_documents(
     let (at, by) = (context.at, context.by);
     let bundle = bundle.clone();
     store.revisions.push(Revision { number, at, by, bundle, files, changes });
+    crate::name_labels::update(ledger);
     if ledger.format.has(Feature::BoundedHistory) {
         revisions::drop_old_revisions(ledger);
     }

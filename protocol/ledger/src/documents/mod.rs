@@ -8,7 +8,7 @@ use protocol_documents::{
     Notifier, Runbook, Secret, Stream,
     bundle::SignedBundle,
     diff::Change,
-    spec::{OnSpec, Specs},
+    spec::{OnSpec, Spec, Specs},
     valid_documents::ValidDocuments,
 };
 use protocol_records::Trigger;
@@ -55,6 +55,9 @@ pub struct DocumentStore {
     /// Whether another spec is a change. It follows from the format.
     #[serde(skip)]
     pub(crate) compares_specs: bool,
+    /// Whether a `where` has the key `host`.
+    #[serde(skip)]
+    pub(crate) selects_by_name: bool,
 }
 
 /// The stored form of a [`DocumentStore`].
@@ -155,6 +158,7 @@ impl DocumentStore {
             answers.entry(signal).or_default().push(runbook.name.clone());
         }
         self.answers = answers;
+        self.selects_by_name = self.specs.values().any(Spec::selects_by_name);
     }
 
     /// The number of the latest revision, or 0 if there is none.

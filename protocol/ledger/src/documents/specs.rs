@@ -95,15 +95,23 @@ impl DocumentStore {
 
     /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo alone is no repair.
     pub fn has_repair(&self, check: &Name, labels: &Labels) -> bool {
+        !self.steps_for_failure(check, labels).iter().all(Step::is_undo)
+            || self.ladder_for(check, labels).is_some()
+    }
+
+    /// Whether its runbook can offer to undo a change.
+    pub fn has_undo(&self, check: &Name, labels: &Labels) -> bool {
+        self.steps_for_failure(check, labels).iter().any(Step::is_undo)
+    }
+
+    fn steps_for_failure(&self, check: &Name, labels: &Labels) -> &[Step] {
         let failure = Trigger::Check {
             check: check.clone(),
             verdict: Verdict::Fail,
             since: Default::default(),
             summary: String::new(),
         };
-        self.runbook_for(&failure, labels)
-            .is_some_and(|it| it.acts() && !it.steps.iter().all(Step::is_undo))
-            || self.ladder_for(check, labels).is_some()
+        self.runbook_for(&failure, labels).filter(|it| it.acts()).map_or(&[], |it| &it.steps)
     }
 
     /// For the name of an item, this is the check that covers it.

@@ -3,9 +3,11 @@
 //! Steps wait for that time. Meanwhile, the host repeats its failing checks, so that no step is
 //! based on a result from before the start.
 
+use super::ScheduledCheck;
 use crate::{
     agent::{Agent, context::AgentContext},
     document::{later_formats::TIME_TO_RECOVER, spec::CheckSpec},
+    internal::ServiceStatus,
     ledger::incident::Incident,
     record::Trigger,
     types::{
@@ -20,7 +22,36 @@ use std::time::Duration;
 /// Short compared with the time to start, which then costs 15 runs.
 const RECHECK_EVERY: Duration = Duration::from_secs(2);
 
+const RECHECK_IN_PAUSE_EVERY: Duration = Duration::from_secs(5);
+
+impl ScheduledCheck {
+    /// Whether its service has failed, and its manager won't start it again.
+    pub(super) fn has_dead_service(&self) -> bool {
+        let has_ended = matches!(
+            self.details.status,
+            Some(ServiceStatus::Crashed | ServiceStatus::CannotStart)
+        );
+        self.fails() && (has_ended || self.details.is_given_up)
+    }
+
+    pub(super) fn repeat_after(&mut self, pause: Duration, mono: Duration) {
+        if self.running_since.is_none() {
+            self.due = self.due.min(mono.max(self.heard_at + pause));
+        }
+    }
+}
+
 impl Agent {
+    /// A check that misses a good release between two bad ones sees one failure, and its undo goes back too far.
+    pub(in crate::agent) fn recheck_in_pause(&mut self, now: Now) {
+        if self.pauses_of(self.context.info.id, now).is_empty() {
+            return;
+        }
+        for tracked in self.checks.tracked.values_mut().filter(|it| it.has_dead_service()) {
+            tracked.repeat_after(RECHECK_IN_PAUSE_EVERY, now.mono);
+        }
+    }
+
     pub(in crate::agent) fn recheck_after_pause(&mut self, now: Now) {
         let context = &self.context;
         let (me, at) = (context.info.id, context.clock.now(now));

@@ -1,6 +1,6 @@
 //! Check dependencies: a failing parent check mutes its children, so that one cause opens one
 //! incident. The checks of one service depend on each other without `depends_on`. Among these, one
-//! without a runbook mutes none that has one.
+//! without a runbook mutes none that has one, and a runbook without an undo hides no offer of one.
 //!
 //! Each host evaluates this itself, because only it knows when each of its checks ran. When a child
 //! turns bad, its parents run immediately, and the child stays muted until all of them have a
@@ -18,10 +18,17 @@ use std::{collections::BTreeMap, time::Duration};
 /// for it.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
 
+/// What the documents do if a check fails.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Remedies {
+    pub(super) has_repair: bool,
+    pub(super) has_undo: bool,
+}
+
 impl CheckScheduler {
     /// Records which checks a runbook or a ladder answers. Returns whether that changes what is muted.
-    pub(super) fn set_repairs(&mut self, has_repair: impl Fn(&Name) -> bool) -> bool {
-        self.tracked.iter_mut().for_each(|(name, tracked)| tracked.has_repair = has_repair(name));
+    pub(super) fn set_remedies(&mut self, of: impl Fn(&Name) -> Remedies) -> bool {
+        self.tracked.iter_mut().for_each(|(name, tracked)| tracked.remedies = of(name));
         self.mute()
     }
 
@@ -119,7 +126,10 @@ impl ScheduledCheck {
     }
 
     fn would_block_repair_of(&self, child: &Self) -> bool {
-        self.fails() && child.has_repair && !self.has_repair
+        let (own, other) = (self.remedies, child.remedies);
+        // Two repairs of one service would disturb each other, but an undo waits for a person.
+        let hides_undo = other.has_undo && !own.has_undo && !other.has_repair;
+        self.fails() && if own.has_repair { hides_undo } else { other.has_repair }
     }
 
     fn muted_by(&self, family: &Family<'_>) -> Option<Name> {

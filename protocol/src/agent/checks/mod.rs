@@ -79,7 +79,7 @@ struct ScheduledCheck {
     bad_in_row: u32,
     good_in_row: u32,
     has_passed: bool,
-    has_repair: bool,
+    remedies: dependencies::Remedies,
     /// Whether it has had another verdict than `pass`. The leader then needs to see it pass.
     was_bad: bool,
     state: Option<CheckState>,
@@ -154,7 +154,7 @@ impl CheckScheduler {
                 bad_in_row: 0,
                 good_in_row: 0,
                 has_passed: false,
-                has_repair: false,
+                remedies: dependencies::Remedies::default(),
                 was_bad: false,
                 state: None,
                 details: CheckDetails::default(),

@@ -16,13 +16,15 @@ impl Agent {
         self.notice_boot();
         let revision = self.context.ledger.documents().revision();
         let mut removed = false;
-        let mut changed = self.checks_of != Some(revision);
+        let has_name_label =
+            !self.context.ledger.with_name_label(Default::default(), &self.context.info).is_empty();
+        let mut changed = self.checks_of != Some((revision, has_name_label));
         if changed || self.suspended.due <= now.mono {
             changed |= self.suspended.update(&self.context, now);
             changed |= self.choose_viewpoints();
         }
         if changed {
-            self.checks_of = Some(revision);
+            self.checks_of = Some((revision, has_name_label));
             let mut mine = self.context.own_checks();
             mine.retain(|check| !self.suspended.names.contains(&check.name));
             mine.retain_mut(|check| {
@@ -39,7 +41,10 @@ impl Agent {
             removed =
                 self.checks.set_specs(mine.into_iter(), now.mono, self.context.info.id.bits());
             let documents = ledger.documents_for(self.context.info.id);
-            removed |= self.checks.set_repairs(|check| documents.has_repair(check, &labels));
+            removed |= self.checks.set_remedies(|check| super::dependencies::Remedies {
+                has_repair: documents.has_repair(check, &labels),
+                has_undo: documents.has_undo(check, &labels),
+            });
         }
         let at = self.context.clock.now(now);
         if self.checks.expire(now.mono, at) || removed {

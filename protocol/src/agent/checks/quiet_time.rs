@@ -32,7 +32,10 @@ pub(super) fn objection(context: &AgentContext, tracked: &ScheduledCheck) -> Opt
                 .is_some_and(|is_good| !is_good || !incident.may_clear())
     });
     if let Some(incident) = unrepaired {
-        let advice = format!("if the service works, run `hearten incident close {}`", incident.id);
+        let advice = format!(
+            "if the service works, run `hearten incident close {} --reason …`",
+            incident.id
+        );
         return Some(format!("{UNREPAIRED}: {advice}"));
     }
     let repair = tracked.verifying.filter(|repair| !repair.is_bystander)?;

@@ -7,6 +7,7 @@ use crate::{
     internal::ServiceStatus,
     types::{
         id::Name,
+        incident_state::IncidentState,
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -18,6 +19,8 @@ use std::{
 
 /// A restart may make a check fail for a shorter time.
 const FAILS_FOR: Duration = Duration::from_secs(20);
+/// A further run confirms that a service stays down.
+const DOWN_FOR: Duration = Duration::from_secs(5);
 const RECHECK_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone)]
@@ -45,6 +48,20 @@ enum Health {
     Starting,
     Unclear,
     Bad,
+}
+
+impl Health {
+    /// Whether the check runs early. That must not use up the bad results that it allows a slow service.
+    const fn hastens(self, ScheduledCheck { check, .. }: &ScheduledCheck) -> bool {
+        match self {
+            Self::Good => false,
+            Self::Unclear => {
+                matches!(check.probe, ProbeSpec::Unit(_)) && check.fail_after.is_none()
+            }
+            Self::Starting => check.fail_after.is_none(),
+            Self::Bad => true,
+        }
+    }
 }
 
 impl Settling {
@@ -98,22 +115,39 @@ impl Settling {
 
 #[doc(hidden)]
 impl Agent {
+    /// Whether this host is paused, and no repair is under way.
+    fn holds_repairs(&self, now: Now) -> bool {
+        let me = self.context.info.id;
+        !self.pauses_of(me, now).is_empty()
+            && !self.context.ledger.open_incidents().any(|it| {
+                it.peer == me
+                    && matches!(it.state, IncidentState::Acting | IncidentState::Verifying)
+            })
+    }
+
     /// Call it every second. At the end, each check runs once more, because its result may be older than the change.
     pub fn settle(&mut self, now: Now, settling: &mut Settling) -> Settled {
         settling.began_at.get_or_insert(self.log_now(now));
+        let holds_repairs = self.holds_repairs(now);
         let counted =
             self.checks.tracked.values_mut().filter_map(|it| Some((settling.health_of(it)?, it)));
         let mut counted = Vec::from_iter(counted);
         let is_starting = counted.iter().any(|(health, _)| *health == Health::Starting);
         let (earlier, mut failed) = (std::mem::take(&mut settling.bad_since), Vec::new());
-        for (_, tracked) in counted.iter_mut().filter(|(health, _)| *health == Health::Bad) {
-            tracked.due = tracked.due.min(now.mono.max(tracked.heard_at + RECHECK_EVERY));
+        for (_, tracked) in counted.iter_mut().filter(|(health, it)| health.hastens(it)) {
+            tracked.repeat_after(RECHECK_EVERY, now.mono);
+        }
+        for (_, tracked) in counted.iter().filter(|(health, _)| *health == Health::Bad) {
+            let stays_down = holds_repairs && tracked.has_dead_service();
+            let patience = if stays_down { DOWN_FOR } else { FAILS_FOR };
             // A site fails while its application starts.
-            let since =
-                earlier.get(&tracked.check.name).filter(|_| !is_starting).unwrap_or(&now.mono);
+            let since = earlier
+                .get(&tracked.check.name)
+                .filter(|_| stays_down || !is_starting)
+                .unwrap_or(&now.mono);
             settling.bad_since.insert(tracked.check.name.clone(), *since);
             failed.extend(
-                (tracked.began >= Some(*since + FAILS_FOR)).then(|| tracked.check.name.clone()),
+                (tracked.began >= Some(*since + patience)).then(|| tracked.check.name.clone()),
             );
         }
         if let Some(check) = failed.into_iter().next() {

@@ -11,11 +11,10 @@ use crate::{
         id::Name,
         outcome::{Outcome, Part},
         refusal::Refusal,
-        time::{Timestamp, format_span},
+        time::Timestamp,
         verdict::Verdict,
     },
 };
-use std::time::Duration;
 
 /// Describes why the latest state of a check resolves an incident that was opened with `verdict` at
 /// `since`. `None` if the problem is not solved.
@@ -98,20 +97,12 @@ fn cause_of_recovery(incident: &Incident, at: Timestamp) -> String {
             Some(_) | None => format!(", but not because of step \"{step}\", which had failed"),
         };
     }
-    match last
-        .ended_at
-        .filter(|_| incident.handed_over_at().is_some() || incident.went_to_a_person())
-    {
-        // A person may have helped.
-        Some(ended) => {
-            let later = format_span(Duration::from_secs(at.since(ended).as_secs()));
-            format!(", {later} after step \"{step}\"")
-        }
-        None => match incident.rival_step(at).map(|rival| &rival.name) {
-            Some(rival) => {
-                format!(" after steps \"{rival}\" and \"{step}\"; either may have helped")
-            }
-            None => format!(" after step \"{step}\""),
-        },
+    // A person may have repaired it.
+    if incident.went_to_a_person() {
+        return format!("; step \"{step}\" had not helped in time");
+    }
+    match incident.rival_step(at).map(|rival| &rival.name) {
+        Some(rival) => format!(" after steps \"{rival}\" and \"{step}\"; either may have helped"),
+        None => format!(" after step \"{step}\""),
     }
 }

@@ -3,8 +3,9 @@
 use crate::{
     agent::context::AgentContext,
     document::spec::ProbeSpec,
+    explain::{cause, subject_of},
     internal::ServiceStatus,
-    ledger::{incident::Incident, shared_check::spec_of_others},
+    ledger::{incident::Incident, jobs::TroubleKind, shared_check::spec_of_others},
     record::Trigger,
     types::verdict::Verdict,
 };
@@ -12,23 +13,21 @@ use crate::{
 /// A lock screen shows little more, and the host follows.
 const NAME_CHARACTERS_MAX: usize = 48;
 
+fn fits(name: &str) -> bool {
+    (1..=NAME_CHARACTERS_MAX).contains(&name.chars().count()) && !name.contains(char::is_control)
+}
+
 impl AgentContext {
     /// The name of the site or the service, and whether it is a site.
-    fn service_of(&self, incident: &Incident) -> Option<(String, bool)> {
+    pub(super) fn service_of(&self, incident: &Incident) -> Option<(String, bool)> {
         let Trigger::Check { check, .. } = &incident.trigger else { return None };
         let is_site =
             matches!(self.ledger.check_spec_for(incident.peer, check)?.probe, ProbeSpec::Site(_));
         let service = self.details_of(incident).service;
-        let name = if is_site {
-            check.item()?.rsplit("://").next()?.trim_end_matches('/')
-        } else {
-            &service
-        };
-        let fits = (1..=NAME_CHARACTERS_MAX).contains(&name.chars().count())
-            && !name.contains(char::is_control);
+        let name = if is_site { subject_of(check) } else { &service };
         let is_heard =
             incident.peer == self.info.id || self.view.is_alive(incident.peer) != Some(false);
-        (fits && is_heard && spec_of_others(&self.ledger, incident).is_none())
+        (fits(name) && is_heard && spec_of_others(&self.ledger, incident).is_none())
             .then(|| (name.to_owned(), is_site))
     }
 
@@ -43,13 +42,49 @@ impl AgentContext {
             ServiceStatus::AnswersWrongly | ServiceStatus::Crashed | ServiceStatus::CannotStart => {
                 "is down"
             }
-            ServiceStatus::Stopped => "is stopped",
+            ServiceStatus::Stopped => "was stopped",
             ServiceStatus::Looping => "keeps crashing",
             ServiceStatus::Frozen => "doesn't answer",
             ServiceStatus::Busy => "is too slow",
             ServiceStatus::NotOurs => "has failed",
         };
         Some(format!("{name} {state}"))
+    }
+
+    /// The effect on something that is no service, such as a job or a disk.
+    pub(super) fn other_effect_of(&self, incident: &Incident, quotes: bool) -> Option<String> {
+        if let Some(name) = incident.trigger.job() {
+            let state = match self.ledger.whole()?.job_store().named(name)?.trouble.as_ref()?.kind {
+                TroubleKind::Missed { .. } => "did not check in",
+                TroubleKind::Overran { .. } => "began and did not end",
+                TroubleKind::Failed(_) => "failed",
+                TroubleKind::Irregular => "checks in irregularly",
+            };
+            return Some(format!("job \"{name}\" {state}"));
+        }
+        // A result such as "/var is 99 % full" says it best.
+        let Trigger::Check { check, summary, .. } = &incident.trigger else { return None };
+        let result = cause::redacted(incident, summary);
+        let is_title = result.starts_with(&format!("{} ", check.item()?)) && fits(&result);
+        (quotes && is_title).then_some(result)
+    }
+
+    /// An incident also ends if its job is paused, or its host is removed.
+    pub(super) fn end_of_job_problem(&self, incident: &Incident) -> Option<String> {
+        let (name, since) = (incident.trigger.job()?, incident.trigger.since());
+        let job = self.ledger.whole()?.job_store().named(name)?;
+        let state = match &job.trouble {
+            Some(trouble) if trouble.lasts_since(since) => "still has a problem",
+            None if !job.paused && job.last.is_some_and(|last| last > since) => "works again",
+            Some(_) | None => return None,
+        };
+        Some(format!("job \"{name}\" {state}"))
+    }
+
+    /// Whether the result of its check says no more than the effect.
+    pub(super) fn is_simply_down(&self, incident: &Incident) -> bool {
+        let status = self.details_of(incident).status;
+        matches!(status, Some(ServiceStatus::Crashed | ServiceStatus::CannotStart))
     }
 
     /// `None` unless it serves now. For a service, that needs all its checks.

@@ -31,6 +31,8 @@ pub(super) struct Message {
     pub(super) cause: String,
     /// The words of the check. Begins with a punctuation mark or a space.
     pub(super) details: String,
+    /// It replaces `details` once the cause is known.
+    pub(super) short_details: String,
     /// The latest change, if that is not the cause.
     pub(super) hint: String,
     /// The other hosts that it concerns. Like `attempts` and `closing`, it begins with a space.
@@ -50,11 +52,12 @@ pub(super) struct Message {
 }
 
 impl Message {
-    fn parts(&mut self) -> [(&'static str, &mut String); 14] {
+    fn parts(&mut self) -> [(&'static str, &mut String); 15] {
         [
             (USUAL_TITLE, &mut self.title),
             (CAUSE, &mut self.cause),
             ("message details", &mut self.details),
+            ("message short details", &mut self.short_details),
             ("message hint", &mut self.hint),
             ("message reach", &mut self.reach),
             ("message last words", &mut self.last_words),
@@ -96,7 +99,9 @@ impl Message {
         let framed = |before: &str, part: &str, after: &str| {
             if part.is_empty() { String::new() } else { format!("{before}{part}{after}") }
         };
-        let Self { title, details, reach, attempts, closing, .. } = self;
+        let Self { title, reach, attempts, closing, .. } = self;
+        let is_short = !self.cause.is_empty() && !self.short_details.is_empty();
+        let details = if is_short { &self.short_details } else { &self.details };
         let cause =
             framed(": ", &self.cause, if details.starts_with(':') { ". Details" } else { "" });
         let (first, rest) = self.hint.split_at_checked(1).unwrap_or(("", &self.hint));

@@ -50,6 +50,29 @@ impl Words {
     fn title(&self) -> String {
         if self.who.is_empty() { self.what.clone() } else { format!("{}: {}", self.who, self.what) }
     }
+
+    /// What is left to say if the title is the effect.
+    fn rest_after(&self, effect: &str, incident: &Incident, news: NotificationKind) -> String {
+        let Self { what, rest, .. } = self;
+        let without_job = |text: String| {
+            let after = incident
+                .trigger
+                .job()
+                .and_then(|job| text.strip_prefix(&format!(": job \"{job}\"")));
+            after.map(|it| format!(": it{it}")).unwrap_or(text)
+        };
+        if matches!(news, NotificationKind::Resolved | NotificationKind::Repaired) {
+            let how = what.strip_prefix(&incident.trigger.wording().resolved_when);
+            return how.map_or_else(
+                || without_job(format!(": {what}{rest}")),
+                |how| format!("{how}{rest}"),
+            );
+        }
+        let new = rest.strip_prefix(": ").and_then(|it| it.strip_prefix(effect));
+        let goes_on =
+            |it: &&str| it.starts_with([':', '.']) || (self.who.is_empty() && it.starts_with(' '));
+        new.filter(goes_on).map_or_else(|| without_job(rest.clone()), str::to_owned)
+    }
 }
 
 impl AgentContext {
@@ -70,18 +93,35 @@ impl AgentContext {
         facts.insert("why".to_owned(), format!("{}{}", problem.title(), problem.rest));
         let effect_of = |incident: &Incident| match notice.news {
             _ if explain::power::left_off(incident).is_some() => None,
-            NotificationKind::Called | NotificationKind::Asked => self.effect_of(incident),
-            NotificationKind::Resolved | NotificationKind::Repaired => self.recovery_of(incident),
-            NotificationKind::Recurring | NotificationKind::Closed => None,
+            NotificationKind::Called | NotificationKind::Asked => {
+                self.effect_of(incident).or_else(|| self.other_effect_of(incident, quotes))
+            }
+            NotificationKind::Resolved | NotificationKind::Repaired => {
+                self.recovery_of(incident).or_else(|| self.end_of_job_problem(incident))
+            }
+            NotificationKind::Recurring => {
+                self.service_of(incident).map(|(name, _)| format!("{name} fails again and again"))
+            }
+            NotificationKind::Closed => None,
         };
         // A title with several hosts must be true for each of them.
         let effect = effect_of(incident).filter(|own| {
-            others
-                .iter()
-                .all(|(it, _)| it.peer == incident.peer || effect_of(it).as_ref() == Some(own))
+            others.iter().all(|(it, _)| {
+                (it.peer == incident.peer && it.trigger.job().is_none())
+                    || effect_of(it).as_ref() == Some(own)
+            })
         });
-        if effect.is_some() && !notice.news.is_call() {
-            words.rest = format!(": {}{}", words.what, words.rest);
+        if let Some(effect) = &effect {
+            words.rest = words.rest_after(effect, incident, notice.news);
+        }
+        let has_link = self.ledger.settings().web_url.is_some();
+        let is_problem = matches!(notice.news, NotificationKind::Called | NotificationKind::Asked);
+        if is_problem
+            && effect.is_some()
+            && others.is_empty()
+            && (has_link || self.is_simply_down(incident))
+        {
+            ".".clone_into(&mut parts.short_details);
         }
         if !others.is_empty() {
             // The items of one check can fail together on one host.
@@ -96,7 +136,15 @@ impl AgentContext {
             } else {
                 let more = if with_items { more } else { others.len() };
                 words.who = format!("{example} and {more} more");
-                words.rest = format!(". The others: {list}. {example}{}", words.rest);
+                let example = match words.rest.chars().next() {
+                    Some('.') => String::new(),
+                    Some(':') => format!(". {example}"),
+                    _ if effect.is_some() && !notice.news.is_call() => {
+                        format!(". {example} has recovered")
+                    }
+                    _ => format!(". {example}"),
+                };
+                words.rest = format!(". The others: {list}{example}{}", words.rest);
             }
             // The story of the first host says nothing about those that a rule holds back.
             let mut held = others.iter().filter(|(other, _)| other.is_on_hold());
@@ -118,7 +166,11 @@ impl AgentContext {
             }
             facts.insert("host".to_owned(), words.who.clone());
         }
-        let title = effect.map_or_else(|| words.title(), |it| format!("{it} on {}", words.who));
+        let title = match effect {
+            Some(effect) if words.who.is_empty() => effect,
+            Some(effect) => format!("{effect} on {}", words.who),
+            None => words.title(),
+        };
         (parts.title, parts.details) = (title, words.rest);
         if let Some(owner) = &incident.owner {
             parts.closing += &format!(" Owner: {owner}.");
@@ -182,14 +234,17 @@ impl AgentContext {
                 if let Some(next) =
                     self.ledger.cut_off().map(|it| it.storm).filter(|next| *next != id)
                 {
-                    let rest = format!(", because further hosts are silent: see {next} ({id})");
-                    return (Words { who, what: "the storm has grown".to_owned(), rest }, parts);
+                    let rest = format!(": see {next} ({id})");
+                    return (
+                        Words { who, what: "further hosts are silent".to_owned(), rest },
+                        parts,
+                    );
                 }
                 let rest = format!(
                     ": {reason}. Neighbors repair silent hosts again{} ({id})",
                     lasted(incident)
                 );
-                Words { who, what: "the storm is over".to_owned(), rest }
+                Words { who, what: "the outage no longer spreads".to_owned(), rest }
             }
             NotificationKind::Resolved | NotificationKind::Repaired => Words {
                 who,
@@ -205,7 +260,13 @@ impl AgentContext {
                 Words { who, what: format!("{what} again and again"), rest }
             }
             NotificationKind::Closed => {
-                let subject = incident.trigger.check().map(|check| format!("check \"{check}\""));
+                let subject = self
+                    .service_of(incident)
+                    .map(|(name, _)| name)
+                    .or_else(|| incident.trigger.check().map(|check| format!("check \"{check}\"")));
+                let what = self
+                    .service_of(incident)
+                    .map_or(what, |(name, _)| format!("{name} still has a problem"));
                 let what = if self.persists(incident) {
                     format!("{what}, but an operator closed the incident")
                 } else {
@@ -318,7 +379,13 @@ impl AgentContext {
         };
         let left =
             explain::still_in_effect(incident).map(|steps| format!(" Still in effect: {steps}."));
-        format!("{tried}{next}{}", left.unwrap_or_default())
+        let has_undo = incident.plan.iter().flat_map(|it| &it.steps).any(|step| step.is_undo());
+        let undo = if self.details_of(incident).can_undo && !has_undo {
+            " This runbook has no step for an undo: see `hearten help undo`."
+        } else {
+            ""
+        };
+        format!("{tried}{next}{undo}{}", left.unwrap_or_default())
     }
 
     /// Why an incident has no runbook. Begins with a space.
@@ -332,6 +399,11 @@ impl AgentContext {
             format!(" Ladder \"{}\" waits for a person because of an earlier failure.", ladder.name)
         } else if self.ledger.is_recurring_gap(incident) {
             " It was silent for a moment several times within an hour: look at its network and its load.".to_owned()
+        } else if incident.trigger.job().is_some()
+            && spec_of_others(&self.ledger, incident).is_none()
+            && self.ledger.incidents.is_silent(incident.peer)
+        {
+            " Its host is silent.".to_owned()
         } else if incident.trigger.is_shutdown() {
             " Hearten does not start a host that was shut down.".to_owned()
         } else {
@@ -377,6 +449,10 @@ impl AgentContext {
         let output = attempt.report.as_ref().map_or("", |report| &report.output);
         let output = cause::redacted(incident, output);
         if let Some(reason) = cause::why_declined(&output) {
+            // Why a start would not help says nothing about the undo.
+            if incident.asks_for_undo() && !step.is_undo() {
+                return None;
+            }
             let reason =
                 if quotes { format!(", because {}", one_line(reason)) } else { String::new() };
             return Some(format!("\"{}\" did nothing{reason}", step.name));
@@ -443,7 +519,9 @@ fn lasted(incident: &Incident) -> String {
     let is_merged = incident.timeline.iter().any(|line| line.fact == Fact::Merged);
     let repaired_at = incident.attempts.last().and_then(|last| last.ended_at).filter(|_| is_merged);
     match repaired_at.or(incident.closed_at).filter(|_| is_problem) {
-        Some(end) => format!(". It lasted {}.", whole_seconds(end.since(incident.trigger.since()))),
+        Some(end) => {
+            format!(". The incident lasted {}.", whole_seconds(end.since(incident.trigger.since())))
+        }
         None => String::new(),
     }
 }

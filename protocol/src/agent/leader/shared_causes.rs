@@ -4,7 +4,7 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::{CheckDetails, Server, SharedCause},
+    internal::{CheckDetails, Server, ServiceStatus, SharedCause},
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
     trigger::description::shortened,
@@ -22,6 +22,9 @@ const COVERS_FOR: Duration = Duration::from_secs(600);
 
 /// The steps for a server may take this long before its users are reported.
 const CALLS_WITHIN: Duration = Duration::from_secs(60);
+
+/// The first message about an incident is due within this time.
+const JUST_OPENED: Duration = Duration::from_secs(10);
 
 /// The other failures get this long to recover after the first incident has ended.
 pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
@@ -43,6 +46,9 @@ impl AgentContext {
             calls.next().is_some_and(|first| first.number == notice.number)
         };
         let CheckDetails { shared_cause: cause, server, .. } = self.details_of(incident);
+        if notice.news == NotificationKind::Called && self.may_be_repaired_otherwise(incident, at) {
+            return true;
+        }
         if (cause.is_none() && server.is_none()) || !is_first(incident, notice) {
             return false;
         }
@@ -82,6 +88,22 @@ impl AgentContext {
         same.into_iter().any(|other| {
             is_about_to_call(other) || other.notices.iter().any(|earlier| covers(other, earlier))
         })
+    }
+
+    /// Whether a service has just crashed, and only another one of its checks has a repair.
+    fn may_be_repaired_otherwise(&self, incident: &Incident, at: Timestamp) -> bool {
+        let (peer, details) = (incident.peer, self.details_of(incident));
+        let has_repair = |check: &Name| {
+            let host = self.ledger.roster().member(peer);
+            host.is_some_and(|it| self.ledger.documents_for(peer).has_repair(check, &it.labels))
+        };
+        details.status == Some(ServiceStatus::Crashed)
+            && at.since(incident.opened_at) < JUST_OPENED
+            && !incident.trigger.check().is_some_and(has_repair)
+            && self
+                .view
+                .all_details(peer)
+                .any(|(check, it)| it.service == details.service && has_repair(check))
     }
 
     /// Whether this name or address stands for the host.
@@ -194,11 +216,11 @@ impl AgentContext {
         let (passing, failing): (Vec<_>, Vec<_>) = verdicts.partition(|(_, passes)| *passes);
         if !passing.is_empty() {
             text += &format!(
-                " The check still passes on {}.",
+                " It still works on {}.",
                 shortened(passing.into_iter().map(|(name, _)| name))
             );
         } else if !failing.is_empty() {
-            text += " It passes on no other host either.";
+            text += " It works on no other host either.";
         }
         text
     }

@@ -75,6 +75,7 @@ impl Agent {
         if active.extract_if(.., |_, (_, end)| *end <= now.mono).count() > 0 {
             self.checks.run_failed_now(now.mono);
         }
+        self.recheck_in_pause(now);
         self.recheck_after_pause(now);
         if self.context.view.is_quiet(self.context.info.id) != self.context.pauses.is_quiet {
             self.tell(now, out);

@@ -57,7 +57,7 @@ impl AgentContext {
         let others =
             self.ledger.roster().members().filter(|(peer, _)| !self.ledger.may_vote(*peer));
         let others: Vec<_> = others.map(|(_, member)| member).collect();
-        let summary = match lost.survives {
+        let mut summary = match lost.survives {
             0 => "only one host votes now, so most repairs stop if it fails".to_owned(),
             few => format!(
                 "the mesh now survives the loss of {}, and not of {}",
@@ -70,7 +70,10 @@ impl AgentContext {
             Some(newest) if others.len() >= number(lost.missing) => {
                 format!("hearten host promote {}", newest.info().name)
             }
-            _ if at.since(lost.since) < SMALL_ON_PURPOSE_AFTER => "hearten token create".to_owned(),
+            _ if at.since(lost.since) < SMALL_ON_PURPOSE_AFTER => {
+                summary += "; add a host";
+                "hearten token create".to_owned()
+            }
             _ => return None,
         };
         Some(Weakness { kind: WeaknessKind::Voters, summary, command })

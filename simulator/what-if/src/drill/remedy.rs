@@ -123,7 +123,7 @@ pub(super) fn for_silence(
         (_, None) if is_under_maintenance(stage, problem) => SHORTEN_MAINTENANCE.to_owned(),
         (_, None) => match problem.check() {
             Some(check) => format!(
-                "it opens no incident: see `hearten explain --check {}`, and its `start_delay`",
+                "it opens no incident: see `hearten explain --check {} --host HOST`, and its `start_delay`",
                 check.base()
             ),
             None => "it opens no incident: add hosts that can witness it".to_owned(),

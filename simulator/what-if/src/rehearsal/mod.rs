@@ -154,6 +154,7 @@ impl Rehearsal<'_> {
         }
         let mut relabeled = self.mesh.clone();
         relabeled.relabel(new.hosts());
+        relabeled.add_name_labels(new);
         let episodes = Episode::all(cases, [self.present, new]);
         let compare = |episode: &Episode<'_>| {
             self.compare(episode, &relabeled, new)
