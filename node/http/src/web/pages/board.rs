@@ -7,11 +7,14 @@ use super::{
     widgets::{counted, percent},
 };
 use maud::{Markup, html};
-use node_api::views::{discovery::UnwatchedRow, find_peer, services::ServiceRow};
+use node_api::views::{
+    check_history::outages, discovery::UnwatchedRow, find_peer, services::ServiceRow,
+};
 use protocol::{
     document::spec::ProbeSpec,
-    history::{Excerpt, Slot, Times},
-    types::time::Timestamp,
+    explain::subject_of,
+    history::{CheckHistory, Excerpt, Slot, Times},
+    types::{time::Timestamp, verdict::Verdict},
 };
 use std::collections::BTreeMap;
 
@@ -19,9 +22,11 @@ pub(super) fn services(view: &View<'_>, all: &[ServiceRow]) -> Markup {
     let histories: Vec<_> =
         all.iter().take(ROWS_MAX).map(|service| histories_of(view, service)).collect();
     let window = Window::fitting(view.period(), view.at, histories.iter().flatten().copied());
+    let healthy = all.iter().filter(|one| one.verdict() == Some(Verdict::Pass)).count();
     html! {
         section.board id="board" { @if !all.is_empty() {
             h2 { a href="/checks" { "Services" } }
+            p.soft { (healthy) " of " (all.len()) " healthy on all their hosts." }
             table {
                 thead { tr { th { "Service" } th { "Last " (window.in_words()) } th.num { "Response" } } }
                 tbody { @for (service, own) in all.iter().zip(&histories) { (row(view, service, own, window)) } }
@@ -41,7 +46,7 @@ fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
             let is_of_site = view
                 .ledger
                 .documents()
-                .check_spec(&one.name)
+                .check_spec(&one.name.base())
                 .is_some_and(|it| matches!(it.probe, ProbeSpec::Site(_)));
             !service.is_site
                 && !is_of_site
@@ -76,12 +81,36 @@ fn availability(service: &ServiceRow, histories: &[&Excerpt]) -> String {
     // The history may not have the current outage yet.
     day.fail_ms = day.fail_ms.max(u64::from(service.is_down()));
     let (share, known, all) = (checks::percent(day), histories.len(), service.host_count());
-    if known < all { format!("{share} on {known} of {all} hosts") } else { share }
+    match service.states.get("unknown") {
+        _ if known >= all => share,
+        // A figure of the other hosts would hide the outage.
+        Some(count) => format!("no data from {count} of {all} hosts"),
+        None => format!("{share} on {known} of {all} hosts"),
+    }
+}
+
+/// A host that is down can't send its history, but its incidents say when it was unreachable.
+fn missing_outages(view: &View<'_>, service: &ServiceRow, window: Window) -> Vec<Slot<Times>> {
+    let of_hosts = service.hosts.iter().filter_map(|host| {
+        let (peer, _) = find_peer(view.agent, &host.host).filter(|(peer, _)| !view.is_up(*peer))?;
+        let mut history = CheckHistory::new(host.check.clone());
+        for (from, until) in outages(view.ledger, peer, view.at) {
+            history.add_verdict(Verdict::Fail, from, until);
+        }
+        Some(history.excerpt(window.period, view.at, &[]).verdicts)
+    });
+    of_hosts.flatten().collect()
 }
 
 fn row(view: &View<'_>, service: &ServiceRow, histories: &[&Excerpt], window: Window) -> Markup {
     let Some(worst) = service.hosts.first() else { return html! {} };
-    let verdicts = merged(histories.iter().flat_map(|one| &one.verdicts));
+    let missing = missing_outages(view, service, window);
+    let verdicts = merged(histories.iter().flat_map(|one| &one.verdicts).chain(&missing));
+    let name = if service.is_site {
+        subject_of(&worst.check)
+    } else {
+        service.name.trim_end_matches(".service")
+    };
     // The time is that of the worst host that has answered.
     let history = service.hosts.iter().find_map(|host| {
         let (peer, _) = find_peer(view.agent, &host.host)?;
@@ -93,12 +122,12 @@ fn row(view: &View<'_>, service: &ServiceRow, histories: &[&Excerpt], window: Wi
     html! { tr {
         th scope="row" {
             (checks::mark(service.verdict()))
-            a href={ "/checks/" (worst.check.base()) "?host=" (worst.host) } { (service.name.trim_end_matches(".service")) }
+            a href={ "/checks/" (worst.check.base()) "?host=" (worst.host) } title=(service.name) { (name) }
             span.sum.plain { (service.summary()) @if let Some(count) = serving { "; serving on " (count) } }
         }
         td.strip {
-            @if histories.is_empty() { span.sum.plain { "no data" } }
-            @else { (window.strip(&verdicts)) span.sum.plain { (availability(service, histories)) } }
+            @if !verdicts.is_empty() { (window.strip(&verdicts)) }
+            span.sum.plain { @if histories.is_empty() { "no data" } @else { (availability(service, histories)) } }
         }
         td.num { @if let Some(time) = time { (with_unit(time.value * 1_000.0, "ms")) } }
     } }
@@ -110,8 +139,10 @@ pub(super) fn surveys(view: &View<'_>) -> Markup {
         view.from_hosts.surveys.iter().map(|(peer, one)| (view.ledger.roster().name(*peer), one));
     let mut all: Vec<_> = all.collect();
     all.sort_by(|one, other| one.0.cmp(&other.0));
-    let unwatched: Vec<_> =
-        all.iter().flat_map(|(host, one)| UnwatchedRow::all(host, one)).collect();
+    let mut unwatched = BTreeMap::<_, Vec<String>>::new();
+    for one in all.iter().flat_map(|(host, one)| UnwatchedRow::all(host, one)) {
+        unwatched.entry((one.what, one.command)).or_default().push(one.host);
+    }
     html! {
         div id="surveys" {
             @if !all.is_empty() { table.load {
@@ -123,8 +154,8 @@ pub(super) fn surveys(view: &View<'_>) -> Markup {
             } }
             @if !unwatched.is_empty() {
                 h2 { "Not watched" }
-                ul.unwatched { @for one in unwatched.iter().take(ROWS_MAX) {
-                    li { b { (one.host) } ": " (one.what) @if !one.command.is_empty() { code { (one.command) } } }
+                ul.unwatched { @for ((what, command), hosts) in unwatched.iter().take(ROWS_MAX) {
+                    li { b { (hosts.join(", ")) } ": " (what) @if !command.is_empty() { code { (command) } } }
                 } }
             }
         }
@@ -144,6 +175,54 @@ fn gauge(used: u32) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::web::from_hosts::FromHosts;
+    use axum::http::Uri;
+    use node_api::views::test_fixtures::{Sample, at, name, now};
+    use serde_json::{Value, json};
+
+    /// Its worst state is on web-2.
+    fn shop(state: &str, verdict: &str, states: Value) -> ServiceRow {
+        let worst = json!({ "host": "web-2", "check": "web", "state": state, "verdict": verdict, "since": at(0) });
+        let row = json!({ "name": "shop", "is_site": false, "states": states, "hosts": [worst] });
+        serde_json::from_value(row).unwrap()
+    }
+
+    fn history(pass_ms: u64, fail_ms: u64) -> Excerpt {
+        let day = Times { pass_ms, fail_ms, ..Times::default() };
+        Excerpt {
+            name: name("web"),
+            day,
+            week: day,
+            month: day,
+            verdicts: Vec::new(),
+            metrics: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn figure_adds_up_the_hosts_that_have_answered() {
+        let shop = shop("serving", "pass", json!({ "serving": 2 }));
+        assert_eq!(availability(&shop, &[&history(100, 0), &history(50, 50)]), "75.00\u{a0}%");
+        assert_eq!(availability(&shop, &[&history(50, 50)]), "50.00\u{a0}% on 1 of 2 hosts");
+    }
+
+    #[test]
+    fn figure_is_never_perfect_during_an_outage() {
+        let crashed = shop("crashed", "fail", json!({ "crashed": 1 }));
+        assert_eq!(availability(&crashed, &[&history(60_000, 0)]), "99.99\u{a0}%");
+        let silent = shop("unknown", "unknown", json!({ "serving": 1, "unknown": 1 }));
+        assert_eq!(availability(&silent, &[&history(100, 0)]), "no data from 1 of 2 hosts");
+    }
+
+    #[test]
+    fn unreachable_host_is_red_in_the_bar() {
+        let (mut sample, from_hosts) = (Sample::with_silence(), FromHosts::default());
+        sample.hear(3, false);
+        let view = View::new(&sample.agent, now(90), &Uri::from_static("/"), &from_hosts);
+        let silent = shop("unknown", "unknown", json!({ "unknown": 1 }));
+        let html = row(&view, &silent, &[], view.window()).into_string();
+        assert!(html.contains("class=\"fail\""), "{html}");
+    }
 
     #[test]
     fn outage_of_one_host_stays_in_the_bar() {

@@ -1,6 +1,7 @@
 //! The timeline of changes, with the incidents that have opened among them.
 
 use super::{
+    incident_lists::{mark_of, problem},
     view::View,
     widgets::{Mark, date},
 };
@@ -27,10 +28,9 @@ pub(super) fn timeline(view: &View<'_>) -> Markup {
     let incidents = view.ledger.incidents().values().rev().take(4 * ENTRIES_MAX);
     let later = incidents
         .filter(|it| surveys.contains_key(&it.peer) && oldest.is_some_and(|at| at <= it.opened_at));
-    entries.extend(later.filter_map(|it| {
-        let check = it.trigger.check()?;
-        let link = html! { p { (host(it.peer)) a href={ "/incidents/" (it.id) } { (it.id) } " " (check) " fails" } };
-        Some((it.opened_at, Mark::NeedsAction, link))
+    entries.extend(later.filter(|it| it.trigger.check().is_some()).map(|it| {
+        let link = html! { p { (host(it.peer)) a href={ "/incidents/" (it.id) } { (problem(view, it).what) } } };
+        (it.opened_at, mark_of(it), link)
     }));
     entries.sort_by_key(|(at, ..)| Reverse(*at));
     html! {

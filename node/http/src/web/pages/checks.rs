@@ -154,6 +154,11 @@ fn head(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts) -> Markup {
     let count = |verdict| verdicts.iter().filter(|own| **own == Some(verdict)).count();
     let answered: Vec<&[Excerpt]> =
         shown.rows.iter().filter_map(|peer| view.history(*peer).ok()).collect();
+    // The history of a host that is down is missing, and so is its outage.
+    let lacks_host = shown
+        .rows
+        .iter()
+        .any(|peer| !view.is_up(*peer) && !view.ledger.roster().is_agentless(*peer));
     let (all, (fails, passes)) =
         (counted(verdicts.len(), "host"), (count(Verdict::Fail), count(Verdict::Pass)));
     html! {
@@ -165,7 +170,7 @@ fn head(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts) -> Markup {
             }
             dl.figures {
                 @for (period, times) in [Period::Day, Period::Week, Period::Month].into_iter().zip(totals(answered.iter().copied().flatten())) {
-                    div { dt { (period.in_words()) } dd { (percent(times)) } }
+                    div { dt { (period.in_words()) } dd { @if lacks_host && times.fail_ms == 0 { "unknown" } @else { (percent(times)) } } }
                 }
             }
             p.lead {
@@ -200,7 +205,7 @@ fn strips(view: &View<'_>, check: &CheckSpec, shown: &ShownHosts, window: Window
                 }
             } } }
             @if shown.rows.is_empty() { p.soft { "No host matches." } } @else { (window.axis()) }
-            p.key { @for (class, word) in [("pass", "pass"), ("warn", "warn"), ("bad", "fail"), ("unknown", "unknown")] { span { i.tick.(class) {} (word) } } span { "thin line: no data" } }
+            p.key { @for (class, word) in [("pass", "pass"), ("warn", "warn"), ("bad", "fail"), ("unknown", "unknown")] { span { i.tick.(class) {} (word) } } span { i.tick.usual {} "no data" } }
             @if skipped.saturating_add(HOSTS_PER_PAGE) < shown.matching {
                 p { a href=(view.query.link_with(&[("from", &(skipped + HOSTS_PER_PAGE).to_string()), ("host", "")])) { "Next page" } }
             }

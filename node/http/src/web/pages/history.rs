@@ -13,12 +13,25 @@ use protocol::ledger::{
     incident::{Fact, Subject},
     statistics::{DAY, DAYS_MAX, Grouping, Tally},
 };
+use protocol::types::id::Name;
 use std::{cmp::Reverse, collections::BTreeMap};
+
+/// Replaces the check in `HOST/CHECK` with what it watches.
+pub(super) fn problem(view: &View<'_>, key: &str) -> String {
+    let Some((host, check)) = key.split_once('/') else { return key.to_owned() };
+    let Ok(check) = Name::parse_derived(check) else { return key.to_owned() };
+    // For a removed host, the name on this one is the best guess.
+    let peer = view.ledger.roster().by_name(host).map_or(view.agent.info().id, |(peer, _)| peer);
+    format!("{host}/{}", view.subject(peer, &check))
+}
 
 fn patterns(view: &View<'_>) -> Markup {
     let tallies = |by| view.ledger.statistics(by, view.at, DAYS_MAX).into_iter();
     let mut recurring: Vec<_> = tallies(Grouping::Problem).filter(|(_, it)| it.count > 1).collect();
     recurring.sort_by_key(|(_, tally)| Reverse(tally.count));
+    for (name, _) in &mut recurring {
+        *name = problem(view, name);
+    }
     let mut weak: Vec<_> = tallies(Grouping::Step).filter(|(_, it)| it.helped < it.count).collect();
     weak.sort_by_key(|(_, tally)| (tally.helped * 100 / tally.count, Reverse(tally.count)));
     html! {
@@ -53,12 +66,12 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     html! {
         (choices) (view.live(days(view)))
         div.two.even {
-            (statistics)
             section {
                 h2 { "Incidents" }
                 (search(view, "Host, check or runbook"))
                 (view.live(html! { div id="incidents" { (past_list(view, incidents)) (more) } }))
             }
+            (statistics)
         }
     }
 }

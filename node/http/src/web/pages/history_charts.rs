@@ -11,6 +11,9 @@ use protocol::{
 
 const SLOTS_MIN: u32 = 10;
 
+/// More slots are too narrow for gaps between them.
+const SEPARATE_SLOTS_MAX: u32 = 61;
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Window {
     pub(super) period: Period,
@@ -67,7 +70,8 @@ impl Window {
     /// A short failure is a low bar, and a long one fills its slot.
     pub(super) fn strip(self, verdicts: &[Slot<Times>]) -> Markup {
         let bars = |verdict: Verdict| {
-            let heights = self.placed(verdicts).filter_map(|(x, times)| {
+            let visible = self.placed(verdicts).filter(|(x, _)| *x >= self.first);
+            let heights = visible.filter_map(|(x, times)| {
                 let worst = times.worst()?;
                 let own = if verdict == Verdict::Fail {
                     times.fail_ms
@@ -102,11 +106,13 @@ impl Window {
             16,
             &label,
             html! {
-                path.grid d={ "M" (self.first) " 50H" (self.period.slots()) } {}
+                @let across = format!("M{} 50H{}", self.first, self.slots());
+                path.track d=(across) {}
                 @for verdict in [Verdict::Pass, Verdict::Unknown, Verdict::Warn, Verdict::Fail] {
                     @let bars = bars(verdict);
                     @if !bars.is_empty() { path.(verdict.as_str()) d=(bars) {} }
                 }
+                @if self.slots() - self.first <= SEPARATE_SLOTS_MAX { path.gaps d=(across) {} }
             },
         )
     }

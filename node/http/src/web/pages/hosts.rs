@@ -5,7 +5,7 @@ use super::{
     history_charts::with_unit,
     incident_lists::{mark_of, open_list, past_list, problem},
     view::{ROWS_MAX, View},
-    widgets::{Mark, counted, day_strip, sentence, word},
+    widgets::{Mark, counted, day_strip, phrase, sentence, word},
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
@@ -90,7 +90,7 @@ pub(super) fn list(view: &View<'_>) -> Markup {
                 tbody { @for MarkedHost { row, mark, state } in hosts { tr {
                     th scope="row" {
                         (mark) a href={ "/hosts/" (row.name) } { (row.name) }
-                        span.sum.plain { (sentence(state)) }
+                        span.sum.plain { (phrase(state)) }
                     }
                     td.strip { (day_strip(view.at, incidents.get(&row.id).into_iter().flatten().copied())) }
                     td.wide { (row.zone) } td.wide { (word(row.role)) } td.wide { (row.version) }
@@ -147,20 +147,26 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
         div.two {
             (head) (view.live(checks(view, peer)))
             div {
-                h2 { "Facts" } (facts)
                 (view.live(super::board::surveys(view)))
                 (view.live(super::changes::timeline(view)))
-                h2 { "Run a runbook" }
-                ul.plain { @for runbook in runbooks.take(ROWS_MAX) {
-                    li { a href={ "/runbooks/" (runbook.name) "?host=" (name) "&run=now#run" } { (runbook.name) "…" } }
-                } }
                 div.stop {
+                    details { summary { "Labels and facts" } (facts) }
+                    details name="stop" {
+                        summary { "Run a runbook…" }
+                        ul.plain { @for runbook in runbooks.take(ROWS_MAX) {
+                            li { a href={ "/runbooks/" (runbook.name) "?host=" (name) "&run=now#run" } { (runbook.name) "…" } }
+                        } }
+                    }
                     @if !runnable.is_empty() { (forms::run_check(&runnable, &[name.to_owned()], name)) }
                     (forms::pause(name)) (forms::maintenance(name))
                 }
             }
         }
     })
+}
+
+pub(super) const fn unfolded(all: usize, passing: usize) -> usize {
+    if passing > UNFOLDED_MAX { all - passing } else { all }
 }
 
 fn checks(view: &View<'_>, peer: PeerId) -> Markup {
@@ -170,7 +176,8 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     checks
         .sort_by_key(|(_, state)| (state.verdict == Verdict::Pass, state.verdict != Verdict::Fail));
     let passing = checks.iter().filter(|(_, state)| state.verdict == Verdict::Pass).count();
-    let shown = if passing > UNFOLDED_MAX { checks.len() - passing } else { checks.len() };
+    let shown = unfolded(checks.len(), passing);
+    let is_up = view.is_up(peer) || view.ledger.roster().is_agentless(peer);
     let (window, history) = (view.window(), view.history(peer).unwrap_or_default());
     let host = view.ledger.roster().name(peer);
     let earlier = view
@@ -185,9 +192,15 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
                 thead { tr { th { "Check" } th { "Last " (window.in_words()) } th.num.wide { "Unchanged for" } } }
                 tbody { @for (name, state) in checks.iter().copied().skip(skipped).take(count) { tr {
                     th scope="row" {
-                        (checks::mark(Some(state.verdict)))
-                        a href={ "/checks/" (name.base()) "?host=" (host) } { (name) }
-                        em { (state.verdict.as_str()) @if let Some(status) = view.agent.view().details(peer, name).status { ", " (status.as_str()) } } span.sum { (state.summary) }
+                        @let subject = view.subject(peer, name);
+                        (checks::mark(is_up.then_some(state.verdict)))
+                        a href={ "/checks/" (name.base()) "?host=" (host) } { (subject) }
+                        em {
+                            (state.verdict.as_str())
+                            @if let Some(status) = view.agent.view().details(peer, name).status { ", " (status.as_str().replace('-', " ")) }
+                            @if subject.split(' ').next() != Some(name.base().as_str()) { " (" (name.base()) ")" }
+                        }
+                        span.sum { (state.summary) }
                     }
                     td.strip {
                         @if let Some(result) = history.iter().find(|result| result.name == *name) {
@@ -207,12 +220,12 @@ fn checks(view: &View<'_>, peer: PeerId) -> Markup {
     };
     html! {
         section id="checks" {
-            h2 { "Latest results" }
+            h2 { @if is_up { "Latest results" } @else { "Last known results" } }
             (view.period_tabs())
             @if shown > 0 { (table(0, shown)) }
             @if shown < checks.len() {
                 details.fresh id="passing" open[!view.query.text("period").is_empty()] {
-                    summary { (Mark::Healthy) " " (passing) " checks pass" }
+                    summary { (checks::mark(is_up.then_some(Verdict::Pass))) " " (passing) @if is_up { " checks pass" } @else { " checks passed" } }
                     (table(shown, passing))
                 }
             }

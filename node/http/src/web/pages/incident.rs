@@ -6,7 +6,7 @@ use super::{
     incident_lists::{mark_of, open_request, problem, progress},
     runbooks::describe_step,
     view::View,
-    widgets::{Mark, clock, date, duration, sentence},
+    widgets::{Mark, clock, date, duration, sentence, with_local_times},
 };
 use crate::{error::ApiError, web::resource::not_found};
 use maud::{Markup, html};
@@ -55,7 +55,7 @@ pub(super) fn page(view: &View<'_>, id: &str) -> Result<Markup, ApiError> {
             } @else if let Some((_, cause)) = explain::cause::of_failed_step(incident).filter(|_| !incident.state.is_over()) {
                 pre.cause { (cause) }
             }
-            p.out { (problem.details) }
+            p.out { (with_local_times(&problem.details)) }
             p.verdict.(mark.class()) {
                 (mark)
                 span {
@@ -193,7 +193,7 @@ fn approval(
             p { "It restores the files above, and reloads or restarts their service. If that doesn't help, it puts them back." }
         }
         @if step.approve.as_ref().is_some_and(|rule| rule.command_line) {
-            p { "A browser is not enough for this step. An operator must also run " code { "hearten approve " (id) } }
+            p { "A browser is not enough for this step. An operator must also run " code { (approve_command(&id, change)) } }
         } @else if step.approve.is_none() {
             p { "If it does not help, the next steps run without another question." }
         }
@@ -207,6 +207,12 @@ fn approval(
             @if !step.is_undo() { (describe_step(step)) }
         }
     }
+}
+
+/// The approval of an undo must name its change. `change` is empty for other steps.
+pub(super) fn approve_command(id: &str, change: &str) -> String {
+    let option = if change.is_empty() { "" } else { " --change " };
+    format!("hearten approve {id}{option}{change}")
 }
 
 /// The undo on all hosts with the same change. It covers exactly those that it lists.
@@ -237,7 +243,14 @@ fn shared_approval(view: &View<'_>, incident: &Incident) -> Option<Markup> {
 }
 
 fn entry(view: &View<'_>, incident: &Incident, line: &TimelineEntry) -> Markup {
-    let text = || html! { p { (sentence(&explain::line(view.ledger, incident, line))) } };
+    let text = || {
+        let mut text = explain::line(view.ledger, incident, line);
+        if let Some(check) = incident.trigger.check().filter(|check| check.item().is_some()) {
+            let named = format!("the check of {}", view.subject(incident.peer, check));
+            text = text.replace(&format!("check \"{check}\""), &named);
+        }
+        html! { p { (sentence(&text)) } }
+    };
     let (mark, content) = if let Fact::Assigned(number) | Fact::StartedLocally(number) = line.fact {
         let found = incident.attempts.iter().find(|attempt| attempt.number == number);
         found.map_or_else(|| (Mark::Off, text()), |one| attempt(view, incident, one))

@@ -65,13 +65,17 @@ pub(super) fn chart(view: &View<'_>, incident: &Incident) -> Markup {
             } }
         }
     };
+    let subject = incident.trigger.check().map_or_else(
+        || Subject::of(&incident.trigger).name().to_owned(),
+        |check| view.subject(incident.peer, check),
+    );
     let workers: BTreeSet<_> = incident.attempts.iter().map(|attempt| attempt.worker).collect();
     let calls: Vec<_> = incident.notices.iter().filter(|notice| notice.news.is_call()).collect();
     html! {
         figure.lanes {
             div role="img" aria-label="A chart of the incident. The list below has the same content." {
                 dl {
-                    (lane(Subject::of(&incident.trigger).name(), html! {
+                    (lane(&subject, html! {
                         rect.bad width="100%" y="8" height="4" rx="2" {}
                     }))
                     @for worker in workers {

@@ -2,14 +2,15 @@
 
 use super::{
     view::{ROWS_MAX, View},
-    widgets::{Mark, date, duration, sentence},
+    widgets::{Mark, date, duration, phrase, with_local_times},
 };
 use maud::{Markup, html};
 use node_api::views::IncidentRow;
 use protocol::{
     ledger::incident::{ApprovalRequest, Incident},
+    record::Trigger,
     trigger::Problem,
-    types::incident_state::IncidentState,
+    types::{incident_state::IncidentState, verdict::Verdict},
 };
 
 /// The request for approval that a person can answer now.
@@ -43,6 +44,16 @@ pub(super) fn problem(view: &View<'_>, incident: &Incident) -> Problem {
         incident.trigger.problem(&roster.name(incident.peer), |peer| roster.name(peer));
     if let Some(effect) = view.agent.context().effect_of(incident) {
         problem.what = effect;
+    } else if let Trigger::Check { check, verdict, .. } = &incident.trigger {
+        let state = match (*verdict, incident.state.is_over()) {
+            (Verdict::Fail, false) => "fails",
+            (Verdict::Fail, true) => "failed",
+            (Verdict::Warn, false) => "has a warning",
+            (Verdict::Warn, true) => "had a warning",
+            (Verdict::Unknown | Verdict::Pass, false) => "has no clear result",
+            (Verdict::Unknown | Verdict::Pass, true) => "had no clear result",
+        };
+        problem.what = format!("{} {state}", view.subject(incident.peer, check));
     }
     problem
 }
@@ -90,8 +101,8 @@ pub(super) fn open_list(view: &View<'_>, incidents: &[&Incident]) -> Markup {
             ol.rows {
                 @for incident in incidents.iter().take(ROWS_MAX) {
                     @let Problem { who, what, details } = problem(view, incident);
-                    @let why = html! { (sentence(&what)) @if !details.is_empty() { ": " (details) } };
-                    @let texts = [progress(view, incident), view.age(incident.opened_at), why];
+                    @let why = html! { (with_local_times(&details)) b { (progress(view, incident)) } };
+                    @let texts = [phrase(&what), view.age(incident.opened_at), why];
                     (row(mark_of(incident), &format!("/incidents/{}", incident.id), &who, texts))
                 }
             }
@@ -113,7 +124,7 @@ pub(super) fn past_list<'a>(
                     a href={ "/incidents/" (incident.id) } {
                         (date(incident.opened_at))
                         strong { (view.ledger.roster().name(incident.peer)) }
-                        span { (sentence(&problem(view, incident).what)) }
+                        span { (phrase(&problem(view, incident).what)) }
                         em { (progress(view, incident)) }
                         @if let Some(end) = incident.closed_at {
                             b { (duration(end.since(incident.opened_at))) }

@@ -20,6 +20,8 @@ mod jobs;
 mod overview;
 mod runbooks;
 mod start;
+#[cfg(test)]
+mod tests;
 mod view;
 mod widgets;
 

@@ -54,7 +54,7 @@ fn problems(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
             h1 {
                 @match urgent.len() {
                     _ if !view.status.quorum => { (Mark::NeedsAction) "Repairs have stopped" }
-                                        0 => { @let (mark, words) = calm_state(view); (mark) (words) }
+                    0 => { @let (mark, words) = calm_state(view); (mark) (words) }
                     1 => { (Mark::NeedsAction) "1 incident needs action" }
                     count => { (Mark::NeedsAction) (count) " incidents need action" }
                 }
@@ -121,7 +121,11 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
             return None;
         }
         let why = sentence(&view.agent.why_not(view.now, check, peer).text);
-        let texts = [html! { (check) ": " (state.verdict.as_str()) }, view.age(state.since), why];
+        let texts = [
+            html! { (view.subject(peer, check)) ": " (state.verdict.as_str()) },
+            view.age(state.since),
+            why,
+        ];
         Some(row(Mark::Unreported, &format!("/hosts/{host}"), &host, texts))
     });
     rows.take(ROWS_MAX).collect()
@@ -133,16 +137,17 @@ fn map(hosts: &[MarkedHost<'_>]) -> Markup {
     for host in hosts {
         zones.entry(&host.row.zone).or_default().push(host);
     }
+    let has_zones = zones.keys().any(|zone| !zone.is_empty());
     html! {
         div.map id="map" {
             @for (zone, hosts) in zones {
                 @let unhealthy = hosts.iter().filter(|host| host.mark != Mark::Healthy).count();
                 @let named = if is_small { hosts.len() } else { unhealthy.min(NAMED_MAX) };
                 section {
-                    h3 {
+                    @if has_zones { h3 {
                         @if zone.is_empty() { "No zone " } @else { "Zone " (zone) " " }
                         span { (hosts.len() - unhealthy) " of " (hosts.len()) " healthy" }
-                    }
+                    } }
                     div {
                         @for host in &hosts[..named] {
                             a.(host.mark.class()) href={ "/hosts/" (host.row.name) } {

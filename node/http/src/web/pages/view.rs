@@ -10,10 +10,11 @@ use maud::{Markup, html};
 use node_api::views::StatusView;
 use protocol::{
     agent::Agent,
+    explain::subject_of,
     history::{Excerpt, Period},
     ledger::Ledger,
     types::{
-        id::PeerId,
+        id::{Name, PeerId},
         time::{Now, Timestamp},
         verdict::Verdict,
     },
@@ -83,9 +84,23 @@ impl<'a> View<'a> {
         peer: PeerId,
         reported: Option<Verdict>,
     ) -> Option<Verdict> {
-        reported.filter(|_| {
-            self.ledger.roster().is_running(peer) && self.agent.view().is_alive(peer) != Some(false)
-        })
+        reported.filter(|_| self.is_up(peer))
+    }
+
+    pub(super) fn is_up(&self, peer: PeerId) -> bool {
+        self.ledger.roster().is_running(peer) && self.agent.view().is_alive(peer) != Some(false)
+    }
+
+    /// The user's name for the thing that a check watches.
+    pub(super) fn subject(&self, peer: PeerId, check: &Name) -> String {
+        let details = self.agent.view().details(peer, check);
+        match check.item() {
+            Some(item) if item.contains("://") => subject_of(check).to_owned(),
+            _ if details.status.is_some() && !details.service.is_empty() => details.service,
+            // An item such as `/var` says too little alone.
+            Some(item) if !item.ends_with(".service") => format!("{} {item}", check.base()),
+            Some(_) | None => subject_of(check).to_owned(),
+        }
     }
 
     /// Marks an element that the browser replaces when it changes. It must have an `id`.

@@ -58,8 +58,7 @@ pub(super) fn date(at: Timestamp) -> Markup {
 
 pub(super) fn duration(span: Duration) -> String {
     match span.as_secs() {
-        0 => format!("{}\u{a0}ms", span.as_millis()),
-        1..10 => format!("{:.1}\u{a0}s", span.as_secs_f64()),
+        0..10 => format!("{:.1}\u{a0}s", span.as_secs_f64()),
         seconds @ 10..120 => format!("{seconds}\u{a0}s"),
         seconds @ 120..7_200 => format!("{}\u{a0}min", seconds / 60),
         seconds @ 7_200..172_800 => format!("{}\u{a0}h", seconds / 3_600),
@@ -80,17 +79,25 @@ pub(super) fn sentence(text: &str) -> Markup {
     let is_word =
         text.split([' ', ':']).next().is_some_and(|it| it.bytes().all(|c| c.is_ascii_lowercase()));
     let (first, rest) = text.split_at_checked(usize::from(is_word)).unwrap_or_default();
+    html! { (first.to_uppercase()) (phrase(rest)) }
+}
+
+/// Like [`sentence`], for a text that can begin with a name.
+pub(super) fn phrase(text: &str) -> Markup {
     html! {
-        (first.to_uppercase())
-        @for (place, part) in rest.split('`').enumerate() {
-            @if place % 2 == 1 { code { (part) } } @else {
-                @for token in part.split_inclusive(' ') {
-                    @let bare = token.trim_end_matches([' ', ':', ';', ',', '.', ')']);
-                    @match Timestamp::from_rfc3339(bare) {
-                        Ok(at) => { (date(at)) (token[bare.len()..]) }
-                        Err(_) => (token),
-                    }
-                }
+        @for (place, part) in text.split('`').enumerate() {
+            @if place % 2 == 1 { code { (part) } } @else { (with_local_times(part)) }
+        }
+    }
+}
+
+pub(super) fn with_local_times(text: &str) -> Markup {
+    html! {
+        @for token in text.split_inclusive([' ', '(', '\n']) {
+            @let bare = token.trim_end_matches([' ', '\n', ':', ';', ',', '.', ')']);
+            @match Timestamp::from_rfc3339(bare) {
+                Ok(at) => { (date(at)) (token[bare.len()..]) }
+                Err(_) => (token),
             }
         }
     }

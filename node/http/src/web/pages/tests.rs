@@ -1,0 +1,96 @@
+//! The wording of the pages, and what they fold or hide.
+
+use super::{
+    hosts::unfolded,
+    incident::approve_command,
+    view::View,
+    widgets::{duration, with_local_times},
+};
+use crate::web::from_hosts::FromHosts;
+use axum::http::Uri;
+use node_api::views::test_fixtures::{Sample, at};
+use protocol::types::{id::Name, verdict::Verdict};
+use std::time::Duration;
+
+fn page(sample: &Sample, path: &str) -> String {
+    String::from_utf8(super::html(&sample.agent, sample.now(), path).unwrap()).unwrap()
+}
+
+#[track_caller]
+fn shows(sample: &Sample, path: &str, text: &str) {
+    let page = page(sample, path);
+    assert!(page.contains(text), "{page}");
+}
+
+#[test]
+fn checks_are_named_after_what_they_watch() {
+    let (sample, from_hosts) = (Sample::quiet(), FromHosts::default());
+    let view = View::new(&sample.agent, sample.now(), &Uri::from_static("/"), &from_hosts);
+    for (check, subject) in [
+        ("sites:http://shop.example/", "shop.example"),
+        ("services:cron.service", "cron.service"),
+        ("disk:/var", "disk /var"),
+        ("web", "web"),
+    ] {
+        let recurring = super::history::problem(&view, &format!("web-1/{check}"));
+        assert_eq!(recurring, format!("web-1/{subject}"));
+        let check = Name::parse_derived(check).unwrap();
+        assert_eq!(view.subject(sample.agent.info().id, &check), subject);
+    }
+}
+
+#[test]
+fn incident_leads_with_its_subject_until_after_its_end() {
+    let mut sample = Sample::with_failing_check();
+    shows(&sample, "/hosts", ">web-alive fails<");
+    sample.resolve();
+    shows(&sample, "/incidents", ">web-alive failed<");
+}
+
+#[test]
+fn texts_keep_their_spelling_and_lose_the_milliseconds() {
+    let text = with_local_times(&format!("localhost is down ({}).", at(0))).into_string();
+    assert!(text.starts_with("localhost is down (<time"), "{text}");
+    assert!(text.ends_with(">Nov 21 02:00</time>)."), "{text}");
+    assert_eq!(duration(Duration::from_millis(312)), "0.3\u{a0}s");
+}
+
+#[test]
+fn approval_of_an_undo_names_the_change() {
+    assert_eq!(approve_command("INC-7", "1f2e"), "hearten approve INC-7 --change 1f2e");
+    assert_eq!(approve_command("INC-7", ""), "hearten approve INC-7");
+}
+
+#[test]
+fn lists_hide_what_no_host_uses() {
+    let mut sample = Sample::quiet();
+    sample.vote(&[1], Some(1));
+    let lists = [("/checks", "/checks/web-alive"), ("/runbooks", "/runbooks/restart-web")];
+    for (list, link) in lists {
+        shows(&sample, list, link);
+    }
+    sample.remove("web-1");
+    sample.remove("web-2");
+    for (list, link) in lists {
+        assert!(!page(&sample, list).contains(link));
+        shows(&sample, list, "Show 1 that no host uses");
+        shows(&sample, &format!("{list}?unused=show"), link);
+        shows(&sample, &format!("{list}?q=web"), link);
+    }
+}
+
+#[test]
+fn host_page_folds_details_but_no_problems() {
+    assert_eq!([unfolded(8, 6), unfolded(9, 7), unfolded(20, 0)], [8, 2, 20]);
+    shows(&Sample::quiet(), "/hosts/web-1", "<details><summary>Labels and facts");
+}
+
+#[test]
+fn results_of_a_silent_host_are_not_green() {
+    let (mut sample, green) = (Sample::quiet(), "well\"></i><a href=\"/checks/web-alive");
+    sample.report(2, Verdict::Pass, 20);
+    shows(&sample, "/hosts/web-1", green);
+    sample.hear(2, false);
+    assert!(!page(&sample, "/hosts/web-1").contains(green));
+    shows(&sample, "/checks/web-alive", "<dd>unknown</dd>");
+}
