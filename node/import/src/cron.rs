@@ -149,11 +149,10 @@ impl Line<'_> {
         let host = &self.options.host;
         let wrapped_name =
             command.split_once("hearten job run ").map(|(_, rest)| first_word(rest).0);
-        let name =
-            out.name(&wrapped_name.map_or_else(
-                || format!("{host}-{}-{}", self.origin, subject(command)),
-                str::to_owned,
-            ));
+        let prefix = format!("{host}-{}-", self.origin);
+        let name = out.unique_name(
+            &wrapped_name.map_or_else(|| format!("{prefix}{}", subject(command)), str::to_owned),
+        );
         let user = Some(column).filter(|_| self.names_users).or(self.owner);
         let mut keys: Keys =
             vec![("job", name.as_str().into()), ("cron", schedule.as_str().into())];
@@ -172,7 +171,10 @@ impl Line<'_> {
         let new_line =
             [schedule.as_str(), column, &wrapped].into_iter().filter(|part| !part.is_empty());
         let new_line = format!("  {}", new_line.collect::<Vec<_>>().join(" "));
-        let check = out.check(&name, keys);
+        // The job keeps the name that its line reports. A host such as redis-1 is no recipe.
+        let check_name =
+            if name.starts_with(&prefix) { name.clone() } else { out.apart_from_recipes(&name) };
+        let check = out.check(&check_name, keys);
         out.add(self.at, &["Replace that line with:", &new_line], check)
             .map_err(|why| (NoteKind::Mistake, why))?;
         if user.is_none() {

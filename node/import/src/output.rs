@@ -11,6 +11,11 @@ use toml_edit::{InlineTable, Value};
 /// Leaves room for a number within the 63 bytes of a name.
 const NAME_BYTES_MAX: usize = 56;
 
+/// The shipped recipes. The names of their documents begin with these. A test of `hearten import` compares them.
+const RECIPES: &str = "agent apache applications caddy certificate chrony containers cron disks drive \
+    failed-units haproxy lockout mariadb memcached memory nginx php-fpm postfix postgresql programs \
+    rabbitmq redis rolling sites sshd timer timesyncd updates work";
+
 #[derive(Debug, Clone, Default, Serialize)]
 #[non_exhaustive]
 pub struct Import {
@@ -83,8 +88,24 @@ impl Output {
         }
     }
 
-    /// A valid name that no other check has.
+    /// A valid name that no other check and no recipe has.
     pub(crate) fn name(&mut self, wanted: &str) -> String {
+        let name = self.unique_name(wanted);
+        self.apart_from_recipes(&name)
+    }
+
+    /// A document would replace that of a recipe if it had the same name.
+    pub(crate) fn apart_from_recipes(&mut self, name: &str) -> String {
+        let mut endings = RECIPES.split(' ').filter_map(|recipe| name.strip_prefix(recipe));
+        if endings.any(|ending| ending.is_empty() || ending.starts_with('-')) {
+            self.unique_name(&format!("imported-{name}"))
+        } else {
+            name.to_owned()
+        }
+    }
+
+    /// A valid name that this import has not used yet.
+    pub(crate) fn unique_name(&mut self, wanted: &str) -> String {
         let words = wanted.split(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c));
         let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         if base.len() > NAME_BYTES_MAX {

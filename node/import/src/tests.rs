@@ -431,3 +431,11 @@ fn nrpe_commands_keep_their_user_and_the_last_definition_wins() {
     assert_eq!(notes(&import), [&skipped[..], &[(6, NoteKind::Mistake)]].concat());
     assert_eq!((import.found, import.translated), (4, 1));
 }
+
+#[test]
+fn check_with_the_name_of_a_recipe_is_renamed_but_its_job_is_not() {
+    let import = of_monit("check process nginx with pidfile /a\nstart program '/a'\n");
+    has(&import, &["name = \"imported-nginx\"", "check = \"imported-nginx\""]);
+    let import = of_cron("0 3 * * * hearten job run updates -- /a\n", Some("root"));
+    has(&import, &["name = \"imported-updates\"", "job = \"updates\""]);
+}

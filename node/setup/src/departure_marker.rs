@@ -99,7 +99,10 @@ mod tests {
             how.keep(folder.path()).unwrap();
             assert_eq!(DepartureMarker::of(folder.path()).unwrap(), Some(how));
             let message = is_none(folder.path()).unwrap_err().to_string();
-            assert!(message.contains(&reported) && message.contains("new --data-dir"), "{message}");
+            assert!(
+                message.contains(&reported) && message.contains("delete the data directory"),
+                "{message}"
+            );
         }
     }
 

@@ -87,7 +87,7 @@ pub enum SetupError {
         pid: String,
     },
     #[error(
-        "{} holds a host already, which {how}: to join again as a new host, use a new token and a new --data-dir",
+        "{} holds a host already, which {how}: to join again as a new host, save your operator key if it is there, delete the data directory, and use a new token",
         path.display()
     )]
     Gone { path: PathBuf, how: departure_marker::DepartureMarker },
@@ -97,7 +97,7 @@ pub enum SetupError {
     )]
     AlreadyAPeer { path: PathBuf },
     #[error(
-        "{} holds no host: found a mesh with `hearten init`, or join one with `hearten join`",
+        "{} holds no host: start a mesh with `hearten up --service`, or add a token to that command to join one",
         path.display()
     )]
     NotAPeer { path: PathBuf },
@@ -108,7 +108,7 @@ pub enum SetupError {
     #[error("\"{text}\" is not a host's address: {reason}; write HOST:PORT")]
     BadAddress { text: String, reason: String },
     #[error(
-        "there is no operator's key at {}: name it with --key FILE or HEARTEN_OPERATOR_KEY; if it is lost, ask another admin to add a new one, or run `hearten operator recover NAME`",
+        "there is no operator's key at {}: it is usually on the host that founded the mesh, so run this there, or name it with --key FILE or HEARTEN_OPERATOR_KEY; if it is lost, ask another admin to add a new one, or run `hearten operator recover NAME`",
         path.display()
     )]
     NoOperatorKey { path: PathBuf },

@@ -51,6 +51,14 @@ fn report(
         return Err(super::session::needs_host());
     }
     let mut labels: BTreeMap<String, String> = labels.into_iter().collect();
+    if let Some(label) = labels.get("host") {
+        let affected = host.clone().map_or_else(|| session.own_name(), Ok)?;
+        if *label != affected {
+            format::message(&format!(
+                "warning: the label host={label} is ignored, so this alert is about {affected}; for {label}, write `--host {label}`"
+            ));
+        }
+    }
     labels.extend(severity.map(|severity| ("severity".to_owned(), severity)));
     let is_over = active.is_none();
     let (summary, lasts) = active.unwrap_or_default();

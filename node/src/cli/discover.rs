@@ -250,9 +250,15 @@ fn named(hosts: &[impl ToString]) -> String {
     }
 }
 
+/// A result has the form `HOST: VERDICT: SUMMARY`.
+fn is_unknown(result: &str) -> bool {
+    result.split(": ").nth(1) == Some("unknown")
+}
+
 fn summary(plan: &Plan, hosts: usize) -> String {
     let row = |one: &Proposal| {
         let now = match (one.problems.is_empty(), one.untried.is_empty()) {
+            (false, _) if one.problems.iter().all(|it| is_unknown(it)) => "unknown",
             (false, _) => "PROBLEM",
             (true, false) => "not tried",
             (true, true) => "passes",
@@ -269,10 +275,13 @@ fn summary(plan: &Plan, hosts: usize) -> String {
     let mut text = format!("\n{rows}{}", rest(plan.services.len(), "service", HINT));
     let mut add = |line: String| text.push_str(&table::wrapped(&table::one_line(&line), "", "  "));
     for Proposal { name, problems, untried, asks_first, .. } in services {
+        let (unknown, problems): (Vec<&String>, Vec<&String>) =
+            problems.iter().partition(|it| is_unknown(it));
         problems
             .iter()
             .take(PROBLEMS_MAX)
             .for_each(|problem| add(format!("problem: {name} on {problem}")));
+        unknown.iter().take(HOSTS_NAMED_MAX).for_each(|result| add(format!("{name} on {result}")));
         if problems.len() > PROBLEMS_MAX {
             add(format!("{name} has {} problems in all: {HINT}", problems.len()));
         }
@@ -291,4 +300,15 @@ fn summary(plan: &Plan, hosts: usize) -> String {
     plan.advice.iter().for_each(|advice| add(advice.clone()));
     plan.skipped.iter().take(ROWS_MAX).for_each(|why| add(format!("left out: {why}")));
     text + &rest(plan.skipped.len(), "line", HINT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_verdict_makes_a_result_unknown() {
+        assert!(is_unknown("web-1 clock: unknown: no other host reported its time"));
+        assert!(!is_unknown("web-1 http://shop/: fail: unknown: host"));
+    }
 }

@@ -217,10 +217,24 @@ fn mentions(session: &Session, host: &str) -> Result<Vec<DocumentKey>, Failure> 
     Ok(found)
 }
 
+fn mention(key: &DocumentKey, host: &str, is_own_check: bool) -> String {
+    let how = if is_own_check {
+        format!("`hearten unwatch {key}`")
+    } else {
+        "a [[remove]] table (see `hearten help runbooks`)".to_owned()
+    };
+    format!("{key} still names {host}: edit it, or remove it with {how}")
+}
+
 /// These are only advice, so an error is a warning too.
 pub(super) fn warnings_of_mentions(session: &Session, host: &str) -> Vec<String> {
+    let is_own_check = |key: &DocumentKey| {
+        key.kind == DocumentKind::Check
+            && host_choice::document(session, key.clone())
+                .is_ok_and(|it| !super::watch::is_of_recipe(&it))
+    };
     match mentions(session, host) {
-        Ok(keys) => keys.iter().map(|key| format!("{key} still names {host}")).collect(),
+        Ok(keys) => keys.iter().map(|key| mention(key, host, is_own_check(key))).collect(),
         Err(failure) => {
             vec![format!("documents may still name {host}, but can't be read: {failure}")]
         }
@@ -230,5 +244,17 @@ pub(super) fn warnings_of_mentions(session: &Session, host: &str) -> Vec<String>
 pub(super) fn warn_of_mentions(session: &Session, host: &str) {
     for warning in warnings_of_mentions(session, host) {
         format::message(&format!("warning: {warning}"));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_own_check_is_removed_with_unwatch() {
+        let key = DocumentKey::from_text("check/backup").unwrap();
+        assert!(mention(&key, "web-1", true).ends_with("`hearten unwatch check/backup`"));
+        assert!(mention(&key, "web-1", false).contains("[[remove]]"));
     }
 }

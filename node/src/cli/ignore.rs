@@ -24,6 +24,13 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
     if host.is_none() && session.is_remote() {
         return Err(needs_host());
     }
+    if !change.dry_run
+        && session.lacks_key(&change.key)
+        && let Ok(own) = session.own_name()
+        && let Ok(name) = shlex::try_quote(&name)
+    {
+        return Err(key_is_elsewhere(&name, host.as_deref().unwrap_or(&own), undo, change.propose));
+    }
     let (operator, status) =
         (documents::author(session, &change)?, session.ask_for::<FullStatus>(Query::Status)?);
     if status.mesh.format < since::DAILY_USE.0 {
@@ -80,6 +87,15 @@ pub(super) fn run(session: &Session, options: IgnoreOptions) -> Result<(), Failu
     Ok(())
 }
 
+fn key_is_elsewhere(name: &str, host: &str, undo: bool, propose: bool) -> Failure {
+    let undo = if undo { " --undo" } else { "" };
+    let propose = if propose { " --propose" } else { "" };
+    let message = format!(
+        "there is no operator's key here: it is usually on the host that founded the mesh, so run this there:\n  hearten ignore {name} --host {host}{undo}{propose}"
+    );
+    Failure::new(Exit::NotAllowed, message)
+}
+
 /// A unit may lack its type, and a site its scheme.
 pub(super) fn is_name_of(typed: &str, full: &str) -> bool {
     let (typed, full) = (typed.trim_end_matches('/'), full.trim_end_matches('/'));
@@ -97,4 +113,16 @@ fn labels_for(labels: &Labels, names: &BTreeSet<&str>, undo: bool) -> Vec<LabelC
         .map(|number| format!("{IGNORED_LABEL}{number}"))
         .filter(|key| !labels.contains_key(key));
     new.zip(free).map(|(name, key)| LabelChange { key, value: Some((*name).to_owned()) }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_for_the_host_with_the_key_names_this_host() {
+        let Failure { exit_code, message } = key_is_elsewhere("feed", "web-2", true, false);
+        assert_eq!(exit_code, Exit::NotAllowed);
+        assert!(message.ends_with("hearten ignore feed --host web-2 --undo"), "{message}");
+    }
 }

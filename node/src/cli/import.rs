@@ -14,8 +14,8 @@ use protocol::{
 };
 use std::{io, path::Path};
 
-const CHANGE_THE_CRONTAB: &str =
-    "Replace each line of the crontab as its comment shows. Otherwise, its job counts as missed.";
+const CHANGE_THE_CRONTAB: &str = "Each job may be one hour late, however often it runs. To change that, add grace = \"5m\" to its check.\n\
+    Replace each line of the crontab as its comment shows. Otherwise, its job counts as missed.";
 const FOR_ALL_HOSTS: &str = "The checks are for all hosts. To choose some, add --where KEY=VALUE.";
 
 pub(super) fn run(session: &Session, command: ImportCommand) -> Result<u8, Failure> {
@@ -99,4 +99,29 @@ fn report(
     }
     let has_mistakes = import.notes.iter().any(|note| note.kind == NoteKind::Mistake);
     Ok(if has_mistakes { Exit::Failed } else { Exit::Done }.code())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    fn names(text: &str) -> BTreeSet<String> {
+        let tables: toml::Table = text.parse().unwrap();
+        let all = ["check", "runbook"].into_iter().filter_map(|kind| tables.get(kind)?.as_array());
+        all.flatten().map(|one| one["name"].as_str().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn import_takes_no_name_of_a_shipped_recipe() {
+        let folder = tempfile::tempdir().unwrap();
+        let recipes = node_recipes::load(Some(folder.path())).unwrap();
+        let taken = BTreeSet::from_iter(recipes.iter().flat_map(|one| names(&one.example().text)));
+        let file = folder.path().join("nrpe.cfg");
+        let commands = taken.iter().map(|name| format!("command[{name}]=/a\n"));
+        std::fs::write(&file, String::from_iter(commands)).unwrap();
+        let imported = names(&node_import::nrpe(&file, &Labels::default()).unwrap().documents);
+        assert_eq!(imported.len(), taken.len());
+        assert_eq!(imported.intersection(&taken).next(), None, "add it to RECIPES in node/import");
+    }
 }

@@ -115,7 +115,7 @@ mod tests {
     fn incident_is_shown_with_the_output_of_its_attempts() {
         let answer = json!({
             "id": "INC-42", "state": "resolved", "host": "web-1", "runbook": "restart-web",
-            "trigger": { "kind": "check", "check": "web-alive", "verdict": "fail", "summary": "",
+            "trigger": { "kind": "check", "check": "sites:http://shop.example/", "verdict": "fail", "summary": "",
                          "since": "2026-11-21T02:00:00Z" },
             "schema": 1, "severity": "critical", "has_evidence": false, "revision": 1, "notifications": [],
             "opened_at": "2026-11-21T02:00:00.000Z", "closed_at": null, "waiting_for": null,
@@ -130,7 +130,7 @@ mod tests {
             }],
         });
         let shown = incident(&node_api::views::envelope::read(&answer).unwrap());
-        assert!(shown.starts_with("INC-42 on web-1: check web-alive fail, resolved\n"), "{shown}");
+        assert!(shown.starts_with("INC-42 on web-1: shop.example fails, resolved\n"), "{shown}");
         assert!(shown.contains("attempt 1: step \"restart\" on web-1: failed, exit code 3\n"));
         assert!(shown.contains("  | no unit\n") && !shown.contains('\u{1b}'), "{shown}");
         assert!(shown.ends_with("db-1        check \"web-alive\" fails\n"), "{shown}");

@@ -58,6 +58,8 @@ mod operators;
 mod pause;
 mod phones;
 mod power;
+#[cfg(test)]
+mod printed_commands_tests;
 mod prompt;
 mod proposal_text;
 mod recipes;

@@ -33,12 +33,18 @@ pub(super) fn pause(session: &Session, options: PauseOptions) -> Result<(), Fail
     // A step can run this command, for example through apt. It must not hold its own incident.
     let except = std::env::var("HEARTEN_INCIDENT").ok().and_then(|id| IncidentId::parse(&id).ok());
     let is_quiet = session.later.options::<LaterPauseOptions>().quiet;
+    let ends_quiet = !apt && !is_quiet && local_pause::holds_messages(session.data());
     let note = send(session, Pause { source, lasts, reason, except }, is_quiet)?;
     let held = if is_quiet { "repairs and messages" } else { "repairs" };
     format::message(&format!(
         "the {held} of this host are paused for {}; `hearten unpause` ends that{note}",
         format_span(lasts)
     ));
+    if ends_quiet {
+        format::message(
+            "this replaces a quiet pause, so messages are sent again; to hold them, add --quiet",
+        );
+    }
     Ok(())
 }
 

@@ -351,7 +351,7 @@ impl Run<'_> {
                 return Err(Failure::new(
                     Exit::Failed,
                     format!(
-                        "{id} is still open after {limit} ({why}); `hearten incident close` ends it"
+                        "{id} is still open after {limit} ({why}); `hearten incident close {id} --reason …` ends it"
                     ),
                 ));
             }

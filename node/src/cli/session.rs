@@ -16,7 +16,10 @@ use node_api::{
         envelope::{Row, read, rows},
     },
 };
-use node_setup::operator_key::{self, OperatorKey};
+use node_setup::{
+    data_dir,
+    operator_key::{self, OperatorKey},
+};
 use protocol::{
     ledger::Mesh,
     record::trust_document::TrustDocument,
@@ -57,6 +60,11 @@ pub(super) struct Operator {
 /// For a command that is about "this host" by default.
 pub(super) fn needs_host() -> Failure {
     Failure::new(Exit::Usage, "this machine is not a host of the mesh: name one with --host")
+}
+
+/// A file that this user may not see is not absent.
+fn is_absent(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
 }
 
 /// A compromised agent can make up another mesh. But the real one refuses what is signed for it.
@@ -130,6 +138,11 @@ impl Session {
     /// The key that the operator has named, or the one of the connection, or the usual one.
     pub(super) fn key_path(&self, given: Option<PathBuf>) -> PathBuf {
         operator_key::path(given.or_else(|| self.remote.as_ref()?.key_path()), &self.data)
+    }
+
+    /// Whether the operator has named no key, and the usual one is not on this host.
+    pub(super) fn lacks_key(&self, option: &KeyOption) -> bool {
+        option.key.is_none() && !self.is_remote() && is_absent(&self.key_path(None))
     }
 
     fn open_key(&self, given: Option<PathBuf>) -> Result<Arc<OperatorKey>, Failure> {
@@ -225,6 +238,11 @@ impl Session {
     ///
     /// The key is loaded first, because the agent doesn't have to be asked if there is none.
     pub(super) fn operator(&self, option: KeyOption) -> Result<Operator, Failure> {
+        if self.lacks_key(&option) && is_absent(&data_dir::config_path(&self.data)) {
+            // Without a mesh, the answer says how to start one.
+            self.ask(Query::Mesh)
+                .map_err(|failure| Failure::new(Exit::NotAllowed, failure.message))?;
+        }
         let key = self.open_key(option.key)?;
         let operator = Operator::new(key, self.ask_for(Query::Mesh)?)?;
         match operator.verified.operator(&operator.key.public) {

@@ -98,7 +98,7 @@ fn invite(session: &Session, founded: &Founded, command: &str) -> Result<(), Fai
     options.key.key = Some(founded.operator_key.clone());
     let token = operator_commands::new_token(session, options)?;
     format::data(&format!(
-        "\nMesh {mesh} is running, and {name} is its first host.\n\n\
+        "\nYour mesh \"{mesh}\" is running, and {name} is its first host.\n\n\
          Run this on two more hosts within an hour:\n\n  hearten {command} {token}\n\n\
          Then run this here:\n{NEXT_STEPS}\n\
          Your operator key is {key}. It can run commands on all hosts.\n\

@@ -16,6 +16,7 @@ use node_api::{
         small_mesh,
     },
 };
+use protocol::text::counted;
 
 const SERVICES_MAX: usize = 10;
 
@@ -50,7 +51,7 @@ pub(super) fn services_table(services: &[ServiceRow], max: usize) -> String {
         return String::new();
     }
     let (shown, rest) = services.split_at(services.len().min(max));
-    let rows = shown.iter().map(|one| cells!(service = one.name, state = one.summary()));
+    let rows = shown.iter().map(|one| cells!(service = one.name, state = states(one)));
     let more = match (rest.len(), rest.iter().filter(|one| one.is_down()).count()) {
         (0, _) => String::new(),
         (count, 0) => format!("and {count} more: `hearten status --json`\n"),
@@ -59,6 +60,15 @@ pub(super) fn services_table(services: &[ServiceRow], max: usize) -> String {
         }
     };
     format!("{}{more}\n", table::of(rows, ""))
+}
+
+/// The worst state with its hosts, and the number of hosts in each other state.
+fn states(service: &ServiceRow) -> String {
+    let worst = service.hosts.first().map(|one| &one.state);
+    let others = service.states.iter().filter(|(state, _)| Some(*state) != worst);
+    others.fold(service.summary(), |text, (state, count)| {
+        format!("{text}; {} on {}", state.replace('-', " "), counted(*count, "host"))
+    })
 }
 
 /// The headline, the services, whether a notifier is missing, the limits, and maintenance.
@@ -133,5 +143,16 @@ mod tests {
         let start = "SERVICE  STATE\nshop     stopped on web-1\nand 1 more, 1 with problems";
         assert!(shown.starts_with(start), "{shown}");
         assert_eq!(services_table(&[], 1), "");
+    }
+
+    #[test]
+    fn healthy_hosts_follow_the_worst_state() {
+        let cron: ServiceRow = serde_json::from_value(serde_json::json!({
+            "name": "cron", "is_site": false, "states": { "running": 2, "unknown": 1 },
+            "hosts": [{ "host": "web-1", "check": "cron", "state": "unknown", "verdict": "unknown",
+                        "since": "2026-11-21T02:00:00Z" }],
+        }))
+        .unwrap();
+        assert_eq!(states(&cron), "unknown on web-1; running on 2 hosts");
     }
 }

@@ -9,9 +9,10 @@ use super::{
 use node_api::{Exit, Failure, Query, views::full_status::FullStatus};
 use node_recipes::watch;
 use protocol::document::{
+    Document,
     bundle::Source,
-    source_text::removal,
-    spec::{ProbeSpec, ServiceName},
+    source_text::{Written, removal},
+    spec::{CheckSpec, ProbeSpec, ServiceName},
 };
 
 pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failure> {
@@ -63,32 +64,65 @@ pub(super) fn end(
 ) -> Result<(), Failure> {
     let (operator, existing) = (documents::author(session, &change)?, discover::existing(session)?);
     let typed = name.trim_start_matches("container:");
-    let checks = Vec::from_iter(existing.checks().filter(|check| {
+    let is_meant = |check: &CheckSpec| {
         let url =
             if let ProbeSpec::Http(http) = &check.probe { Some(http.url.as_str()) } else { None };
-        let names = [Some(check.name.as_str()), url, check.items().map(|it| it.pattern)];
-        names.into_iter().flatten().any(|it| is_name_of(typed, it))
+        let names = [
+            Some(check.name.as_str()),
+            url,
+            check.probe.item(),
+            check.items().map(|it| it.pattern),
+        ];
+        match typed.strip_prefix("check/") {
+            Some(exact) => check.name.as_str() == exact,
+            None => names.into_iter().flatten().any(|it| is_name_of(typed, it)),
+        }
+    };
+    let (mut checks, mut own) = (Vec::new(), Vec::new());
+    for (key, one) in &existing.documents {
+        if !is_of_recipe(one) && one.spec().as_check().is_some_and(is_meant) {
+            if is_watched(one) { checks.push(key) } else { own.push(key) }
+        }
+    }
+    // Undoing a `watch` leaves the user's own checks alone.
+    if checks.is_empty() {
+        if let [first, _, ..] = own[..] {
+            let all = Vec::from_iter(own.iter().map(ToString::to_string)).join(", ");
+            let message =
+                format!("\"{name}\" could mean {all}: name one, as in `hearten unwatch {first}`");
+            return Err(Failure::new(Exit::Usage, message));
+        }
+        checks.append(&mut own);
+    }
+    if checks.is_empty() {
+        return Err(Failure::not_found(format!(
+            "you have added no check for \"{name}\"; if a recipe watches it, see `hearten ignore --help`"
+        )));
+    }
+    let removed = Vec::from_iter(existing.documents.iter().filter(|(key, one)| {
+        let Document::Runbook(runbook) = &one.document else { return checks.contains(key) };
+        runbook.on.check().is_some_and(|on| checks.iter().any(|check| check.name == on.base()))
     }));
-    let added = existing.documents.iter().filter(|(key, it)| {
-        it.file.starts_with("watched/") && checks.iter().any(|check| check.name == key.name)
-    });
-    let text = String::from_iter(added.map(|(key, _)| removal(key)));
-    if let Some(check) = checks.first().filter(|_| text.is_empty()) {
-        return Err(Failure::not_found(format!(
-            "check/{} is from a recipe or your files: see `hearten help delete`, or `hearten ignore --help`",
-            check.name
-        )));
+    let text = String::from_iter(removed.iter().map(|(key, _)| removal(key)));
+    let sources = vec![Source { file: "unwatch".to_owned(), text }];
+    documents::apply_sources(session, operator, sources, Vec::new(), change)?;
+    for (key, one) in removed.iter().filter(|(_, one)| !is_watched(one)) {
+        format::message(&format!(
+            "also delete {key} from {}, or the next `hearten apply` brings it back",
+            one.file
+        ));
     }
-    if text.is_empty() {
-        return Err(Failure::not_found(format!(
-            "`hearten watch` has added nothing for \"{name}\"; to leave a service alone, see `hearten ignore --help`"
-        )));
+    for key in own {
+        format::message(&format!("your {key} stays; `hearten unwatch {key}` removes it"));
     }
-    documents::apply_sources(
-        session,
-        operator,
-        vec![Source { file: "unwatch".to_owned(), text }],
-        Vec::new(),
-        change,
-    )
+    Ok(())
+}
+
+fn is_watched(document: &Written) -> bool {
+    document.file.starts_with("watched/")
+}
+
+/// After an export, only its version mark or its label shows where a document came from.
+pub(super) fn is_of_recipe(Written { file, text, .. }: &Written) -> bool {
+    file.starts_with("discovered/") || text.contains("# recipe ") || text.contains("{ runs_")
 }

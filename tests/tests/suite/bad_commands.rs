@@ -255,8 +255,8 @@ fn an_interrupt_stops_the_daemon_cleanly(mesh: &mut Mesh) -> Result<()> {
 
 fn without_a_daemon_or_a_quorum_nothing_is_promised(mesh: &mut Mesh) -> Result<()> {
     let nowhere = Host::new(&mesh.folder(), "nowhere")?;
-    nowhere.refused(&["status"], 6, &["holds no host", "hearten init"])?;
-    nowhere.refused(&["run"], 3, &["holds no host", "hearten init"])?;
+    nowhere.refused(&["status"], 6, &["holds no host", "hearten up --service"])?;
+    nowhere.refused(&["run"], 3, &["holds no host", "hearten up --service"])?;
     ensure!(!nowhere.data.exists(), "looking leaves nothing behind");
     mesh.hosts[1].kill()?;
     mesh[1].refused(&["status"], 6, &["does not run", "hearten run"])?;

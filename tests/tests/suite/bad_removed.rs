@@ -68,7 +68,7 @@ fn its_daemon_has_to_go(mesh: &mut Mesh) -> Result<()> {
     ensure!(code == 5, "it ended with {code}");
     let log = std::fs::read_to_string(mesh[2].log())?;
     ensure!(log.contains("was removed from its mesh by an operator"), "{log}");
-    let answer = ["was removed from its mesh", "new --data-dir"];
+    let answer = ["was removed from its mesh", "delete the data directory"];
     mesh[2].refused(&["run"], 5, &answer)?;
     mesh[2].refused(&["status"], 6, &answer)?;
     let counted = mesh[0].counter("not_in_roster")? + mesh[1].counter("not_in_roster")?;
@@ -88,7 +88,11 @@ fn its_host_is_let_in_as_a_new_peer_only(mesh: &Mesh) -> Result<()> {
     let token = mesh[0].ok(&["token", "create"])?;
     let peer = mesh[0].address.to_string();
     let join = ["join", "--name", "h3", "--http", "off", "--via", &peer, token.trim()];
-    mesh[2].refused(&join, 5, &["holds a host already", "was removed", "new --data-dir"])?;
+    mesh[2].refused(
+        &join,
+        5,
+        &["holds a host already", "was removed", "delete the data directory"],
+    )?;
     // The host has only its old key and no other old data, so it asks for its old id again.
     let rest = mesh.folder().join("h3-again");
     std::fs::create_dir_all(&rest)?;

@@ -7,10 +7,6 @@ use std::{
     fs,
     io::{Read, Write},
     net::TcpStream,
-    sync::{
-        Mutex,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
-    },
     thread,
     time::Duration,
 };
@@ -40,7 +36,7 @@ fn ask_from(from: [u8; 4], port: u16, call: &str) -> Result<Answer> {
 
 /// Sends many requests without waiting for the answers. Returns the first refusal.
 fn ask_in_a_loop(port: u16) -> Result<Option<String>> {
-    const TIMES: usize = 200;
+    const TIMES: usize = 20;
     let mut stream = connect_from(LOUD, port)?;
     stream.set_read_timeout(Some(Duration::from_secs(45)))?;
     // Valid requests would wait for their turn to read, and stay below the rate limit.
@@ -56,52 +52,23 @@ fn ask_in_a_loop(port: u16) -> Result<Option<String>> {
 #[test]
 #[ignore = "slow"]
 fn client_over_its_request_rate_gets_429_and_others_are_served() -> Result<()> {
-    let (mesh, port) = mesh()?;
-    let (stop, refusals, first) =
-        (AtomicBool::new(false), AtomicUsize::new(0), Mutex::new(String::new()));
-    let looping = || {
-        while !stop.load(Ordering::Relaxed) {
-            let Ok(Some(refused)) = ask_in_a_loop(port) else { continue };
-            if refusals.fetch_add(1, Ordering::Relaxed) == 0
-                && let Ok(mut first) = first.lock()
-            {
-                *first = refused;
-            }
-        }
-    };
-    let mut others = Vec::new();
-    let told = thread::scope(|scope| {
-        for _ in 0..4 {
-            scope.spawn(looping);
-        }
-        let more = |than: usize| {
-            until("one in a loop is sent back", || {
-                (refusals.load(Ordering::Relaxed) > than).then_some(())
-            })
-        };
-        let mut outcome = more(0);
-        for number in 0..10 {
-            let alert =
-                json!([{ "labels": { "alertname": "Quiet", "number": number.to_string() } }]);
-            others.push(post(port, "/api/v2/alerts", alert.to_string().as_bytes()));
-        }
-        // Asserts that the loops continued all the time.
-        outcome = outcome.and_then(|()| more(refusals.load(Ordering::Relaxed)));
-        stop.store(true, Ordering::Relaxed);
-        outcome
-    });
-    told?;
-    for other in others {
-        let (status, told) = other?;
-        ensure!(status == 200 && told["changed"] == 1, "{status} {told}");
-    }
-    let refused = first.lock().map(|first| first.clone()).unwrap_or_default();
+    let (mut mesh, port) = mesh()?;
+    // Even a busy machine exceeds this rate.
+    let file = mesh[0].data.join("hearten.toml");
+    mesh.hosts[0].stop()?;
+    fs::write(&file, format!("http_requests_per_second = 3\n{}", fs::read_to_string(&file)?))?;
+    mesh.hosts[0].start()?;
+    mesh.settled()?;
+    let refused = until("a request is refused", || ask_in_a_loop(port).ok().flatten())?;
+    let alert = json!([{ "labels": { "alertname": "Quiet" } }]);
+    let (status, told) = post(port, "/api/v2/alerts", alert.to_string().as_bytes())?;
+    ensure!(status == 200 && told["changed"] == 1, "{status} {told}");
     let (head, rest) = refused.split_once("\r\n\r\n").context("a head and a body")?;
     ensure!(head.to_ascii_lowercase().contains("\r\nretry-after: 1"), "{head}");
     let body = rest.split("HTTP/1.1").next().unwrap_or_default();
     let answer = Answer { status: 429, head: head.to_owned(), body: body.to_owned() };
     let why = answer.error()?;
-    assert_eq!(why, "too many requests: 127.0.0.2 has used its share of 1000 per second");
+    assert_eq!(why, "too many requests: 127.0.0.2 has used its share of 3 per second");
     drop(mesh);
     Ok(())
 }

@@ -169,3 +169,15 @@ fn passive_results_and_mapped_json_become_alerts() -> Result<()> {
     assert_eq!(ask(ports[2], &huge, b"")?.0, 413);
     Ok(())
 }
+
+#[test]
+fn label_that_names_another_host_gets_a_warning() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    for (host, warns) in [("web-2", true), (mesh[0].name.as_str(), false)] {
+        let output =
+            mesh[0].hearten(&["alert", "raise", "Hot", "--label", &format!("host={host}")])?;
+        let said = String::from_utf8(output.stderr)?;
+        ensure!(output.status.success() && said.contains("write `--host") == warns, "{said}");
+    }
+    Ok(())
+}

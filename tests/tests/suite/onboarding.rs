@@ -263,3 +263,30 @@ fn user_can_report_only_the_jobs_that_name_it_and_its_host() -> Result<()> {
     }
     Ok(())
 }
+
+#[test]
+fn plain_pause_says_that_it_ends_a_quiet_one() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    mesh[0].ok(&["pause", "--quiet", "--for", "10m"])?;
+    for ends_one in [true, false] {
+        let said = String::from_utf8(mesh[0].hearten(&["pause", "--for", "10m"])?.stderr)?;
+        ensure!(said.contains("replaces a quiet pause") == ends_one, "{said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn unwatch_removes_an_own_check_with_its_runbook_but_no_recipe() -> Result<()> {
+    let mesh = Mesh::of(&[""])?;
+    mesh.apply(
+        "[[check]]\nname = 'shop'\ncommand = 'true'\n\
+         [[runbook]]\nname = 'fix-shop'\non = { check = 'shop' }\nstep = [{ name = 'fix', run = 'true' }]\n\
+         [[check]]\nname = 'nginx'    # recipe nginx, version 1\ncommand = 'true'\n",
+    )?;
+    let said = String::from_utf8(mesh[0].hearten(&["unwatch", "shop"])?.stderr)?;
+    ensure!(said.contains("delete runbook/fix-shop from"), "{said}");
+    ensure!(mesh[0].fails(&["unwatch", "nginx"])?.1.contains("hearten ignore"));
+    let left = mesh[0].ok(&["document", "list"])?;
+    ensure!(left.contains("nginx") && !left.contains("shop"), "{left}");
+    Ok(())
+}

@@ -67,7 +67,7 @@ fn running_host_is_removed_only_with_force_and_learns_of_it() {
 
     mesh[0].ok(&["host", "remove", "h2", "--force"]).unwrap();
     assert_eq!(mesh.hosts[1].ended().unwrap(), 5, "its agent ends");
-    let answer = ["was removed from its mesh by an operator", "new --data-dir"];
+    let answer = ["was removed from its mesh by an operator", "delete the data directory"];
     mesh[1].refused(&["status"], 6, &answer).unwrap();
     mesh[1].refused(&["run"], 5, &answer).unwrap();
     mesh[1].refused(&join("h2"), 5, &answer).unwrap();

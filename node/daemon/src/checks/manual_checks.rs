@@ -117,7 +117,7 @@ pub(crate) async fn run_here(daemon: &Daemon, name: &Name) -> Answer {
 
 /// A check with a pattern gets the verdict of its worst item, because its own run only lists them.
 async fn run_with_items(daemon: &Daemon, check: &CheckSpec, variables: Variables) -> CheckRun {
-    let (listing, observed) = check_runner::run(daemon, check, variables).await;
+    let (listing, observed) = check_runner::judge(daemon, check, variables).await.without_grace();
     let Some(Observation::Items(items)) = observed.filter(|_| listing.verdict == Verdict::Pass)
     else {
         return listing;
@@ -142,7 +142,9 @@ async fn run_with_items(daemon: &Daemon, check: &CheckSpec, variables: Variables
 async fn run_item(daemon: &Daemon, name: Name) -> (Name, CheckRun) {
     let signed = daemon.agent().signed_check(&name);
     let run = match signed {
-        Ok((check, variables)) => check_runner::run(daemon, &check, variables).await.0,
+        Ok((check, variables)) => {
+            check_runner::judge(daemon, &check, variables).await.without_grace().0
+        }
         Err(why) => CheckRun::new(Verdict::Unknown, why.to_string()),
     };
     (name, run)

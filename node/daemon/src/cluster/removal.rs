@@ -171,7 +171,7 @@ fn warn_of(watcher: &RemovalWatcher, removed: &BTreeMap<PeerId, Timestamp>) {
         let host = watcher.agent.lock().ledger().roster().name(*peer);
         tracing::warn!(
             %host, %at,
-            "a host says that this one was removed from the mesh, but too few others confirm it; if an operator removed it, stop this agent, and join with a new token and a new --data-dir"
+            "a host says that this one was removed from the mesh, but too few others confirm it; if an operator removed it, stop this agent, save your operator key, delete the data directory, and join with a new token"
         );
     }
 }

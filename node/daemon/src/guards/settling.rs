@@ -16,6 +16,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// No incident may exist yet, so the command itself is not known.
+const HOW_TO_UNDO: &str = ". To undo it, end any pause, and find the incident with `hearten status`: \
+                           its explanation has the command to approve";
+
 pub(super) async fn wait(
     daemon: &Daemon,
     (lasts, timeout): (Duration, Duration),
@@ -51,6 +55,9 @@ pub(super) async fn explained(daemon: &Daemon, settled: Settled) -> SettledView 
             Ok(Some(mut found)) => {
                 healthy_peer::add_comparison(daemon, Some(name), &mut found).await;
                 cause = outgoing::redacted(daemon, &found.diagnosis.text()).into();
+                if !found.undo.is_empty() {
+                    cause.push_str(HOW_TO_UNDO);
+                }
             }
             Ok(None) => {}
             Err(why) => cause = format!("it could not be looked for: {why}"),

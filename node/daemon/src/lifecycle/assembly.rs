@@ -58,7 +58,7 @@ pub(crate) async fn assemble(
     test_hooks: TestHooks,
 ) -> anyhow::Result<(Arc<Daemon>, mpsc::Receiver<AnyInput>)> {
     let key = PeerKey::load(&data_dir::host_key_path(data))?
-        .context("this host is in no mesh: run `hearten init` or `hearten join` first")?;
+        .context("this host is in no mesh: run `hearten up --service` first")?;
     switch::finish(data, key.peer())?;
     let trust = pinned_trust::load(data)?;
     let me = key.peer();

@@ -27,6 +27,7 @@ const AFTER_PACKAGES: Duration = Duration::from_secs(30);
 /// The latest pause of one source, and its start by the system clock.
 type Saved = Option<(Pause, Timestamp)>;
 
+/// A copy of the manual pause, if it is quiet. An older release replaces only the pause, so they then differ.
 const QUIET_FILE: &str = "pause-quiet";
 
 fn is_new_manual(pause: &Pause) -> bool {
@@ -45,11 +46,24 @@ pub fn save(data: &Path, pause: &Pause) -> io::Result<()> {
 /// Likewise, for a pause that may also hold messages.
 #[doc(hidden)]
 pub fn save_with(data: &Path, pause: &Pause, is_quiet: bool) -> io::Result<()> {
-    if is_new_manual(pause) {
-        saved_state::save(data, QUIET_FILE, &is_quiet)?;
-    }
     let saved: Saved = Some((pause.clone(), Clock::start().wall()));
+    if pause.source == PauseSource::Manual {
+        let is_quiet = if is_new_manual(pause) { is_quiet } else { quiet_pause(data).is_some() };
+        saved_state::save(data, QUIET_FILE, &saved.as_ref().filter(|_| is_quiet))?;
+    }
     saved_state::save(data, &file(pause.source), &saved)
+}
+
+/// The latest manual pause, if it is quiet.
+fn quiet_pause(data: &Path) -> Saved {
+    let manual: Saved = saved_state::load(data, &file(PauseSource::Manual));
+    saved_state::load::<Saved>(data, QUIET_FILE).filter(|quiet| manual.as_ref() == Some(quiet))
+}
+
+/// Whether a quiet pause is in effect.
+#[doc(hidden)]
+pub fn holds_messages(data: &Path) -> bool {
+    quiet_pause(data).is_some_and(|(pause, began)| Clock::start().wall().since(began) < pause.lasts)
 }
 
 pub(crate) async fn set(daemon: &Daemon, pause: Pause) -> Result<Value, Failure> {
@@ -128,7 +142,7 @@ pub(crate) async fn follow_package_manager(daemon: Arc<Daemon>) {
 
 /// Continues the saved pauses. A command may have changed one while the agent did not run.
 pub(crate) fn resume(daemon: &Daemon) {
-    let is_quiet = saved_state::load(&daemon.data, QUIET_FILE);
+    let is_quiet = quiet_pause(&daemon.data).is_some();
     daemon.agent().set_quiet(is_quiet);
     for source in [PauseSource::Manual, PauseSource::Apt] {
         let saved: Saved = saved_state::load(&daemon.data, &file(source));
@@ -148,5 +162,24 @@ pub(crate) fn resume(daemon: &Daemon) {
         {
             tracing::warn!(%refusal, "the saved pause has no effect");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pause_of_an_older_release_is_not_quiet() {
+        let folder = tempfile::tempdir().unwrap();
+        let (data, lasts) = (folder.path(), Duration::from_secs(600));
+        let pause =
+            Pause { source: PauseSource::Manual, lasts, reason: "deploy".to_owned(), except: None };
+        save_with(data, &pause, true).unwrap();
+        save(data, &Pause { source: PauseSource::Apt, ..pause.clone() }).unwrap();
+        assert!(holds_messages(data));
+        let later: Saved = Some((pause, Clock::start().wall().plus(Duration::from_secs(1))));
+        saved_state::save(data, &file(PauseSource::Manual), &later).unwrap();
+        assert!(quiet_pause(data).is_none());
     }
 }

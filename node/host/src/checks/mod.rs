@@ -135,7 +135,7 @@ pub async fn run_with_details(
             None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
     };
-    let Judged { mut run, mut observation, mut details, first_seen } =
+    let Judged { mut run, mut observation, mut details, first_seen, awaits_restart } =
         Box::pin(resting::unless_it_starts(facts, check, judged)).await;
     if may_quote {
         masking::mask_and_cut(&mut run, &mask);
@@ -164,7 +164,7 @@ pub async fn run_with_details(
     } else {
         others.record_end(&check.name);
     }
-    Judged { run, observation, details, first_seen }
+    Judged { run, observation, details, first_seen, awaits_restart }
 }
 
 /// Runs the probe, and considers the state of its service.

@@ -16,7 +16,7 @@ use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
     internal::{CheckDetails, ServiceStatus},
     service::{Ending, Phase, Purpose, Sample, ServiceState},
-    types::{id::IncidentId, verdict::Verdict},
+    types::{health_report::STARTING, id::IncidentId, verdict::Verdict},
 };
 use std::{path::Path, time::Duration};
 
@@ -28,15 +28,34 @@ pub struct Judged {
     pub details: CheckDetails,
     /// The passes after this time prove nothing: they have waited for more evidence, or have repeated a result.
     pub first_seen: Option<Duration>,
+    /// Its service has failed, but counts as starting, because a repair or a restart is expected.
+    pub awaits_restart: bool,
 }
 
 impl From<Probed> for Judged {
     fn from((run, observation): Probed) -> Self {
-        Self { run, observation, details: CheckDetails::default(), first_seen: None }
+        Self {
+            run,
+            observation,
+            details: CheckDetails::default(),
+            first_seen: None,
+            awaits_restart: false,
+        }
     }
 }
 
 impl Judged {
+    /// The result for a person who asks now. A regular run holds back a failure while it expects a restart.
+    #[doc(hidden)]
+    pub fn without_grace(self) -> (CheckRun, Option<Observation>) {
+        if !self.awaits_restart || self.observation != Some(Observation::Starting) {
+            return (self.run, self.observation);
+        }
+        let found = self.run.summary.trim_start_matches(STARTING);
+        let summary = format!("{} has failed: {found}", self.details.service);
+        (CheckRun { verdict: Verdict::Fail, summary, ..self.run }, None)
+    }
+
     pub(super) fn new(probed: Probed, service: &str, status: Option<ServiceStatus>) -> Self {
         let details =
             CheckDetails { status, service: service.to_owned(), ..CheckDetails::default() };
@@ -84,6 +103,8 @@ impl Judged {
 
     fn in_phase(mut self, phase: &Phase) -> Self {
         let loops = self.details.status == Some(ServiceStatus::Looping);
+        self.awaits_restart = self.details.status == Some(ServiceStatus::Starting)
+            && matches!(phase, Phase::Ended(_) | Phase::Retrying);
         self.details.is_given_up = loops && matches!(phase, Phase::Ended(_));
         self
     }
@@ -266,4 +287,32 @@ pub(super) async fn of_container(
         uptime: runs.then(|| age(container.details.state.times()[0])),
     };
     Ok(Judged::of(probed, name, sample).in_phase(&found.phase))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol::service::{End, Exit};
+
+    #[test]
+    fn person_is_told_of_a_failure_while_a_restart_is_expected() {
+        let shown = |phase: Phase| {
+            let (result, state) = (Verdict::Fail, ServiceState::Starting);
+            let sample = Sample { result, state, should_run: true, uptime: None };
+            let run = CheckRun::new(result, format!("{STARTING}refused"));
+            Judged::of((run, None), "a.service", sample).in_phase(&phase).without_grace().0
+        };
+        let crash = End {
+            was_requested: Some(false),
+            exit: Exit::Signal,
+            ran_for: Duration::from_secs(60),
+            was_retried: false,
+            age: Duration::ZERO,
+        };
+        for run in [Phase::Ended(crash), Phase::Retrying].map(shown) {
+            assert_eq!(run.verdict, Verdict::Fail);
+            assert_eq!(run.summary, "a.service has failed: refused");
+        }
+        assert_eq!(shown(Phase::Changing).summary, "starting: refused");
+    }
 }

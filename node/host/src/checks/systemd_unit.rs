@@ -103,5 +103,6 @@ fn of_state(name: &str, state: &UnitState) -> CheckRun {
     };
     let unit = state.summary();
     let masked = if unit.load == "masked" { ", masked" } else { "" };
-    CheckRun::new(verdict, format!("{name} is {} ({}){masked}", unit.active, unit.sub))
+    let detail = if unit.sub == unit.active { String::new() } else { format!(" ({})", unit.sub) };
+    CheckRun::new(verdict, format!("{name} is {}{detail}{masked}", unit.active))
 }

@@ -40,6 +40,8 @@ pub(crate) struct IgnoreOptions {
 }
 
 /// Remove what `hearten watch` has added for a service or a site.
+///
+/// If it has added nothing, this removes your own checks for it, with their runbooks. Recipes stay.
 #[derive(Debug, Args)]
 pub(crate) struct UnwatchOptions {
     /// As you gave it to `hearten watch`, or as `hearten status` shows it.
