@@ -60,10 +60,11 @@ def daily_wishes(scene, host):
         raise Harm(host.run("hearten document list"))
     host.run("hearten document export git; hearten document export git; hearten apply --check git")
 
-    own = re.sub(r"\[\[notifier\]\].*", "", example("README.md#restart-web"), flags=re.DOTALL)
-    own = own.replace("/health", "/").replace("ops", "ntfy")
+    own = example("README.md#restart-web").replace("/health", "/")
     host.run("cat >web.toml", input=own + "".join(f"\n[[remove]]\nkind = 'runbook'\nname = '{name}'" for name in ["nginx", "nginx-runs"]))
     printed += says(host, "hearten apply web.toml", "nginx.service on web-1 loses runbook/nginx, runbook/nginx-runs, and gains check/web, runbook/restart-web")
     host.run("sleep 10; systemctl kill -s KILL nginx; sleep 1")
     expect(lambda: serves(host), scene.messages)
+    if alarms := happens(lambda: scene.problems("nginx"), 15):
+        raise FalseAlarm(alarms[0])
     return f"{printed} {scene.messages()}"

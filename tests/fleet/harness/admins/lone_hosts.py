@@ -129,7 +129,7 @@ def short_gap(scene, first, host, _third):
     if not happens(lambda: scene.problems("web-2")):
         raise Missed("the long gap was not reported")
     host.plug()
-    if not happens(lambda: scene.messages("^ops over: web-2", r"It lasted \d+s")):
+    if not happens(lambda: scene.messages("^ops over: web-2", r"The incident lasted \d+s")):
         raise Missed(f"no all-clear has the duration: {scene.messages()}")
     return f"incidents after the short gap: {recorded}"
 

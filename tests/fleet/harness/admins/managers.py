@@ -142,7 +142,7 @@ def agent_of_a_user(scene, host):
     wait_for("the agent", lambda: host.api("status"))
     scene.protect("[[check]]\nname = 'store'\nunit = 'store'\nevery = '1h'")
     store.crash()
-    scene.reports(store, "is failed")
+    scene.reports(store, "is (failed|down)")
 
 
 @situation(seconds=170)

@@ -3,7 +3,7 @@
 import sys
 import time
 
-from ..documents import ADDRESSES, example
+from ..documents import example
 from ..system import wait_for
 from .scene import happens, is_shown_as_stopped
 from .situation import Missed, Topic
@@ -120,7 +120,7 @@ def firewall(scene, host, _neighbor):
 def written_runbook(scene, host):
     """The runbook of the README leaves a stop alone, and repairs a crash."""
     web, text = nginx(host), example("README.md#restart-web")
-    scene.protect(text.replace("https://ntfy.sh", ADDRESSES["https://ntfy.sh"]))
+    scene.protect(text)
     web.stop()
     if not happens(lambda: is_shown_as_stopped(host, web), 20):
         raise Missed(f"the stop is not shown: {host.run('hearten status')}")
