@@ -136,7 +136,7 @@ fn interrupt_or_closed_output_ends_the_run_at_once() {
         let mut stderr = BufReader::new(child.stderr.take().unwrap());
         let mut progress = String::new();
         stderr.read_line(&mut progress).unwrap();
-        assert!(progress.ends_with("of 190h\n") || progress.ends_with("of 7d22h\n"), "{progress}");
+        assert!(progress.ends_with("of 7d22h in virtual time\n"), "{progress}");
         let interrupt = format!("kill -s INT {}", child.id());
         assert!(Command::new("sh").args(["-c", &interrupt]).status().unwrap().success());
         assert!(!child.wait().unwrap().success());

@@ -108,12 +108,7 @@ fn snapshot_and_slice_have_the_specs_of_a_canary_and_of_the_other_hosts() {
         held.to_ledger()
     };
     assert_eq!(fail_after(slice_of(&mesh.ledger).documents()), Some(2));
-    let mut next = next_revision(&mesh.ledger, PLAIN).bundle;
-    next.canary = Some(Canary { hosts: [name("web-2")].into(), stable: 1 });
-    let mut valid = mesh.ledger.documents().signed_list().valid;
-    valid.change(2, &mesh.ledger.draft(&next).unwrap().changes, next.files_hash());
-    next.valid = valid.hash();
-    mesh.done(1, Record::DocumentsApplied { bundle: next.sign(&operator()) });
+    start_canary(&mut mesh, PLAIN);
     for ledger in [reloaded(&mesh.ledger), slice_of(&mesh.ledger), mesh.ledger] {
         assert_eq!(fail_after(ledger.documents()), None);
         assert_eq!(fail_after(ledger.documents_for(id(100))), Some(2));
@@ -130,4 +125,21 @@ fn files_are_refused_without_a_mesh_for_what_the_mesh_refuses() {
     assert!(mesh.documents(text).is_err() && offline(text).is_err());
     let plain = text.replace("depends_on = ['all']", "");
     assert!(mesh.documents(&plain).is_ok() && offline(&plain).is_ok());
+}
+
+fn start_canary(mesh: &mut Mesh, text: &str) {
+    let mut next = next_revision(&mesh.ledger, text).bundle;
+    next.canary = Some(Canary { hosts: [name("web-2")].into(), stable: 1 });
+    let mut valid = mesh.ledger.documents().signed_list().valid;
+    valid.change(2, &mesh.ledger.draft(&next).expect("it is valid").changes, next.files_hash());
+    next.valid = valid.hash();
+    mesh.done(1, Record::DocumentsApplied { bundle: next.sign(&operator()) });
+}
+
+#[test]
+fn hosts_keep_their_names_as_labels_while_the_stable_documents_need_them() {
+    let check = "[[check]]\nname = 'a'\ncommand = 'true'\n";
+    let mut mesh = Mesh::newest(3, &format!("{check}where = {{ host = 'web-1' }}\n"));
+    start_canary(&mut mesh, check);
+    assert_eq!(reloaded(&mesh.ledger).roster().member(id(1)).unwrap().labels["host"], "web-1");
 }
