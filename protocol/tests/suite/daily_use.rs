@@ -264,3 +264,14 @@ fn own_runbook_does_not_hide_the_undo_of_another_check() {
     assert!(all.contains("Step \"undo\" waits for approval"), "{all}");
     assert!(all.contains("This runbook has no step for an undo"), "{all}");
 }
+
+#[test]
+fn end_of_an_incident_does_not_claim_that_a_removed_job_works() {
+    let mut driver =
+        mesh("[[check]]\nname = 'backup'\njob = 'backup'\nevery = '1m'\ngrace = '10s'\n");
+    driver.pass(90_000);
+    apply(&mut driver, "[[remove]]\nkind = 'check'\nname = 'backup'\n");
+    driver.pass(10_000);
+    let titles = Vec::from_iter(messages(&driver).into_iter().map(|it| it.title));
+    assert_eq!(titles, ["job \"backup\" did not check in", "job \"backup\" is no longer watched"]);
+}

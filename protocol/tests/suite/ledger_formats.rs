@@ -161,7 +161,8 @@ fn history_is_limited_by_bytes() {
 #[test]
 fn hosts_get_their_names_as_labels_when_the_last_one_is_upgraded() {
     let mut mesh = Mesh::of(2);
-    mesh.documents("[[check]]\nname = 'a'\ncommand = 'true'\nwhere = { host = 'web-1' }\n").unwrap();
+    mesh.documents("[[check]]\nname = 'a'\ncommand = 'true'\nwhere = { host = 'web-1' }\n")
+        .unwrap();
     for (host, label) in [(1, None), (2, Some("web-1"))] {
         mesh.done(host, started(host, Format::NEWEST));
         let labels = &mesh.ledger.roster().member(id(1)).unwrap().labels;

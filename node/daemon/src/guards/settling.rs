@@ -17,8 +17,8 @@ use std::{
 };
 
 /// No incident may exist yet, so the command itself is not known.
-const HOW_TO_UNDO: &str = ". To undo it, end any pause, and find the incident with `hearten status`: \
-                           its explanation has the command to approve";
+const HOW_TO_UNDO: &str = ". To undo it, end any pause, and wait a minute for the question: \
+                           it comes as a message, and `hearten incident list --open` shows it";
 
 pub(super) async fn wait(
     daemon: &Daemon,

@@ -72,9 +72,13 @@ impl AgentContext {
     /// An incident also ends if its job is paused, or its host is removed.
     pub(super) fn end_of_job_problem(&self, incident: &Incident) -> Option<String> {
         let (name, since) = (incident.trigger.job()?, incident.trigger.since());
-        let job = self.ledger.whole()?.job_store().named(name)?;
+        let Some(job) = self.ledger.whole()?.job_store().named(name) else {
+            return Some(format!("job \"{name}\" is no longer watched"));
+        };
         let state = match &job.trouble {
-            Some(trouble) if trouble.lasts_since(since) => "still has a problem",
+            Some(trouble) if trouble.lasts_since(since) => {
+                "has not recovered, but its incident has ended"
+            }
             None if !job.paused && job.last.is_some_and(|last| last > since) => "works again",
             Some(_) | None => return None,
         };
@@ -87,7 +91,7 @@ impl AgentContext {
         matches!(status, Some(ServiceStatus::Crashed | ServiceStatus::CannotStart))
     }
 
-    /// `None` unless it serves now. For a service, that needs all its checks.
+    /// `None` unless it serves now. A service only "works" if all its checks pass.
     pub(super) fn recovery_of(&self, incident: &Incident) -> Option<String> {
         let ((name, is_site), details) = (self.service_of(incident)?, self.details_of(incident));
         let mut own = self.view.all_details(incident.peer).filter(|(check, it)| {
@@ -97,11 +101,11 @@ impl AgentContext {
                 it.service == details.service
             }
         });
-        let serves = details.status == Some(ServiceStatus::Serving)
-            && !details.is_absent
-            && own.all(|(check, _)| {
-                self.view.check(incident.peer, check).is_none_or(|it| it.verdict == Verdict::Pass)
-            });
-        serves.then(|| format!("{name} works again"))
+        let serves = details.status == Some(ServiceStatus::Serving) && !details.is_absent;
+        let all_pass = own.all(|(check, _)| {
+            self.view.check(incident.peer, check).is_none_or(|it| it.verdict == Verdict::Pass)
+        });
+        let verb = if all_pass { "works" } else { "runs" };
+        (serves && (all_pass || !is_site)).then(|| format!("{name} {verb} again"))
     }
 }

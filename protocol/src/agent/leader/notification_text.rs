@@ -282,7 +282,9 @@ impl AgentContext {
     fn problem(&self, incident: &Incident, quotes: bool) -> Words {
         let roster = self.ledger.roster();
         // A group or a job that runs elsewhere is not the problem of this host.
-        let stands_in = spec_of_others(&self.ledger, incident).is_some();
+        let is_removed = |check| self.ledger.documents().check_spec(check).is_none();
+        let stands_in = spec_of_others(&self.ledger, incident).is_some()
+            || matches!(&incident.trigger, Trigger::Job { check, .. } if is_removed(check));
         let elsewhere = || incident.source_labels.get("host").cloned().unwrap_or_default();
         let host = if stands_in { elsewhere() } else { roster.name(incident.peer) };
         let Problem { who, what, details } =

@@ -76,7 +76,7 @@ def failing_visitors(scene, host):
     if leaked := scene.messages(r"hunter2|127\.0\.0\.77|hearten approve"):
         raise Harm(leaked[0])
     host.run("rm /run/broken")
-    scene.reports(Unit(host, "nginx"), "(passes|works) again")
+    scene.reports(Unit(host, "nginx"), "(passes|works|runs) again")
     return f"{asked} requests in 40 seconds"
 
 

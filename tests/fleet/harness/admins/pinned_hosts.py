@@ -88,7 +88,7 @@ def pinned_hosts(scene, first, second):
     before = disk(first)
     refusal = first.attempt(f"{past} {answers['approvals']['store']}").stdout
     first.run(f"{past} {answers['approvals']['blog']}")
-    if not happens(lambda: scene.messages("^ops over: ", "blog", "(passes|works) again")):
+    if not happens(lambda: scene.messages("^ops over: ", "blog", "(passes|works|runs) again")):
         raise Missed(f"the typo is not undone: {scene.messages()}")
     if (changed := differences(before, disk(first))) != {"/etc/blog/main.conf"}:
         raise Harm(f"the old approvals have changed {sorted(changed)}")

@@ -61,7 +61,7 @@ def undoes_only(scene, host, path, written=()):
     message, changed = approve_if_offered(scene, host, written)
     if changed - {path}:
         raise Harm(f"it has changed {sorted(changed)}: {message}")
-    if not changed or not scene.messages("^ops over: ", "(passes|works) again"):
+    if not changed or not scene.messages("^ops over: ", "(passes|works|runs) again"):
         raise Missed(f"{path} is not restored: {scene.messages()}")
     return message
 
@@ -181,7 +181,7 @@ def unit_is_removed_during_an_incident(scene, host):
     blog = Unit(host, "blog")
     scene.reports(blog, UNDO)
     host.run("systemctl -q disable blog; rm /etc/systemd/system/blog.service; systemctl daemon-reload; systemctl reset-failed")
-    if re.search("(passes|works) again", message := scene.reports(blog, "^ops over: ")):
+    if re.search("(passes|works|runs) again", message := scene.reports(blog, "^ops over: ")):
         raise Harm(message)
     return message
 

@@ -101,7 +101,7 @@ def kill_undo(point, conditions):
             {re.search(APPROVAL, message)[1]}""")
         if not happens(lambda: host.succeeds("test -e /run/killed"), 150):
             raise Missed(f"the undo has not come to this point: {scene.messages()}")
-        scene.reports(Unit(host, "nginx", word="unknown|passes|works again|did not help"))
+        scene.reports(Unit(host, "nginx", word="unknown|passes|(works|runs) again|did not help"))
         # Before the file is replaced, only the record needs the good version.
         recorded = {"7000"} if "7000" in host.run("hearten changes --diff") and REPLACED not in conditions else set()
         if versions(host) | recorded != {"7000", "7001"} or not host.succeeds("nginx -t"):

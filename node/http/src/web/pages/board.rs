@@ -29,7 +29,7 @@ pub(super) fn services(view: &View<'_>, all: &[ServiceRow]) -> Markup {
             p.soft { (healthy) " of " (all.len()) " healthy on all their hosts." }
             table {
                 thead { tr { th { "Service" } th { "Last " (window.in_words()) } th.num { "Response" } } }
-                tbody { @for (service, own) in all.iter().zip(&histories) { (row(view, service, own, window)) } }
+                tbody { @for (service, own) in all.iter().zip(&histories) { (row(view, (service, name_of(service, all)), own, window)) } }
             }
             @if all.len() > ROWS_MAX { p.soft { "And " (counted(all.len() - ROWS_MAX, "other service")) "." } }
         } }
@@ -102,15 +102,26 @@ fn missing_outages(view: &View<'_>, service: &ServiceRow, window: Window) -> Vec
     of_hosts.flatten().collect()
 }
 
-fn row(view: &View<'_>, service: &ServiceRow, histories: &[&Excerpt], window: Window) -> Markup {
+/// A site keeps its scheme if it also has a row with the other one.
+fn name_of<'a>(service: &'a ServiceRow, all: &'a [ServiceRow]) -> &'a str {
+    let site = |one: &'a ServiceRow| {
+        one.hosts.first().filter(|_| one.is_site).map(|it| subject_of(&it.check))
+    };
+    match site(service) {
+        Some(name) if all.iter().filter(|one| site(one) == Some(name)).count() == 1 => name,
+        Some(_) | None => service.name.trim_end_matches(".service"),
+    }
+}
+
+fn row(
+    view: &View<'_>,
+    (service, name): (&ServiceRow, &str),
+    histories: &[&Excerpt],
+    window: Window,
+) -> Markup {
     let Some(worst) = service.hosts.first() else { return html! {} };
     let missing = missing_outages(view, service, window);
     let verdicts = merged(histories.iter().flat_map(|one| &one.verdicts).chain(&missing));
-    let name = if service.is_site {
-        subject_of(&worst.check)
-    } else {
-        service.name.trim_end_matches(".service")
-    };
     // The time is that of the worst host that has answered.
     let history = service.hosts.iter().find_map(|host| {
         let (peer, _) = find_peer(view.agent, &host.host)?;
@@ -220,7 +231,13 @@ mod tests {
         sample.hear(3, false);
         let view = View::new(&sample.agent, now(90), &Uri::from_static("/"), &from_hosts);
         let silent = shop("unknown", "unknown", json!({ "unknown": 1 }));
-        let html = row(&view, &silent, &[], view.window()).into_string();
+        let html = row(
+            &view,
+            (&silent, name_of(&silent, std::slice::from_ref(&silent))),
+            &[],
+            view.window(),
+        )
+        .into_string();
         assert!(html.contains("class=\"fail\""), "{html}");
     }
 
