@@ -268,7 +268,7 @@ fn own_runbook_does_not_hide_the_undo_of_another_check() {
 #[test]
 fn end_of_an_incident_does_not_claim_that_a_removed_job_works() {
     let mut driver =
-        mesh("[[check]]\nname = 'backup'\njob = 'backup'\nevery = '1m'\ngrace = '10s'\n");
+        mesh("[[check]]\nname = 'backup'\njob = 'backup'\ncron = '* * * * *'\ngrace = '10s'\n");
     driver.pass(90_000);
     apply(&mut driver, "[[remove]]\nkind = 'check'\nname = 'backup'\n");
     driver.pass(10_000);
