@@ -139,7 +139,7 @@ fn start_canary(mesh: &mut Mesh, text: &str) {
 #[test]
 fn hosts_keep_their_names_as_labels_while_the_stable_documents_need_them() {
     let check = "[[check]]\nname = 'a'\ncommand = 'true'\n";
-    let named = "[[check.override]]\nwhere = { host = 'web-1' }\nevery = '1m'\n";
+    let named = "[[check.override]]\nwhere = { host = 'web-1' }\nset = { every = '1m' }\n";
     let mut mesh = Mesh::newest(3, &format!("{check}{named}"));
     start_canary(&mut mesh, check);
     assert_eq!(reloaded(&mesh.ledger).roster().member(id(1)).unwrap().labels["host"], "web-1");
