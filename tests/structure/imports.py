@@ -11,6 +11,8 @@ from typing import Any
 Table = dict[str, Any]
 
 TABLE = "tests/structure/imports.toml"
+# It names each library, but has no code.
+SHARED_FEATURES = "tests/shared-features"
 TEST_MODULE = re.compile(r"(?ms)^( *)#\[cfg\(test\)\]\s*(#\[[^\]]*\]\s*)*(pub\S* )?mod \w+ \{(\}|.*?^\1\})")
 RE_EXPORT = re.compile(r"\bpub use [\w:]*\breleased::[^;]*;")
 
@@ -56,7 +58,7 @@ def objection(table: Table, crate: str, imported: Import) -> str | None:
     name = imported.name
     if imported.is_ours and top(name) in table["never"].get(top(crate), []):
         return f"nothing in {top(crate)}/ imports {top(name)}/, so move the shared code out of {top(name)}/"
-    if not imported.is_ours and table["owners"].get(name, crate) != crate:
+    if not imported.is_ours and crate not in (table["owners"].get(name, crate), SHARED_FEATURES):
         return f"only {table['owners'][name]} uses it, so call that crate"
     if imported.is_for_tests:
         return None

@@ -40,7 +40,8 @@ pub mod small_mesh;
 mod statistics;
 mod status;
 pub mod streams;
-#[cfg(any(test, feature = "fixtures"))]
+// The API check reads the documentation, and no release has this module.
+#[cfg(all(not(doc), any(test, feature = "fixtures")))]
 #[allow(clippy::unwrap_used, reason = "only tests use this module")]
 pub mod test_fixtures;
 pub mod time_zones;
