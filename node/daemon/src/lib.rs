@@ -11,6 +11,9 @@
 //! - `monitoring` measures the agent itself, and `logging` writes its log.
 //! - `audit`, `recovery`, `upgrade` and `diagnosis` are the agent's side of their commands.
 //! - `test_hooks` lets a simulated host take the place of the real one.
+//!
+//! The large dispatchers return a `BoxFuture`. Otherwise, rustc proves that all their futures are
+//! `Send` again for each method of an `async_trait` that calls them, which takes over a minute.
 
 pub mod audit;
 mod changes;

@@ -1,6 +1,7 @@
 //! Sends one request to another host.
 
 use crate::context::Daemon;
+use futures::future::BoxFuture;
 use node_api::{
     Failure,
     internal::{self, AnyRequest, AnyResponse},
@@ -23,25 +24,28 @@ pub(crate) async fn ask(
 }
 
 /// Like [`ask`], for a request of any format.
-pub(crate) async fn ask_any(
-    daemon: &Daemon,
+pub(crate) fn ask_any<'a>(
+    daemon: &'a Daemon,
     peer: PeerId,
-    request: &AnyRequest,
+    request: &'a AnyRequest,
     within: Duration,
-) -> Result<AnyResponse, Failure> {
-    let format = daemon.agent().ledger().format();
-    internal::check_format(request, format).map_err(|why| Failure::unavailable(why.to_string()))?;
-    let answer =
-        daemon.net().request(peer, StreamKind::Forward, &codec::encode(request), within).await;
-    let answer = answer.map_err(|error| {
-        let name = daemon.agent().ledger().roster().name(peer);
-        Failure::unavailable(if let NetError::Failed { message, .. } = error {
-            format!("{name} refuses, or has an older version: {message}")
-        } else {
-            format!("{name} does not answer")
-        })
-    })?;
-    codec::decode(&answer).map_err(|_malformed| unexpected())
+) -> BoxFuture<'a, Result<AnyResponse, Failure>> {
+    Box::pin(async move {
+        let format = daemon.agent().ledger().format();
+        internal::check_format(request, format)
+            .map_err(|why| Failure::unavailable(why.to_string()))?;
+        let answer =
+            daemon.net().request(peer, StreamKind::Forward, &codec::encode(request), within).await;
+        let answer = answer.map_err(|error| {
+            let name = daemon.agent().ledger().roster().name(peer);
+            Failure::unavailable(if let NetError::Failed { message, .. } = error {
+                format!("{name} refuses, or has an older version: {message}")
+            } else {
+                format!("{name} does not answer")
+            })
+        })?;
+        codec::decode(&answer).map_err(|_malformed| unexpected())
+    })
 }
 
 pub(crate) fn unexpected() -> Failure {

@@ -14,6 +14,7 @@ use crate::{
     recovery::{epoch_watch, old_copy},
     upgrade,
 };
+use futures::future::BoxFuture;
 use node_api::{
     internal::{AnyRequest, AnyResponse, NewRequest, NewResponse},
     peer_messages::{PeerRequest, PeerResponse},
@@ -29,47 +30,51 @@ use protocol::{
 };
 
 /// Answers one request of a `Forward` stream. The leader also uses it for its own requests.
-pub(crate) async fn answer_ask(
+pub(crate) fn answer_ask(
     daemon: &Daemon,
     from: PeerId,
     ask: AnyRequest,
-) -> Result<AnyResponse, String> {
-    Ok(match ask {
-        Envelope::Released(ask) => answer_released(daemon, from, ask).await?.into(),
-        Envelope::New(NewRequest::Propose(entry)) => propose(daemon, from, entry).await?.into(),
-        Envelope::New(NewRequest::ProposeFor(member, entry)) => {
-            propose_for(daemon, member, entry).await?.into()
-        }
-        Envelope::New(NewRequest::Connect(request)) => {
-            Envelope::New(NewResponse::Connect(neighbors::connect(daemon, from, &request).await?))
-        }
-        Envelope::New(NewRequest::Deliver(request)) => Envelope::New(NewResponse::Deliver(
-            Box::pin(couriers::deliver(daemon, *request)).await?,
-        )),
-        Envelope::New(NewRequest::Diagnose(request)) => {
-            let diagnosis = match request.client {
-                Some(client) => Box::pin(crate::changes::backends::answer(daemon, client)).await?,
-                None => Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?,
-            };
-            Envelope::New(NewResponse::Diagnose(diagnosis))
-        }
-        Envelope::New(NewRequest::Inviting(_)) => {
-            crate::control::phone_address::open_if_listed(daemon)?;
-            PeerResponse::Heard.into()
-        }
-        Envelope::New(NewRequest::Compare(request)) => Envelope::New(NewResponse::Compare(
-            Box::pin(crate::changes::healthy_peer::answer(daemon, request)).await?,
-        )),
-        Envelope::New(NewRequest::TakeTurn(request)) => {
-            let (now, leader) = (daemon.now(), daemon.raft_status().leader);
-            let turn = daemon.agent().take_turn(now, from, request);
-            turn.map_or(PeerResponse::NotLeader(leader).into(), |it| {
-                Envelope::New(NewResponse::Turn(it))
-            })
-        }
-        Envelope::New(NewRequest::Survey(_)) => {
-            Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
-        }
+) -> BoxFuture<'_, Result<AnyResponse, String>> {
+    Box::pin(async move {
+        Ok(match ask {
+            Envelope::Released(ask) => answer_released(daemon, from, ask).await?.into(),
+            Envelope::New(NewRequest::Propose(entry)) => propose(daemon, from, entry).await?.into(),
+            Envelope::New(NewRequest::ProposeFor(member, entry)) => {
+                propose_for(daemon, member, entry).await?.into()
+            }
+            Envelope::New(NewRequest::Connect(request)) => Envelope::New(NewResponse::Connect(
+                neighbors::connect(daemon, from, &request).await?,
+            )),
+            Envelope::New(NewRequest::Deliver(request)) => Envelope::New(NewResponse::Deliver(
+                Box::pin(couriers::deliver(daemon, *request)).await?,
+            )),
+            Envelope::New(NewRequest::Diagnose(request)) => {
+                let diagnosis = match request.client {
+                    Some(client) => {
+                        Box::pin(crate::changes::backends::answer(daemon, client)).await?
+                    }
+                    None => Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?,
+                };
+                Envelope::New(NewResponse::Diagnose(diagnosis))
+            }
+            Envelope::New(NewRequest::Inviting(_)) => {
+                crate::control::phone_address::open_if_listed(daemon)?;
+                PeerResponse::Heard.into()
+            }
+            Envelope::New(NewRequest::Compare(request)) => Envelope::New(NewResponse::Compare(
+                Box::pin(crate::changes::healthy_peer::answer(daemon, request)).await?,
+            )),
+            Envelope::New(NewRequest::TakeTurn(request)) => {
+                let (now, leader) = (daemon.now(), daemon.raft_status().leader);
+                let turn = daemon.agent().take_turn(now, from, request);
+                turn.map_or(PeerResponse::NotLeader(leader).into(), |it| {
+                    Envelope::New(NewResponse::Turn(it))
+                })
+            }
+            Envelope::New(NewRequest::Survey(_)) => {
+                Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
+            }
+        })
     })
 }
 

@@ -13,6 +13,7 @@ use crate::{
     recovery::new_epoch,
 };
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use node_api::{
     self as control, Exit, Failure, Query, Request, Service,
     forward_error::COMMAND_WITHIN,
@@ -84,92 +85,100 @@ impl Service for Operators {
 }
 
 /// The caller has checked who may make this request.
-pub(crate) async fn carry_out(daemon: &Arc<Daemon>, request: Request) -> Result<Value, Failure> {
-    daemon.checks.discovery.old_command.check(&daemon.agent, &request)?;
-    if needs_whole_ledger(&request) {
-        daemon.need_whole_ledger().await?;
-    }
-    if matches!(
-        request,
-        Request::Query(_)
-            | Request::Audit { .. }
-            | Request::CheckHistory { .. }
-            | Request::Discover { .. }
-    ) {
-        daemon.cluster.health.refresh().await;
-    }
-    match request {
-        Request::Query(Query::Explain { id }) => explain(daemon, id).await,
-        Request::Query(query) => answer(daemon, query).await,
-        Request::Apply { bundle } => apply(daemon, bundle).await,
-        Request::Order { order } => give_order(daemon, order).await,
-        Request::ChangeTrust { trust } => {
-            change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
+pub(crate) fn carry_out(
+    daemon: &Arc<Daemon>,
+    request: Request,
+) -> BoxFuture<'_, Result<Value, Failure>> {
+    Box::pin(async move {
+        daemon.checks.discovery.old_command.check(&daemon.agent, &request)?;
+        if needs_whole_ledger(&request) {
+            daemon.need_whole_ledger().await?;
         }
-        Request::ChangeOperators { trust, endorsed } => {
-            change_trust(daemon, trust.clone(), Record::OperatorsChanged { trust, endorsed }).await
+        if matches!(
+            request,
+            Request::Query(_)
+                | Request::Audit { .. }
+                | Request::CheckHistory { .. }
+                | Request::Discover { .. }
+        ) {
+            daemon.cluster.health.refresh().await;
         }
-        Request::Propose { proposal } => {
-            let (position, outcome) = commit(daemon, Record::Proposed { proposal }).await?;
-            wait_applied(daemon, position).await;
-            effect(&outcome)
+        match request {
+            Request::Query(Query::Explain { id }) => explain(daemon, id).await,
+            Request::Query(query) => answer(daemon, query).await,
+            Request::Apply { bundle } => apply(daemon, bundle).await,
+            Request::Order { order } => give_order(daemon, order).await,
+            Request::ChangeTrust { trust } => {
+                change_trust(daemon, trust.clone(), Record::TrustChanged { trust }).await
+            }
+            Request::ChangeOperators { trust, endorsed } => {
+                change_trust(daemon, trust.clone(), Record::OperatorsChanged { trust, endorsed })
+                    .await
+            }
+            Request::Propose { proposal } => {
+                let (position, outcome) = commit(daemon, Record::Proposed { proposal }).await?;
+                wait_applied(daemon, position).await;
+                effect(&outcome)
+            }
+            Request::Invite { code } => {
+                Ok(json!(daemon.invitations.renew(&code, daemon.now().mono).map(|it| it.key)))
+            }
+            Request::Audit { filter } => audit::listing::list(&daemon.audit_log(), filter).await,
+            Request::Diagnose => queries::json(&crate::diagnosis::diagnose(daemon).await),
+            Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
+            Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
+            Request::Ledger => {
+                let ledger = daemon.agent().ledger().encode_for_any_release();
+                Ok(json!(data_encoding::BASE64.encode(&ledger)))
+            }
+            Request::RecoverySurvey => {
+                queries::json(&new_epoch::survey(&daemon.epoch_watcher()).await?.0)
+            }
+            Request::Recover { trust } => {
+                new_epoch::start(&daemon.epoch_watcher(), trust).await?;
+                effect(&Ok(Effect::Done))
+            }
+            Request::Upgrade { host, request } => {
+                queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
+            }
+            Request::Leave => leave(daemon).await,
+            Request::Evidence { request, part: Some(hash) } => {
+                Ok(evidence_reading::read_part(daemon, &request, hash).await?.into())
+            }
+            Request::Evidence { request, part: None } => {
+                queries::json(&evidence_reading::read(daemon, &request).await?)
+            }
+            Request::RunCheck { name } => manual_checks::run_here(daemon, &name).await,
+            Request::TestNotifier { name } => test_notifier(daemon, &name).await,
+            Request::PauseJob { name, pauses } => pause(daemon, &name, pauses).await,
+            Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
+            Request::Streams => streams(daemon).await,
+            Request::Discover { programs } => {
+                // This comes first, because it waits for hosts that are starting.
+                let hosts = daemon.discovery().ask_all(programs.clone(), true).await;
+                let unwatched = crate::checks::surveys::unwatched(daemon).await;
+                daemon.checks.discovery.old_command.record_discovery(&programs);
+                let mut answer = views::envelope::list(hosts);
+                answer["unwatched"] = serde_json::json!(unwatched);
+                Ok(answer)
+            }
+            Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,
+            Request::RunCheckOn { request } => manual_checks::run_anywhere(daemon, request).await,
+            Request::StepOutput { incident } => {
+                queries::json(&crate::steps::step_output::of_incident(daemon, incident).await?)
+            }
+            Request::CheckHistory { name, period, host, labels } => {
+                crate::history::queries::of_check(daemon, name, period, host, labels).await
+            }
+            Request::KeepDrill { report } => {
+                crate::control::latest_drill::share(daemon, report).await
+            }
+            Request::InviteEverywhere { code } => {
+                super::phone_address::tell_voters(daemon);
+                Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
+            }
         }
-        Request::Invite { code } => {
-            Ok(json!(daemon.invitations.renew(&code, daemon.now().mono).map(|it| it.key)))
-        }
-        Request::Audit { filter } => audit::listing::list(&daemon.audit_log(), filter).await,
-        Request::Diagnose => queries::json(&crate::diagnosis::diagnose(daemon).await),
-        Request::VerifyAudit => audit::verification::verify(&daemon.audit_log()).await,
-        Request::RepairAudit => audit::repair::repair(&daemon.audit_log()).await,
-        Request::Ledger => {
-            let ledger = daemon.agent().ledger().encode_for_any_release();
-            Ok(json!(data_encoding::BASE64.encode(&ledger)))
-        }
-        Request::RecoverySurvey => {
-            queries::json(&new_epoch::survey(&daemon.epoch_watcher()).await?.0)
-        }
-        Request::Recover { trust } => {
-            new_epoch::start(&daemon.epoch_watcher(), trust).await?;
-            effect(&Ok(Effect::Done))
-        }
-        Request::Upgrade { host, request } => {
-            queries::json(&crate::upgrade::service::relay(daemon, host, request).await?)
-        }
-        Request::Leave => leave(daemon).await,
-        Request::Evidence { request, part: Some(hash) } => {
-            Ok(evidence_reading::read_part(daemon, &request, hash).await?.into())
-        }
-        Request::Evidence { request, part: None } => {
-            queries::json(&evidence_reading::read(daemon, &request).await?)
-        }
-        Request::RunCheck { name } => manual_checks::run_here(daemon, &name).await,
-        Request::TestNotifier { name } => test_notifier(daemon, &name).await,
-        Request::PauseJob { name, pauses } => pause(daemon, &name, pauses).await,
-        Request::ReportAlert { alert } => local_alerts::report(daemon, alert).await,
-        Request::Streams => streams(daemon).await,
-        Request::Discover { programs } => {
-            // This comes first, because it waits for hosts that are starting.
-            let hosts = daemon.discovery().ask_all(programs.clone(), true).await;
-            let unwatched = crate::checks::surveys::unwatched(daemon).await;
-            daemon.checks.discovery.old_command.record_discovery(&programs);
-            let mut answer = views::envelope::list(hosts);
-            answer["unwatched"] = serde_json::json!(unwatched);
-            Ok(answer)
-        }
-        Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,
-        Request::RunCheckOn { request } => manual_checks::run_anywhere(daemon, request).await,
-        Request::StepOutput { incident } => {
-            queries::json(&crate::steps::step_output::of_incident(daemon, incident).await?)
-        }
-        Request::CheckHistory { name, period, host, labels } => {
-            crate::history::queries::of_check(daemon, name, period, host, labels).await
-        }
-        Request::KeepDrill { report } => crate::control::latest_drill::share(daemon, report).await,
-        Request::InviteEverywhere { code } => {
-            super::phone_address::tell_voters(daemon);
-            Ok(json!(daemon.invitations.renew(&code, daemon.now().mono)))
-        }
-    }
+    })
 }
 
 /// The other requests work with a slice, or ask a voter.
