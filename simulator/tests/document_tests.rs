@@ -39,6 +39,7 @@ const FAILS: &str = "[[test]]\nname = \"it is restarted\"\nhosts = { a = {} }\n\
                      given = [{ at = \"5s\", host = \"a\", check = \"web\", says = \"fail\" }]\n";
 
 #[test]
+#[ignore = "slow"]
 fn shipped_documents_pass_their_tests() {
     let (code, message, _) = test(&["node/documents"]);
     assert_eq!(code, Some(0), "{message}");

@@ -22,22 +22,15 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Starts a cluster with this many brokers. Returns `None` if the bindings are not installed.
-    ///
-    /// # Panics
-    /// In CI, if the bindings are missing.
-    pub fn start(count: usize) -> Result<Option<Self>> {
+    /// Starts a cluster with this many brokers.
+    pub fn start(count: usize) -> Result<Self> {
         const PACKAGE: &str = "python3-confluent-kafka";
-        if program("python3", "python3").is_none() {
-            return Ok(None);
-        }
+        program("python3", "python3")?;
         let there = Command::new(PYTHON).args(["-c", "import confluent_kafka"]).output()?;
-        if !there.status.success() {
-            let message = format!("confluent_kafka is missing: install Debian's package {PACKAGE}");
-            assert!(std::env::var_os("CI").is_none(), "{message}");
-            eprintln!("skipped: {message}");
-            return Ok(None);
-        }
+        ensure!(
+            there.status.success(),
+            "confluent_kafka is missing: install Debian's package {PACKAGE}"
+        );
         let mut child = Command::new(PYTHON)
             .args(["-c", include_str!("broker.py"), &count.to_string()])
             .stdin(Stdio::piped())
@@ -50,7 +43,7 @@ impl Broker {
         answers.read_line(&mut line)?;
         let brokers: Vec<String> = line.trim().split(',').map(str::to_owned).collect();
         ensure!(brokers.len() == count, "the cluster has ended: {line:?}");
-        Ok(Some(Self { brokers, child, input, answers }))
+        Ok(Self { brokers, child, input, answers })
     }
 
     /// Sends a message without line breaks and waits until the cluster confirms it.

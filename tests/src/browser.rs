@@ -22,13 +22,9 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Returns `None` if Chromium is not installed.
-    pub fn start(folder: &Path) -> Result<Option<Self>> {
-        let (Some(driver), Some(_)) =
-            (program("chromedriver", "chromium-driver"), program("curl", "curl"))
-        else {
-            return Ok(None);
-        };
+    pub fn start(folder: &Path) -> Result<Self> {
+        let driver = program("chromedriver", "chromium-driver")?;
+        program("curl", "curl")?;
         let axe =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("browser/node_modules/axe-core/axe.min.js");
         let axe = fs::read_to_string(axe).context("run `npm ci --prefix tests/browser` first")?;
@@ -53,7 +49,7 @@ impl Browser {
             Self { session: format!("http://127.0.0.1:{port}/session"), axe, _driver: driver };
         let opened = browser.call("", &json!({ "capabilities": { "alwaysMatch": wanted } }))?;
         browser.session += &format!("/{}", opened["sessionId"].as_str().context("a session")?);
-        Ok(Some(browser))
+        Ok(browser)
     }
 
     fn call(&self, path: &str, body: &Value) -> Result<Value> {

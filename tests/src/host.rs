@@ -5,7 +5,8 @@ use crate::{
     parts::{free_port, isolated},
     until,
 };
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use node_api::{Query, client};
 use serde_json::Value;
 use std::{
     fs::{File, OpenOptions},
@@ -143,6 +144,12 @@ impl Host {
         Ok(message)
     }
 
+    /// Asks the agent as a command would. A wait uses this, because it starts no process.
+    pub fn ask(&self, query: Query) -> Result<Value> {
+        client::call(&self.data, &query.into())
+            .map_err(|failure| anyhow!("{}: {}", self.name, failure.message))
+    }
+
     /// Writes raw bytes to the agent's control socket. Returns the answer, or the exit code and the
     /// message if the request is refused.
     pub fn control(&self, request: &[u8]) -> Result<std::result::Result<Value, (i64, String)>> {
@@ -227,6 +234,13 @@ impl Host {
         self.daemon.as_mut().is_some_and(|daemon| matches!(daemon.try_wait(), Ok(None)))
     }
 
+    /// Whether `STOP` has halted the agent, so that a request would wait in vain.
+    pub fn is_paused(&self) -> bool {
+        let status =
+            self.pid().and_then(|pid| Ok(std::fs::read_to_string(format!("/proc/{pid}/status"))?));
+        status.is_ok_and(|status| status.contains("\nState:\tT"))
+    }
+
     pub fn pid(&self) -> Result<u32> {
         Ok(self.daemon.as_ref().context("the agent does not run")?.id())
     }
@@ -278,6 +292,9 @@ impl Host {
 
     /// Returns the output of `hearten status --json`, if the agent answers.
     pub fn status(&self) -> Option<Value> {
+        if !self.is_laptop {
+            return self.ask(Query::Status).ok();
+        }
         // Without a leader, the exit code is 6, but the output is still valid.
         let output = self.hearten(&["status", "--json"]).ok()?;
         serde_json::from_slice(&output.stdout).ok()

@@ -1,8 +1,8 @@
 //! Test support: a mesh of real agents on loopback, for tests and benchmarks.
 //!
 //! The agents are real processes with real QUIC, TLS and disks. Tests wait for conditions with
-//! [`until`] and never rely on fixed sleeps. All files of a mesh are in one temporary directory. If
-//! a test fails, the directory is kept and its name is printed.
+//! [`until`] and never rely on fixed sleeps. All files of a mesh are in one temporary directory.
+//! Its [`logs`] outlive the test.
 
 pub mod authority;
 pub mod broker;
@@ -14,6 +14,7 @@ pub mod impostor;
 pub mod intakes;
 pub mod lab;
 pub mod local_user;
+pub mod logs;
 pub mod mesh;
 pub mod monitoring;
 pub mod parts;
@@ -95,11 +96,15 @@ pub fn hearten() -> PathBuf {
 /// # Panics
 /// If it is missing.
 pub fn binary(name: &str) -> PathBuf {
-    let own = std::env::current_exe().expect("a test knows its own path");
-    // target/PROFILE/deps/suite-0123
-    let path = own.ancestors().nth(2).expect("a test is built below target").join(name);
+    let path = build_folder().join(name);
     assert!(path.exists(), "{} is missing: run the tests with cargo", path.display());
     path
+}
+
+fn build_folder() -> PathBuf {
+    let own = std::env::current_exe().expect("a test knows its own path");
+    // target/PROFILE/deps/suite-0123
+    own.ancestors().nth(2).expect("a test is built below target").to_owned()
 }
 
 #[deprecated = "use `http_mock`"]

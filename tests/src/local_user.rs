@@ -1,22 +1,15 @@
 //! Runs a part of a test as another local user. This needs root.
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use rustix::thread::{Gid, Uid, set_thread_gid, set_thread_groups, set_thread_uid};
 
 /// The user and the group without any rights.
 pub const NOBODY: u32 = 65_534;
 
-/// Whether this test can change its user.
-///
-/// # Panics
-/// In CI, if it cannot.
-pub fn can_switch() -> bool {
-    let is_root = rustix::process::geteuid().is_root();
-    assert!(is_root || std::env::var_os("CI").is_none(), "this test needs root");
-    if !is_root {
-        eprintln!("skipped: this test needs root");
-    }
-    is_root
+/// Fails for other users. A test that calls this needs `#[ignore = "needs root"]`.
+pub fn require_root() -> Result<()> {
+    ensure!(rustix::process::geteuid().is_root(), "this test needs root");
+    Ok(())
 }
 
 /// Runs `work` in a new thread. On Linux, each thread has its own credentials.

@@ -1,7 +1,8 @@
 //! A mesh of hosts on loopback.
 
-use crate::{Host, Turn, parts::free_port, until};
+use crate::{Host, Turn, logs, parts::free_port, until};
 use anyhow::{Context, Result};
+use node_api::Query;
 use serde_json::Value;
 use std::{ops::Index, path::PathBuf};
 use tempfile::TempDir;
@@ -209,12 +210,24 @@ impl Mesh {
         Ok(laptop)
     }
 
-    /// Applies documents as the operator, on the founder's host.
+    /// Applies documents as the operator, on the founder's host. Waits until each host that follows
+    /// the log has them, so that the test can go on with any host.
     pub fn apply(&self, documents: &str) -> Result<String> {
-        self.apply_at(0, documents)
+        let printed = self.apply_at(0, documents)?;
+        let revisions = || {
+            let statuses =
+                self.hosts.iter().filter(|host| !host.is_paused()).filter_map(Host::status);
+            let following = statuses.filter(|status| status["quorum"] == true);
+            following.filter_map(|status| status["revision"].as_u64())
+        };
+        let newest = revisions().max().unwrap_or_default();
+        until(&format!("all hosts with a quorum have revision {newest}"), || {
+            revisions().all(|revision| revision >= newest).then_some(())
+        })?;
+        Ok(printed)
     }
 
-    /// Applies documents as the operator, on this host.
+    /// Applies documents as the operator, on this host. Other hosts may not have them yet.
     pub fn apply_at(&self, host: usize, documents: &str) -> Result<String> {
         let file = self.folder().join("documents.toml");
         std::fs::write(&file, documents)?;
@@ -232,7 +245,8 @@ impl Mesh {
 
     /// Returns the incidents that `host` knows, newest first.
     pub fn incidents(&self, host: usize) -> Result<Vec<Value>> {
-        let list = self.hosts[host].json(&["incident", "list"])?;
+        let list =
+            self.hosts[host].ask(Query::Incidents { open: false, peer: None, since: None })?;
         Ok(list["incidents"].as_array().cloned().unwrap_or_default())
     }
 
@@ -263,6 +277,9 @@ impl Index<usize> for Mesh {
 impl Drop for Mesh {
     fn drop(&mut self) {
         self.hosts.clear();
+        if let Err(error) = logs::save(&self.folder()) {
+            eprintln!("the mesh's logs are lost: {error:#}");
+        }
         if (std::thread::panicking() || std::env::var_os("HEARTEN_KEEP").is_some())
             && let Some(folder) = self.folder.take()
         {

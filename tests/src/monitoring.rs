@@ -84,14 +84,11 @@ pub struct Monitored {
 }
 
 impl Monitored {
-    /// Starts a mesh of this size. Returns `None` if the programs are not installed.
-    pub fn with(hosts: usize) -> Result<Option<Self>> {
-        let found = (
-            program("prometheus", "prometheus"),
-            program("prometheus-alertmanager", "prometheus-alertmanager"),
-            program("prometheus-node-exporter", "prometheus-node-exporter"),
-        );
-        let (Some(prometheus), Some(alertmanager), Some(exporter)) = found else { return Ok(None) };
+    /// Starts a mesh of this size.
+    pub fn with(hosts: usize) -> Result<Self> {
+        let prometheus = program("prometheus", "prometheus")?;
+        let alertmanager = program("prometheus-alertmanager", "prometheus-alertmanager")?;
+        let exporter = program("prometheus-node-exporter", "prometheus-node-exporter")?;
         let mesh = Mesh::with_http(hosts)?;
         let exporter = Exporter { program: exporter, port: free_port()?, folder: mesh.folder() };
         exporter.start()?;
@@ -115,7 +112,7 @@ run     = """{}"""
             exporter.command()
         );
         mesh.apply(&documents)?;
-        Ok(Some(Self { mesh, exporter, prometheus, alertmanager }))
+        Ok(Self { mesh, exporter, prometheus, alertmanager })
     }
 
     pub fn http(&self, host: usize) -> u16 {

@@ -11,26 +11,18 @@ use std::{
     time::Duration,
 };
 
-/// Returns the path of a program. If it is missing, the test prints a message and is skipped.
-///
-/// # Panics
-/// If the program is missing and `CI` is set, so that CI never skips a test.
-pub fn program(name: &str, package: &str) -> Option<PathBuf> {
+/// Returns the path of a program. A test that calls this needs `#[ignore = "needs PACKAGE"]`.
+pub fn program(name: &str, package: &str) -> Result<PathBuf> {
     let folders = ["/usr/sbin", "/usr/bin", "/sbin", "/bin", "/usr/lib/nagios/plugins"];
     let found = folders.iter().map(|folder| PathBuf::from(folder).join(name)).find(|p| p.exists());
-    if found.is_none() {
-        let message = format!("{name} is missing: install Debian's package {package}");
-        assert!(std::env::var_os("CI").is_none(), "{message}");
-        eprintln!("skipped: {message}");
-    }
-    found
+    found.with_context(|| format!("{name} is missing: install Debian's package {package}"))
 }
 
 /// A command that doesn't depend on the session in which the tests run. Other variables would make
 /// it use a proxy, a developer's key, or the service manager of a CI runner.
 pub fn isolated(program: impl AsRef<std::ffi::OsStr>) -> std::process::Command {
     const KEPT: [&str; 6] =
-        ["PATH", "TMPDIR", "CI", "PYTHONPATH", "RUST_BACKTRACE", "LLVM_PROFILE_FILE"];
+        ["PATH", "TMPDIR", "HEARTEN_LOGS", "PYTHONPATH", "RUST_BACKTRACE", "LLVM_PROFILE_FILE"];
     let mut command = std::process::Command::new(program);
     let kept = KEPT.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
     command.env_clear().envs(kept).env("HOME", "/nonexistent").env("NO_COLOR", "1");

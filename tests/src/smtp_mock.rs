@@ -36,11 +36,9 @@ pub struct SmtpMock {
 }
 
 impl SmtpMock {
-    /// Starts a mail server. Returns `None` if aiosmtpd is not installed.
-    pub fn open(manner: Manner) -> Result<Option<Self>> {
-        if program("aiosmtpd", "python3-aiosmtpd").is_none() {
-            return Ok(None);
-        }
+    /// Starts a mail server.
+    pub fn open(manner: Manner) -> Result<Self> {
+        program("aiosmtpd", "python3-aiosmtpd")?;
         let folder = tempfile::tempdir()?;
         let authority = Authority::new()?;
         let (chain, key) = authority.certify(&["127.0.0.1", "localhost"], folder.path())?;
@@ -67,7 +65,7 @@ impl SmtpMock {
             }
         });
         let ca = authority.pem();
-        Ok(Some(Self { port, ca, taken, server, _folder: folder }))
+        Ok(Self { port, ca, taken, server, _folder: folder })
     }
 
     /// Returns the accepted mails.

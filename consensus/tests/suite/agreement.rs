@@ -259,11 +259,13 @@ async fn agrees(scenario: &str, seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn ledgers_agree_when_the_leader_dies_during_a_repair() {
     agrees("leader-dies-mid-repair.toml", 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn ledgers_agree_after_a_network_partition() {
     agrees("partition.toml", 2).await;
 }

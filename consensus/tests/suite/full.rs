@@ -1,8 +1,7 @@
 //! Tests a full disk: writes fail with a clear error, no data is lost, and the store works again
 //! when there is free space.
 //!
-//! The test needs a small file system of its own and runs only if `HEARTEN_SMALL_DISK` is set:
-//! `mount -t tmpfs -o size=12m tmpfs /mnt/small; HEARTEN_SMALL_DISK=/mnt/small cargo test full`.
+//! The test starts itself again in a mount namespace, with a small file system of its own.
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
@@ -33,9 +32,22 @@ async fn open(dir: &Path) -> Result<(Consensus, Opening), OpenError> {
     Consensus::open(dir, peer(1), Options::default(), Arc::new(NoWire)).await
 }
 
+fn repeat_on_a_small_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let script =
+        r#"mount -t tmpfs -o size=12m none "$HEARTEN_SMALL_DISK"; exec "$0" --ignored full::"#;
+    let mut command = std::process::Command::new("unshare");
+    command.args(["--mount", "sh", "-ec", script]).arg(env::current_exe().unwrap());
+    let done = command.env("HEARTEN_SMALL_DISK", folder.path()).output().unwrap();
+    assert!(String::from_utf8_lossy(&done.stdout).contains("ok. 1 passed"), "{done:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
 async fn entries_are_rejected_on_a_full_disk_and_none_are_lost() {
-    let Some(small) = env::var_os("HEARTEN_SMALL_DISK").map(PathBuf::from) else { return };
+    let Some(small) = env::var_os("HEARTEN_SMALL_DISK").map(PathBuf::from) else {
+        return repeat_on_a_small_disk();
+    };
     let dir = small.join("raft");
     let ballast = small.join("ballast");
     fs::write(&ballast, vec![1; 3 << 20]).unwrap();

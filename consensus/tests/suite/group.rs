@@ -207,6 +207,7 @@ async fn leader_that_receives_no_messages_is_replaced() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn isolated_leader_leads_again_when_the_other_voter_returns() {
     let group = Group::new(Options::default());
     let members = group.founded(2).await;

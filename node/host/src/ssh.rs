@@ -142,15 +142,8 @@ mod tests {
         };
         let needed = ["/usr/sbin/sshd", "/usr/bin/ssh", "/usr/bin/ssh-keygen", "/usr/bin/unshare"];
         let missing = needed.iter().find(|path| !std::path::Path::new(path).exists());
-        if let Some(missing) = missing {
-            assert!(std::env::var_os("CI").is_none(), "{missing} is missing");
-            eprintln!("skipped: {missing} is missing: install openssh-server");
-            return;
-        }
-        if !rustix::process::geteuid().is_root() {
-            eprintln!("skipped: only root can create a mount namespace");
-            return;
-        }
+        assert_eq!(missing, None, "install openssh-server");
+        assert!(rustix::process::geteuid().is_root(), "only root can create a mount namespace");
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name).display().to_string();
         let reserved = test_support::ClosedPort::reserve().unwrap();

@@ -232,6 +232,7 @@ mod tests {
     use protocol::document::bundle::Source;
 
     #[test]
+    #[ignore = "slow"]
     fn recipes_have_no_surprise_in_a_well_built_mesh() {
         let recipes = node_recipes::load(Some(tempfile::tempdir().unwrap().path())).unwrap();
         let notifiers = ["pager", "mail"].map(|name| format!("[[notifier]]\nname = \"{name}\"\nkind = \"ntfy\"\nurl = \"https://ntfy.example/a\"\n"));

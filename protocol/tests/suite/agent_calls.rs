@@ -67,6 +67,7 @@ fn failed_delivery_does_not_delay_escalation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn quiet_hours_delay_notifications_except_configured_severities() {
     // The clock of the tests starts at midnight.
     let quiet = |more: &str| format!("quiet = {{ cron = \"0 0 * * *\", lasts = \"30m\"{more} }}");

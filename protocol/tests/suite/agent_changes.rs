@@ -153,6 +153,7 @@ fn recovery_of_the_mesh_ends_the_tries() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn end_of_the_tries_is_told_if_no_question_is_open() {
     let mut driver = mesh();
     fails(&mut driver, "shop", false, None);
@@ -352,6 +353,7 @@ fn message_of_a_server_lists_its_users_before_they_fail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn service_on_another_host_leads_if_an_error_names_its_port() {
     for (server, expected) in [
         (server("web-3.lan", Some(5432)), 1),

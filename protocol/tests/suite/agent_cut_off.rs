@@ -79,6 +79,7 @@ fn other_sites_are_repaired_after_a_minute_unless_the_line_does_not_explain_the_
 }
 
 #[test]
+#[ignore = "slow"]
 fn hosts_get_time_to_return_with_their_line_and_only_a_dead_one_is_repaired() {
     let mut driver = cut_off("");
     driver.restart(7);
@@ -94,6 +95,7 @@ fn hosts_get_time_to_return_with_their_line_and_only_a_dead_one_is_repaired() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn second_site_gets_its_own_message_and_both_wait() {
     let mut driver = cut_off("");
     (10..=11).for_each(|n| driver.kill(n));

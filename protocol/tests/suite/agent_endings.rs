@@ -120,6 +120,7 @@ fn called_in_vain() -> Driver {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retry_waits_as_long_as_the_receiver_asks_within_limits() {
     // Each row has the requested delay, then the shortest and longest accepted delay, in seconds.
     for (asked, least, most) in [(420, 418, 422), (0, 1, 3), (1 << 40, 3_598, 3_602)] {

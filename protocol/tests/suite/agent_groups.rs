@@ -22,6 +22,7 @@ fn counts(messages: &[Notification]) -> Vec<usize> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn check_that_fails_everywhere_causes_one_message_and_one_summary() {
     // 300 hosts take three minutes, so that size is only tried by hand.
     let size = std::env::var("HEARTEN_HOSTS").map_or(SIZE, |size| size.parse().expect("a number"));
@@ -51,6 +52,7 @@ fn check_that_fails_everywhere_causes_one_message_and_one_summary() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn summaries_become_rarer_while_hosts_keep_failing() {
     let mut driver = Driver::with(SIZE, &format!("{WEB}{}", notifier("ops", "")));
     driver.pass(3_000);

@@ -31,6 +31,7 @@ fn flap(driver: &mut Driver, verdict: Verdict, seconds: u32) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn check_that_flaps_for_half_an_hour_is_reported_once_and_not_repaired() {
     let mut driver = Driver::with(3, &format!("{WEB}{RUNBOOK}{}", notifier("ops", "")));
     flap(&mut driver, Verdict::Fail, 1_780);

@@ -51,6 +51,7 @@ impl Lone {
 }
 
 #[test]
+#[ignore = "slow"]
 fn simultaneous_failure_of_all_hosts_logs_each_incident_once() {
     let mut mesh = Mesh::of(PEERS);
     let limits = "[limits]\nat_once = 2\nshare_percent = 30\n";

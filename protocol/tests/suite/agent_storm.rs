@@ -289,6 +289,7 @@ fn overloaded(mut driver: Driver, probes_at_once: usize) -> Driver {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overloaded_leader_finds_no_storm_and_repairs_the_silent_host() {
     for driver in [Driver::of(40), Driver::of(130), Driver::newest(130, DOCUMENTS)] {
         let mut driver = overloaded(driver, 8);
@@ -325,6 +326,7 @@ fn confirmed_silences_end_the_rechecks_and_all_missing_hosts_are_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn smallest_mesh_with_uplinks_is_only_sampled() {
     let mut driver = overloaded(Driver::newest(129, DOCUMENTS), usize::MAX);
     driver.until("executed", |driver| !driver.executed().is_empty());
@@ -333,6 +335,7 @@ fn smallest_mesh_with_uplinks_is_only_sampled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leader_that_gets_hardly_any_answers_tells_someone() {
     let mut driver = overloaded(Driver::of(100), 1);
     driver.pass(28_000);

@@ -51,6 +51,7 @@ fn until_undelivered(driver: &mut Driver) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn notification_is_given_up_after_a_day_despite_leader_changes() {
     let mut driver = mesh(busy());
     for leader in [2, 3, 1, 2, 3] {

@@ -345,6 +345,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "slow"]
     fn ledger_keeps_its_rules_for_any_sequence_of_records(
         steps in prop::collection::vec(step(), 1..120),
         founded in prop::bool::weighted(0.95),

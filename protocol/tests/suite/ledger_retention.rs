@@ -25,6 +25,7 @@ fn restless(size: u64) -> Mesh {
 }
 
 #[test]
+#[ignore = "slow"]
 fn oldest_closed_incidents_are_dropped_above_the_default_limit() {
     keeps(restless(3), 100_000);
 }

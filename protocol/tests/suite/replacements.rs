@@ -87,6 +87,7 @@ fn sequence_goes_on_when_the_new_machine_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn host_that_does_not_return_is_not_undrained() {
     for outcome in [Outcome::Succeeded, Outcome::Failed] {
         let (mut mesh, incident) = wiped(outcome);

@@ -25,7 +25,7 @@ pub(crate) enum By {
 
 /// Measures from the kill of the exporter to the start of the step.
 pub(crate) fn measure(by: By, runs: u32, figures: &mut Figures) -> Result<()> {
-    let Some(scene) = Monitored::with(crate::HOSTS)? else { return Ok(()) };
+    let scene = Monitored::with(crate::HOSTS)?;
     let hook = Hook::listen()?;
     let mut to = vec![hook.url()];
     if by == By::Alertmanager {

@@ -60,7 +60,7 @@ use std::{
     str::FromStr,
     time::{Duration, SystemTime},
 };
-use tests::lab::ready;
+use tests::lab::require;
 use verdicts::Trouble;
 
 /// The parts in the order in which they run. `idle` is first because it needs a quiet mesh.
@@ -133,7 +133,7 @@ fn main() -> Result<ExitCode> {
     if !benched {
         return Ok(ExitCode::SUCCESS);
     }
-    ensure!(ready(&[("serf", "serf")]), "it needs root and the packages");
+    require(&[("serf", "serf")])?;
     for kind in &options.troubles {
         let known = TROUBLES.contains(&kind.as_str());
         ensure!(known, "{kind:?} is no trouble: there are {}", TROUBLES.join(", "));

@@ -5,7 +5,7 @@
 //! failures: see [`faults`] for the network and the processes, [`bmc`] for the power, and [`wire`]
 //! for a cable that delays, repeats and reorders packets.
 //!
-//! The lab needs root and Debian's packages `iproute2` and `nftables`. Use [`ready`] to check for
+//! The lab needs root and Debian's packages `iproute2` and `nftables`. Use [`require`] to check for
 //! them. It does not touch the machine's own network. Dropping the lab removes its namespaces. The
 //! next test program removes those of a killed one.
 
@@ -23,7 +23,7 @@ pub use cloud::Cloud;
 pub use sampler::Sampler;
 pub use wire::{Manners, Wire};
 
-use crate::{Hook, Host, Mesh, parts::program, until};
+use crate::{Hook, Host, Mesh, local_user::require_root, parts::program, until};
 use anyhow::{Context, Result};
 use std::{
     fs::Permissions,
@@ -35,20 +35,12 @@ use std::{
 /// The port of all agents. Each host has its own address.
 const PORT: u16 = 4327;
 
-/// Returns whether the lab can run here with these additional programs, given with their Debian
-/// packages. If not, the test prints a message and is skipped.
-///
-/// # Panics
-/// If something is missing and `CI` is set, so that CI never skips a test.
-pub fn ready(programs: &[(&str, &str)]) -> bool {
-    if !rustix::process::geteuid().is_root() {
-        let message = "network namespaces need root";
-        assert!(std::env::var_os("CI").is_none(), "{message}");
-        eprintln!("skipped: {message}");
-        return false;
-    }
+/// Fails unless the lab can run here with these additional programs, given with their Debian
+/// packages.
+pub fn require(programs: &[(&str, &str)]) -> Result<()> {
+    require_root()?;
     let always = [("ip", "iproute2"), ("nft", "nftables")];
-    always.iter().chain(programs).all(|(name, package)| program(name, package).is_some())
+    always.iter().chain(programs).try_for_each(|(name, package)| program(name, package).map(drop))
 }
 
 /// The programs needed for fencing through a BMC, with their Debian packages.

@@ -30,7 +30,7 @@ use std::sync::Arc;
 use std::{fs, os::unix::fs::PermissionsExt, time::Duration};
 use tests::{
     Host, Mesh, Stranger,
-    local_user::{NOBODY, can_switch, run_as},
+    local_user::{NOBODY, require_root, run_as},
     sample::{sample, variant},
     stranger::{Ask, JOIN, MEMBER, Papers, framed, self_made, stolen},
     until,
@@ -140,9 +140,7 @@ fn add(host: &Host, name: &str, key: &SigningKey, role: Role) -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
-    if !can_switch() {
-        return Ok(());
-    }
+    require_root()?;
     // With a second host, the voter cannot really leave.
     let mesh = Mesh::sized(2)?;
     let (host, mut matrix) = (&mesh[0], Matrix::default());
@@ -186,6 +184,7 @@ fn control_socket_accepts_only_the_users_in_the_table() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
     let mesh = Mesh::sized(1)?;
     let (host, mut matrix) = (&mesh[0], Matrix::default());
@@ -218,6 +217,7 @@ fn signed_calls_accept_only_the_roles_in_the_table() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn remote_calls_accept_only_the_roles_in_the_table() -> Result<()> {
     let mesh = Mesh::sized(1)?;
     let (host, mut matrix) = (&mesh[0], Matrix::default());

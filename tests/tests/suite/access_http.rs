@@ -6,7 +6,7 @@ use node::access::{Interface, Who, table};
 use std::{fs, io::Write, net::TcpStream};
 use tests::{
     Mesh,
-    local_user::{NOBODY, can_switch, run_as},
+    local_user::{NOBODY, require_root, run_as},
     post, until,
     web::{connect_from, exchange, get},
 };
@@ -103,9 +103,7 @@ fn no_path_answers_for_a_foreign_host_name() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn unprivileged_user_can_neither_send_nor_read_nor_block_others() -> Result<()> {
-    if !can_switch() {
-        return Ok(());
-    }
+    require_root()?;
     let (mesh, port) =
         host_with("http_users = []", |_| Ok(format!("http_users = [\"{LISTED_USER}\"]")))?;
     run_as(LISTED_USER, NOBODY, || {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use std::{fs, time::Duration};
 use tests::{
     Host, Mesh,
-    lab::{Lab, Manners, Wire, bed, ready},
+    lab::{Lab, Manners, Wire, bed, require},
     parts::free_port,
     until,
 };
@@ -26,9 +26,7 @@ fn knows_address(mesh: &Mesh, host: usize, address: &str) -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn hosts_find_each_other_when_dhcp_changes_all_addresses() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let mut lab = Lab::sized(5)?;
     for host in lab.mesh.hosts.iter_mut().rev() {
         host.stop()?;
@@ -78,9 +76,7 @@ fn hosts_find_the_voters_by_the_names_in_their_seeds() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn distant_voter_helps_to_elect_a_leader_and_to_confirm_a_silence() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let mut lab = Lab::sized(3)?;
     let leader = lab.leader()?;
     let far = (leader + 1) % 3;
@@ -108,9 +104,7 @@ fn nft(lab: &Lab, host: usize, command: &str) -> Result<String> {
 #[test]
 #[ignore = "needs root"]
 fn hosts_find_the_voters_by_their_names_in_dns() -> Result<()> {
-    if !ready(&[("dnsmasq", "dnsmasq-base")]) {
-        return Ok(());
-    }
+    require(&[("dnsmasq", "dnsmasq-base")])?;
     let mut lab = Lab::sized(4)?;
     until("the member has stored the names", || {
         lab[3].data.join("replica").exists().then_some(())
@@ -154,9 +148,7 @@ const NAT: &str = "table ip gateway {
 #[test]
 #[ignore = "needs root"]
 fn host_behind_nat_is_silent_only_when_it_loses_its_voter() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let mut lab = Lab::of(&["zone=a"; 8])?;
     lab.mesh.hosts[7].stop()?;
     nft(&lab, 7, NAT)?;

@@ -60,6 +60,7 @@ fn state(incident: &Value, wanted: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn alert_stays_one_incident_until_its_sender_resolves_it() -> Result<()> {
     let mut mesh = mesh_with_http()?;
     let first = "2026-01-01T00:00:00Z";

@@ -7,7 +7,7 @@ use tests::{
     Host, Lab, Mesh,
     lab::{
         bed::{feed, run},
-        ready,
+        require,
     },
     until,
 };
@@ -87,9 +87,7 @@ timeout = "100ms"
 #[test]
 #[ignore = "needs root and Debian packages"]
 fn icmp_check_counts_replies_with_raw_and_unprivileged_sockets() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let lab = Lab::sized(1)?;
     let (space, hub) = (lab.bed.host(0), lab.bed.hub_address());
     lab.apply(&format!(

@@ -98,12 +98,9 @@ impl Drop for Podman {
     }
 }
 
-fn start(keys: &str) -> Result<Option<(Podman, Mesh)>> {
-    let (Some(_), Some(busybox)) =
-        (program("podman", "podman"), program("busybox", "busybox-static"))
-    else {
-        return Ok(None);
-    };
+fn start(keys: &str) -> Result<(Podman, Mesh)> {
+    program("podman", "podman")?;
+    let busybox = program("busybox", "busybox-static")?;
     let mesh = Mesh::sized(1)?;
     let podman = Podman::start(&mesh.folder().join("podman"), &busybox)?;
     podman.run(
@@ -116,7 +113,7 @@ fn start(keys: &str) -> Result<Option<(Podman, Mesh)>> {
          evidence = [{{ container = true }}]\nstep = [{{ name = 'restart', restart_container = true }}]\n",
         keys.replace("SOCKET", &podman.socket().display().to_string())
     ))?;
-    Ok(Some((podman, mesh)))
+    Ok((podman, mesh))
 }
 
 fn wait_for(mesh: &Mesh, check: &str, summary: &str) -> Result<()> {
@@ -135,10 +132,7 @@ fn resolved(mesh: &Mesh, check: &str) -> Result<Value> {
 #[test]
 #[ignore = "needs root and Debian packages"]
 fn crashed_container_is_restarted_at_once_with_its_log_as_evidence() -> Result<()> {
-    let Some(started) = start("every = '1h'\ncontainer = { name = 'app', socket = 'SOCKET' }")?
-    else {
-        return Ok(());
-    };
+    let started = start("every = '1h'\ncontainer = { name = 'app', socket = 'SOCKET' }")?;
     let (podman, mesh) = &started;
     let (code, said) = mesh[0].fails(&["check", "run", "c"])?;
     ensure!(code == 7, "{said}");
@@ -172,11 +166,8 @@ fn crashed_container_is_restarted_at_once_with_its_log_as_evidence() -> Result<(
 #[test]
 #[ignore = "needs root and Debian packages"]
 fn pattern_covers_new_containers_and_their_health_but_not_those_that_were_stopped() -> Result<()> {
-    let Some(started) =
-        start("every = '1s'\nexcept = 'tmp-*'\ncontainer = { name = '*', socket = 'SOCKET' }")?
-    else {
-        return Ok(());
-    };
+    let started =
+        start("every = '1s'\nexcept = 'tmp-*'\ncontainer = { name = '*', socket = 'SOCKET' }")?;
     let (podman, mesh) = &started;
     wait_for(mesh, "c:web", "web runs and is healthy")?;
     for name in ["tmp-1", "stopped", "later"] {

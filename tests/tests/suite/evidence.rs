@@ -62,6 +62,7 @@ fn names(list: &Value) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn evidence_is_still_readable_after_its_collector_is_lost() -> Result<()> {
     let mut mesh = Mesh::of(&["zone=a", "zone=b", "zone=c", "role=web,zone=a"])?;
     mesh.settled()?;

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::{
     Lab,
-    lab::{FENCING, Manner, Sampler, ready, service},
+    lab::{FENCING, Manner, Sampler, require, service},
     until,
 };
 
@@ -43,9 +43,7 @@ fn boot_id(lab: &Lab, host: usize) -> Result<String> {
 #[test]
 #[ignore = "needs root"]
 fn hung_host_is_power_cycled_by_a_neighbor_and_recovers() -> Result<()> {
-    if !ready(&FENCING) {
-        return Ok(());
-    }
+    require(&FENCING)?;
     let mut lab = Lab::with_bmcs(&[""; 5], |_| Manner::Honest)?;
     let hook = lab.hook()?;
     lab.apply(&CYCLE.replace("HOOK", &hook.url()))?;
@@ -78,9 +76,7 @@ fn hung_host_is_power_cycled_by_a_neighbor_and_recovers() -> Result<()> {
 /// The BMC with this behavior belongs to the hanging host that holds the service address. No host
 /// may take over the address, and a person must be notified.
 fn a_bad_controller(manner: Manner) -> Result<()> {
-    if !ready(&FENCING) {
-        return Ok(());
-    }
+    require(&FENCING)?;
     const HOLDER: usize = 3;
     let labels = ["", "", "", service::MAY_HOLD, service::MAY_HOLD];
     let lab = Lab::with_bmcs(&labels, |host| if host == HOLDER { manner } else { Manner::Honest })?;

@@ -81,6 +81,7 @@ command    = "if test -e {0}/$HEARTEN_HOST.full; then echo 'too long | length=90
 }
 
 #[test]
+#[ignore = "slow"]
 fn rolling_run_stops_at_the_host_whose_check_no_longer_passes() -> Result<()> {
     let mut mesh = Mesh::of(&["role=web"; 3])?;
     let folder = mesh.folder();

@@ -31,10 +31,8 @@ const HURRY: Duration = Duration::from_millis(100);
 #[test]
 #[ignore = "needs haproxy"]
 fn queue_of_a_hanging_server_is_emptied() -> Result<()> {
-    let (Some(haproxy), Some(socat)) = (program("haproxy", "haproxy"), program("socat", "socat"))
-    else {
-        return Ok(());
-    };
+    let haproxy = program("haproxy", "haproxy")?;
+    let socat = program("socat", "socat")?;
     let mesh = Mesh::of(&["role=proxy", "", ""])?;
     let server = Server::listen()?;
     let spare = Server::listen()?;

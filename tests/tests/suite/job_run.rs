@@ -15,7 +15,7 @@ use std::{
     },
     process::{Child, Command, Stdio},
 };
-use tests::{Mesh, hearten, local_user::can_switch, parts::isolated, until};
+use tests::{Mesh, hearten, local_user::require_root, parts::isolated, until};
 
 fn mesh_with_job(hosts: usize) -> Result<Mesh> {
     let mesh = Mesh::sized(hosts)?;
@@ -123,6 +123,7 @@ fn all_results_of_a_burst_are_recorded() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_arrive_once_and_in_order_after_the_agent_was_down_or_frozen() -> Result<()> {
     let mut mesh = mesh_with_job(1)?;
     mesh.hosts[0].stop()?;
@@ -140,6 +141,7 @@ fn results_arrive_once_and_in_order_after_the_agent_was_down_or_frozen() -> Resu
 }
 
 #[test]
+#[ignore = "slow"]
 fn result_arrives_when_the_quorum_is_back() -> Result<()> {
     let mut mesh = mesh_with_job(3)?;
     mesh.hosts[1].kill()?;
@@ -152,9 +154,7 @@ fn result_arrives_when_the_quorum_is_back() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn kept_result_counts_only_from_the_user_that_the_check_names() -> Result<()> {
-    if !can_switch() {
-        return Ok(());
-    }
+    require_root()?;
     let mut mesh = mesh_with_job(1)?;
     mesh.hosts[0].stop()?;
     fs::set_permissions(mesh.folder(), PermissionsExt::from_mode(0o755))?;

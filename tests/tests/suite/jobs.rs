@@ -121,11 +121,9 @@ const CHECK_OUT: &str = r#"curl -XPOST 'http://127.0.0.1:8080/checkout' -i -H "C
 '"#;
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "needs curl"]
 fn gotel_readme_commands_work_and_a_missed_job_notifies_a_person() -> Result<()> {
-    if program("curl", "curl").is_none() {
-        return Ok(());
-    }
+    program("curl", "curl")?;
     let hook = Hook::listen()?;
     let mesh = mesh(&hook, DOCUMENTS)?;
     // GoTel accepts check-ins of unknown jobs but never monitors them. Hearten refuses them.
@@ -207,11 +205,9 @@ fn gotel_readme_commands_work_and_a_missed_job_notifies_a_person() -> Result<()>
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "needs curl"]
 fn healthchecks_clients_work_and_a_missed_job_is_run_again() -> Result<()> {
-    if program("curl", "curl").is_none() {
-        return Ok(());
-    }
+    program("curl", "curl")?;
     let hook = Hook::listen()?;
     let mesh = mesh(&hook, DOCUMENTS)?;
     let curl = |host: usize, path: &str, more: &str| {

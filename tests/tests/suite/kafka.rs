@@ -75,7 +75,7 @@ fn started(folder: &Path) -> Vec<String> {
 #[ignore = "needs python3-confluent-kafka"]
 fn leader_change_neither_skips_nor_repeats_a_message() -> Result<()> {
     const ROUND: u32 = 60;
-    let Some(mut broker) = Broker::start(3)? else { return Ok(()) };
+    let mut broker = Broker::start(3)?;
     let mut mesh = Mesh::sized(3)?;
     mesh.apply(&documents(&mesh, &broker))?;
     let mut sent = 0;
@@ -111,7 +111,7 @@ fn leader_change_neither_skips_nor_repeats_a_message() -> Result<()> {
 #[test]
 #[ignore = "needs python3-confluent-kafka"]
 fn event_opens_one_incident_and_its_replay_changes_nothing() -> Result<()> {
-    let Some(mut broker) = Broker::start(1)? else { return Ok(()) };
+    let mut broker = Broker::start(1)?;
     let mut mesh = Mesh::sized(3)?;
     mesh.apply(&documents(&mesh, &broker))?;
     let episode = [
@@ -161,7 +161,7 @@ fn event_opens_one_incident_and_its_replay_changes_nothing() -> Result<()> {
 #[test]
 #[ignore = "needs python3-confluent-kafka"]
 fn unusable_messages_are_counted_and_do_not_block_the_stream() -> Result<()> {
-    let Some(mut broker) = Broker::start(1)? else { return Ok(()) };
+    let mut broker = Broker::start(1)?;
     let mesh = Mesh::sized(1)?;
     let port = tests::parts::free_port()?;
     let dead = format!(

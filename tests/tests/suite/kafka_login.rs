@@ -84,10 +84,10 @@ fn all_is_read(host: &Host, name: &str, messages: u32) -> Result<()> {
 }
 
 /// Starts a cluster that already has all messages.
-fn cluster() -> Result<Option<Broker>> {
-    let Some(mut broker) = Broker::start(2)? else { return Ok(None) };
+fn cluster() -> Result<Broker> {
+    let mut broker = Broker::start(2)?;
     send(&mut broker, 0..MESSAGES)?;
-    Ok(Some(broker))
+    Ok(broker)
 }
 
 fn send(broker: &mut Broker, numbers: Range<u32>) -> Result<()> {
@@ -100,7 +100,7 @@ fn send(broker: &mut Broker, numbers: Range<u32>) -> Result<()> {
 #[test]
 #[ignore = "needs python3-confluent-kafka"]
 fn test_proxy_works_with_another_kafka_client() -> Result<()> {
-    let Some(broker) = cluster()? else { return Ok(()) };
+    let broker = cluster()?;
     let authority = Authority::new()?;
     let folder = tempfile::tempdir()?;
     let ca = folder.path().join("ca.pem");
@@ -138,7 +138,7 @@ fn test_proxy_works_with_another_kafka_client() -> Result<()> {
 #[test]
 #[ignore = "needs python3-confluent-kafka"]
 fn topic_is_read_over_tls_with_every_login_mechanism() -> Result<()> {
-    let Some(mut broker) = cluster()? else { return Ok(()) };
+    let mut broker = cluster()?;
     let authority = Authority::new()?;
     let mut mesh = Mesh::sized(3)?;
     for host in &mesh.hosts {
@@ -212,7 +212,7 @@ fn tells_no_password(host: &Host) -> Result<()> {
 #[test]
 #[ignore = "needs python3-confluent-kafka"]
 fn stream_error_is_shown_until_the_settings_are_corrected() -> Result<()> {
-    let Some(broker) = cluster()? else { return Ok(()) };
+    let broker = cluster()?;
     let authority = Authority::new()?;
     let mesh = Mesh::sized(1)?;
     keep_secrets(&mesh[0], WRONG)?;

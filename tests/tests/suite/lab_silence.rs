@@ -15,7 +15,7 @@ use tests::{
     lab::{
         Manners, Wire,
         faults::{Cut, Wall},
-        ready,
+        require,
     },
     until,
 };
@@ -33,13 +33,11 @@ by   = "neighbor"
 run  = "echo $HEARTEN_WORKER $HEARTEN_HOST >> FOLDER/noted"
 "#;
 
-fn lab(hosts: usize) -> Result<Option<Lab>> {
-    if !ready(&[]) {
-        return Ok(None);
-    }
+fn lab(hosts: usize) -> Result<Lab> {
+    require(&[])?;
     let lab = Lab::sized(hosts)?;
     lab.apply(&RUNBOOK.replace("FOLDER", &lab.folder().to_string_lossy()))?;
-    Ok(Some(lab))
+    Ok(lab)
 }
 
 /// Returns the hosts with an incident about silence.
@@ -72,7 +70,7 @@ fn found_but(lab: &Lab, control: usize) -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn host_with_a_new_address_keeps_its_identity() -> Result<()> {
-    let Some(mut lab) = lab(4)? else { return Ok(()) };
+    let mut lab = lab(4)?;
     let row = |lab: &Lab, looker: usize| lab[looker].peer("h3").context("its row");
     let before = row(&lab, 0)?;
     lab.renumber(2)?;
@@ -98,7 +96,7 @@ fn host_with_a_new_address_keeps_its_identity() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn clean_stop_and_restart_open_no_incident() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     ensure!(lab.hosts[1].stop()? == 0);
     until("it is known to be away", || (lab[0].peer("h2")?["state"] != "up").then_some(()))?;
     lab.hosts[2].stop()?;
@@ -113,7 +111,7 @@ fn clean_stop_and_restart_open_no_incident() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn reboot_during_maintenance_opens_no_incident() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     let key = lab.key();
     let order = ["maintenance", "start", "kernel", "--for", "1h", "--host", "h2"];
     lab[0].ok(&[&order[..], &["--reason", "a new kernel", "--key", &key]].concat())?;
@@ -135,7 +133,7 @@ fn reboot_during_maintenance_opens_no_incident() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn live_agent_behind_a_rejecting_firewall_is_not_a_crash() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     let crashes = |lab: &Lab| -> Result<usize> {
         let about = |i: &&Value| i["host"] == "h2" && i["trigger"]["silence"] == "agent-down";
         Ok(lab.incidents(0)?.iter().filter(about).count())
@@ -159,7 +157,7 @@ fn live_agent_behind_a_rejecting_firewall_is_not_a_crash() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn host_unreachable_from_only_one_host_opens_no_incident() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     // This also holds if that other host is the leader.
     let leader = lab.leader()?;
     let quiet = (1..5).find(|host| *host != leader).context("another")?;
@@ -174,7 +172,7 @@ fn host_unreachable_from_only_one_host_opens_no_incident() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn suspended_host_reports_no_other_host_when_it_resumes() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     // Uses the leader, because it can cause the most incidents.
     let leader = lab.leader()?;
     let looker = usize::from(leader == 0);
@@ -195,7 +193,7 @@ fn suspended_host_reports_no_other_host_when_it_resumes() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn minority_side_of_a_partition_runs_no_repairs() -> Result<()> {
-    let Some(mut lab) = lab(5)? else { return Ok(()) };
+    let mut lab = lab(5)?;
     for time in 0..3 {
         // The leader is on the smaller side every other time.
         let leader = lab.leader()?;
@@ -224,7 +222,7 @@ fn minority_side_of_a_partition_runs_no_repairs() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn delayed_duplicated_and_reordered_packets_open_no_incident() -> Result<()> {
-    let Some(mut lab) = lab(4)? else { return Ok(()) };
+    let mut lab = lab(4)?;
     let manners = Manners {
         delay: Duration::from_millis(100),
         jitter: Duration::from_millis(200),
@@ -248,9 +246,7 @@ fn delayed_duplicated_and_reordered_packets_open_no_incident() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn simulated_cable_delays_packets_in_both_directions() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let folder = tempfile::tempdir()?;
     let bed = tests::Bed::build(2, folder.path())?;
     let delay = Duration::from_millis(50);
@@ -280,9 +276,7 @@ fn simulated_cable_delays_packets_in_both_directions() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn leftover_test_network_is_removed_by_the_next_one() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     // This process id cannot exist, because it is above the kernel's limit.
     let left = "hearten-lab-99999999-0-h1";
     tests::lab::bed::run("ip", &["netns", "add", left])?;

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use std::fs;
 use tests::{
-    lab::{Cloud, bed::run, ready},
+    lab::{Cloud, bed::run, require},
     until,
 };
 
@@ -86,9 +86,7 @@ fn latest(cloud: &Cloud) -> Result<u64> {
 #[test]
 #[ignore = "needs root and Debian packages"]
 fn environment_is_built_from_nothing_repaired_and_rolled_back() -> Result<()> {
-    if !ready(&[("curl", "curl"), ("python3", "python3"), ("ping", "iputils-ping")]) {
-        return Ok(());
-    }
+    require(&[("curl", "curl"), ("python3", "python3"), ("ping", "iputils-ping")])?;
     let cloud = Cloud::start(2, "env=shop,tier=web")?;
     let hook = cloud.lab.hook()?;
     apply(&cloud, &hook.url())?;

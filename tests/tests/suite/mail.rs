@@ -58,7 +58,7 @@ fn send(mail: &Mail, password: &str) -> Result<Result<String>> {
 fn mail_is_delivered_with_tls_and_with_starttls() -> Result<()> {
     for (manner, security) in [(Manner::StartTls, Security::StartTls), (Manner::Tls, Security::Tls)]
     {
-        let Some(office) = SmtpMock::open(manner)? else { return Ok(()) };
+        let office = SmtpMock::open(manner)?;
         let to = ["anna@example.com", "nobody@example.com", "ben@example.com"];
         let output = send(&mail(&office, security, &to)?, LOGIN.1)??;
         ensure!(
@@ -79,8 +79,8 @@ fn mail_is_delivered_with_tls_and_with_starttls() -> Result<()> {
 #[test]
 #[ignore = "needs python3-aiosmtpd"]
 fn mail_is_not_sent_without_required_tls_and_errors_are_reported() -> Result<()> {
-    let Some(office) = SmtpMock::open(Manner::StartTls)? else { return Ok(()) };
-    let Some(other) = SmtpMock::open(Manner::Open)? else { return Ok(()) };
+    let office = SmtpMock::open(Manner::StartTls)?;
+    let other = SmtpMock::open(Manner::Open)?;
     let anna = mail(&office, Security::StartTls, &["anna@example.com"])?;
 
     let stranger = Mail { ca: Some(other.ca.clone()), ..anna.clone() };
@@ -116,7 +116,7 @@ fn mail_is_not_sent_without_required_tls_and_errors_are_reported() -> Result<()>
 #[test]
 #[ignore = "needs python3-aiosmtpd"]
 fn check_and_notifier_reach_a_mail_server_through_a_proxy() -> Result<()> {
-    let Some(office) = SmtpMock::open(Manner::StartTls)? else { return Ok(()) };
+    let office = SmtpMock::open(Manner::StartTls)?;
     let (mesh, proxy) = (Mesh::of(&[""])?, test_support::MockProxy::listen(None)?);
     let (ca, server) = (mesh.folder().join("ca.pem"), format!("localhost:{}", office.port));
     fs::write(&ca, &office.ca)?;
@@ -188,7 +188,7 @@ ca       = '''CA'''
 #[test]
 #[ignore = "needs python3-aiosmtpd"]
 fn mail_and_command_notifiers_work_despite_a_broken_notifier() -> Result<()> {
-    let Some(office) = SmtpMock::open(Manner::StartTls)? else { return Ok(()) };
+    let office = SmtpMock::open(Manner::StartTls)?;
     let mesh = Mesh::of(&["", "", ""])?;
     let folder = mesh.folder();
     for host in &mesh.hosts {
@@ -234,7 +234,7 @@ notify_domains = ["example.com"]
 #[test]
 #[ignore = "needs python3-aiosmtpd"]
 fn notify_addresses_of_a_reservation_get_mail_only_in_allowed_domains() -> Result<()> {
-    let Some(office) = SmtpMock::open(Manner::Open)? else { return Ok(()) };
+    let office = SmtpMock::open(Manner::Open)?;
     let mesh = Mesh::with_http(1)?;
     mesh.apply(&RESERVATIONS.replace("PORT", &office.port.to_string()))?;
     let call = |path: &str, mut body: Value| {

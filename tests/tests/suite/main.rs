@@ -41,6 +41,7 @@ mod forged_log;
 mod full_disk;
 mod gotel_pages;
 mod haproxy;
+mod harness;
 mod healing;
 mod http_limits;
 mod intakes;

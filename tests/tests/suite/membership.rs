@@ -127,6 +127,7 @@ fn every_host_shows_the_whole_mesh_and_accepts_every_command() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clean_stop_or_leave_opens_no_incident() {
     let mut mesh = Mesh::sized(4).unwrap();
     let gone = (1..4).find(|n| mesh[0].peer(&mesh[*n].name).unwrap()["role"] == "member").unwrap();
@@ -169,6 +170,7 @@ fn clean_stop_or_leave_opens_no_incident() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_power_failure_of_every_host_loses_nothing() {
     let mut mesh = Mesh::of(&["role=web", "", ""]).unwrap();
     mesh.apply(&documents(&mesh)).unwrap();

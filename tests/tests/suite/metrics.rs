@@ -18,7 +18,7 @@ const DASHBOARD: &str = include_str!("../../../node/packaging/grafana-dashboard.
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_has_data_for_every_panel_and_every_rule() -> Result<()> {
-    let Some(prometheus) = program("prometheus", "prometheus") else { return Ok(()) };
+    let prometheus = program("prometheus", "prometheus")?;
     pipe("promtool", &["check", "rules", RULES], "")?;
     let mut shop = Shop::start(3)?;
     let (folder, port) = (shop.mesh.folder(), free_port()?);

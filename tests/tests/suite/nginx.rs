@@ -19,11 +19,8 @@ use tests::{
 #[test]
 #[ignore = "needs nginx"]
 fn killed_nginx_restarts_with_its_last_good_configuration_if_needed() -> Result<()> {
-    let (Some(nginx), Some(check)) =
-        (program("nginx", "nginx-light"), program("check_http", "monitoring-plugins-basic"))
-    else {
-        return Ok(());
-    };
+    let nginx = program("nginx", "nginx-light")?;
+    let check = program("check_http", "monitoring-plugins-basic")?;
     let mut mesh = Mesh::of(&["role=web", "", ""])?;
     let web = Web::start(&nginx, &mesh.folder())?;
     mesh.apply(&documents(&web, &check))?;

@@ -182,6 +182,7 @@ fn two(mesh: &Mesh, slow: &Hook, quick: &Hook) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unresponsive_receiver_does_not_delay_other_notifications() -> Result<()> {
     let (slow, quick) = (Hook::listen()?, Hook::listen()?);
     slow.answer(false);

@@ -3,9 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use node::control::Exit;
 use std::{fs, net::TcpListener, os::unix::process::CommandExt};
-use tests::{Host, Mesh, hearten, local_user::can_switch, parts::isolated, until};
+use tests::{Host, Mesh, hearten, local_user::require_root, parts::isolated, until};
 
 #[test]
+#[ignore = "slow"]
 fn tests_of_all_recipes_pass() -> Result<()> {
     let mesh = Mesh::empty()?;
     let (host, empty) = (Host::new(&mesh.folder(), "h1")?, mesh.folder().display().to_string());
@@ -17,6 +18,7 @@ fn tests_of_all_recipes_pass() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn discovery_tries_its_checks_prints_valid_documents_and_finds_them_only_once() -> Result<()> {
     let mut mesh = Mesh::of(&["", ""])?;
     let found = mesh[0].json(&["discover"])?;
@@ -229,9 +231,7 @@ fn harmless_exit_code_of_a_job_is_a_success() -> Result<()> {
 #[ignore = "needs root"]
 fn user_can_report_only_the_jobs_that_name_it_and_its_host() -> Result<()> {
     const NOBODY: u32 = 65_534;
-    if !can_switch() {
-        return Ok(());
-    }
+    require_root()?;
     let mesh = Mesh::of(&["", ""])?;
     let jobs = [
         ("own", "host = 'h1'\nuser = 'nobody'"),

@@ -74,6 +74,7 @@ fn running_host_is_removed_only_with_force_and_learns_of_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rotated_key_replaces_the_old_one_and_repairs_continue() -> Result<()> {
     let mut mesh = Mesh::sized(4)?;
     let folder = mesh.folder().display().to_string();

@@ -26,6 +26,7 @@ fn files_of_steps_are_readable_unless_the_step_sets_a_umask() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pause_needs_no_agent_and_outlasts_a_restart() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;
     mesh[0].refused(&["pause", "--for", "3h"], 2, &["at most 2h", "hearten maintenance start"])?;

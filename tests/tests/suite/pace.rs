@@ -65,10 +65,9 @@ fn job(mesh: &Mesh, host: usize, name: &str) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn pacehb_readme_commands_work_unchanged() -> Result<()> {
-    if program("curl", "curl").is_none() {
-        return Ok(());
-    }
+    program("curl", "curl")?;
     let mesh = Mesh::with_http(1)?;
     let number = r#"curl --data '{"api_key" : "12", "check" : "foo.com", "metric" : 42}' http://[docker ip]:7223"#;
     assert_eq!(line(&mesh, 0, number)?, json!({"status": "OK"}));

@@ -106,9 +106,7 @@ fn plugin_detects_and_repairs_a_failure_and_can_be_tried_out() {
 #[test]
 #[ignore = "needs python3"]
 fn stuck_files_example_uses_its_override_severity_and_owner() -> Result<()> {
-    if program("python3", "python3").is_none() {
-        return Ok(());
-    }
+    program("python3", "python3")?;
     let (hook, mesh) = (Hook::listen()?, Mesh::of(&["role=mail", "role=mail,queue=express"])?);
     let folder = mesh.folder();
     fs::create_dir(folder.join("app"))?;

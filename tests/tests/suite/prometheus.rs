@@ -33,7 +33,7 @@ fn hook(scene: &Monitored, host: usize) -> String {
 #[test]
 #[ignore = "needs prometheus"]
 fn exporter_reported_by_two_alertmanagers_is_repaired_once() -> Result<()> {
-    let Some(scene) = Monitored::with(3)? else { return Ok(()) };
+    let scene = Monitored::with(3)?;
     let gossip = (free_port()?, free_port()?);
     let (_first, one) = scene.alertmanager("am1", &[hook(&scene, 1)], "1s", gossip)?;
     let (_second, other) =
@@ -45,7 +45,7 @@ fn exporter_reported_by_two_alertmanagers_is_repaired_once() -> Result<()> {
 #[test]
 #[ignore = "needs prometheus"]
 fn prometheus_can_send_alerts_without_an_alertmanager() -> Result<()> {
-    let Some(scene) = Monitored::with(3)? else { return Ok(()) };
+    let scene = Monitored::with(3)?;
     let _prometheus = scene.prometheus(&[scene.http(2), scene.http(1)])?;
     heals(&scene).map(drop)
 }

@@ -24,7 +24,7 @@ fn run(task: &str) -> Result<()> {
 }
 
 fn run_with(prefix: &[&str], task: &str) -> Result<()> {
-    let Some(python) = program("python3", "python3") else { return Ok(()) };
+    let python = program("python3", "python3")?;
     let _turn = Turn::take();
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/release/run");
     let output =
@@ -36,35 +36,42 @@ fn run_with(prefix: &[&str], task: &str) -> Result<()> {
 
 /// Like [`run`], for a task that sets the clock of its hosts to the time of the data.
 fn run_in_the_past(task: &str) -> Result<()> {
-    program("faketime", "faketime").map_or(Ok(()), |_| run(task))
+    program("faketime", "faketime")?;
+    run(task)
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn voter_reads_the_data_of_a_release() -> Result<()> {
     run_in_the_past("voter")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn log_of_a_release_gives_the_same_ledger() -> Result<()> {
     run_in_the_past("log")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn member_alone_reads_the_data_of_a_release() -> Result<()> {
     run_in_the_past("member")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn upgraded_mesh_continues_the_work_of_a_release() -> Result<()> {
     run_in_the_past("upgrade")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn backup_of_a_release_is_restored() -> Result<()> {
     run_in_the_past("backup")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn history_of_a_release_is_still_there_years_later() -> Result<()> {
     run("later")
 }
@@ -72,24 +79,26 @@ fn history_of_a_release_is_still_there_years_later() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn secrets_discovered_documents_check_history_and_slice_of_a_release_open_whole() -> Result<()> {
-    if !lab::ready(&[("faketime", "faketime"), ("unshare", "util-linux")]) {
-        return Ok(());
-    }
+    lab::require(&[("faketime", "faketime"), ("unshare", "util-linux")])?;
     // This task has its own network.
     run_with(&[], "large")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn nothing_disappears_from_the_interface_of_a_release() -> Result<()> {
     run("interface")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn mesh_of_the_first_release_is_migrated_with_every_record() -> Result<()> {
-    program("xz", "xz-utils").map_or(Ok(()), |_| run_in_the_past("migrate"))
+    program("xz", "xz-utils")?;
+    run_in_the_past("migrate")
 }
 
 #[test]
+#[ignore = "needs python3 and faketime"]
 fn commands_and_documents_of_the_first_release_still_work() -> Result<()> {
     run("words")
 }

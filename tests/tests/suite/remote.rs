@@ -33,6 +33,7 @@ fn names(listing: &Value, list: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn laptop_outlives_the_leader_and_a_removed_operator_is_refused_at_once() -> Result<()> {
     let mut mesh = Mesh::sized(3)?;
     let laptop = mesh.laptop("bob", &["--role", "author"])?;

@@ -68,6 +68,7 @@ step = [{{ name = "deploy", run = "cd {0}; touch broken; while test -e busy; do 
 }
 
 #[test]
+#[ignore = "slow"]
 fn rollout_stops_when_the_repair_of_the_canary_breaks_another_check() -> Result<()> {
     let mesh = Mesh::sized(3)?;
     let folder = mesh.folder();

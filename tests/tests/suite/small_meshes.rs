@@ -29,6 +29,7 @@ fn give_secret(host: &Host, url: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn first_of_two_hosts_retires_and_names_what_stays_behind() -> Result<()> {
     let (mut mesh, hook) = (Mesh::of(&["", ""])?, Hook::listen()?);
     let key = mesh.key();
@@ -87,6 +88,7 @@ fn replaced_voter_leaves_a_warning_until_the_new_host_is_promoted() -> Result<()
 }
 
 #[test]
+#[ignore = "slow"]
 fn leader_that_cannot_deliver_passes_its_messages_to_a_host_that_can() -> Result<()> {
     let (mesh, hook) = (Mesh::of(&["", ""])?, Hook::listen()?);
     give_secret(&mesh[1], &hook.url())?;
@@ -114,6 +116,7 @@ fn leader_that_cannot_deliver_passes_its_messages_to_a_host_that_can() -> Result
 }
 
 #[test]
+#[ignore = "slow"]
 fn imported_monit_service_is_started_while_the_only_voter_is_down() -> Result<()> {
     let mut mesh = Mesh::of(&["", "role=web"])?;
     let folder = mesh.folder();

@@ -64,7 +64,7 @@ fn is_resolved(incident: &Value) -> bool {
 #[test]
 #[ignore = "needs root and strace"]
 fn worker_that_is_suspended_before_its_step_does_not_start_it_late() -> Result<()> {
-    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    program("strace", "strace")?;
     let mesh = mesh()?;
     // The worker has verified the assignment when it replaces its journal of started attempts.
     let journal = format!("--trace-path={}", mesh[3].data.join("started").display());
@@ -83,7 +83,7 @@ fn worker_that_is_suspended_before_its_step_does_not_start_it_late() -> Result<(
 #[test]
 #[ignore = "needs root and strace"]
 fn no_host_counts_as_silent_if_each_sync_takes_two_seconds() -> Result<()> {
-    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    program("strace", "strace")?;
     let mut mesh = mesh()?;
     let delay = ["--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=2s"];
     let slow_down = |host: usize| Tracer::attach(&mesh[host], &delay);
@@ -113,7 +113,7 @@ fn no_host_counts_as_silent_if_each_sync_takes_two_seconds() -> Result<()> {
 #[test]
 #[ignore = "needs root and strace"]
 fn leader_is_elected_if_each_sync_takes_half_a_second() -> Result<()> {
-    let Some(_) = program("strace", "strace") else { return Ok(()) };
+    program("strace", "strace")?;
     let mut mesh = Mesh::sized(3)?;
     let delay = ["--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=500ms"];
     let leader = mesh.leader()?;

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::{
     Bed, Lab,
-    lab::{FENCING, Manner, Sampler, bed::run, ready, service},
+    lab::{FENCING, Manner, Sampler, bed::run, require, service},
 };
 
 const HOLDER: usize = 3;
@@ -14,9 +14,7 @@ const OTHER: usize = 4;
 #[test]
 #[ignore = "needs root"]
 fn address_is_taken_over_only_after_the_power_is_off() -> Result<()> {
-    if !ready(&FENCING) {
-        return Ok(());
-    }
+    require(&FENCING)?;
     let labels = ["", "", "", service::MAY_HOLD, service::MAY_HOLD];
     let lab = Lab::with_bmcs(&labels, |_| Manner::Honest)?;
     let hook = lab.hook()?;
@@ -54,9 +52,7 @@ fn address_is_taken_over_only_after_the_power_is_off() -> Result<()> {
 #[test]
 #[ignore = "needs root"]
 fn sampler_detects_two_hosts_with_the_same_address() -> Result<()> {
-    if !ready(&[]) {
-        return Ok(());
-    }
+    require(&[])?;
     let folder = tempfile::tempdir()?;
     let bed = Bed::build(2, folder.path())?;
     let sampler = Sampler::watch(&bed, &[0, 1], service::ADDRESS)?;

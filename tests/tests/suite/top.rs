@@ -6,9 +6,7 @@ use tests::{hearten, parts::program, shop::Shop, until, web::pipe};
 #[test]
 #[ignore = "needs tmux"]
 fn top_shows_an_incident_and_takes_actions() -> Result<()> {
-    if program("tmux", "tmux").is_none() {
-        return Ok(());
-    }
+    program("tmux", "tmux")?;
     let shop = Shop::start(1)?;
     let (host, socket) = (&shop.mesh[0], shop.mesh.folder().join("tmux").display().to_string());
     host.refused(&["top"], 2, &["needs a terminal"])?;

@@ -18,9 +18,7 @@ use tests::{
 #[test]
 #[ignore = "needs python3-jsonschema"]
 fn every_answer_matches_the_openapi_document() -> Result<()> {
-    if program("jsonschema", "python3-jsonschema").is_none() {
-        return Ok(());
-    }
+    program("jsonschema", "python3-jsonschema")?;
     let shop = Shop::start(1)?;
     shop.open()?;
     shop.fail("db-1", "web", "down", "resolved")?;

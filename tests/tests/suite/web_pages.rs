@@ -18,7 +18,7 @@ use tests::{
 #[ignore = "needs Chromium"]
 fn pages_are_accessible_and_follow_the_mesh() -> Result<()> {
     let mut shop = Shop::start(3)?;
-    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let browser = Browser::start(&shop.mesh.folder())?;
     let site = format!("http://127.0.0.1:{}", shop.port(0));
     let visit = |path: &str, text: &str, name: &str| {
         browser.open(&format!("{site}{path}"))?;
@@ -113,7 +113,7 @@ fn sign_in(shop: &Shop, place: usize, site: &str, browser: &Browser) -> Result<(
 #[ignore = "needs Chromium"]
 fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
     let mut shop = Shop::start(3)?;
-    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let browser = Browser::start(&shop.mesh.folder())?;
     let place = shop.mesh.follower()?;
     let (site, name, key) =
         (with_https(&mut shop, place)?, shop.mesh[place].name.clone(), shop.mesh.key());
@@ -191,7 +191,7 @@ fn browser_signs_actions_even_while_the_leader_dies() -> Result<()> {
 #[ignore = "needs Chromium"]
 fn phone_signs_in_at_each_address_and_sees_history_output_and_evidence() -> Result<()> {
     let mut shop = Shop::start(3)?;
-    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let browser = Browser::start(&shop.mesh.folder())?;
     let sites = [with_https(&mut shop, 1)?, with_https(&mut shop, 2)?];
     let (site, folder) = (&sites[1], shop.mesh.folder());
     shop.open()?;
@@ -284,7 +284,7 @@ run  = "printf '%s of 95 done\\n' 30; until test -e {0}/go-on; do sleep 0.1; don
 #[ignore = "needs Chromium"]
 fn one_command_lets_a_phone_in_and_no_one_else() -> Result<()> {
     let mut shop = Shop::start(3)?;
-    let Some(browser) = Browser::start(&shop.mesh.folder())? else { return Ok(()) };
+    let browser = Browser::start(&shop.mesh.folder())?;
     shop.open()?;
     shop.mesh.apply("[mesh]\nstorm_calm = '7m'")?;
     let port = tests::parts::free_port()?;

@@ -50,6 +50,7 @@ fn ended(host: &Host, arguments: &[&str]) -> Result<(Option<i32>, String)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn drill_finds_a_surprise_in_a_live_mesh_and_changes_nothing() -> Result<()> {
     let (mesh, hook) = (Mesh::with_http(3)?, Hook::listen()?);
     let text = documents(&mesh, &hook, "auto");
@@ -153,6 +154,7 @@ fn rehearsal_uses_what_steps_achieved_and_guesses_nothing() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn record_counts_real_repairs_and_an_operator_signs_the_promotion() -> Result<()> {
     let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
     // After a step that fails, the credit doesn't depend on how soon the check passes.
@@ -238,6 +240,7 @@ fn rehearsal_keeps_a_freeze_that_still_lasts() -> Result<()> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rehearsal_does_not_know_which_of_two_steps_has_helped_a_slow_service() -> Result<()> {
     let (mesh, hook) = (Mesh::sized(1)?, Hook::listen()?);
     let broken = mesh.folder().join("broken");

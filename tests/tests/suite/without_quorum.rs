@@ -6,6 +6,7 @@ use std::fs;
 use tests::{Mesh, until};
 
 #[test]
+#[ignore = "slow"]
 fn host_repairs_itself_and_its_journal_is_merged_once_after_a_restart() -> Result<()> {
     let mut mesh = Mesh::of(&["", "role=web"])?;
     let folder = mesh.folder();

@@ -26,7 +26,7 @@ fn fake_clock(file: &Path) -> Result<[(&str, &str); 4]> {
 #[test]
 #[ignore = "needs faketime"]
 fn host_with_a_wrong_clock_does_not_lead_until_the_clock_is_set() -> Result<()> {
-    let Some(_installed) = program("faketime", "faketime") else { return Ok(()) };
+    program("faketime", "faketime")?;
     let mut mesh = Mesh::sized(3)?;
     // A change of voters takes two log entries, and needs the founder until both are committed.
     mesh[0].ok(&["freeze", "--reason", "test"])?;
@@ -71,7 +71,7 @@ fn host_with_a_wrong_clock_does_not_lead_until_the_clock_is_set() -> Result<()> 
 #[test]
 #[ignore = "needs faketime"]
 fn log_of_the_only_voter_follows_its_clock_back() -> Result<()> {
-    let Some(_installed) = program("faketime", "faketime") else { return Ok(()) };
+    program("faketime", "faketime")?;
     let mut mesh = Mesh::sized(2)?;
     let clock = mesh.folder().join("clock");
     let variables = fake_clock(&clock)?;

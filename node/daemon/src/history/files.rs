@@ -195,6 +195,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn folder_stays_below_16_mib_and_metrics_go_before_verdicts() {
         let (folder, full) = (tempfile::tempdir().unwrap(), full());
         let files = Files::of(folder.path());

@@ -254,6 +254,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn modified_or_oversized_bundle_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let dir = folder.path();

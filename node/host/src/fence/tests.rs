@@ -207,12 +207,9 @@ async fn fencing_cancelled_during_power_off_has_an_unknown_outcome() {
 
 /// Debian's `fence_dummy` stores the power state in a file instead of a controller.
 #[tokio::test]
+#[ignore = "needs fence-agents"]
 async fn debian_fence_dummy_is_supported() {
-    if find("fence_dummy").is_err() {
-        assert!(std::env::var_os("CI").is_none(), "the package fence-agents is missing");
-        eprintln!("skipped: the package fence-agents is not installed");
-        return;
-    }
+    assert!(find("fence_dummy").is_ok(), "install the package fence-agents");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("status");
     let order = |power| FenceOrder {

@@ -320,11 +320,9 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn secrets_file_of_another_user_is_refused() {
-        if !geteuid().is_root() {
-            eprintln!("skipped: only root can change the owner of a file");
-            return;
-        }
+        assert!(geteuid().is_root(), "only root can change the owner of a file");
         let (_folder, secrets) = file(TEXT, 0o600);
         std::os::unix::fs::chown(&secrets.path, Some(12_345), None).unwrap();
         let refused = secrets.load().unwrap_err().to_string();

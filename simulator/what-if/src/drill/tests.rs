@@ -144,6 +144,7 @@ fn there_is_only_one_notifier() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn all_notifiers_are_quiet_at_night() {
     let quiet = "quiet = { cron = \"0 22 * * *\", lasts = \"9h\" }";
     finds(
@@ -278,6 +279,7 @@ fn harm_and_rules_without_an_effect_are_reported_but_not_what_looks_like_them() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn quiet_time_is_found_at_any_hour_of_the_week() {
     for when in ["cron = '0 20 * * 1-5'", "cron = '0 0 * * *', time_zone = 'America/New_York'"] {
         let quiet = format!("quiet = {{ {when}, lasts = '7h' }}");

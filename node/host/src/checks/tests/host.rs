@@ -195,10 +195,9 @@ async fn unit_check_passes_only_for_active_units() {
 }
 
 #[tokio::test]
+#[ignore = "needs a machine without systemd"]
 async fn unit_check_is_unknown_without_systemd() {
-    if Path::new("/run/systemd/system").exists() {
-        return;
-    }
+    assert!(!Path::new("/run/systemd/system").exists());
     let ran = run("unit = \"ssh.service\"").await;
     assert_eq!(
         (ran.verdict, ran.summary.as_str()),

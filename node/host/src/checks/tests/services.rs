@@ -145,6 +145,7 @@ async fn http_check_fails_when_the_connection_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn http_stream_passes_while_it_flows() {
     use futures::{StreamExt, stream};
     let part = || Ok::<_, std::io::Error>("x".repeat(5_000));

@@ -219,10 +219,9 @@ async fn background_processes_are_killed_after_a_scan_but_not_after_healing() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn plugin_that_changes_its_user_is_killed_on_timeout() {
-    if !rustix::process::getuid().is_root() {
-        return;
-    }
+    assert!(rustix::process::getuid().is_root(), "this test needs root");
     let word = format!("7{:09}", rand::random::<u32>());
     let mut bench = Bench::new();
     bench.timeout = Duration::from_millis(500);
