@@ -4,12 +4,19 @@ Each harness derives its hosts from `RealAgent`, and chooses their addresses and
 fleet, systemd runs the agents, so it only uses the functions.
 """
 
+import collections
 import contextlib
 import json
 import os
 import signal
 import subprocess
+import sys
+import tempfile
 import time
+from pathlib import Path
+
+# The latest logs. An open file outlives its temporary folder.
+LOGS = collections.deque(maxlen=12)
 
 
 class Failure(Exception):
@@ -48,6 +55,23 @@ def wait(condition, seconds, pause, message, not_yet=()):
     raise Failure(message + reason)
 
 
+def folder_for_logs(name):
+    """Creates a lasting folder for the logs of a failure, and names it."""
+    parent = Path(os.environ.get("HEARTEN_LOGS") or Path(__file__).resolve().parents[2] / "target/logs")
+    parent.mkdir(parents=True, exist_ok=True)
+    folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=parent))
+    print(f"The logs are in {folder}.", file=sys.stderr, flush=True)
+    return folder
+
+
+def keep_logs(name):
+    """Saves the logs of the programs that this process has started last."""
+    if latest := {log.name: log for log in LOGS}:
+        folder = folder_for_logs(name)
+        for number, log in enumerate(latest.values(), 1):
+            (folder / f"{number}-{Path(log.name).name}").write_bytes(log.read())
+
+
 def exchange(connection, method, path, body=None, headers=None):
     """Sends one HTTP request, and closes the connection. Returns the status, the headers and the bytes."""
     if isinstance(body, (dict, list)):
@@ -65,6 +89,7 @@ class Background:
 
     def launch(self, words, env, log, **options):
         with open(log, "a") as file:
+            LOGS.append(open(log, "rb"))  # noqa: SIM115 - it must stay open
             self.process = subprocess.Popen(
                 words, env=env, stdin=subprocess.DEVNULL, stdout=file, stderr=file, **options
             )

@@ -9,7 +9,7 @@ import tempfile
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "python"))
 
-from real_agent import NotStarted, RealAgent, exchange, poll as until
+from real_agent import NotStarted, RealAgent, exchange, keep_logs, poll as until
 
 
 def free_port(kind=socket.SOCK_STREAM):

@@ -2,10 +2,9 @@
 
 import json
 import time
-from pathlib import Path
 
 from .host import GATEWAY
-from .play import save_logs
+from .play import keep_logs
 from .system import Wrong, wait_for
 
 ZONES = {"web-1": "a", "web-2": "a", "web-3": "b", "db-1": "c"}
@@ -93,7 +92,5 @@ def main(fleet_of, order, ready):
             results.append([f"drill: {predicted['fault']}", True, f"as predicted, {predicted['effect']}"])
     except Wrong as wrong:
         results.append([order["name"], False, str(wrong)])
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], order["name"]))
+    keep_logs(fleet, order, order["name"], all(is_right for _, is_right, _ in results))
     return results

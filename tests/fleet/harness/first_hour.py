@@ -2,10 +2,9 @@
 
 import re
 import time
-from pathlib import Path
 
 from .documents import ADDRESSES
-from .play import reboot, save_logs
+from .play import reboot, keep_logs
 from .services import SERVICES, fault
 from .system import REPOSITORY, Wrong, wait_for
 
@@ -88,7 +87,5 @@ def main(fleet_of, order, ready):
                 results.append([f"readme: {name} {what}", True, fault(fleet, fleet.hosts[host], SERVICES[name], what)])
     except Wrong as wrong:
         results.append([order["name"], False, str(wrong)])
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], order["name"]))
+    keep_logs(fleet, order, order["name"], all(is_right for _, is_right, _ in results))
     return results

@@ -3,10 +3,9 @@
 import json
 import re
 import shlex
-from pathlib import Path
 
 from .documents import NOTIFIER
-from .play import save_logs
+from .play import keep_logs
 from .services import MISTAKE
 from .system import Wrong, wait_for
 
@@ -146,7 +145,5 @@ def main(fleet_of, order, ready):
             results.append([f"laptop: {part.__name__.replace('_', ' ')}", True, part(fleet, laptop)])
     except Wrong as wrong:
         results.append([order["name"], False, str(wrong)])
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], order["name"]))
+    keep_logs(fleet, order, order["name"], all(is_right for _, is_right, _ in results))
     return results

@@ -2,12 +2,13 @@
 
 import json
 import re
+import time
 import tomllib
 from pathlib import Path
 
 from . import documents, situations
 from .outcome import Judge, listing
-from .system import Wrong, run, wait_for
+from .system import Wrong, folder_for_logs, run, wait_for
 
 # After the right outcome, nothing more may happen for this many seconds.
 STAYS = 6
@@ -92,6 +93,12 @@ def reboot(host):
     host.wait_for_boot()
 
 
+def keep_logs(fleet, order, name, is_right):
+    """Saves the logs of a failure, and all logs if the order has a folder for them."""
+    if order["logs"] or not is_right:
+        save_logs(fleet, Path(order["logs"], name) if order["logs"] else folder_for_logs(name))
+
+
 def save_logs(fleet, folder):
     folder.mkdir(parents=True, exist_ok=True)
     for name, host in fleet.hosts.items():
@@ -119,7 +126,7 @@ def rehearse(fleet):
 
 def main(fleet_of, order, ready):
     """Returns why the situation went wrong, if it did, and its rehearsal."""
-    situation = order["situation"]
+    situation, start = order["situation"], time.monotonic()
     fleet = fleet_of(situation["hosts"], situation["labels"])
     stage = "while the fleet was set up: "
     try:
@@ -128,9 +135,8 @@ def main(fleet_of, order, ready):
         stage = ""
         play(fleet, situation)
         stage = "in the rehearsal: "
-        return {"why": None, "rehearsal": rehearse(fleet) if order["rehearse"] else None}
+        result = {"why": None, "rehearsal": rehearse(fleet) if order["rehearse"] else None}
     except Wrong as wrong:
-        return {"why": f"{stage}{wrong}"}
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], situation["name"].replace("/", ".")))
+        result = {"why": f"{stage}{wrong}"}
+    keep_logs(fleet, order, situation["name"].replace("/", "."), result["why"] is None)
+    return {**result, "seconds": round(time.monotonic() - start)}

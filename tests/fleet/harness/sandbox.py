@@ -12,8 +12,10 @@ import sys
 import threading
 from pathlib import Path
 
+from . import host_budget
 from .fleet import Fleet
-from .system import FLEET, Wrong
+from .play import save_logs
+from .system import FLEET, Wrong, folder_for_logs
 
 # A boot takes most of a fleet's processor time. More boots at once would starve the running fleets.
 BOOTING = threading.Semaphore(2 * os.cpu_count())
@@ -23,8 +25,16 @@ STOPPING = threading.Event()
 CHILDREN = []
 
 
-def call(module, image, order):
-    """Returns the result of `main(fleet_of, order, ready)`. It calls `ready` when its fleet has booted."""
+def call(module, image, order, hosts=0):
+    """Returns the result of `main(fleet_of, order, ready)`. It calls `ready` when its fleet has booted.
+
+    It first waits until `hosts` more hosts fit on this machine.
+    """
+    with host_budget.reserved(hosts, STOPPING.is_set):
+        return call_now(module, image, order)
+
+
+def call_now(module, image, order):
     command = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--net", "--pid", "--kill-child",
                "--mount-proc", sys.executable, "-B", "-m", "harness.sandbox", module, image,
                f"fleet-{next(NUMBERS)}", json.dumps(order)]
@@ -51,13 +61,21 @@ def stop(pool):
 
 
 def main(module, image, name, order):
+    fleets = []
+
     def fleet_of(hosts, labels, **options):
-        return Fleet(Path(image), name, hosts, labels, **options)
+        fleets.append(Fleet(Path(image), name, hosts, labels, **options))
+        return fleets[-1]
 
     def ready():
         print(READY, end="", flush=True)
 
-    result = importlib.import_module(f"harness.{module}").main(fleet_of, json.loads(order), ready)
+    try:
+        result = importlib.import_module(f"harness.{module}").main(fleet_of, json.loads(order), ready)
+    except Exception:
+        for fleet in fleets:
+            save_logs(fleet, folder_for_logs(module))
+        raise
     print(json.dumps(result), flush=True)
 
 

@@ -4,10 +4,9 @@ import re
 import shutil
 import time
 from dataclasses import dataclass
-from pathlib import Path
 
 from .host import GATEWAY
-from .play import save_logs
+from .play import keep_logs
 from .system import ROOT, Wrong, wait_for
 
 # Cron takes longest: its check needs two minutes without a sign of life.
@@ -158,7 +157,5 @@ def main(fleet_of, order, ready):
             fleet.wait_for_checks(fleet.hosts if what != "misconfigured" else [])
     except Wrong as wrong:
         results += [[f"{name} {what}", False, str(wrong)] for what in faults[len(results):]]
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], name))
+    keep_logs(fleet, order, name, all(is_right for _, is_right, _ in results))
     return results

@@ -9,10 +9,11 @@ from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "python"))
 
-from real_agent import Failure as Wrong, exchange, wait
+from real_agent import Failure as Wrong, exchange, folder_for_logs, wait
 
 FLEET = Path(__file__).resolve().parent.parent
 REPOSITORY = FLEET.parent.parent
+CACHE = Path(os.environ.get("HEARTEN_CACHE") or Path.home() / ".cache/hearten")
 # The system that the hosts run.
 ROOT = Path(os.environ.get("FLEET_ROOT", "/"))
 

@@ -1,10 +1,9 @@
 """Causes the problems of the recipes that belong to no package. No setting is changed."""
 
 import re
-from pathlib import Path
 
 from .host import GATEWAY
-from .play import save_logs
+from .play import keep_logs
 from .system import Wrong, wait_for
 
 PREPARE = r"""cd /etc/systemd/system
@@ -46,7 +45,5 @@ def main(fleet_of, order, ready):
             results.append([name, True, "notified with the cause" if message else "repaired or shown"])
     except Wrong as wrong:
         results += [[name, False, f"{wrong} {lines}"] for name in list(PROBLEMS)[len(results):]]
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], order["name"]))
+    keep_logs(fleet, order, order["name"], all(is_right for _, is_right, _ in results))
     return results

@@ -78,7 +78,7 @@ def has_no_password(scene, other):
         raise Harm(f"{len(leaks)} leaks: {sorted(leaks)}")
 
 
-@situation(hosts=["web-1", "web-2"], seconds=170, packages=["zstd"])
+@situation(hosts=["web-1", "web-2"], seconds=170, packages=["zstd"], ci=True)
 def passwords_of_real_programs(scene, other, host):
     """An application prints all its passwords when it can't start. Some have changed too."""
     for form in planted(IN_FILES):

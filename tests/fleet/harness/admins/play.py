@@ -3,9 +3,8 @@
 import os
 import subprocess
 import time
-from pathlib import Path
 
-from ..play import save_logs
+from ..play import keep_logs
 from ..system import Wrong, require
 from . import (
     bad_changes,
@@ -77,6 +76,5 @@ def main(fleet_of, order, ready):
         result, details = finding.result, str(finding)
     except (Wrong, subprocess.TimeoutExpired) as error:
         result, details = "setup", str(error)
-    if order["logs"]:
-        save_logs(fleet, Path(order["logs"], situation.name))
+    keep_logs(fleet, order, situation.name, result in ("right", "skipped"))
     return result, f"{' '.join(details.split())} ({time.monotonic() - start:.0f} s)"

@@ -1,13 +1,12 @@
 """Situations for systemd 257, Podman 5, supervisord and pm2, on a host with Debian 13."""
 
 import subprocess
-from pathlib import Path
 
 from ..admins import deploys, managers, programs, stops
 from ..admins.scene import Scene, happens
 from ..admins.situation import Finding, Harm, Missed
 from ..admins.units import Unit, put
-from ..play import save_logs
+from ..play import keep_logs
 from ..system import Wrong
 from .hosts import StackHost
 from .world import boot
@@ -83,11 +82,10 @@ def main(fleet_of, order, ready):
     try:
         fleet.admin.insert(order["layers"])
         boot([fleet.admin])
-        return "right", SITUATIONS[order["name"]](Scene(fleet, ready, None), fleet.admin) or ""
+        result, details = "right", SITUATIONS[order["name"]](Scene(fleet, ready, None), fleet.admin) or ""
     except Finding as finding:
-        return finding.result, str(finding)
+        result, details = finding.result, str(finding)
     except (Wrong, subprocess.TimeoutExpired) as error:
-        return "setup", str(error)
-    finally:
-        if order["logs"]:
-            save_logs(fleet, Path(order["logs"], order["name"]))
+        result, details = "setup", str(error)
+    keep_logs(fleet, order, order["name"], result == "right")
+    return result, details

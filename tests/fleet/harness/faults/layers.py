@@ -8,11 +8,11 @@ import hashlib
 import os
 import shutil
 import sys
-from pathlib import Path
 
+from .. import system
 from ..system import Wrong, run
 
-CACHE = Path(os.environ.get("HEARTEN_CACHE") or Path.home() / ".cache/hearten") / "debian-13"
+CACHE = system.CACHE / "debian-13"
 BASE = "systemd-sysv dbus libpam-systemd iproute2 procps curl ca-certificates openssl cron logrotate nftables git"
 INSTALL = "apt-get -qq install -y --no-install-recommends"
 # PyPI's packages are in this virtual environment, and those of npm in this folder.

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from ..system import Wrong
+from ..system import Wrong, folder_for_logs
 from . import first_host, losses, power
 from .layouts import LAYOUTS
 from .mesh import Mesh
@@ -22,10 +22,15 @@ PARTS = {
 def main(_fleet_of, order, ready):
     ready()
     mesh = Mesh(order["binary"], order["old"])
+    is_right = False
     try:
-        return True, PARTS[order["name"]](mesh)
+        remark = PARTS[order["name"]](mesh)
+        is_right = True
+        return True, remark
     except Wrong as wrong:
         return False, f"{wrong}\n{mesh.describe()}"
     finally:
         if order["logs"]:
             mesh.save_logs(f"{order['logs']}/{order['name']}")
+        elif not is_right:
+            mesh.save_logs(folder_for_logs(order["name"]))
