@@ -22,10 +22,15 @@ jobs:
         part: [lints, simulator, tests, fleet]
     env:
       HEARTEN_CACHE: /var/cache/hearten
+      # Incremental builds would not fit into the hosted cache.
+      CARGO_INCREMENTAL: 0
     # The hosts of the fleet are views of this system, so it must be Debian 12. They need namespaces, mounts and cgroups.
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
+      # The container's root is an overlay, and Linux refuses that as the upper layer of another one.
+      volumes:
+        - hearten-cache:/var/cache/hearten
     steps:
       - uses: actions/checkout@v6
         with:
@@ -36,7 +41,9 @@ jobs:
         with:
           # An archive would lose the attributes of the layers of Debian 13.
           path: |
-            /var/cache/hearten/target
+            /var/cache/hearten/checkout
+            /var/cache/hearten/checkout.lock
+            /var/cache/hearten/tools
             /var/cache/hearten/apt
             /var/cache/hearten/npm
             /var/cache/hearten/pip
