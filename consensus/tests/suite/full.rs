@@ -32,21 +32,11 @@ async fn open(dir: &Path) -> Result<(Consensus, Opening), OpenError> {
     Consensus::open(dir, peer(1), Options::default(), Arc::new(NoWire)).await
 }
 
-fn repeat_on_a_small_disk() {
-    let folder = tempfile::tempdir().unwrap();
-    let script =
-        r#"mount -t tmpfs -o size=12m none "$HEARTEN_SMALL_DISK"; exec "$0" --ignored full::"#;
-    let mut command = std::process::Command::new("unshare");
-    command.args(["--mount", "sh", "-ec", script]).arg(env::current_exe().unwrap());
-    let done = command.env("HEARTEN_SMALL_DISK", folder.path()).output().unwrap();
-    assert!(String::from_utf8_lossy(&done.stdout).contains("ok. 1 passed"), "{done:?}");
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root"]
 async fn entries_are_rejected_on_a_full_disk_and_none_are_lost() {
-    let Some(small) = env::var_os("HEARTEN_SMALL_DISK").map(PathBuf::from) else {
-        return repeat_on_a_small_disk();
+    let Some(small) = env::var_os("HEARTEN_TMPFS").map(PathBuf::from) else {
+        return test_support::repeat_with_tmpfs(tempfile::tempdir().unwrap().path(), "12m");
     };
     let dir = small.join("raft");
     let ballast = small.join("ballast");

@@ -1,8 +1,9 @@
 //! What the other tests expect of their helpers.
 
 use anyhow::{Context, Result, ensure};
-use std::{fs, time::Duration};
-use tests::{Mesh, logs, parts::program, until_within};
+use serde_json::json;
+use std::{fs, io, os::unix::net::UnixListener, thread, time::Duration};
+use tests::{Host, Mesh, logs, parts::program, until_within};
 
 #[test]
 fn logs_outlive_a_test_that_times_out() -> Result<()> {
@@ -17,19 +18,34 @@ fn logs_outlive_a_test_that_times_out() -> Result<()> {
     Ok(())
 }
 
+/// A stand-in for an agent that gets the first revision just before its fifth answer.
+fn lagging_host(mesh: &Mesh) -> Result<Host> {
+    let host = Host::new(&mesh.folder(), "late")?;
+    fs::create_dir(&host.data)?;
+    let listener = UnixListener::bind(host.data.join("control.sock"))?;
+    thread::spawn(move || -> Result<()> {
+        for revision in [0, 0, 0, 0, 1, 1] {
+            let (mut stream, _) = listener.accept()?;
+            io::copy(&mut stream, &mut io::sink())?;
+            serde_json::to_writer(
+                stream,
+                &json!({ "Ok": { "quorum": true, "revision": revision } }),
+            )?;
+        }
+        Ok(())
+    });
+    Ok(host)
+}
+
 #[test]
-fn applied_documents_are_on_each_host_that_runs() -> Result<()> {
+fn apply_waits_for_a_host_that_lags_but_not_for_one_that_is_down() -> Result<()> {
     let mut mesh = Mesh::sized(1)?;
-    let [running, paused, killed] = [mesh.add_member()?, mesh.add_member()?, mesh.add_member()?];
-    tests::until("it follows", || {
-        mesh[running].status().filter(|status| status["quorum"] == true)
-    })?;
+    let [paused, killed] = [mesh.add_member()?, mesh.add_member()?];
     mesh[paused].signal("STOP")?;
     mesh.hosts[killed].kill()?;
-    for revision in 1..=5 {
-        mesh.apply(&format!("[limits]\nat_once = {revision}\n"))?;
-        assert_eq!(mesh[running].revision()?, revision);
-    }
+    mesh.hosts.push(lagging_host(&mesh)?);
+    mesh.apply("[limits]\nat_once = 2\n")?;
+    assert_eq!(mesh[mesh.place("late")?].revision()?, 1);
     Ok(())
 }
 

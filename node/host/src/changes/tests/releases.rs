@@ -14,6 +14,7 @@ fn second_commit(script: &str) -> (Folder, Undo) {
 }
 
 #[test]
+#[ignore = "needs git"]
 fn checkout_moves_back_and_forth_without_hooks_and_keeps_untracked_files() {
     let (folder, undo) = second_commit("echo 2 >new.py");
     assert!(
@@ -34,6 +35,7 @@ fn checkout_moves_back_and_forth_without_hooks_and_keeps_untracked_files() {
 }
 
 #[test]
+#[ignore = "needs git"]
 fn checkout_stays_if_moving_it_would_lose_something() {
     for (commit, later) in [
         ("true", "echo 3 >seed"),
@@ -115,6 +117,7 @@ fn archive_stays_if_it_would_bring_back_a_password() {
 }
 
 #[test]
+#[ignore = "needs git"]
 fn record_with_identities_only_has_the_kinds_of_release_0_3_0() {
     let (mut folder, _) = second_commit("true");
     folder.work("mkdir -p site-packages/flask");

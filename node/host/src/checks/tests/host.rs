@@ -195,9 +195,11 @@ async fn unit_check_passes_only_for_active_units() {
 }
 
 #[tokio::test]
-#[ignore = "needs a machine without systemd"]
+#[ignore = "needs root"]
 async fn unit_check_is_unknown_without_systemd() {
-    assert!(!Path::new("/run/systemd/system").exists());
+    if Path::new("/run/systemd/system").exists() {
+        return test_support::repeat_with_tmpfs(Path::new("/run"), "1m");
+    }
     let ran = run("unit = \"ssh.service\"").await;
     assert_eq!(
         (ran.verdict, ran.summary.as_str()),
