@@ -1,4 +1,4 @@
-//! What the other tests expect of their helpers.
+//! Tests the helpers of the other tests.
 
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
