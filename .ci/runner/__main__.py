@@ -41,12 +41,10 @@ def main() -> int:
             print(f"{step.name:<22}{step.part:<11}{plan.left_out.get(step.name, 'runs')}")
         return 0
     run = Run(plan, folder_for_logs())
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, run.interrupt)
     try:
         run.complete()
-    except KeyboardInterrupt:
-        run.say("interrupted")
     finally:
         run.stop()
     print(*report.lines(run), sep="\n")

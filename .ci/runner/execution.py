@@ -59,6 +59,11 @@ class Run:
         self.fingerprints = {step.name: step.fingerprint() for step in self.waiting}
         self.attempts: dict[str, Attempt] = {}
         self.began = self.last_said = time.monotonic()
+        self.is_interrupted = False
+
+    def interrupt(self, *_: object) -> None:
+        """Handles a signal. An exception could come in the middle of a start, and leave that step running."""
+        self.is_interrupted = True
 
     def say(self, text: str) -> None:
         self.last_said = time.monotonic()
@@ -73,6 +78,9 @@ class Run:
     def complete(self) -> None:
         """A failure only stops the steps that need that one, so a run finds all failures."""
         while self.waiting or self.running():
+            if self.is_interrupted:
+                self.say("interrupted")
+                return
             self.start_ready_steps()
             time.sleep(0.05)
             for attempt in self.running():
