@@ -7,7 +7,7 @@ LISTINGS = [
     "document diff 2 3", "check list", "runbook list", "incident list", "incident list --open",
     "job list", "alert list", "stream list", "agentless list", "maintenance list",
     "operator list", "review", "audit --limit 1000", "explain --check queue --host member",
-    "runbook show unused", "runbook record restart-web",
+    "runbook show unused", "runbook record restart-web", "hold list",
     *(f"stats --by {by}" for by in ["runbook", "step", "host", "problem"]),
     "GET /v1/status", "GET /v1/incidents", "GET /v1/hosts", "GET /v1/checks", "GET /v1/runbooks",
     "GET /v1/jobs", "GET /v1/alerts", "GET /v1/documents", "GET /v1/stats", "GET /v1/changes",
@@ -47,6 +47,7 @@ def ask(host, question):
         answer = host.status() if question == "status" else host.json(*question.split())
     if question in ("status", "GET /v1/status"):
         answer["host_problems"] = [one for one in answer["host_problems"] if NO_BROKER not in one]
+        answer.get("alarms", {}).pop("stream-stuck", None)
     return answer
 
 

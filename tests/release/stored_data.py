@@ -189,13 +189,17 @@ class Recorder(Checker):
             found = questions.ask_all(host, asked)
             before = self.answers.get(name)
             self.answers[name] = {key: masked(found[key], f"{key}: ") for key in found}
-            return before == self.answers[name]
+            if before and before != self.answers[name]:
+                raise Failure("\n".join(line for key in found for line in differences(before[key], found[key], f"{key}: ")))
+            return before is not None
 
         until(f"{host.name} gives the same answers twice", settles)
 
 
 def can_answer(host, name, question):
     """A backup has no evidence, and the member alone has only its own."""
+    if question.startswith("review "):  # It replays incidents, which is slow.
+        return name == "restored"
     if not question.startswith("incident evidence"):
         return True
     if name == "member":

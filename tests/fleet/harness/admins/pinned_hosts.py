@@ -18,8 +18,6 @@ from .units import Unit, nginx, put
 
 situation = Topic()
 
-RELEASE = REPOSITORY / "tests/release/cab2cb80"
-ANSWERS = RELEASE / "hosts-answers.json.xz"
 CHANGES = "hearten changes --json --since 1d"
 STORED = {
     "web-1": ["var/lib/hearten", "root/.config/hearten", "srv/store", "etc/blog", "opt/store", "opt/blog",
@@ -28,15 +26,59 @@ STORED = {
 }
 
 
-def archive(host):
-    return RELEASE / f"hosts-{host.name}.tar.xz"
+def start_in_the_past(host, at):
+    """Returns the beginning of a command with the clock of the agent. With the real one, the questions have expired."""
+    clock = f"LD_PRELOAD={host.run('echo /usr/lib/*/faketime/libfaketimeMT.so.1').strip()}"
+    clock += f" FAKETIME={at - int(time.time()):+d} FAKETIME_DONT_FAKE_MONOTONIC=1"
+    put(host, "/run/systemd/system/hearten.service.d/clock.conf", "[Service]", f"Environment={clock}")
+    host.run("systemctl daemon-reload; systemctl start hearten")
+    return f"env {clock}"
+
+
+class Pin:
+    """The paths that each host of a release has stored, and the answers of the first one."""
+
+    def __init__(self, commit, stored):
+        self.folder, self.stored = REPOSITORY / "tests/release" / commit, stored
+        self.answers = self.folder / "hosts-answers.json.xz"
+
+    def archive(self, host):
+        return self.folder / f"hosts-{host.name}.tar.xz"
+
+    def write(self, hosts, answers):
+        if self.answers.exists():
+            raise Wrong(f"{self.answers} exists, and must never be written again")
+        # The agents write their files after the next scan.
+        hosts[0].run("sleep 25")
+        answers = {"at": int(time.time()), **answers, "changes": json.loads(hosts[0].run(CHANGES))["changes"]}
+        for host in reversed(hosts):
+            host.power_off()
+            run("tar", "--create", "--xz", "--sparse", "--file", self.archive(host), "--directory", host.folder / "upper",
+                *self.stored[host.name])
+        self.answers.write_bytes(lzma.compress(json.dumps(answers, indent=1).encode()))
+
+    def boot(self, scene, hosts, start_services):
+        """Compares the record of changes. Returns the answers, and the beginning of a command with their clock."""
+        answers = json.loads(lzma.decompress(self.answers.read_bytes()))
+        for host in hosts:
+            run("tar", "--extract", "--file", self.archive(host), "--directory", host.folder / "root")
+            host.attempt(f"systemctl daemon-reload; {start_services}")
+        past, *_ = [start_in_the_past(host, answers["at"] + 10) for host in hosts]
+        wait_for("a complete mesh", scene.fleet.is_complete, pause=1)
+        scene.ready()
+        listed = json.loads(hosts[0].run(f"{past} {CHANGES}"))["changes"]
+        keys = ("at", "subject", "kind", "lines")
+        if lost := [one for one in answers["changes"] if not any(all(one[key] == row[key] for key in keys) for row in listed)]:
+            raise Harm(f"these changes are gone: {lost}")
+        return answers, past
+
+
+PIN = Pin("cab2cb80", STORED)
 
 
 @situation(hosts=["web-1", "web-2"], on_request=True)
 def pin_hosts(scene, first, second):
     """Writes the data of the hosts for `pinned-hosts`. Give it the binary of the release."""
-    if ANSWERS.exists():
-        raise Wrong(f"{ANSWERS} exists, and must never be written again")
     store(first, "/srv/store/app.conf")
     program(first, "blog", "/etc/blog/main.conf", error="error: cannot use /etc/blog/main.conf")
     protect(scene, first, "store")
@@ -50,38 +92,13 @@ def pin_hosts(scene, first, second):
     second.unplug()
     loses_quorum(second)
     crashes_and_is_started(scene, web)
-    # The agents write their files after the next scan.
-    first.run("sleep 25")
-    answers = {"at": int(time.time()), "approvals": approvals, "changes": json.loads(first.run(CHANGES))["changes"]}
-    for host in (second, first):
-        host.power_off()
-        run("tar", "--create", "--xz", "--sparse", "--file", archive(host), "--directory", host.folder / "upper", *STORED[host.name])
-    ANSWERS.write_bytes(lzma.compress(json.dumps(answers, indent=1).encode()))
-
-
-def start_in_the_past(host, at):
-    """Returns the beginning of a command with the clock of the agent. With the real one, the questions have expired."""
-    clock = f"LD_PRELOAD={host.run('echo /usr/lib/*/faketime/libfaketimeMT.so.1').strip()}"
-    clock += f" FAKETIME={at - int(time.time()):+d} FAKETIME_DONT_FAKE_MONOTONIC=1"
-    put(host, "/run/systemd/system/hearten.service.d/clock.conf", "[Service]", f"Environment={clock}")
-    host.run("systemctl daemon-reload; systemctl start hearten")
-    return f"env {clock}"
+    PIN.write([first, second], {"approvals": approvals})
 
 
 @situation(hosts=["web-1", "web-2"], seconds=200, ci=True)
 def pinned_hosts(scene, first, second):
     """The record of changes and the start are still there, and the old approvals obey today's rules."""
-    answers = json.loads(lzma.decompress(ANSWERS.read_bytes()))
-    for host in (first, second):
-        run("tar", "--extract", "--file", archive(host), "--directory", host.folder / "root")
-    first.attempt("systemctl daemon-reload; systemctl -q enable --now store blog")
-    past, _ = (start_in_the_past(host, answers["at"] + 10) for host in (first, second))
-    wait_for("a complete mesh", scene.fleet.is_complete, pause=1)
-    scene.ready()
-    listed = json.loads(first.run(f"{past} {CHANGES}"))["changes"]
-    keys = ("at", "subject", "kind", "lines")
-    if lost := [one for one in answers["changes"] if not any(all(one[key] == row[key] for key in keys) for row in listed)]:
-        raise Harm(f"these changes are gone: {lost}")
+    answers, past = PIN.boot(scene, [first, second], "systemctl -q enable --now store blog")
     logs_starts(first, 1)
     for name in answers["approvals"]:
         wait_for(f"the failed check of {name}", lambda name=name: first.succeeds(f"hearten host show web-1 | grep ':{name}.service *fail '"), 150, pause=2)
