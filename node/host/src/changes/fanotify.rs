@@ -3,16 +3,25 @@
 //! It only listens, so no program ever waits for the agent.
 
 use nix::{
-    libc::FAN_REPORT_DFID_NAME,
+    libc::{ENODEV, EXDEV, FAN_REPORT_DFID_NAME},
     sys::fanotify::{EventFFlags, Fanotify, InitFlags, MarkFlags, MaskFlags},
 };
+use parking_lot::Mutex;
 use protocol_changes::internal::TouchKind;
-use rustix::fs::{CWD, Mode, OFlags};
+use rustix::{
+    buffer::spare_capacity,
+    event::epoll,
+    fs::{CWD, Mode, OFlags},
+};
 use std::{
     ffi::CStr,
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
     io,
+    os::fd::OwnedFd,
 };
+
+/// The kernel gives a user 128.
+const GROUPS_MAX: usize = 32;
 
 // See `fanotify_event_metadata` and `fanotify_event_info_fid` in linux/fanotify.h. nix doesn't parse the latter.
 const MASK_AT: usize = 8;
@@ -85,25 +94,56 @@ fn read(group: &Fanotify) -> io::Result<Vec<Option<FileEvent>>> {
 
 #[derive(Debug)]
 pub(super) struct FileEvents {
-    events: Fanotify,
+    /// A subvolume of btrfs, or a file system of FUSE, can't share a group with any other.
+    groups: Mutex<Vec<Fanotify>>,
+    /// An epoll for all groups.
+    ready: OwnedFd,
     /// Only tells the handle of a folder. The system call for that has no safe wrapper.
     handles: Fanotify,
 }
 
 impl FileEvents {
     pub(super) fn open() -> io::Result<Self> {
-        let flags = InitFlags::FAN_CLOEXEC | InitFlags::from_bits_retain(FAN_REPORT_DFID_NAME);
-        // This flag fails without CAP_SYS_ADMIN, and then no event would name its process.
-        let events = Fanotify::init(flags | InitFlags::FAN_UNLIMITED_MARKS, EventFFlags::O_RDONLY)?;
-        Ok(Self {
-            events,
-            handles: Fanotify::init(flags | InitFlags::FAN_NONBLOCK, EventFFlags::O_RDONLY)?,
-        })
+        let ready = epoll::create(epoll::CreateFlags::CLOEXEC)?;
+        Ok(Self { groups: Mutex::default(), ready, handles: new_group()? })
     }
 
     /// This call blocks until something happens.
     pub(super) fn next(&self) -> io::Result<Vec<Option<FileEvent>>> {
-        read(&self.events)
+        let mut ready = Vec::with_capacity(1);
+        rustix::io::retry_on_intr(|| epoll::wait(&self.ready, spare_capacity(&mut ready), None))?;
+        let mut all = Vec::new();
+        for group in self.groups.lock().iter() {
+            match read(group) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                events => all.extend(events?),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Uses the first group that takes this path.
+    fn add(&self, mask: MaskFlags, path: &str) -> io::Result<()> {
+        let mut groups = self.groups.lock();
+        for group in groups.iter() {
+            match mark(group, true, mask, path) {
+                Err(error) if matches!(error.raw_os_error(), Some(EXDEV | ENODEV)) => {}
+                result => return result,
+            }
+        }
+        if groups.len() >= GROUPS_MAX {
+            return Err(io::Error::other("there are too many subvolumes"));
+        }
+        let group = new_group()?;
+        mark(&group, true, mask, path)?;
+        epoll::add(&self.ready, &group, epoll::EventData::new_u64(0), epoll::EventFlags::IN)?;
+        groups.push(group);
+        Ok(())
+    }
+
+    fn remove(&self, mask: MaskFlags, path: &str) -> io::Result<()> {
+        let groups = self.groups.lock();
+        groups.iter().map(|it| mark(it, false, mask, path)).reduce(Result::or).unwrap_or(Ok(()))
     }
 
     pub(super) fn watch_folder(&self, path: &str) -> io::Result<FolderId> {
@@ -118,21 +158,35 @@ impl FileEvents {
         opened?;
         let all = std::iter::from_fn(|| read(&self.handles).ok()).flatten().flatten();
         let own = all.filter(|event| event.pid.cast_unsigned() == std::process::id()).last();
-        mark(&self.events, true, changes(), path)?;
+        self.add(changes(), path)?;
         Ok(own.ok_or(io::ErrorKind::Unsupported)?.folder)
     }
 
     pub(super) fn ignore_folder(&self, path: &str) -> io::Result<()> {
-        mark(&self.events, false, changes(), path)
+        self.remove(changes(), path)
     }
 
     pub(super) fn watch_opening(&self, file: &str, is_wanted: bool) -> io::Result<()> {
-        mark(&self.events, is_wanted, MaskFlags::FAN_OPEN, file)
+        if is_wanted {
+            self.add(MaskFlags::FAN_OPEN, file)
+        } else {
+            self.remove(MaskFlags::FAN_OPEN, file)
+        }
     }
 
     pub(super) fn ignore_all(&self) -> io::Result<()> {
-        Ok(self.events.mark(MarkFlags::FAN_MARK_FLUSH, MaskFlags::empty(), CWD, Some("/"))?)
+        let flush =
+            |it: &Fanotify| it.mark(MarkFlags::FAN_MARK_FLUSH, MaskFlags::empty(), CWD, Some("/"));
+        Ok(self.groups.lock().iter().try_for_each(flush)?)
     }
+}
+
+fn new_group() -> io::Result<Fanotify> {
+    let flags = InitFlags::FAN_CLOEXEC
+        | InitFlags::FAN_NONBLOCK
+        | InitFlags::from_bits_retain(FAN_REPORT_DFID_NAME);
+    // This flag fails without CAP_SYS_ADMIN, and then no event would name its process.
+    Ok(Fanotify::init(flags | InitFlags::FAN_UNLIMITED_MARKS, EventFFlags::O_RDONLY)?)
 }
 
 fn changes() -> MaskFlags {
