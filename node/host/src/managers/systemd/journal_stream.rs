@@ -12,7 +12,7 @@ use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, sleep_until, timeout_at},
 };
-use tokio_util::codec::{FramedRead, LinesCodec};
+use tokio_util::codec::{FramedRead, LinesCodec, LinesCodecError};
 
 /// After so many entries, it skips the rest of a period. So a fast journal is sampled.
 const ENTRIES_MAX: usize = 1_000;
@@ -109,7 +109,7 @@ impl JournalStream {
     async fn follow(&self) -> anyhow::Result<Option<Instant>> {
         let mut command = CommandWrap::with_new("journalctl", |command| {
             command
-                .args(["--follow", "--lines=0", "--quiet", "--output=json"])
+                .args(["--follow", "--lines=0", "--quiet", "--all", "--output=json"])
                 .arg("--output-fields=MESSAGE,PRIORITY,CONTAINER_NAME,_SYSTEMD_CGROUP,_UID")
                 .env_clear()
                 .envs(inherited())
@@ -124,6 +124,9 @@ impl JournalStream {
         while self.is_wanted() {
             let (end, mut count) = (Instant::now() + PERIOD, 0);
             while let Ok(entry) = timeout_at(end, entries.next()).await {
+                if let Some(Err(LinesCodecError::MaxLineLengthExceeded)) = entry {
+                    return Ok(Some(end));
+                }
                 if let Some((source, line)) = parse(&entry.ok_or_else(has_ended)??)
                     && let Some((_, lines)) = self.unread.lock().get_mut(&source)
                 {
