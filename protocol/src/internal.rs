@@ -37,7 +37,11 @@ pub struct OwnSecret {
 
 /// Further variants of [`Proposal`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NewProposal {}
+pub enum NewProposal {
+    Trial,
+    /// With the number of the hold.
+    HoldReview(u64),
+}
 
 /// Further variants of [`PendingFact`].
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -118,6 +122,12 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
             Input::Forwarded { forwarding, result }
         }
         NewInput::Forwarded { forwarding: Envelope::New(_), .. }
+        | NewInput::Proposed { proposal: Envelope::New(_), .. }
         | NewInput::LocalStartsSaved(_) => Input::Tick,
     })
 }
+
+pub use crate::agent::protection::first_host::internal::key_remark;
+
+/// The fact of a host with a disk that a stop of its machine erases.
+pub const VOLATILE_DISK: &str = "volatile_disk";

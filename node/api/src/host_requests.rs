@@ -38,6 +38,11 @@ pub enum TurnView {
     /// With the name of the host that goes first.
     Waiting(String),
     Granted,
+    /// It may begin, but must leave these packages out. The sentences say why.
+    GrantedWithout {
+        packages: Vec<String>,
+        sentences: Vec<String>,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

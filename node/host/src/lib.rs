@@ -41,6 +41,7 @@ pub mod http_request;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
+        changes::contract::{check_undo, record_useless_undo},
         name_resolver::NameResolver,
         process::priority::{raise_priority, with_usual_priority},
         secrets::passwords::Redacted,

@@ -140,7 +140,10 @@ async fn caller(shared: &Shared, connection: &Connection) -> Option<Caller> {
         return Some(Caller::Operator(public_key));
     }
     let (peer, remote) = (peer_id(&public_key), canonical(connection.remote_address()));
-    if peer == shared.own {
+    if peer == shared.own && tls::is_own_call(connection) {
+        Close::Done.close(connection);
+        return None;
+    } else if peer == shared.own {
         shared.reject(&shared.counters.own_name, remote.ip(), "was this host cloned?");
         Close::OwnName.close(connection);
         return None;

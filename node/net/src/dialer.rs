@@ -79,7 +79,7 @@ impl Shared {
             return None;
         }
         let config = self.identity.client(tls::MEMBER, None).ok()?;
-        let connecting = self.endpoint.connect_with(config, address, tls::SERVER_NAME).ok()?;
+        let connecting = self.endpoint.connect_with(config, address, &tls::PROCESS_NAME).ok()?;
         let connection = timeout(Timing::of(&self.book).dial, connecting).await.ok()?.ok()?;
         let key = tls::public_key(&connection)?;
         let peer = crate::identity::peer_id(&key);

@@ -54,6 +54,7 @@ mod routes;
 mod runtime;
 mod stateless_reset;
 mod stream_server;
+mod time_limit;
 mod timing;
 mod tls;
 mod transport_config;
@@ -68,6 +69,7 @@ pub mod internal {
         join_client::ask_anywhere,
         names::{lookup, resolve},
         own_addresses::own_addresses,
+        time_limit::run_within,
     };
 }
 

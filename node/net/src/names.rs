@@ -4,6 +4,7 @@
 //! `nsswitch.conf`, it would load a module that was built for the host's glibc, and crash. So on such a host, the
 //! host's own `getent` resolves the name. Every build does this, so that the tests cover it.
 
+use crate::time_limit::run_within;
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -18,6 +19,12 @@ const BUILT_IN: [&str; 2] = ["files", "dns"];
 /// Checks ask for the same name every few seconds, and each answer takes a process.
 const KEPT_FOR: Duration = Duration::from_secs(10);
 const KEPT_MAX: usize = 1_024;
+
+/// With its defaults, glibc has asked three servers by then.
+const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+
+/// A resolver that hangs must leave threads for the disk and the repairs.
+static THREADS: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(96);
 
 /// The exit code of `getent` if it finds nothing.
 const NOT_FOUND: i32 = 2;
@@ -45,7 +52,8 @@ pub async fn lookup(address: &str) -> io::Result<Vec<SocketAddr>> {
         return Ok(vec![address]);
     }
     let address = address.to_owned();
-    tokio::task::spawn_blocking(move || resolve(&address)).await?
+    let permit = THREADS.acquire().await.map_err(io::Error::other)?;
+    tokio::task::spawn_blocking(move || (resolve(&address), permit)).await?.0
 }
 
 fn needs_module(nsswitch: &str) -> bool {
@@ -64,7 +72,8 @@ fn with_getent(host: &str) -> io::Result<Vec<IpAddr>> {
         return Ok(all.clone());
     }
     let mut command = Command::new("getent");
-    let ran = match command.args(["ahosts", "--", host]).stdin(Stdio::null()).output() {
+    command.args(["ahosts", "--", host]).stderr(Stdio::null());
+    let (status, output) = match run_within(&mut command, ANSWER_WITHIN, io::read_to_string) {
         Ok(ran) => ran,
         // A host that can't start a process must still send its message.
         Err(error) => {
@@ -72,11 +81,11 @@ fn with_getent(host: &str) -> io::Result<Vec<IpAddr>> {
             return known.map(|(_, all)| all).ok_or_else(|| io::Error::other(why));
         }
     };
-    let all = addresses_in(&String::from_utf8_lossy(&ran.stdout));
+    let all = addresses_in(&output);
     if all.is_empty() {
-        let why = match ran.status.code() {
+        let why = match status.code() {
             Some(NOT_FOUND) => "Name or service not known".to_owned(),
-            _ => format!("`getent` has failed ({})", ran.status),
+            _ => format!("`getent` has failed ({status})"),
         };
         return Err(io::Error::other(format!("failed to lookup address information: {why}")));
     }

@@ -42,6 +42,10 @@ pub(crate) const REMOTE: &[u8] = b"hearten-remote/1 ";
 /// The server name that TLS requires. It has no meaning.
 pub(crate) const SERVER_NAME: &str = "host.hearten.internal";
 
+/// The name in a call that may lead back to this process, also through NAT. A clone has another one.
+pub(crate) static PROCESS_NAME: std::sync::LazyLock<String> =
+    std::sync::LazyLock::new(|| format!("p{:x}.{SERVER_NAME}", rand::random::<u128>()));
+
 /// The key of this host, and the ID of its mesh.
 #[derive(Debug)]
 pub(crate) struct TlsIdentity {
@@ -123,6 +127,11 @@ pub(crate) fn protocol(connection: &quinn::Connection) -> Vec<u8> {
         .and_then(|data| data.downcast::<HandshakeData>().ok())
         .and_then(|data| data.protocol)
         .unwrap_or_default()
+}
+
+pub(crate) fn is_own_call(connection: &quinn::Connection) -> bool {
+    let data = connection.handshake_data().and_then(|data| data.downcast::<HandshakeData>().ok());
+    data.is_some_and(|data| data.server_name.as_ref() == Some(&PROCESS_NAME))
 }
 
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use protocol::types::time::Timestamp;
 use std::{fmt, path::Path};
 
 /// The file's name in the data directory. The systemd unit does not start the agent if it exists.
-const FILE: &str = "farewell";
+pub(crate) const FILE: &str = "farewell";
 
 /// Why the host is no longer a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl DepartureMarker {
         let text = match self {
             Self::Left => "left\n".to_owned(),
             Self::Removed(None) => "removed\n".to_owned(),
-            Self::Copied => "copied\n".to_owned(),
+            Self::Copied => "copied confirmed\n".to_owned(),
             Self::Removed(Some(at)) => format!("removed {at}\n"),
         };
         durable_file::write_durably(&path, text.as_bytes(), durable_file::PRIVATE)
@@ -109,7 +109,18 @@ mod tests {
     #[test]
     fn systemd_does_not_start_the_agent_of_a_departed_host() {
         let unit = include_str!("../../packaging/hearten.service");
-        let condition = format!("ConditionPathExists=!{}/{FILE}", data_dir::DEFAULT);
-        assert!(unit.lines().any(|line| line == condition), "{unit}");
+        let script = unit.lines().find_map(|it| it.strip_prefix("ExecCondition=")).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let script = script.replace(data_dir::DEFAULT, folder.path().to_str().unwrap());
+        let starts =
+            || std::process::Command::new("sh").args(["-c", &script]).status().unwrap().success();
+        assert!(starts());
+        for how in [DepartureMarker::Left, DepartureMarker::Removed(None), DepartureMarker::Copied]
+        {
+            how.keep(folder.path()).unwrap();
+            assert!(!starts(), "{how}");
+        }
+        std::fs::write(folder.path().join(FILE), "copied\n").unwrap();
+        assert!(starts(), "0.4.0 may have been wrong");
     }
 }

@@ -22,7 +22,13 @@ pub mod config;
 pub mod connection;
 pub mod data_dir;
 pub mod departure_marker;
+mod false_clone;
 pub mod init;
+/// Items for Hearten's own crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::false_clone::review_old_marker;
+}
 pub mod join;
 pub mod join_messages;
 #[doc(hidden)]

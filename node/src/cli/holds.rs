@@ -1,4 +1,4 @@
-//! `hearten hold list` and `hearten hold lift`.
+//! `hearten hold list`, `lift` and `extend`.
 
 use super::{
     arguments::common::{KeyOption, Shown},
@@ -17,8 +17,12 @@ use node_api::{
         holds::HoldRow,
     },
 };
-use protocol::{record::operator_command::Action, types::id::Name};
-use std::{collections::BTreeSet, path::Path};
+use protocol::{
+    ledger::internal::extension_selector,
+    record::operator_command::Action,
+    types::{id::Name, internal::since},
+};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
 pub(super) fn of_this_host(data: &Path) -> Result<Vec<HoldRow>, Failure> {
     read(&client::call_host(data, &HostRequest::OwnHolds)?)
@@ -35,21 +39,55 @@ pub(super) fn list(session: &Session, is_here: bool, shown: Shown) -> Result<(),
     format::show(shown, &answer, || table::of(rows.iter().map(row), "no package is held"))
 }
 
-pub(super) fn lift(session: &Session, package: &str, key: KeyOption) -> Result<(), Failure> {
-    let rows = session.ask_for::<FullStatus>(Query::Status)?.holds;
-    let names =
-        BTreeSet::from_iter(rows.iter().filter(|it| it.package == package).map(|it| &it.name));
-    if names.is_empty() {
-        return Err(Failure::not_found(format!(
-            "no version of \"{package}\" is held: see `hearten hold list`"
-        )));
+/// The holds of this package, by their names. Each has the versions that were held with it.
+fn holds_of(rows: &[HoldRow], package: &str) -> Result<BTreeMap<Name, Vec<HoldRow>>, Failure> {
+    let mut all = BTreeMap::new();
+    for hold in rows.iter().filter(|it| it.package == package) {
+        let name =
+            Name::parse(&hold.name).map_err(|why| Failure::new(Exit::Failed, why.to_string()))?;
+        all.insert(name, rows.iter().filter(|it| it.name == hold.name).cloned().collect());
     }
+    let none = || {
+        Failure::not_found(format!("no version of \"{package}\" is held: see `hearten hold list`"))
+    };
+    Some(all).filter(|it| !it.is_empty()).ok_or_else(none)
+}
+
+pub(super) fn lift(session: &Session, package: &str, key: KeyOption) -> Result<(), Failure> {
+    let holds = holds_of(&session.ask_for::<FullStatus>(Query::Status)?.holds, package)?;
     let operator = session.operator(key)?;
-    for hold in names {
-        let name = Name::parse(hold).map_err(|why| Failure::new(Exit::Failed, why.to_string()))?;
+    for (name, rows) in holds {
         session.order(&operator, Action::EndMaintenance { name })?;
-        for HoldRow { package, version, .. } in rows.iter().filter(|it| it.name == *hold) {
+        for HoldRow { package, version, .. } in rows {
             format::message(&format!("all hosts may install {package} {version} again"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn extend(
+    session: &Session,
+    package: &str,
+    lasts: Duration,
+    key: KeyOption,
+) -> Result<(), Failure> {
+    let status = session.ask_for::<FullStatus>(Query::Status)?;
+    let (holds, operator) = (holds_of(&status.holds, package)?, session.operator(key)?);
+    if status.mesh.format < since::LASTING_GUARDS.0 {
+        return Err(Failure::new(
+            Exit::Conflict,
+            "nothing is extended: upgrade all hosts first, or use `apt-mark hold`",
+        ));
+    }
+    for (name, rows) in holds {
+        let until = rows.iter().map(|it| it.until).fold(operator.mesh.now, Ord::max).plus(lasts);
+        let (selector, reason) = (extension_selector(), format!("extend the hold of {package}"));
+        session.order(
+            &operator,
+            Action::StartMaintenance { name, peers: Vec::new(), selector, until, reason },
+        )?;
+        for HoldRow { package, version, .. } in rows {
+            format::message(&format!("no host tries {package} {version} before {until}"));
         }
     }
     Ok(())

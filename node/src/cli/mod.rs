@@ -189,6 +189,9 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
         LaterCommand::Hold(HoldCommand::Lift { package, key }) => {
             holds::lift(&session()?, &package, key)
         }
+        LaterCommand::Hold(HoldCommand::Extend { package, lasts, key }) => {
+            holds::extend(&session()?, &package, lasts, key)
+        }
         LaterCommand::Changes(options) => changes::run(&data_dir, &options),
     }
 }

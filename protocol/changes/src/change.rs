@@ -8,6 +8,7 @@ use crate::{
     touch::{Author, Touch, TouchKind},
     version::{Kind, State, Subject},
 };
+use protocol_types::internal::text_order::reorders_text;
 use protocol_types::{
     text::counted,
     time::{Timestamp, format_span},
@@ -98,8 +99,11 @@ fn only_in(text: &str, other: &str) -> Vec<String> {
 }
 
 pub(crate) fn shortened(text: &str, max: usize) -> String {
-    let short: String =
-        text.chars().take(max).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let short: String = text
+        .chars()
+        .take(max)
+        .map(|c| if c.is_control() || reorders_text(c) { ' ' } else { c })
+        .collect();
     if text.chars().count() > max { format!("{short}…") } else { short }
 }
 

@@ -321,8 +321,14 @@ impl History {
         let files = [file(&before), file(&after)];
         let mut change =
             Change::new(subject.clone(), [began_at, at], [before, after], (files, &targets), host);
-        let mut versions = entry.versions[places[0] + 1..=places[1]].iter();
-        change.author.clone_from(&entry.versions[places[1]].author);
+        let (all, last) = (&entry.versions[places[0] + 1..=places[1]], entry.state(places[1]));
+        // An undo that has not helped only puts back the work of someone else.
+        let original = all.iter().rposition(|it| {
+            State::is_same(it.state.as_ref(), last)
+                && !it.author.as_ref().is_some_and(Author::is_hearten)
+        });
+        let mut versions = all[..original.map_or(all.len(), |place| place + 1)].iter();
+        change.author = versions.clone().next_back().and_then(|it| it.author.clone());
         change.is_by_hand = versions.all(|it| matches!(it.author, Some(Author::User(_))));
         change
     }

@@ -9,6 +9,7 @@
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
 //! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
+//!   `plan` judges all that it would change.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
@@ -24,7 +25,9 @@ mod host_names;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
+mod password_parts;
 mod passwords;
+mod plan;
 mod pointers;
 mod ranking;
 mod redaction;
@@ -47,11 +50,12 @@ pub mod internal {
         credentials::has_replaced_password,
         events::{Event, EventKind, TimelineEvent, loads_text},
         host_names::HostNames,
-        passwords::Given,
+        passwords::{Given, places_of_parts},
+        plan::{Obstacle, Operation, Plan, Planner},
         pointers::is_read_by_all,
-        ranking::Basis,
+        ranking::{Basis, findings_with_plans},
         suspects::earlier,
-        touch::{Author, Touch, TouchKind},
+        touch::{Author, Touch, TouchKind, UNDO_UNIT},
         values::{is_code, shown_command},
         visitors::ServerAddresses,
         way_back::other_edit,

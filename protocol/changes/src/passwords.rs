@@ -3,6 +3,7 @@
 use crate::{
     change::Host,
     history::History,
+    password_parts::PasswordParts,
     redaction::Privacy,
     service::Service,
     values::{Guess, RARE_FROM_BYTES, VALUE_BYTES_MIN, Values, is_code, is_short_word},
@@ -13,6 +14,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 /// A site has hundreds of scripts. Of a larger one, only some lines are searched.
 const SETTINGS_BYTES_MAX: usize = 6 << 10;
+const WORD_BYTES_MIN: usize = 6;
 
 /// The environment, arguments and closed files of a service. It is never stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -30,6 +32,7 @@ pub struct Given {
 pub struct Passwords {
     /// The longest come first.
     all: Vec<(String, Guess)>,
+    parts: PasswordParts,
     /// From the same settings.
     pub servers: ServerAddresses,
 }
@@ -85,15 +88,24 @@ impl Passwords {
         let mut all = Vec::from_iter(secret.map(|(value, guess)| {
             (value.to_owned(), if is_usual(value) { Guess::Word } else { guess })
         }));
+        // A shell or a parser quotes one word of a phrase.
+        let phrases = all.iter().filter(|(_, guess)| *guess == Guess::Password);
+        let words = phrases.flat_map(|(it, _)| {
+            it.split(|c: char| !c.is_alphanumeric()).filter(move |word| word != it)
+        });
+        let words = BTreeSet::from_iter(
+            words.filter(|it| it.len() >= WORD_BYTES_MIN && !is_usual(it)).map(str::to_owned),
+        );
+        all.extend(words.into_iter().map(|word| (word, Guess::Word)));
         all.sort_by_key(|(value, _)| Reverse(value.len()));
-        Self { all, servers }
+        Self { parts: PasswordParts::of(&all), all, servers }
     }
 
     /// For texts that are not from the logs of these services. Usual words would be hidden in all of them.
     #[must_use]
     pub fn without_words(&self) -> Self {
         let all = self.all.iter().filter(|(_, guess)| *guess != Guess::Word).cloned().collect();
-        Self { all, servers: self.servers.clone() }
+        Self { all, parts: self.parts.clone(), servers: self.servers.clone() }
     }
 
     /// The values whose key or form shows that they are passwords.
@@ -113,7 +125,18 @@ impl Passwords {
     }
 
     pub fn hide(&self, text: String) -> String {
-        self.all.iter().fold(text, |text, (value, guess)| {
+        let (words, others): (Vec<_>, Vec<_>) = self.all.iter().partition(|it| it.1 == Guess::Word);
+        let text = Self::hide_whole(&others, text);
+        let (mut shown, mut from) = (String::with_capacity(text.len()), 0);
+        for place in self.parts.places_in(text.as_bytes()) {
+            shown.extend([&text[from..text.floor_char_boundary(place.start).max(from)], BLOT]);
+            from = text.ceil_char_boundary(place.end);
+        }
+        Self::hide_whole(&words, shown + &text[from..])
+    }
+
+    fn hide_whole(values: &[&(String, Guess)], text: String) -> String {
+        values.iter().fold(text, |text, (value, guess)| {
             let text = if !text.contains(value) {
                 text
             } else if *guess == Guess::Password
@@ -126,6 +149,11 @@ impl Passwords {
             if *guess == Guess::Word { text } else { without_beginning(text, value) }
         })
     }
+}
+
+/// Where a file has long parts of these passwords.
+pub fn places_of_parts(passwords: &Passwords, bytes: &[u8]) -> Vec<std::ops::Range<usize>> {
+    passwords.parts.places_in(bytes)
 }
 
 fn lines_with_passwords(script: &str) -> String {

@@ -9,6 +9,7 @@ use crate::{
     history::{FILES_COMPARED_MAX, History},
     host_names::HostNames,
     passwords::{Given, Passwords},
+    plan::{Obstacle, Plan, Planner},
     service::{Service, Services},
     suspects::{Link, Ranked, UNNAMED_WITHIN, earlier},
     version::Subject,
@@ -99,6 +100,11 @@ fn masked(passwords: &Passwords, text: String) -> String {
     without_passwords(&passwords.hide(text))
 }
 
+/// Like [`Failure::findings`], but it also says what an undo would touch, or why it can't.
+pub fn findings_with_plans(failure: &Failure<'_>, planner: Planner<'_>) -> Findings {
+    failure.findings_with(planner)
+}
+
 impl Failure<'_> {
     /// The time from which lines of a log, and the end of another service, can belong to the failure.
     pub fn began_at(passed_at: Timestamp) -> Timestamp {
@@ -106,13 +112,20 @@ impl Failure<'_> {
     }
 
     pub fn findings(&self) -> Findings {
+        self.findings_with(&|all| {
+            let why = || Obstacle::Inexact("it can't be put back exactly as it was".to_owned());
+            all.iter().all(|it| self.host.can_undo(it)).then(Plan::default).ok_or_else(why)
+        })
+    }
+
+    fn findings_with(&self, planner: Planner<'_>) -> Findings {
         let (focus, passwords) = (self.focus(), self.passwords());
         let mut ranked = self.ranked(focus);
         let best = ranked.first().map(|one| one.link);
         let has_quote = focus.is_some_and(|place| self.involved[place].quote.is_some());
         let is_named = best == Some(Link::InError) || (best == Some(Link::InLog) && !has_quote);
         ranked.retain(|one| !is_named || Some(one.link) == best);
-        let way_back = self.way_back(&ranked, is_named);
+        let way_back = self.way_back(&ranked, is_named, planner);
         let undo = way_back.undo();
         let is_undone = |one: &Ranked| {
             let path = match &one.change.subject {
@@ -160,7 +173,7 @@ impl Failure<'_> {
         let diagnosis = Diagnosis {
             cause: shortened(&cause.join("; "), 2 * QUOTE_CHARACTERS_MAX),
             hint: hints.join(". "),
-            differences: differences.take(CHANGES_MAX).collect(),
+            differences: differences.take(CHANGES_MAX).chain(way_back.listing()).collect(),
             change: Undo::digest(&undo),
             edit: None,
         };

@@ -5,6 +5,7 @@ use crate::{
     credentials::has_replaced_password,
     diagnosis::Undo,
     history::target_of,
+    plan::{Obstacle, Planner},
     ranking::Failure,
     service::{Service, is_below},
     suspects::{Link, ONE_CHANGE_WITHIN, Ranked, earlier},
@@ -104,13 +105,20 @@ impl Undo {
 
 impl Failure<'_> {
     /// For a change that is no single file.
-    pub(crate) fn way_back_of_release(&self, one: &Ranked, suspects: &[&Ranked]) -> WayBack {
+    pub(crate) fn way_back_of_release(
+        &self,
+        one: &Ranked,
+        suspects: &[&Ranked],
+        planner: Planner<'_>,
+    ) -> WayBack {
         let (change, Some(service)) = (&one.change, self.owner(one)) else { return WayBack::None };
         let undo = match &change.subject {
             Subject::File(_) => change.undo(),
             Subject::Packages => one.word.as_ref().and_then(|name| change.undo_of_package(name)),
             Subject::Container(name) => {
-                return self.way_back_of_image(change, name, service).unwrap_or(WayBack::None);
+                return self
+                    .way_back_of_image(change, name, service, planner)
+                    .unwrap_or(WayBack::None);
             }
             Subject::Firewall | Subject::Mounts => None,
         };
@@ -128,12 +136,17 @@ impl Failure<'_> {
             && (service.keeps_data || self.services.values().any(|it| it.keeps_data && is_its(it)))
         {
             return WayBack::Left(format!("the files of {}", undo.path), Objection::Data);
-        } else if is_package && !(is_its(service) && self.host.can_undo(&undo)) {
+        }
+        let plan = (!is_package || is_its(service)).then(|| planner(std::slice::from_ref(&undo)));
+        let Some(plan) = plan.filter(|it| !(is_package && matches!(it, Err(Obstacle::Inexact(_)))))
+        else {
             let command =
                 undo.good.and_then(|it| self.host.install_command(&undo.path, &it.content));
-            return command.map_or(WayBack::None, |it| WayBack::ByHand(format!("run `{it}`")));
-        }
-        let objection = self.objection_to_release(one, &undo, suspects).or_else(|| {
+            return command.map_or(WayBack::None, |it| {
+                WayBack::ByHand(format!("run `{it}`. Migrations stay as they are"))
+            });
+        };
+        let objection = self.objection_to_release(one, suspects).or_else(|| {
             let all = std::slice::from_ref(&undo);
             other_edit((self.history, self.services, self.host), self.involved, all)
                 .map(Objection::OtherEdit)
@@ -143,11 +156,19 @@ impl Failure<'_> {
             .filter(|(_, it)| is_its(it))
             .map(|(place, _)| self.involved[place].name.clone());
         let users = users.collect();
-        objection
-            .map_or(WayBack::Release(undo.into(), users), |why| WayBack::Left(change.name(), why))
+        match objection.map_or(plan.map_err(Objection::Declined), Err) {
+            Ok(plan) => WayBack::Release(undo.into(), users, plan),
+            Err(why) => WayBack::Left(change.name(), why),
+        }
     }
 
-    fn way_back_of_image(&self, change: &Change, name: &str, service: &Service) -> Option<WayBack> {
+    fn way_back_of_image(
+        &self,
+        change: &Change,
+        name: &str,
+        service: &Service,
+        planner: Planner<'_>,
+    ) -> Option<WayBack> {
         let [old, new] = [&change.removed, &change.added]
             .map(|lines| lines.iter().find_map(|it| it.strip_prefix("image ")));
         let [good, replaced] = [old?, new?].map(|it| {
@@ -164,24 +185,20 @@ impl Failure<'_> {
             .recreation
             .as_ref()
             .map_or(format!("create {name} anew"), |it| format!("run `{it}`"));
-        Some(if service.keeps_data {
-            WayBack::Left(format!("the files of {name}"), Objection::Data)
-        } else if other.is_none() && self.host.can_undo(&undo) {
-            WayBack::Release(undo.into(), Vec::new())
-        } else {
-            WayBack::ByHand(format!(
-                "set its image to {}, and {recreate}",
+        if service.keeps_data {
+            return Some(WayBack::Left(format!("the files of {name}"), Objection::Data));
+        }
+        Some(match planner(std::slice::from_ref(&undo)) {
+            Ok(plan) if other.is_none() => WayBack::Release(undo.into(), Vec::new(), plan),
+            Ok(_) | Err(Obstacle::Inexact(_)) => WayBack::ByHand(format!(
+                "set its image to {}, and {recreate}. That removes all that it has written outside its volumes",
                 if old == new { id } else { old }
-            ))
+            )),
+            Err(why) => WayBack::Left(name.to_owned(), Objection::Declined(why)),
         })
     }
 
-    fn objection_to_release(
-        &self,
-        one: &Ranked,
-        undo: &Undo,
-        suspects: &[&Ranked],
-    ) -> Option<Objection> {
+    fn objection_to_release(&self, one: &Ranked, suspects: &[&Ranked]) -> Option<Objection> {
         let Some([old, new]) = one.change.release_folders() else {
             // A package brings its settings along.
             let all = self
@@ -210,12 +227,8 @@ impl Failure<'_> {
             Some(Objection::Rival(rival.change.name()))
         } else if has_data || self.changes_by_itself(one) {
             Some(Objection::Data)
-        } else if self.host.is_missing(&old) {
-            Some(Objection::ReleaseIsGone)
-        } else if self.host.can_undo(undo) {
-            None
         } else {
-            Some(if old == new { Objection::UncleanCheckout } else { Objection::UsedRelease })
+            self.host.is_missing(&old).then_some(Objection::ReleaseIsGone)
         }
     }
 }

@@ -15,6 +15,15 @@ pub enum Author {
     Unit(String),
 }
 
+/// The beginning of the names of the units in which an undo runs its tools.
+pub const UNDO_UNIT: &str = "hearten-undo-";
+
+impl Author {
+    pub(crate) fn is_hearten(&self) -> bool {
+        matches!(self, Self::Unit(name) if name == "hearten.service" || name.starts_with(UNDO_UNIT))
+    }
+}
+
 impl fmt::Display for Author {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

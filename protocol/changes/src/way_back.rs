@@ -4,8 +4,9 @@
 
 use crate::{
     change::{Change, Host, shortened},
-    diagnosis::Undo,
+    diagnosis::{Difference, Undo},
     history::History,
+    plan::{Obstacle, Plan, Planner},
     ranking::{Failure, ServiceNow},
     redaction::Privacy,
     service::{Role, Scope, Service, Services, is_below},
@@ -29,7 +30,7 @@ pub(crate) enum WayBack {
     None,
     Offered(Vec<Undo>),
     /// With the services that would be restarted.
-    Release(Box<Undo>, Vec<String>),
+    Release(Box<Undo>, Vec<String>, Plan),
     /// With the advice for a person.
     ByHand(String),
     Left(String, Objection),
@@ -50,16 +51,19 @@ pub(crate) enum Objection {
     TooMany,
     NotRecorded,
     ReleaseIsGone,
-    UncleanCheckout,
-    UsedRelease,
+    Declined(Obstacle),
     Dependencies,
 }
 
 impl WayBack {
+    pub(crate) fn listing(&self) -> Option<Difference> {
+        if let Self::Release(.., plan) = self { plan.listing() } else { None }
+    }
+
     pub(crate) fn undo(&self) -> Vec<Undo> {
         match self {
             Self::Offered(all) => all.clone(),
-            Self::Release(undo, _) => vec![Undo::clone(undo)],
+            Self::Release(undo, ..) => vec![Undo::clone(undo)],
             Self::None | Self::ByHand(_) | Self::Left(..) => Vec::new(),
         }
     }
@@ -71,15 +75,21 @@ impl fmt::Display for WayBack {
         let (path, objection) = match self {
             Self::None => return Ok(()),
             Self::Offered(all) => return write!(f, "An undo would {}", listed(all)),
-            Self::Release(undo, services) => {
+            Self::Release(undo, services, plan) => {
                 write!(f, "An undo would {}", undo.release_text().unwrap_or_default())?;
                 if !services.is_empty() {
                     write!(f, ", and restart {}", short(&services.join(", ")))?;
                 }
+                if let Some(summary) = plan.summary() {
+                    write!(f, ". That {summary}")?;
+                }
+                if let Some(place) = &plan.kept_in {
+                    write!(f, ". The present version stays in {place}")?;
+                }
                 return f.write_str(". Data and migrations stay as they are");
             }
             Self::ByHand(advice) => {
-                return write!(f, "To go back, {advice}. Data and migrations stay as they are");
+                return write!(f, "To go back, {advice}");
             }
             Self::Left(path, objection) => (short(path), objection),
         };
@@ -97,11 +107,11 @@ impl fmt::Display for WayBack {
             Objection::CannotBeKept => write!(f, "{path} can't be put back exactly as it was"),
             Objection::NotRecorded => write!(f, "the host keeps no versions of {path}"),
             Objection::ReleaseIsGone => write!(f, "the earlier release of {path} is gone"),
-            Objection::UncleanCheckout => {
-                write!(f, "{path} is no clean checkout that Git can move back safely")
+            Objection::Declined(Obstacle::Inexact(why)) => {
+                write!(f, "{path} can't go back safely: {}", short(why))
             }
-            Objection::UsedRelease => {
-                write!(f, "{path} has got data or another password, or has several owners")
+            Objection::Declined(obstacle) => {
+                f.write_str(&shortened(&obstacle.to_string(), LIST_BYTES_MAX))
             }
             Objection::Dependencies => {
                 write!(f, "only their installer can bring back the dependencies in {path}")
@@ -127,7 +137,7 @@ fn path_of(one: &Ranked) -> String {
 
 impl Failure<'_> {
     /// `ranked` has the strongest first. With `leads`, the failure points to each of them.
-    pub(crate) fn way_back(&self, ranked: &[Ranked], leads: bool) -> WayBack {
+    pub(crate) fn way_back(&self, ranked: &[Ranked], leads: bool, planner: Planner<'_>) -> WayBack {
         let is_suspect = |one: &&Ranked| {
             one.link >= Link::Loaded && !one.has_worked && one.change.began_at <= self.failed_at
         };
@@ -141,7 +151,7 @@ impl Failure<'_> {
         if (has_other_cause && !leads) || self.known().next().is_none() {
             return WayBack::None;
         } else if let Some(release) = release {
-            return self.way_back_of_release(release, &suspects);
+            return self.way_back_of_release(release, &suspects, planner);
         }
         let chosen = if leads { Ok(named_change(&suspects)) } else { self.only_change(&suspects) };
         let chosen = match chosen {
@@ -167,7 +177,10 @@ impl Failure<'_> {
         match other_edit((self.history, self.services, self.host), self.involved, &all) {
             Some(other) => WayBack::Left(first, Objection::OtherEdit(other)),
             None if listed(&all).len() > LIST_BYTES_MAX => WayBack::Left(first, Objection::TooMany),
-            None => WayBack::Offered(all),
+            None => match planner(&all) {
+                Ok(_) => WayBack::Offered(all),
+                Err(why) => WayBack::Left(first, Objection::Declined(why)),
+            },
         }
     }
 

@@ -12,6 +12,20 @@ use std::{
 #[doc(hidden)]
 pub const HOST_LABEL: &str = "host";
 
+/// Items for Hearten's own crates.
+#[doc(hidden)]
+pub mod internal {
+    use crate::selector::{Condition, HOST_LABEL, Selector};
+
+    /// It has the marks of the conditions for which a host has no label `host`, although it has got its name as one.
+    pub const NAME_HIDDEN_LABEL: &str = "name_hidden_from";
+
+    /// Such as `{host=kvm-1}`. It is stored.
+    pub fn mark_of(condition: &Condition) -> String {
+        format!("{{{}}}", Selector([(HOST_LABEL.to_owned(), condition.clone())].into()))
+    }
+}
+
 /// Matches hosts whose labels meet all of these conditions. An empty selector matches all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Selector(pub BTreeMap<String, Condition>);
@@ -62,7 +76,11 @@ impl Selector {
 
     pub fn fits(&self, labels: &Labels) -> bool {
         let fits = |(key, condition): (&String, &Condition)| {
-            condition.fits(labels.get(key).map(String::as_str))
+            let is_hidden = key == HOST_LABEL
+                && labels
+                    .get(internal::NAME_HIDDEN_LABEL)
+                    .is_some_and(|it| it.contains(&internal::mark_of(condition)));
+            condition.fits(labels.get(key).filter(|_| !is_hidden).map(String::as_str))
         };
         self.0.iter().all(fits)
     }

@@ -3,10 +3,32 @@
 pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;
 pub use crate::ignored::{IGNORED_LABEL, ignored_in};
-pub use crate::package_holds::{HOLD_LASTS, PackageHold};
+pub use crate::overtaken::{has_later_call, later_failures};
+pub use crate::package_holds::{
+    HOLD_LASTS, PackageHold,
+    rules::{extension_selector, review_of},
+};
 pub use crate::shared_undos::rules::SharedUndo;
 pub use crate::whole::WholeLedger;
 
 pub mod gossip_core {
     pub use crate::gossip_core::{SMALL_MESH_MAX, of};
+}
+
+use crate::Ledger;
+use protocol_records::internal::Trials;
+use protocol_types::{format::Format, id::PeerId, time::Timestamp};
+
+/// Whether the mesh has had an older format than this one, as far as the ledger knows.
+pub fn is_older_than(ledger: &Ledger, format: Format) -> bool {
+    ledger.new.upgraded_from.unwrap_or(ledger.format) < format
+}
+
+pub const fn trials(ledger: &Ledger) -> &Trials {
+    &ledger.new.trials
+}
+
+/// When the latest manual pause of a host began.
+pub fn paused_at(ledger: &Ledger, peer: PeerId) -> Option<Timestamp> {
+    ledger.new.paused_at.get(&peer).copied()
 }

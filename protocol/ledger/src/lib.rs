@@ -63,6 +63,7 @@ pub mod name_labels;
 mod new_state;
 pub mod outcome;
 mod outline;
+mod overtaken;
 mod package_holds;
 pub mod past;
 pub mod pauses;

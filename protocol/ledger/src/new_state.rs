@@ -1,7 +1,8 @@
 //! The part of the ledger that formats 4 to 6 lack. A field must keep its default until the mesh has
 //! its format.
 
-use protocol_types::{id::PeerId, internal::since, numbered, time::Timestamp};
+use protocol_records::internal::{HoldReview, Trials};
+use protocol_types::{format::Format, id::PeerId, internal::since, numbered, time::Timestamp};
 use std::collections::BTreeMap;
 
 numbered! {
@@ -13,6 +14,12 @@ numbered! {
         3 => lost_votes: Option<(u32, Timestamp)>, since since::PROTECTION;
         4 => cut_off: Option<crate::storm_brake::CutOff>, since since::PROTECTION;
         5 => undo_questions: crate::shared_undos::Questions, since since::SHARED_CHANGES;
+        6 => trials: Trials, since since::LASTING_GUARDS;
+        /// The last format before 9. A mesh that was founded later has none.
+        7 => upgraded_from: Option<Format>, since since::STABLE_SELECTION;
+        8 => hidden_names: crate::name_labels::HiddenNames, since since::STABLE_SELECTION;
+        /// When the latest manual pause of each host began.
+        9 => paused_at: BTreeMap<PeerId, Timestamp>, since since::TRUE_MESSAGES;
     }
 }
 
@@ -21,5 +28,7 @@ numbered! {
     pub(crate) struct SharedState {
         /// Oldest first, with those that have ended lately.
         1 => holds: Vec<crate::package_holds::PackageHold>, since since::SHARED_CHANGES;
+        /// The holds that don't end by themselves, by their numbers.
+        2 => reviews: BTreeMap<u64, HoldReview>, since since::LASTING_GUARDS;
     }
 }

@@ -1,5 +1,9 @@
 //! The entries of the log in all formats. Only Hearten's own crates use this module.
 
+pub use crate::updates::{
+    HoldReview, HoldStage, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress,
+};
+
 use crate::{Author, Entry, Record, local_start::LocalStart};
 use protocol_types::{
     format::Format,
@@ -54,6 +58,7 @@ pub enum NewRecord {
     /// It is about the host that writes it.
     StartedLocally(Box<LocalStart>),
     PackagesHeld(Box<BadPackages>),
+    UpdateProgressed(Box<UpdateProgress>),
 }
 
 pub type AnyRecord = Envelope<Record, NewRecord>;
@@ -88,7 +93,11 @@ impl AnyEntry {
         match &self.record {
             Envelope::Released(record) => Some(record),
             Envelope::New(NewRecord::Extended(record, _)) => Some(record),
-            Envelope::New(NewRecord::StartedLocally(_) | NewRecord::PackagesHeld(_)) => None,
+            Envelope::New(
+                NewRecord::StartedLocally(_)
+                | NewRecord::PackagesHeld(_)
+                | NewRecord::UpdateProgressed(_),
+            ) => None,
         }
     }
 
@@ -103,7 +112,9 @@ impl AnyEntry {
             Envelope::Released(record) => record.author(),
             Envelope::New(NewRecord::Extended(record, _)) => record.author(),
             Envelope::New(NewRecord::StartedLocally(_)) => Author::Peer(self.by),
-            Envelope::New(NewRecord::PackagesHeld(_)) => Author::Leader,
+            Envelope::New(NewRecord::PackagesHeld(_) | NewRecord::UpdateProgressed(_)) => {
+                Author::Leader
+            }
         }
     }
 
@@ -118,6 +129,7 @@ impl AnyEntry {
             Envelope::New(NewRecord::Extended(_, fields)) => fields.since(),
             Envelope::New(NewRecord::StartedLocally(start)) => start.since(),
             Envelope::New(NewRecord::PackagesHeld(_)) => since::SHARED_CHANGES,
+            Envelope::New(NewRecord::UpdateProgressed(_)) => since::LASTING_GUARDS,
         };
         if format < first.max(since::ENVELOPES) {
             let why = format!("the mesh still uses format {format}: upgrade all hosts first");

@@ -17,6 +17,7 @@ mod proposer;
 pub mod token;
 pub mod trigger;
 pub mod trust_document;
+mod updates;
 pub mod upgrade;
 
 pub use crate::trigger::stored::{

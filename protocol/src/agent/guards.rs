@@ -11,9 +11,9 @@ use crate::{
     internal::Guard,
     ledger::{
         incident::NotificationKind,
-        internal::{HOLD_LASTS, PackageHold},
+        internal::{HOLD_LASTS, PackageHold, review_of},
     },
-    record::pause::PauseSource,
+    record::{internal::HoldStage, pause::PauseSource},
     types::{id::PeerId, rendezvous_hash, time::Now},
 };
 use std::{cmp::Reverse, time::Duration};
@@ -34,7 +34,11 @@ impl Agent {
     pub fn own_holds(&self, now: Now) -> Vec<&PackageHold> {
         let at = self.log_now(now);
         let obeys = |hold: &&PackageHold| {
-            hold.until.since(at) <= HOLD_LASTS + CLOCK_MARGIN
+            let is_for_me = match review_of(self.ledger(), hold) {
+                Some(review) => review.stage != HoldStage::Retry || hold.peer != self.info().id,
+                None => hold.until.since(at) <= HOLD_LASTS + CLOCK_MARGIN,
+            };
+            is_for_me
                 && self.has_guard(Guard::Updates)
                 && self.context.services_of(self.info().id).contains(&hold.service)
         };

@@ -43,6 +43,17 @@ impl Notes {
         );
     }
 
+    /// Adds the note at the first call. Returns whether its notifiers have answered, so that the log can record it.
+    pub(super) fn has_sent(&mut self, context: &AgentContext, now: Now, content: &Content) -> bool {
+        let is_unsent =
+            |notes: &Self| notes.unsent.values().any(|it| it.content.text == content.text);
+        if is_unsent(self) {
+            self.recent.insert(content.text.clone(), now.mono);
+        }
+        self.add(context, now, &content.text, content);
+        !is_unsent(self)
+    }
+
     pub(super) fn add_for(
         &mut self,
         notifiers: BTreeSet<Name>,

@@ -445,3 +445,16 @@ fn freeze_during_fencing_prevents_the_takeover() {
     driver.until("called", is_called);
     assert_eq!(steps(&driver), ["power off"]);
 }
+
+#[test]
+fn power_switch_that_takes_minutes_is_reported_once() {
+    let mut driver = Driver::newest(5, &(facts(5) + &documents("").replace("10s", "15m")));
+    driver.pass(2_000);
+    driver.kill(5);
+    driver.until("it switches", |it| steps(it) == ["power off"]);
+    driver.pass(120_000);
+    assert_eq!(driver.messages(), [""; 0]);
+    driver.pass(240_000);
+    let [message] = driver.messages()[..] else { panic!("{:?}", driver.messages()) };
+    assert!(message.contains("switching its power takes long"), "{message}");
+}

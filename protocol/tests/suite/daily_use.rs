@@ -104,6 +104,71 @@ fn quiet_pause_only_reports_what_outlasts_it() {
 }
 
 #[test]
+fn repeated_pauses_do_not_hide_an_outage() {
+    for documents in [WEB.to_owned(), format!("{WEB}{}", runbook("web"))] {
+        for (lasts, gap) in [(3_000, 10_000), (20_000, 0), (50_000, 4_000)] {
+            let mut driver = mesh(&documents);
+            pause(&mut driver, 600, true);
+            let since = driver.now;
+            shop_is(&mut driver, ServiceStatus::Crashed);
+            while messages(&driver).is_empty() {
+                assert!(driver.now < since + 400_000, "{lasts} {gap}: {}", driver.history());
+                pause(&mut driver, 600, true);
+                driver.pass(lasts);
+                if gap > 0 {
+                    pause(&mut driver, 0, true);
+                    driver.pass(gap);
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn one_long_quiet_pause_stays_quiet() {
+    let mut driver = mesh(WEB);
+    pause(&mut driver, 900, true);
+    shop_is(&mut driver, ServiceStatus::Crashed);
+    driver.pass(600_000);
+    assert_eq!(driver.messages(), [""; 0]);
+}
+
+#[test]
+fn flapping_service_gets_no_all_clear_while_it_is_down_and_delays_no_other_alarm() {
+    let mut driver = mesh(WEB);
+    let all_clears =
+        |driver: &Driver| driver.messages().iter().filter(|it| it.contains("works again")).count();
+    for _ in 0..8 {
+        shop_is(&mut driver, ServiceStatus::Serving);
+        driver.fails(2);
+        driver.until("it is down", |it| it.ledger.open_incidents().count() == 1);
+        let before = all_clears(&driver);
+        driver.pass(30_000);
+        assert_eq!(all_clears(&driver), before, "{:#?}", driver.messages());
+    }
+    driver.fails(3);
+    driver.pass(30_000);
+    assert!(driver.messages().iter().any(|it| it.contains("web-3")), "{:#?}", driver.messages());
+
+    driver.host(3).verdict = Verdict::Pass;
+    shop_is(&mut driver, ServiceStatus::Serving);
+    driver.pass(600_000);
+    let last =
+        messages(&driver).into_iter().rfind(|it| it.text.contains("web-2")).expect("several");
+    assert!(!last.news.is_call(), "{:#?}", driver.messages());
+    assert_eq!(driver.ledger.open_incidents().count(), 0, "{}", driver.history());
+}
+
+#[test]
+fn output_of_a_check_cannot_reorder_a_message() {
+    let mut driver = mesh(WEB);
+    driver.host(2).summaries.insert("web".to_owned(), "bad \u{202e}txt.exe".to_owned());
+    shop_is(&mut driver, ServiceStatus::AnswersWrongly);
+    let text = driver.messages().concat();
+    assert!(text.contains("txt.exe") && !text.contains('\u{202e}'), "{text:?}");
+}
+
+#[test]
 fn host_that_falls_silent_in_a_quiet_pause_is_reported() {
     let mut driver = mesh(WEB);
     pause(&mut driver, 3_600, true);

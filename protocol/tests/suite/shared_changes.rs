@@ -1,7 +1,7 @@
 //! One change on several hosts: its message and approval, holds of packages, turns, and the question of a deploy.
 
 use crate::common::{
-    at,
+    Mesh, at,
     calls::{messages, notifier},
     driver::{Driver, Effect},
     id, name, ordered,
@@ -20,7 +20,7 @@ use protocol::{
         operator_command::{Action, with_change},
         pause::{Pause, PauseSource},
     },
-    types::{id::IncidentId, verdict::Verdict},
+    types::{format::Format, id::IncidentId, verdict::Verdict},
 };
 use std::time::Duration;
 
@@ -36,9 +36,9 @@ name = "site"
 on = { check = "site" }
 step = [{ name = "undo", run = ["hearten", "repair", "undo"], approve = { within = "7d" } }]
 "#;
-const GUARD: &str = "[[check]]\nname = \"updates\"\nguard = \"updates\"\n";
+pub(crate) const GUARD: &str = "[[check]]\nname = \"updates\"\nguard = \"updates\"\n";
 
-fn serving(service: &str) -> CheckDetails {
+pub(crate) fn serving(service: &str) -> CheckDetails {
     CheckDetails {
         status: Some(ServiceStatus::Serving),
         service: service.to_owned(),
@@ -47,8 +47,15 @@ fn serving(service: &str) -> CheckDetails {
 }
 
 /// Host 5 runs another service.
-fn mesh(more: &str) -> Driver {
-    let mut driver = Driver::newest(5, &format!("{DOCUMENTS}{more}{}", notifier("ops", "")));
+pub(crate) fn mesh(more: &str) -> Driver {
+    mesh_in(Format::NEWEST, more)
+}
+
+pub(crate) fn mesh_in(format: Format, more: &str) -> Driver {
+    let mut mesh = Mesh::of(5);
+    mesh.upgrade_to(format);
+    mesh.documents(&format!("{DOCUMENTS}{more}{}", notifier("ops", ""))).expect("valid documents");
+    let mut driver = Driver::from_mesh(mesh, 5);
     for n in 1..=5 {
         driver
             .host(n)
@@ -60,11 +67,11 @@ fn mesh(more: &str) -> Driver {
     driver
 }
 
-fn version(version: &str) -> Packages {
+pub(crate) fn version(version: &str) -> Packages {
     [("shop".to_owned(), version.to_owned())].into()
 }
 
-fn breaks(driver: &mut Driver, n: u64, packages: Packages) {
+pub(crate) fn breaks(driver: &mut Driver, n: u64, packages: Packages) {
     let (status, edit) = (Some(ServiceStatus::AnswersWrongly), Some(EditId::of(&"typo")));
     let details = CheckDetails { status, can_undo: true, edit, packages, ..serving("nginx") };
     driver.host(n).details.insert("site".to_owned(), details);
@@ -77,7 +84,7 @@ fn calls(driver: &Driver) -> Vec<Notification> {
     messages(driver).into_iter().filter(|message| message.news.is_call()).collect()
 }
 
-fn order(driver: &mut Driver, action: Action) -> Outcome {
+pub(crate) fn order(driver: &mut Driver, action: Action) -> Outcome {
     let order = ordered(9_000 + driver.index, at(driver.now + 60_000), action);
     driver.write(Record::Ordered { order })
 }
@@ -191,7 +198,7 @@ fn hold_is_reported_even_if_its_incident_ends_first() {
     );
 }
 
-fn obeys(driver: &Driver, n: u64) -> bool {
+pub(crate) fn obeys(driver: &Driver, n: u64) -> bool {
     !driver.hosts[&n].agent.own_holds(driver.clock(n)).is_empty()
 }
 
@@ -221,7 +228,7 @@ fn lying_host_can_neither_renew_a_hold_nor_make_many() {
     let end = hold.since.plus(HOLD_LASTS);
     assert_eq!(
         (driver.ledger.package_holds(end).count(), driver.ledger.hold_for(&again, end)),
-        (0, None)
+        (1, None)
     );
 
     order(&mut driver, Action::EndMaintenance { name: name(&hold.name()) }).expect("it is active");
@@ -237,9 +244,12 @@ fn lying_host_can_neither_renew_a_hold_nor_make_many() {
     );
 }
 
-fn turn(driver: &mut Driver, n: u64, wanted: &str, stage: UpdateStage) -> Turn {
+pub(crate) fn turn(driver: &mut Driver, n: u64, wanted: &str, stage: UpdateStage) -> Turn {
     let leader = driver.leader.expect("elected");
-    let (now, request) = (driver.clock(leader), TurnRequest { packages: version(wanted), stage });
+    let (now, request) = (
+        driver.clock(leader),
+        TurnRequest { packages: version(wanted), stage, ..Default::default() },
+    );
     driver.host(leader).agent.take_turn(now, id(n), request).expect("it leads")
 }
 

@@ -12,7 +12,7 @@ pub struct Format(pub u32);
 impl Format {
     /// The oldest format that this release can read and write.
     pub const OLDEST: Self = Self(4);
-    pub const NEWEST: Self = Self(8);
+    pub const NEWEST: Self = Self(9);
 
     pub const fn has(self, feature: Feature) -> bool {
         self.0 >= feature.since().0

@@ -19,7 +19,7 @@ pub(super) struct PackageHolds {
 
 impl Invariant for PackageHolds {
     fn name(&self) -> &'static str {
-        "a hold of a package is signed, is reported, and ends within 72 hours"
+        "a hold of a package is signed, is reported, and is reviewed within 72 hours"
     }
 
     fn after(&mut self, world: &dyn Observed, _step: &AgentStep<'_>) -> Result<(), String> {

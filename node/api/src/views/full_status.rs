@@ -74,6 +74,11 @@ pub struct FullStatus {
     #[schemars(skip)]
     #[doc(hidden)]
     pub single_points: Vec<String>,
+    /// The same for the key of a mesh from before 0.4.0, where it is no warning.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    #[doc(hidden)]
+    pub key_remark: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
     #[doc(hidden)]
@@ -123,6 +128,7 @@ impl FullStatus {
             lacks_recipes: old_recipes::lacks_new_ones(agent),
             holds_starts: holds_starts(agent.ledger().documents().specs()),
             single_points: agent.context().first_host_warnings(),
+            key_remark: protocol::internal::key_remark(agent.context()),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
             services: ServiceRow::all(agent),
         }
@@ -181,7 +187,7 @@ impl FullStatus {
                     old_recipes::REMEDY
                 )
             }))
-            .chain(self.single_points.iter().cloned())
+            .chain(self.single_points.iter().chain(&self.key_remark).cloned())
             .chain(self.holds_starts.then(|| HELD_STARTS.to_owned()))
             .chain(paused)
             .chain(self.holds.iter().take(SERVICES_NAMED_MAX).map(HoldRow::sentence))

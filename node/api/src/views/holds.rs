@@ -47,7 +47,7 @@ impl HoldRow {
             format!("{service} failed on {host}")
         };
         format!(
-            "{package} {version} is held until {until}, because {effect} after this update ({incident})"
+            "{package} {version} is held until {until} and then until it works, because {effect} after this update ({incident})"
         )
     }
 }

@@ -12,7 +12,7 @@ use protocol::{
     ledger::incident::Incident,
     types::{
         id::{IncidentId, Name, PeerId},
-        internal::numbered::Numbered,
+        internal::{numbered::Numbered, text_order::in_order},
         refusal::Refusal,
         text::printable,
         verdict::Verdict,
@@ -111,7 +111,7 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
         .await;
     investigated.insert(id, Instant::now());
     let mask = crate::outgoing::with_patterns_of(&incident, daemon.host.secrets.mask())?;
-    let diagnosis = with_texts(found.diagnosis, |text| printable(&mask.redact(&text)).into_owned());
+    let diagnosis = with_texts(found.diagnosis, |text| in_order(&printable(&mask.redact(&text))));
     // The lines of a log that explain a long outage may be gone by now.
     if let Some(known) =
         known.filter(|_| !has_offer && diagnosis.cause.is_empty() && diagnosis.change.is_empty())

@@ -4,9 +4,11 @@
 use super::diagnoses;
 use crate::{checks::check_runner, context::Daemon};
 use futures::{StreamExt, stream};
+use node_disk::blocking::run_blocking;
 use node_host::{
-    changes::{Explanation, Undo},
+    changes::{Explanation, Store, Undo},
     checks::{Judged, forget_page_errors},
+    internal::{check_undo, record_useless_undo},
 };
 use protocol::{
     agent::{Observation, output::Variables},
@@ -92,9 +94,9 @@ pub(crate) async fn run(
         ))?;
     }
     let Explanation { undo, involved, .. } = offer;
-    if let Some(path) = changes.impossible(&undo).await? {
-        return Err(format!("{DECLINED}{path} can't be put back exactly as it was"));
-    }
+    let (store, all) = (Store::of(&daemon.data), undo.clone());
+    let checked = run_blocking(move || check_undo(&store, &all)).await;
+    checked.map_err(|error| error.to_string())?.map_err(|why| format!("{DECLINED}{why}"))?;
     changes.compare_passwords(&undo).await.map_err(|why| format!("{DECLINED}{why}"))?;
     if let Some(path) = changes.other_edit(facts, &involved, &undo).await? {
         return Err(format!("{DECLINED}that would also load the edit of {path}"));
@@ -115,6 +117,7 @@ pub(crate) async fn run(
             Err(why) => why,
         },
     };
+    withdraw_offer(daemon, undo).await;
     if restored.is_empty() {
         return Err(format!("nothing was restored: {why}"));
     }
@@ -134,6 +137,15 @@ pub(crate) async fn run(
         format!("not all is put back ({why})")
     });
     Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}"))
+}
+
+async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
+    let (store, all) = (Store::of(&daemon.data), undo.clone());
+    let saved = run_blocking(move || record_useless_undo(&store, all)).await;
+    if !matches!(saved, Ok(Ok(()))) {
+        tracing::warn!(?saved, "an undo that has not helped may be offered again");
+    }
+    daemon.checks.investigated.checks.lock().retain(|_, known| known.found.undo != undo);
 }
 
 fn record_restoring(daemon: &Daemon, incident: IncidentId) {

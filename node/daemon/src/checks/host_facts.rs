@@ -106,6 +106,14 @@ fn facts(task: &FactCollector) -> BTreeMap<String, String> {
     facts.extend(key.map(|at| (OPERATOR_KEY.to_owned(), format!("file {}", at.millis()))));
     // Most hosts have no such certificate. A broken one is reported when its address is opened.
     facts.extend(PhoneFiles::of(&task.data).fingerprint().map(|it| (FINGERPRINT.to_owned(), it)));
+    let models = std::fs::read_dir("/sys/class/nvme")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .flat_map(|it| std::fs::read_to_string(it.path().join("model")));
+    let volatile =
+        models.filter(|it| it.contains("Instance Storage")).map(|it| it.trim().to_owned());
+    facts.extend(volatile.map(|it| (protocol::internal::VOLATILE_DISK.to_owned(), it)));
     // systemd sets this variable for its services. It restarts the agent after a failure.
     if std::env::var_os("INVOCATION_ID").is_some() {
         facts.insert(SERVICE_MANAGER.to_owned(), "systemd".to_owned());

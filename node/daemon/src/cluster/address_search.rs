@@ -80,7 +80,6 @@ async fn look_for_voters(search: &VoterSearch) {
 }
 
 async fn meet(search: &VoterSearch, address: SocketAddr) {
-    // A call to itself would look like a clone.
     let is_local = |own: SocketAddr| {
         own == address
             || own.ip().is_unspecified()

@@ -6,7 +6,10 @@ use futures::future::join_all;
 use node_api::{internal::ConnectRequest, peer_messages::PeerRequest};
 use node_disk::blocking::run_blocking;
 use node_host::{
-    lockout::{self, Contact, Contacts, Lockout, Look, Network, News, Watch},
+    lockout::{
+        self, Contact, Contacts, Lockout, Look, Network, News, Watch,
+        internal::{device_kinds, has_ipsets},
+    },
     services::uptime,
 };
 use protocol::{internal::Guard, types::id::PeerId};
@@ -93,7 +96,7 @@ impl<'a> Watcher<'a> {
 
     async fn network(&mut self) -> Result<Network, String> {
         let has_news = self.news.take();
-        let network = match self.network.take().filter(|_| !has_news) {
+        let network = match self.network.take().filter(|it| !has_news && !has_ipsets(it)) {
             Some(known) => known,
             None => lockout::read().await?,
         };
@@ -153,6 +156,7 @@ impl<'a> Watcher<'a> {
         let addresses = routes.into_iter().chain([own]).map(|it| it.ip().to_canonical()).collect();
         let look = Look {
             at: uptime(),
+            devices: device_kinds(&after),
             networks: [before, after],
             contacts,
             addresses,

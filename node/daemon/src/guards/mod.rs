@@ -1,12 +1,14 @@
 //! Stops a bad change at the first host.
 //!
 //! - `settling` waits until this host has served for a while after a change.
-//! - `updates` waits for the turn of an automatic update, and passes holds on to it.
+//! - `updates` waits for the turn of an automatic update, and `holds` keeps bad versions from it. Both use `trial`.
 //! - `lockout` takes back a change that has cut this host off, and `lockout_report` tells people.
 
+pub(crate) mod holds;
 pub(crate) mod lockout;
 mod lockout_report;
 mod settling;
+mod trial;
 pub(crate) mod updates;
 
 use crate::context::Daemon;
@@ -18,7 +20,7 @@ pub(crate) async fn answer(
     request: HostRequest,
 ) -> Result<serde_json::Value, Failure> {
     match request {
-        HostRequest::OwnHolds => json(&updates::own_holds(daemon)),
+        HostRequest::OwnHolds => json(&holds::own_holds(daemon)),
         HostRequest::UpdateTurn { marker } => json(&updates::ask_for_turn(daemon, marker)),
         HostRequest::PauseQuietly(pause) => {
             crate::steps::local_pause::set_with(daemon, pause, true).await

@@ -153,12 +153,14 @@ impl Running {
     /// yet.
     pub async fn begin(data: &Path, test_hooks: TestHooks) -> anyhow::Result<Self> {
         let lock = DataDir::open(data)?;
+        node_setup::internal::review_old_marker(data, || old_copy::address_in_log(data))?;
         departure_marker::is_none(data)?;
         let config = Config::load(data)?;
         let (daemon, inputs) = assemble(&config, data, test_hooks).await?;
         supervised_steps::resume(&daemon);
         crate::steps::local_starts::resume(&daemon);
         crate::steps::local_pause::resume(&daemon);
+        crate::guards::updates::resume(&daemon);
         let mut parts = JoinSet::new();
         let shared = Arc::clone(&daemon);
         let carry_out = move |output| crate::effects::carry_out(&shared, output);
@@ -251,7 +253,8 @@ impl Running {
         self.parts.spawn(crate::intake::job_reports::serve(Arc::clone(daemon)));
         self.parts.spawn(crate::steps::local_pause::follow_package_manager(Arc::clone(daemon)));
         self.parts.spawn(crate::changes::keep_recording(Arc::clone(daemon)));
-        self.parts.spawn(crate::guards::updates::follow_holds(Arc::clone(daemon)));
+        self.parts.spawn(crate::guards::holds::follow_holds(Arc::clone(daemon)));
+        self.parts.spawn(crate::guards::updates::prove_later(Arc::clone(daemon)));
         self.parts.spawn(crate::guards::lockout::watch(Arc::clone(daemon)));
         self.parts.spawn(crate::cluster::path_survey::run(Arc::clone(daemon)));
         self.parts.spawn(crate::control::phone_address::keep(Arc::clone(daemon)));

@@ -277,6 +277,16 @@ pub(crate) async fn rule_out_original(check: &OldCopyCheck, own: &PeerInfo) -> a
     Ok(())
 }
 
+/// The address of this host in its saved copy of the ledger.
+pub(crate) fn address_in_log(data: &Path) -> Option<SocketAddr> {
+    let me = PeerKey::load(&data_dir::host_key_path(data)).ok()??.peer();
+    let copies = [replica_cache::load(data), replica_cache::load_slice(data).to_ledger()];
+    let known = copies.iter().max_by_key(|it| it.position().index)?.roster().member(me);
+    known
+        .map(|it| it.info().address)
+        .or_else(|| Some(node_setup::config::Config::load(data).ok()?.advertise))
+}
+
 /// Fails for good if an agent with the same key runs at this address. The one that runs keeps its
 /// place, because it has the services that the mesh knows under this name.
 pub(crate) async fn yield_to_original(

@@ -3,6 +3,8 @@
 //! Such a user can replace a folder with a link at any moment. With that user's rights, the link leads nowhere new.
 
 use super::attributes::has_acl;
+use node_net::internal::run_within;
+use protocol_changes::internal::UNDO_UNIT;
 use rustix::{
     fs::{Mode, OFlags},
     process::{Gid, Uid, geteuid},
@@ -15,6 +17,7 @@ use std::{
     os::unix::fs::MetadataExt,
     path::Path,
     process::{ChildStdout, Command, Stdio},
+    time::Duration,
 };
 
 const NOBODY: u32 = 65_534;
@@ -104,18 +107,32 @@ impl Writer {
         words: &[&str],
         read: impl FnOnce(ChildStdout) -> io::Result<()>,
     ) -> io::Result<()> {
-        let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", &seconds.to_string()]).args(self.command()).args(words);
-        command.env_clear().env("PATH", PROGRAMS).current_dir("/");
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let read = child.stdout.take().map(read);
-        let status = child.wait()?;
-        read.transpose()?;
+        let mut command = Command::new("env");
+        command.args(self.command()).args(words);
+        command.env_clear().env("PATH", PROGRAMS).current_dir("/").stderr(Stdio::null());
+        let (status, ()) = run_within(&mut command, Duration::from_secs(seconds.into()), read)?;
         if !status.success() {
             return Err(io::Error::other(format!("`{}` has ended with {status}", words.join(" "))));
         }
         Ok(())
+    }
+
+    /// Runs a tool that must not stop halfway. In its own unit, it outlasts the agent and the time limit. This call
+    /// blocks.
+    pub(super) fn run_to_its_end(self, seconds: u32, words: &[&str]) -> io::Result<()> {
+        if !(geteuid().is_root() && Path::new("/run/systemd/system").exists()) {
+            return self.output(seconds, words).map(drop);
+        }
+        let unit = format!("--unit={UNDO_UNIT}{}", rand::random::<u32>());
+        let mut command = self.command();
+        command.extend(words.iter().map(|word| word.replace('$', "$$")));
+        let start = ["systemd-run", "--quiet", "--wait", "--collect", &unit, "--"].into_iter();
+        let ran = Self::Agent
+            .output(seconds, &Vec::from_iter(start.chain(command.iter().map(String::as_str))));
+        ran.map(drop).map_err(|error| {
+            tracing::info!(%error, "the tool of an undo has failed");
+            io::Error::other(format!("its tool has failed, or still runs: see `journalctl {unit}`"))
+        })
     }
 
     /// The owner and the group of a file that it creates.

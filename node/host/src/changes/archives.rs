@@ -1,15 +1,17 @@
 //! Compares the files of two packages or images, so that going back brings no replaced password with it.
 //!
-//! Reading them can take a minute. So it comes after the approval, and delays no message.
+//! Searching them can take a minute. So that comes after the approval, and delays no message.
 
 use super::{
     access::Writer,
     file_kinds::{SETTING_BYTES_MAX, has_other_secret, is_key_file, is_left_out},
     identity,
 };
+use sha2::{Digest, Sha256};
 use std::{
     collections::BTreeMap,
     io::{self, BufReader, Read},
+    process::ChildStdout,
 };
 
 const READ_SECONDS: u32 = 90;
@@ -33,30 +35,53 @@ pub(super) fn compare(
     })
 }
 
+/// The digest of each file and link. This call blocks.
+pub(super) fn digests(command: &[&str]) -> io::Result<BTreeMap<String, Vec<u8>>> {
+    let mut all = BTreeMap::new();
+    each_entry(command, |path, entry| {
+        let mut hasher = Sha256::new_with_prefix(entry.link_name_bytes().unwrap_or_default());
+        io::copy(entry, &mut hasher)?;
+        all.extend(
+            (!entry.header().entry_type().is_dir()).then(|| (path, hasher.finalize().to_vec())),
+        );
+        Ok(())
+    })?;
+    Ok(all)
+}
+
 /// Ends with the first objection.
 fn each_text(
     command: &[&str],
     is_own: fn(&str) -> bool,
     mut objection: impl FnMut(String, String) -> Option<String>,
 ) -> io::Result<()> {
+    each_entry(command, |path, entry| {
+        let is_wanted = is_own(&path) && !is_left_out(&path) && identity::around(&path).is_none();
+        if is_wanted && entry.header().entry_type().is_file() && entry.size() <= SETTING_BYTES_MAX {
+            let mut bytes = Vec::new();
+            entry.read_to_end(&mut bytes)?;
+            if (is_key_file(&path) || !bytes.contains(&0))
+                && let Some(why) = objection(path, String::from_utf8_lossy(&bytes).into_owned())
+            {
+                return Err(io::Error::other(why));
+            }
+        }
+        Ok(())
+    })
+}
+
+fn each_entry(
+    command: &[&str],
+    mut read: impl FnMut(String, &mut tar::Entry<'_, BufReader<ChildStdout>>) -> io::Result<()>,
+) -> io::Result<()> {
     Writer::Agent.pipe(READ_SECONDS, command, |output| {
         let mut archive = tar::Archive::new(BufReader::new(output));
         for entry in archive.entries()? {
-            let (mut entry, mut bytes) = (entry?, Vec::new());
-            let path = format!("/{}", entry.path()?.to_string_lossy().trim_start_matches("./"));
-            let is_wanted =
-                is_own(&path) && !is_left_out(&path) && identity::around(&path).is_none();
-            if is_wanted
-                && entry.header().entry_type().is_file()
-                && entry.size() <= SETTING_BYTES_MAX
-            {
-                entry.read_to_end(&mut bytes)?;
-                if (is_key_file(&path) || !bytes.contains(&0))
-                    && let Some(why) = objection(path, String::from_utf8_lossy(&bytes).into_owned())
-                {
-                    return Err(io::Error::other(why));
-                }
-            }
+            let mut entry = entry?;
+            read(
+                format!("/{}", entry.path()?.to_string_lossy().trim_start_matches("./")),
+                &mut entry,
+            )?;
         }
         // The command fails unless it can write its padding.
         io::copy(&mut archive.into_inner(), &mut io::sink()).map(drop)

@@ -11,6 +11,7 @@ use std::{collections::BTreeMap, fs::File, io, path::Path};
 pub(super) type Attributes = BTreeMap<String, String>;
 
 const ACL: &str = "system.posix_acl_access";
+const LABEL: &str = "security.selinux";
 
 /// It grants privileges, like a setuid bit.
 pub(super) const CAPABILITIES: &str = "security.capability";
@@ -54,13 +55,24 @@ pub(super) fn has_acl(path: &Path) -> bool {
     lgetxattr(path, ACL, &mut [0_u8; 0]).is_ok()
 }
 
+/// Whether a new file in its place would lack one. It would inherit the label of its folder.
+pub(super) fn has_own(path: &Path) -> io::Result<bool> {
+    let inherited = of_path(path.parent().unwrap_or(path))?.remove(LABEL);
+    // The user in a label depends on who has made the file.
+    let colon = HEXLOWER.encode(b":");
+    let kind = |label: &str| label.split_once(&colon).map(|(_, rest)| rest.to_owned());
+    Ok(of_path(path)?
+        .iter()
+        .any(|(name, it)| name != LABEL || kind(it) != inherited.as_deref().and_then(kind)))
+}
+
 /// Also removes the others, such as an ACL that the file has inherited from its folder.
 pub(super) fn set(file: &File, wanted: &Attributes) -> io::Result<()> {
     let present = of_file(file)?;
     for name in present.keys().filter(|name| !wanted.contains_key(*name)) {
         match fremovexattr(file, name) {
             // With SELinux, each file has a label.
-            Err(Errno::ACCESS) if name == "security.selinux" => {}
+            Err(Errno::ACCESS) if name == LABEL => {}
             removed => removed?,
         }
     }

@@ -1,24 +1,36 @@
 //! Collects what a service has got apart from its recorded files: its environment, its arguments, and the closed files
 //! next to it. They only serve to hide its passwords, and stay in memory.
 
-use super::access::is_in_closed_folder;
+use super::{
+    access::is_in_closed_folder,
+    file_kinds::{is_data_folder, is_left_out, is_setting},
+    identity,
+};
 use crate::{
     containers::Container,
     evidence::safe_open,
     managers::systemd::UnitState,
     services::{listeners::oldest_members, members},
 };
-use protocol_changes::{Scope, Service, internal::Given};
+use protocol_changes::{
+    Scope, Service,
+    internal::{Given, is_code},
+};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     fs,
     io::Read,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
-const FILE_BYTES_MAX: u64 = 16 << 10;
-const FILES_MAX: usize = 40;
+/// The limits for one file, and for all of one service.
+const FILE_BYTES_MAX: u64 = 64 << 10;
+const BYTES_MAX: usize = 640 << 10;
+const FOLDERS_MAX: usize = 200;
+
+/// A file with one password or a few.
+const SMALL_BYTES_MAX: u64 = 1 << 10;
 const ENTRIES_MAX: usize = 200;
 const SERVICES_MAX: usize = 1_200;
 
@@ -173,11 +185,44 @@ fn add_closed_files(
                 .flatten(),
         );
     }
-    let mut seen = BTreeSet::new();
+    let tops =
+        service.roots.iter().filter(|it| matches!(it.scope, Scope::Tree | Scope::Application));
+    let below = in_subfolders(tops.map(|it| it.path.as_str())).into_iter();
+    paths.extend(below.filter(|it| !service.written.contains(&*it.to_string_lossy())));
+    let (mut seen, mut left) = (BTreeSet::new(), BYTES_MAX);
     paths.retain(|path| {
         !service.logs.contains(&*path.to_string_lossy()) && seen.insert(path.clone())
     });
-    given.files.extend(paths.iter().filter_map(|path| read(path, private, false)).take(FILES_MAX));
+    let files = paths.iter().filter_map(|path| read(path, private, false));
+    given.files.extend(
+        files.filter(|(_, text)| left.checked_sub(text.len()).map(|it| left = it).is_some()),
+    );
+}
+
+/// The upper ones come first. In a closed application, each template is closed too, and all its words would be hidden.
+fn in_subfolders<'a>(tops: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
+    let (mut open, mut all) = (VecDeque::from_iter(tops.map(str::to_owned)), Vec::new());
+    for _ in 0..FOLDERS_MAX {
+        let Some(folder) = open.pop_front() else { break };
+        for path in entries(&folder) {
+            let (Ok(file), name) = (path.symlink_metadata(), path.to_string_lossy()) else {
+                continue;
+            };
+            let is_wanted = file.mode() & 0o044 == 0
+                || is_setting(&name)
+                || name.ends_with(".json")
+                || (file.len() <= SMALL_BYTES_MAX && !is_code(&name));
+            if !file.is_dir() {
+                all.extend(is_wanted.then_some(path));
+            } else if !is_data_folder(&path)
+                && !is_left_out(&name)
+                && identity::kind_of(&path).is_none()
+            {
+                open.push_back(name.into_owned());
+            }
+        }
+    }
+    all
 }
 
 /// A small text that not every user can read, or that is an environment.
@@ -190,8 +235,47 @@ fn read(path: &Path, private: &[PathBuf], is_environment: bool) -> Option<(Strin
     if !(is_closed || is_environment) || is_log || private.iter().any(|it| real.starts_with(it)) {
         return None;
     }
-    let mut text = String::new();
-    file.take(FILE_BYTES_MAX).read_to_string(&mut text).ok()?;
-    (!text.contains('\0') && !text.contains("-----BEGIN "))
-        .then(|| (real.display().to_string(), text))
+    let mut bytes = Vec::new();
+    file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).ok()?;
+    let text = protocol::text::decode_output(&bytes);
+    (!text.contains('\0')).then(|| (real.display().to_string(), without_certificates(&text)))
+}
+
+/// They are public, and long.
+fn without_certificates(text: &str) -> String {
+    let parts = text.split("-----BEGIN CERTIFICATE-----");
+    parts
+        .map(|it| it.split_once("-----END CERTIFICATE-----").map_or(it, |(_, rest)| rest))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use protocol_changes::{Role, Root};
+    use std::os::unix::fs::PermissionsExt;
+
+    #[test]
+    fn closed_file_counts_in_any_subfolder_and_encoding_and_beside_a_certificate() {
+        let (folder, mut service) = (tempfile::tempdir().unwrap(), Service::default());
+        fs::set_permissions(&folder, fs::Permissions::from_mode(0o700)).unwrap();
+        fs::create_dir_all(folder.path().join("a/b/c")).unwrap();
+        for (name, text) in [
+            ("a/b/c/smtp", &b"one"[..]),
+            ("a/mail.ini", b"f\xfcr"),
+            ("a/page.html", &[b'a'; 2_000]),
+            ("b.json", b"two -----BEGIN CERTIFICATE-----x-----END CERTIFICATE-----three"),
+        ] {
+            fs::write(folder.path().join(name), text).unwrap();
+            fs::set_permissions(folder.path().join(name), fs::Permissions::from_mode(0o644))
+                .unwrap();
+        }
+        let path = folder.path().display().to_string();
+        service.roots.insert(Root { path, scope: Scope::Application, role: Role::Program });
+        let found = of_program("shop", &[], &service, Path::new("/proc"), &[]).files;
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|it| it.1.as_str())),
+            ["one", "für", "two three"]
+        );
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::{
     access::{self, Writer},
-    checkout,
+    git::Git,
 };
 use crate::services::configuration::changed_at;
 use protocol_changes::Kind;
@@ -42,6 +42,12 @@ pub(super) fn kind_of(folder: &Path) -> Option<Kind> {
     }
 }
 
+/// Whether it is a folder, or the file `.git` that stands for one in a worktree. This call blocks.
+pub(super) fn is_folder(path: &Path, file: &fs::Metadata) -> bool {
+    file.is_dir()
+        || (file.is_file() && kind_of(path) == Some(Kind::Commit) && Git::of(path).is_worktree())
+}
+
 /// The folder of this kind that has the path.
 pub(super) fn around(path: &str) -> Option<&str> {
     Path::new(path).ancestors().skip(1).find(|it| kind_of(it).is_some())?.to_str()
@@ -50,7 +56,7 @@ pub(super) fn around(path: &str) -> Option<&str> {
 /// When its content may last have changed. This call blocks.
 pub(super) fn last_change(folder: &Path) -> Option<SystemTime> {
     let signs = if kind_of(folder)? == Kind::Commit {
-        checkout::head_files(folder)
+        Git::of(folder).head_files()
     } else {
         ["", OF_NPM, OF_COMPOSER].map(|name| folder.join(name)).into()
     };

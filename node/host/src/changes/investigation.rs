@@ -1,7 +1,7 @@
 //! Collects the facts about a failure that `protocol_changes` ranks.
 
 use super::{
-    exhaustion,
+    contract, exhaustion,
     given::Runs,
     holders, inputs,
     involved::INVOLVED_MAX,
@@ -20,7 +20,7 @@ use protocol::{
 use protocol_changes::internal::HostNames;
 use protocol_changes::{
     Diagnosis, Failure, History, Mentions, ServiceNow, Services, Undo,
-    internal::{Basis, other_edit},
+    internal::{Basis, findings_with_plans, other_edit},
     log_lines::{ports_in, server_in},
 };
 use serde::{Deserialize, Serialize};
@@ -179,7 +179,8 @@ impl Investigation {
                 sites: &sites,
                 hosts: &self.symptom.hosts,
             };
-            let findings = failure.findings();
+            let findings =
+                findings_with_plans(&failure, &|all| contract::plan_offer(&self.store, all));
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());

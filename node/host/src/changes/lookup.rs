@@ -2,7 +2,7 @@
 
 use super::{
     access::{self, Writer, name_in},
-    packages, restore,
+    contract, packages,
     store::Store,
 };
 use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo};
@@ -27,7 +27,7 @@ impl Host for Lookup<'_> {
     }
 
     fn can_undo(&self, undo: &Undo) -> bool {
-        restore::is_possible(self.0, undo)
+        contract::plan(self.0, undo).is_ok()
     }
 
     fn is_writable_by(&self, users: &BTreeSet<u32>, path: &str, state: &State) -> bool {

@@ -9,9 +9,11 @@
 //!   `incidents` remembers the result, and `inputs` records what it has read.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
+//! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
+//!   `loaded_code` says whether the services run the new versions.
 //! - `access` keeps other users from directing any of this.
 //! - `folder` does the same for a program without a service manager, in the demo.
 
@@ -20,10 +22,13 @@ mod actor;
 mod archives;
 mod attributes;
 mod checkout;
+pub(crate) mod contract;
+mod exact_files;
 mod exhaustion;
 mod fanotify;
 mod file_kinds;
 mod folder;
+mod git;
 mod given;
 mod holders;
 mod host_texts;
@@ -34,6 +39,7 @@ pub(crate) mod inputs;
 mod investigation;
 mod involved;
 pub mod listing;
+mod loaded_code;
 mod loads;
 mod logs;
 mod lookup;
@@ -124,7 +130,7 @@ impl Changes {
         let store = Store::of(data);
         private.push(data.to_owned());
         if let Err(error) = restore::finish(&store) {
-            tracing::error!(%error, "an undo has left a file half written; `changes/undone` has both versions");
+            tracing::error!(%error, "an interrupted undo could not be completed; `changes/undone` has both versions");
         }
         Self {
             recorder: Arc::new(Recorder::open(&store, "/etc").into()),
@@ -383,8 +389,9 @@ impl Changes {
     /// The first of these paths that can't be put back exactly.
     pub async fn impossible(&self, all: &[Undo]) -> Result<Option<String>, String> {
         let (store, all) = (self.store.clone(), all.to_vec());
-        let found =
-            run_blocking(move || all.into_iter().find(|undo| !restore::is_possible(&store, undo)));
+        let found = run_blocking(move || {
+            all.into_iter().find(|undo| contract::plan(&store, undo).is_err())
+        });
         Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
     }
 

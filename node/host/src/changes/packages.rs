@@ -1,9 +1,13 @@
 //! Finds the package of a service, and installs its earlier version from the cache of apt.
 
-use super::{access::Writer, archives, host_texts};
+use super::{access::Writer, archives, attributes, host_texts};
 use crate::{inventory, system::package_managers::PackageManager};
-use protocol_changes::{Service, State, Undo};
-use std::{fs, io, path::Path};
+use parking_lot::Mutex;
+use protocol_changes::{
+    Service, State, Undo,
+    internal::{Operation, Plan},
+};
+use std::{collections::BTreeSet, fs, io, path::Path};
 
 const CACHE: &str = "/var/cache/apt/archives";
 const LISTS: &str = "/var/lib/dpkg/info";
@@ -71,18 +75,62 @@ pub(super) fn is_unchanged(undo: &Undo) -> bool {
         .any(|it| Some(it) == line.as_deref())
 }
 
-/// Whether both versions are at hand, and no other package would change. This call blocks.
-pub(super) fn is_possible(undo: &Undo) -> bool {
-    let files =
-        cached(&undo.path, undo.good.as_ref()).zip(cached(&undo.path, undo.replaced.as_ref()));
-    let Some((file, _)) = files else { return false };
-    let plan = Writer::Agent.output(
-        PLAN_SECONDS,
-        &["apt-get", "--simulate", "--no-install-recommends", "install", &file],
-    );
-    let plan = plan.inspect_err(|error| tracing::debug!(%error, "the earlier package doesn't fit"));
+/// Fails unless both versions are at hand, and no other package would change. This call blocks.
+pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
+    let mut plan = Plan::in_folder("/".as_ref());
+    let verified =
+        Writer::Agent.output(INSTALL_SECONDS, &["dpkg", "--verify", "--", &undo.path])?;
+    // A line is `??5?????? c /etc/a`. dpkg keeps an edited file only if it has that `c`.
+    let edited = verified.lines().filter(|it| it.get(2..3) == Some("5"));
+    let edited = BTreeSet::from_iter(edited.filter_map(|it| it.get(10..)?.split_at_checked(2)));
+    for (_, path) in edited.iter().filter(|(kind, _)| *kind != "c ") {
+        plan.add(Operation::Change, path, true);
+    }
+    if !plan.effects.is_empty() {
+        return Ok(plan);
+    }
+    let files = [earlier_file(undo)?, earlier_file(&undo.reversed())?];
+    let simulate = ["apt-get", "--simulate", "--no-install-recommends", "install", &files[0]];
     let is_action = |line: &&str| line.starts_with("Inst ") || line.starts_with("Remv ");
-    plan.is_ok_and(|plan| plan.lines().filter(is_action).count() == 1)
+    if Writer::Agent.output(PLAN_SECONDS, &simulate)?.lines().filter(is_action).count() != 1 {
+        return Err(io::Error::other("other packages would change too"));
+    }
+    let own = BTreeSet::from_iter(files_of(&undo.path));
+    if let Some(path) = own
+        .iter()
+        .map(Path::new)
+        .find(|it| it.is_file() && attributes::has_acl(it) && !it.starts_with("/etc"))
+    {
+        return Err(io::Error::other(format!("{} would lose its ACL", path.display())));
+    }
+    for (operation, path) in differences(files)? {
+        if !edited.contains(&("c ", &path)) {
+            let is_in_the_way = !own.contains(&path) && fs::symlink_metadata(&path).is_ok();
+            plan.add(operation, &path, is_in_the_way);
+        }
+    }
+    Ok(plan)
+}
+
+type Differences = Vec<(Operation, String)>;
+
+/// A failure is investigated again and again, so the latest result is kept.
+fn differences(files: [String; 2]) -> io::Result<Differences> {
+    static LATEST: Mutex<Option<([String; 2], Differences)>> = Mutex::new(None);
+    let mut latest = LATEST.lock();
+    if let Some((_, known)) = latest.as_ref().filter(|(of, _)| *of == files) {
+        return Ok(known.clone());
+    }
+    let read = |file: &str| archives::digests(&["dpkg-deb", "--fsys-tarfile", file]);
+    let (mut earlier, mut all) = (read(&files[0])?, Vec::new());
+    for (path, digest) in read(&files[1])? {
+        match earlier.remove(&path) {
+            Some(other) => all.extend((other != digest).then_some((Operation::Change, path))),
+            None => all.push((Operation::Remove, path)),
+        }
+    }
+    all.extend(earlier.into_keys().map(|path| (Operation::Add, path)));
+    Ok(latest.insert((files, all)).1.clone())
 }
 
 /// This call blocks.
@@ -101,18 +149,7 @@ fn earlier_file(undo: &Undo) -> io::Result<String> {
 /// Settings that someone has edited stay. This call blocks.
 pub(super) fn install(undo: &Undo) -> io::Result<()> {
     let file = earlier_file(undo)?;
-    // In a separate unit, dpkg outlasts the agent and its time limit.
-    let unit = [
-        "systemd-run",
-        "--quiet",
-        "--wait",
-        "--collect",
-        "--setenv=DEBIAN_FRONTEND=noninteractive",
-    ];
-    Writer::Agent
-        .output(
-            INSTALL_SECONDS,
-            &[&unit[..], &["dpkg", "--force-confold", "--install", &file]].concat(),
-        )
-        .map(drop)
+    let words =
+        ["env", "DEBIAN_FRONTEND=noninteractive", "dpkg", "--force-confold", "--install", &file];
+    Writer::Agent.run_to_its_end(INSTALL_SECONDS, &words)
 }

@@ -5,32 +5,20 @@
 
 use super::{
     access::{self, Writer},
-    attributes::{self, CAPABILITIES},
-    checkout, images, packages, release_link, scan,
+    attributes, checkout, contract,
+    exact_files::{is_edit_of_root, without_setuid},
+    images, packages, scan,
     store::{Store, WRITING},
 };
-use crate::services::configuration::changed_at;
 use protocol_changes::{Kind, State, Undo};
 use rustix::fs::OFlags;
 use std::{
-    fs::{self, File, Metadata, Permissions},
+    fs::{self, File, Permissions},
     io::{self, Read, Write},
     os::fd::AsRawFd,
     os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
     path::Path,
-    time::Duration,
 };
-
-const SETUID_AND_SETGID: u32 = 0o6000;
-
-/// `chown -R` changes a folder and its entries within this time.
-const RECURSION_TAKES: Duration = Duration::from_secs(60);
-const ENTRIES_MAX: usize = 1_000;
-
-fn without_setuid(state: &State) -> State {
-    let dropped = if state.kind == Kind::File { SETUID_AND_SETGID } else { 0 };
-    State { mode: state.mode & !dropped, ..state.clone() }
-}
 
 /// The owner of a link gives no rights, and a user can't create one for root.
 fn comparable(state: &State) -> State {
@@ -39,17 +27,6 @@ fn comparable(state: &State) -> State {
     } else {
         without_setuid(state)
     }
-}
-
-/// Whether root has edited its own file in the folder of a user, who couldn't put it back.
-fn is_edit_of_root(undo: &Undo, writer: Writer) -> bool {
-    let is_of_root = |state: &Option<State>| {
-        state.as_ref().is_some_and(|it| (it.kind, it.uid) == (Kind::File, 0) && it.inode != 0)
-    };
-    matches!(writer, Writer::User(_))
-        && is_of_root(&undo.good)
-        && is_of_root(&undo.replaced)
-        && !undo.keeps_content()
 }
 
 /// Opens a file to write it in place, and returns who may do that. A user could swap the path, but not the inode.
@@ -85,48 +62,6 @@ pub(super) fn is_unchanged(undo: &Undo) -> bool {
         && found.is_none_or(|it| !has_content || !it.content.is_empty())
 }
 
-/// Whether both versions can be written exactly as they were, and no other path would change. This call blocks.
-pub(super) fn is_possible(store: &Store, undo: &Undo) -> bool {
-    let (path, both) = (Path::new(&undo.path), || undo.good.iter().chain(&undo.replaced));
-    let passes = |result: io::Result<()>| {
-        result
-            .inspect_err(|why| tracing::info!(undo.path, %why, "a release can't be taken back"))
-            .is_ok()
-    };
-    match undo.kind() {
-        Some(Kind::Package) => return packages::is_possible(undo),
-        Some(Kind::Image) => return passes(images::examine(undo).map(drop)),
-        Some(Kind::Commit) => return passes(checkout::examine(undo).map(drop)),
-        Some(Kind::Link) if !passes(release_link::examine(undo)) => return false,
-        _ => {}
-    }
-    let is_writable = match Writer::above(path) {
-        Writer::Agent => true,
-        writer @ Writer::User(uid) => {
-            let owns_folder =
-                path.parent().and_then(|it| it.metadata().ok()).is_some_and(|it| it.uid() == uid);
-            is_edit_of_root(undo, writer)
-                || both().all(|it| it.uid == uid || (it.kind == Kind::Link && owns_folder))
-        }
-        Writer::Unclear => false,
-    };
-    let has_copy = |state: &State| match state.kind {
-        Kind::File | Kind::Link => store.content(Some(state)).is_some(),
-        Kind::Folder => undo.replaced.is_none(),
-        Kind::Commit | Kind::Dependencies | Kind::Package | Kind::Image => false,
-    };
-    let is_privileged = |state: &State| {
-        without_setuid(state) != *state
-            || state.attributes.as_ref().is_some_and(|all| all.contains_key(CAPABILITIES))
-    };
-    is_writable
-        // A removed folder returns before its files.
- && (undo.replaced.is_none() || path.parent().is_some_and(Path::is_dir))
-        && (undo.keeps_content() || both().all(has_copy))
-        && !both().any(is_privileged)
-        && path.symlink_metadata().ok().is_none_or(|file| keeps_all_of(path, &file, undo))
-}
-
 /// This call blocks.
 pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
     match undo.kind() {
@@ -134,35 +69,6 @@ pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
         Some(Kind::Image) => images::compare_passwords(undo),
         _ => Ok(()),
     }
-}
-
-fn keeps_all_of(path: &Path, file: &Metadata, undo: &Undo) -> bool {
-    let Some(good) = undo.good.as_ref().filter(|good| good.kind != Kind::Link) else {
-        return file.nlink() == 1;
-    };
-    let knows_attributes = match &good.attributes {
-        Some(_) => true,
-        // A mode is also a part of the ACL.
-        None if undo.keeps_content() => !attributes::has_acl(path),
-        None => attributes::of_path(path).is_ok_and(|present| present.is_empty()),
-    };
-    // The question can't list the other names of a file.
-    knows_attributes
-        && if file.is_dir() { !was_recursive(path, file, good) } else { file.nlink() == 1 }
-}
-
-/// Whether the entries of a folder have got its new owner or mode too. They are not all recorded.
-fn was_recursive(path: &Path, folder: &Metadata, good: &State) -> bool {
-    let has_changed_with_it = |entry: Metadata| {
-        let is_alike = (entry.uid() == folder.uid() && folder.uid() != good.uid)
-            || (entry.gid() == folder.gid() && folder.gid() != good.gid)
-            || (entry.mode() ^ folder.mode()) & 0o666 == 0 && folder.mode() & 0o7777 != good.mode;
-        // A write changes both times of an inode, and a new owner only one.
-        let is_touched = entry.modified().is_ok_and(|written| written < changed_at(&entry));
-        is_alike && is_touched && changed_at(&entry) + RECURSION_TAKES > changed_at(folder)
-    };
-    let entries = fs::read_dir(path).into_iter().flatten().flatten().take(ENTRIES_MAX);
-    entries.filter_map(|entry| entry.metadata().ok()).any(has_changed_with_it)
 }
 
 /// Returns how many paths it has replaced, and the error that has stopped it. This call blocks.
@@ -186,10 +92,16 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
     let content = content.ok_or_else(|| io::Error::other("its copy is lost"))?;
     let check =
         || if is_unchanged(undo) { Ok(()) } else { Err(io::Error::other("it has changed again")) };
+    // Data can come at any moment, also before a useless undo is put back.
+    let is_release_link = undo.kind() == Some(Kind::Link) && path.is_dir();
+    if is_release_link || matches!(undo.kind(), Some(Kind::Package | Kind::Image | Kind::Commit)) {
+        check()?;
+        contract::plan(store, undo).map_err(|why| io::Error::other(why.to_string()))?;
+    }
     if undo.kind() == Some(Kind::Package) {
         return check().and_then(|()| packages::install(undo));
     } else if undo.kind() == Some(Kind::Image) {
-        return check().and_then(|()| images::replace(undo));
+        return check().and_then(|()| images::replace(store, undo));
     } else if writer == Writer::Unclear {
         return Err(io::Error::other("several users can change a folder above it"));
     } else if undo.kind() == Some(Kind::Commit) {
@@ -262,8 +174,10 @@ fn write_in_place(file: &File, content: &[u8], state: &State) -> io::Result<()> 
     file.sync_all()
 }
 
-/// Completes the file that an earlier agent was writing in place when it ended. This call blocks.
+/// Completes the file that an earlier agent was writing in place, and starts the container that it had stopped.
+/// This call blocks.
 pub(super) fn finish(store: &Store) -> io::Result<()> {
+    images::start_again(store)?;
     let Some(undo) = store.load::<Option<Undo>>(WRITING) else { return Ok(()) };
     let contents = store.content(undo.good.as_ref()).zip(store.content(undo.replaced.as_ref()));
     if let Some((state, (good, replaced))) = undo.good.as_ref().zip(contents) {

@@ -2,8 +2,9 @@
 
 use super::{
     access::{self, Writer},
-    attributes, checkout,
+    attributes,
     file_kinds::{has_key, is_data_folder, is_key_file, is_left_out, is_packaged, is_setting},
+    git::Git,
     identity,
     store::{Store, hash_of},
 };
@@ -52,7 +53,8 @@ pub(super) struct Found {
 
 impl Found {
     fn new(path: &str, file: Option<Metadata>, has_content: bool, scope: Scope) -> Self {
-        let is_folder = has_content && file.as_ref().is_some_and(Metadata::is_dir);
+        let is_folder =
+            has_content && file.as_ref().is_some_and(|it| identity::is_folder(path.as_ref(), it));
         let identity = is_folder.then(|| identity::last_change(Path::new(path))).flatten();
         Self { file, has_content, is_of_application: scope != Scope::Tree, identity }
     }
@@ -167,7 +169,9 @@ impl Walk {
                 {
                     open.push_back(path.clone());
                 }
-                let is_known = file.is_dir() || is_setting(&name) || is_code(&name);
+                let is_known = identity::is_folder(path.as_ref(), &file)
+                    || is_setting(&name)
+                    || is_code(&name);
                 // Root installs code of any kind.
                 let is_installed = file.uid() == 0 && file.len() <= OTHER_BYTES_MAX;
                 if root.scope != Scope::Application || is_known || is_installed || file.is_symlink()
@@ -287,7 +291,7 @@ impl<'a> Copies<'a> {
     fn sighting(&mut self, path: &str, file: &Metadata, found: &Found) -> Sighting {
         let (mut state, bytes) = read(Path::new(path), file, found.has_content);
         if state.kind == Kind::Commit && !state.content.is_empty() {
-            state.title = checkout::title(Path::new(path));
+            state.title = Git::of(path.as_ref()).title();
         }
         let is_copied =
             state.kind == Kind::Dependencies || (state.kind == Kind::File && !is_packaged(path));
@@ -309,12 +313,12 @@ impl<'a> Copies<'a> {
 pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, Option<Vec<u8>>) {
     let mut state =
         State { uid: file.uid(), gid: file.gid(), mode: file.mode() & 0o7777, ..State::default() };
-    if file.is_dir() {
+    if identity::is_folder(path, file) {
         state.kind = identity::kind_of(path).unwrap_or(Kind::Folder);
         let list =
             (has_content && state.kind == Kind::Dependencies).then(|| identity::dependencies(path));
         let list = list.and_then(Result::ok).map(String::into_bytes);
-        let commit = (has_content && state.kind == Kind::Commit).then(|| checkout::head(path));
+        let commit = (has_content && state.kind == Kind::Commit).then(|| Git::of(path).head());
         let content = commit.flatten().or(list.as_deref().map(hash_of)).unwrap_or_default();
         return (State { content, ..state }, list);
     } else if file.is_symlink() {

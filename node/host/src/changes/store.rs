@@ -2,7 +2,8 @@
 //!
 //! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
 //! by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
-//! file that a step writes in place. A damaged part counts as missing.
+//! file that a step writes in place, and `stopped.json` the container that it has stopped. `useless.json` has the
+//! undos that have not helped. A damaged part counts as missing.
 
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
@@ -15,12 +16,15 @@ use std::{
     io::{self, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 pub(super) const HISTORY: &str = "history.json";
 pub(super) const SERVICES: &str = "services.json";
 pub(super) const INCIDENTS: &str = "incidents.json";
 pub(super) const WRITING: &str = "writing.json";
+pub(super) const STOPPED: &str = "stopped.json";
+pub(super) const USELESS: &str = "useless.json";
 
 const VERSION: u32 = 1;
 
@@ -32,7 +36,10 @@ const EARLIER_UP_TO: u64 = 40 << 20;
 
 /// The limit for all versions that one undo saves.
 const UNDO_BYTES_MAX: u64 = 6 << 20;
-const UNDONE_KEPT: usize = 3;
+
+/// The limit for all undos together. Only one that is older than this time makes room.
+const UNDONE_BYTES_MAX: u64 = 3 * UNDO_BYTES_MAX;
+const UNDONE_KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 
 #[derive(Debug, Clone)]
 pub struct Store(PathBuf);
@@ -153,16 +160,41 @@ impl Store {
             .map_or(Some(Vec::new()), |it| self.copy(&it.content))
     }
 
+    /// The folders of earlier undos that must make room for this one. Fails if its versions can't be kept.
+    pub(super) fn outdated_for(&self, all: &[Undo]) -> io::Result<Vec<PathBuf>> {
+        let written = all.iter().filter(|undo| !undo.keeps_content());
+        let states = written.flat_map(|undo| undo.good.iter().chain(&undo.replaced));
+        let needed: u64 =
+            states.filter_map(|it| Some(bytes_below(&self.copy_path(&it.content)?))).sum();
+        if needed > UNDO_BYTES_MAX {
+            return Err(io::Error::other("the files are too large"));
+        }
+        let (undone, mut outdated) = (self.0.join("undone"), Vec::new());
+        let entries = fs::read_dir(&undone).into_iter().flatten().flatten();
+        let mut by_age = BTreeSet::from_iter(entries.filter_map(|it| {
+            Some((it.metadata().ok()?.modified().ok()?.elapsed().ok()?, it.path()))
+        }));
+        let mut total = needed + bytes_below(&undone);
+        while total > UNDONE_BYTES_MAX {
+            let full = || {
+                io::Error::other(format!("{} is full, so move its folders away", undone.display()))
+            };
+            let (_, oldest) =
+                by_age.pop_last().filter(|(age, _)| *age > UNDONE_KEPT_FOR).ok_or_else(full)?;
+            total = total.saturating_sub(bytes_below(&oldest));
+            outdated.push(oldest);
+        }
+        Ok(outdated)
+    }
+
     /// Writes both versions of each path to the disk, for people. Returns their folder.
     pub(super) fn keep_versions(&self, name: &str, all: &[Undo]) -> io::Result<PathBuf> {
-        let undone = self.0.join("undone");
-        create(&undone)?;
-        let mut older: Vec<_> =
-            fs::read_dir(&undone)?.flatten().map(|entry| entry.path()).collect();
-        older.sort_by_cached_key(|path| path.metadata().and_then(|it| it.modified()).ok());
-        let excess = (older.len() + 1).saturating_sub(UNDONE_KEPT);
-        older.iter().take(excess).try_for_each(fs::remove_dir_all)?;
-        let (folder, mut total) = (undone.join(name), 0);
+        self.outdated_for(all)?.iter().try_for_each(fs::remove_dir_all)?;
+        let (mut folder, mut number) = (self.0.join("undone").join(name), 1);
+        while folder.exists() {
+            number += 1;
+            folder.set_file_name(format!("{name}.{number}"));
+        }
         for undo in all.iter().filter(|undo| !undo.keeps_content()) {
             for (side, state) in [("good", &undo.good), ("replaced", &undo.replaced)] {
                 let Some(file) = state.as_ref().filter(|it| it.kind == Kind::File) else {
@@ -170,10 +202,6 @@ impl Store {
                 };
                 let missing = || io::Error::other(format!("the copy of {} is lost", undo.path));
                 let bytes = self.copy(&file.content).ok_or_else(missing)?;
-                total += u64::try_from(bytes.len()).unwrap_or(UNDO_BYTES_MAX);
-                if total > UNDO_BYTES_MAX {
-                    return Err(io::Error::other("the files are too large"));
-                }
                 let path = folder.join(side).join(undo.path.trim_start_matches('/'));
                 create(path.parent().unwrap_or(&folder))?;
                 write_durably(&path, &bytes, PRIVATE)?;

@@ -13,12 +13,33 @@ const DNF_PLUGIN: &str = "/usr/share/hearten/hearten_holds.py";
 
 const ASK_SECONDS: u32 = 120;
 
-fn has_apt() -> bool {
+/// Items for Hearten's own crates.
+pub mod internal {
+    pub use super::super::loaded_code::{has_at_least, unloaded};
+
+    /// Whether an automatic update can leave out a package that is not held.
+    pub fn can_leave_out() -> bool {
+        super::has_apt()
+    }
+
+    /// Like `exclude`, and it leaves out each version of the `further` packages.
+    pub fn exclude_with(held: &[(String, String)], further: &[String]) -> std::io::Result<()> {
+        super::write_exclusions(held, further)
+    }
+}
+
+pub(super) fn has_apt() -> bool {
     fs::metadata(PACKAGES).is_ok_and(|file| file.len() > 0)
 }
 
 pub(crate) fn has_hooks() -> bool {
-    Path::new(if has_apt() { APT_HOOKS } else { DNF_PLUGIN }).exists()
+    // dnf 5 loads no plugin of dnf 4.
+    let is_dnf_5 = fs::canonicalize("/usr/bin/dnf").is_ok_and(|it| it.ends_with("dnf5"));
+    if has_apt() {
+        Path::new(APT_HOOKS).exists()
+    } else {
+        Path::new(DNF_PLUGIN).exists() && !is_dnf_5
+    }
 }
 
 fn ask(words: &[&str]) -> io::Result<String> {
@@ -63,6 +84,10 @@ pub fn in_file(path: &str) -> io::Result<Packages> {
 
 /// Makes unattended-upgrades leave out exactly these versions. It only knows names, so call this again for new lists.
 pub fn exclude(held: &[(String, String)]) -> io::Result<()> {
+    write_exclusions(held, &[])
+}
+
+fn write_exclusions(held: &[(String, String)], further: &[String]) -> io::Result<()> {
     let is_candidate = |(name, version): &&(String, String)| {
         // It fails for a package that this host doesn't know.
         let shown = || ask(&["apt-cache", "show", "--no-all-versions", name]).unwrap_or_default();
@@ -70,12 +95,15 @@ pub fn exclude(held: &[(String, String)]) -> io::Result<()> {
             && is_plain_package(name, version)
             && shown().lines().any(|it| it.strip_prefix("Version: ") == Some(version))
     };
-    let lines = String::from_iter(held.iter().filter(is_candidate).map(|(name, _)| {
-        format!(
-            "Unattended-Upgrade::Package-Blacklist:: \"{}(:.*)?$\";\n",
-            name.replace('.', "[.]").replace('+', "[+]")
-        )
-    }));
+    let further = further.iter().filter(|it| is_plain_package(it, "0"));
+    let lines = String::from_iter(
+        held.iter().filter(is_candidate).map(|it| &it.0).chain(further).map(|name| {
+            format!(
+                "Unattended-Upgrade::Package-Blacklist:: \"{}(:.*)?$\";\n",
+                name.replace('.', "[.]").replace('+', "[+]")
+            )
+        }),
+    );
     let (path, text) = (
         Path::new(EXCLUSIONS),
         format!("// Hearten writes and removes this file: see `hearten hold list`.\n{lines}"),

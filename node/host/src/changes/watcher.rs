@@ -186,10 +186,18 @@ impl State {
         self.heard.has_gap = true;
         match kernel.watch_folder(path) {
             Ok(id) => drop(self.paths.insert(id, Arc::clone(path))),
-            Err(error) => {
+            Err(error)
+                if self.is_deaf
+                    || matches!(
+                        error.kind(),
+                        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+                    ) =>
+            {
                 tracing::debug!(%path, %error, "only scans find the changes in a folder");
-                self.is_deaf |=
-                    !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory);
+            }
+            Err(error) => {
+                tracing::warn!(%path, %error, "the authors of changes in this folder are not known; a subvolume of btrfs needs Linux 6.8");
+                self.is_deaf = true;
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use super::CheckRun;
 use protocol::{internal::Guard, types::verdict::Verdict};
+use protocol_changes::lockout::{Network, internal::ipsets};
 
 pub(super) async fn probe(guard: Guard) -> CheckRun {
     match guard {
@@ -10,10 +11,22 @@ pub(super) async fn probe(guard: Guard) -> CheckRun {
         }
         Guard::Updates => CheckRun::new(
             Verdict::Pass,
-            "this host reports bad packages, but its own updates need the hooks in Hearten's package for apt or dnf",
+            "this host reports bad packages, but doesn't leave them out: that needs Hearten's package, and apt or dnf 4",
         ),
         Guard::Lockout => match crate::lockout::read().await {
-            Ok(_) => CheckRun::new(Verdict::Pass, "a change that cuts this host off is taken back"),
+            Ok(Network { tables, .. }) => {
+                let unread = ipsets::names_in(&tables)
+                    .into_iter()
+                    .filter(|it| ipsets::members(&tables, it).is_none());
+                let gaps = String::from_iter(
+                    unread
+                        .map(|it| format!(", but not one of the ipset {it}, which can't be read")),
+                );
+                CheckRun::new(
+                    Verdict::Pass,
+                    format!("a change that cuts this host off is taken back{gaps}"),
+                )
+            }
             Err(why) => {
                 CheckRun::new(Verdict::Unknown, format!("a lockout can't be taken back: {why}"))
             }

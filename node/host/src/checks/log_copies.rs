@@ -41,19 +41,21 @@ pub(super) fn is_rotated_name(copy: &Path, log: &Path) -> bool {
             .is_some_and(is_number)
 }
 
-/// The copies of a log that were made since this time, next to it or one folder below. The oldest comes first.
-pub(super) fn made_since(log: &Path, since: SystemTime, except: &[(u64, u64)]) -> Vec<PathBuf> {
+/// The entries next to a log, and one folder below.
+pub(super) fn entries_around(log: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
     // A folder that can't be read has no copy that could be.
     let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
     let beside = Vec::from_iter(log.parent().into_iter().flat_map(entries).take(ENTRIES_MAX));
     let folders = beside.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let below =
         Vec::from_iter(folders.flat_map(|folder| entries(&folder.path())).take(ENTRIES_MAX));
-    let named = beside
-        .iter()
-        .chain(&below)
-        .map(fs::DirEntry::path)
-        .filter(|path| is_rotated_name(path, log));
+    beside.into_iter().chain(below)
+}
+
+/// The copies around a log that were made since this time. The oldest comes first.
+pub(super) fn made_since(log: &Path, since: SystemTime, except: &[(u64, u64)]) -> Vec<PathBuf> {
+    let named =
+        entries_around(log).map(|entry| entry.path()).filter(|path| is_rotated_name(path, log));
     let mut copies = Vec::from_iter(named.filter_map(|path| {
         let found = path.symlink_metadata().ok()?;
         let modified = found.modified().ok()?;

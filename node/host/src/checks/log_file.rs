@@ -1,12 +1,13 @@
 //! Follows the files of a log through rotations, so that each new line is seen once.
 //!
 //! Open files keep their place when they are renamed. A copy, and a file that was written anew, are recognized by
-//! their content.
+//! their content. On a volume, files are closed after each run, so that it can be unmounted. They are found again by
+//! their inodes.
 
 use super::{
     file::matching,
     log_copies::{self, is_compressed, is_rotated_name},
-    log_position::{Bookmark, MARK_BYTES, Position, Sink},
+    log_position::{Bookmark, Closed, MARK_BYTES, Position, Sink},
 };
 use crate::evidence::safe_open::open_through_links;
 use rustix::time::{ClockId, clock_gettime};
@@ -14,7 +15,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, VecDeque},
     io,
-    os::unix::fs::MetadataExt,
+    os::unix::fs::{DirEntryExt, MetadataExt},
     path::{Path, PathBuf},
     time::{Duration, Instant, SystemTime},
 };
@@ -30,6 +31,9 @@ const PAST_MAX: usize = 8;
 #[derive(Default)]
 pub(super) struct LogFile {
     open: Vec<Position>,
+    closed: Vec<Closed>,
+    /// The latest files that are gone. They return if their volume is mounted again.
+    gone: Vec<Closed>,
     /// The inode and the size of each file that is not open.
     sizes: BTreeMap<PathBuf, (u64, u64)>,
     /// The bookmarks of files that are gone. The latest comes first.
@@ -48,7 +52,7 @@ struct Changes {
     /// The logs of which there may be a copy with unread lines.
     rotated: BTreeSet<PathBuf>,
     rewritten: Vec<Position>,
-    deleted: Vec<Position>,
+    deleted: Vec<Closed>,
 }
 
 impl LogFile {
@@ -58,12 +62,19 @@ impl LogFile {
 
     /// Passes each line since the last call. Returns whether some were skipped.
     pub(super) fn read(&mut self, pattern: &str, sink: Sink<'_>) -> io::Result<bool> {
+        let result = self.read_all(pattern, sink);
+        self.closed
+            .extend(self.open.extract_if(.., |it| !it.is_on_root_mount()).map(Position::close));
+        result
+    }
+
+    fn read_all(&mut self, pattern: &str, sink: Sink<'_>) -> io::Result<bool> {
         let now = time_of_files();
         let mut changes = self.read_open_files(sink)?;
         let (paths, sizes) = newest(pattern);
         let (mut current, mut new, mut failure) = (Vec::new(), Vec::<Position>::new(), None);
         for path in &paths {
-            match open_through_links(path).and_then(|(file, real)| Position::of(file, real)) {
+            match open(path) {
                 Ok(found) => {
                     current.push(found.inode);
                     let mut known = self.open.iter().chain(&changes.rewritten).chain(&new);
@@ -91,8 +102,9 @@ impl LogFile {
         let has_lost =
             current.is_empty() && (!changes.deleted.is_empty() || self.deleted_at.is_some());
         self.deleted_at = has_lost.then(|| self.deleted_at.unwrap_or_else(Instant::now));
-        // This closes them. An open file keeps its space on the disk.
-        changes.deleted.into_iter().for_each(|one| self.past.push_front(one.bookmark));
+        changes.deleted.iter().for_each(|one| self.past.push_front(one.bookmark.clone()));
+        self.gone.splice(..0, changes.deleted);
+        self.gone.truncate(FILES_MAX);
         self.past.truncate(PAST_MAX);
         self.open.sort_by_key(|one| (!current.contains(&one.inode), Reverse(one.modified())));
         self.open.truncate(current.len() + RENAMED_MAX);
@@ -103,6 +115,14 @@ impl LogFile {
 
     fn read_open_files(&mut self, sink: Sink<'_>) -> io::Result<Changes> {
         let mut changes = Changes::default();
+        for closed in std::mem::take(&mut self.closed) {
+            if let Some(found) = find_again(&closed) {
+                self.open.push(closed.reopen(found));
+            } else {
+                changes.rotated.insert(closed.path.clone());
+                changes.deleted.push(closed);
+            }
+        }
         // The oldest file has the oldest lines.
         for mut position in std::mem::take(&mut self.open).into_iter().rev() {
             let is_intact = position.is_intact()?;
@@ -116,7 +136,7 @@ impl LogFile {
             }
             changes.has_skipped |= position.read(sink)?;
             if position.is_deleted()? {
-                changes.deleted.push(position);
+                changes.deleted.push(position.close());
             } else {
                 self.open.push(position);
             }
@@ -131,7 +151,11 @@ impl LogFile {
         let copies =
             changes.rotated.iter().flat_map(|log| log_copies::made_since(log, since, &except));
         for copy in copies {
-            let open = self.open.iter().chain(&changes.deleted).map(|one| &one.bookmark);
+            let open = self
+                .open
+                .iter()
+                .map(|one| &one.bookmark)
+                .chain(changes.deleted.iter().map(|one| &one.bookmark));
             match log_copies::read(&copy, open.chain(&self.past), sink) {
                 Ok(bookmark) => self.past.push_front(bookmark),
                 Err(error) => {
@@ -146,24 +170,40 @@ impl LogFile {
     fn start_of(&self, new: &Position, changes: &Changes) -> io::Result<u64> {
         if self.runs.is_none_or(|(first, _)| new.modified() < first) {
             return Ok(u64::MAX);
+        } else if let Some(known) = self.gone.iter().find(|it| it.is_of(new)) {
+            return Ok(known.bookmark.offset);
         } else if let Some((_, size)) =
             self.sizes.get(&new.path).filter(|(inode, _)| *inode == new.inode.1)
         {
             return Ok(*size);
         }
         let head = new.bytes(0, MARK_BYTES)?;
-        let is_original = |one: &&Position| {
-            is_rotated_name(&new.path, &one.path) && one.bookmark.begins_like(&head)
-        };
-        if let Some(original) =
-            changes.rewritten.iter().chain(&changes.deleted).chain(&self.open).find(is_original)
+        let [rewritten, open] = [&changes.rewritten, &self.open]
+            .map(|all| all.iter().map(|it| (&it.path, &it.bookmark)));
+        let mut known =
+            rewritten.chain(changes.deleted.iter().map(|it| (&it.path, &it.bookmark))).chain(open);
+        if let Some((_, original)) =
+            known.find(|(path, it)| is_rotated_name(&new.path, path) && it.begins_like(&head))
         {
-            return Ok(original.bookmark.offset);
+            return Ok(original.offset);
         }
         let mut edited =
             changes.deleted.iter().filter_map(|deleted| new.find(&deleted.bookmark).transpose());
         Ok(edited.next().transpose()?.unwrap_or(0))
     }
+}
+
+fn open(path: &Path) -> io::Result<Position> {
+    open_through_links(path).and_then(|(file, real)| Position::of(file, real))
+}
+
+fn find_again(closed: &Closed) -> Option<Position> {
+    let at = |path: &Path| open(path).ok().filter(|it| closed.is_of(it));
+    at(&closed.found_at).or_else(|| {
+        let mut same =
+            log_copies::entries_around(&closed.path).filter(|it| it.ino() == closed.inode.1);
+        same.find_map(|it| at(&it.path()))
+    })
 }
 
 /// The files to follow with the newest first, and the inodes and sizes of the others.

@@ -4,8 +4,10 @@ use protocol::text::{decode_output, has_utf16_mark};
 use std::{
     fs::File,
     io,
+    os::fd::AsRawFd,
     os::unix::fs::{FileExt, MetadataExt},
     path::PathBuf,
+    sync::LazyLock,
     time::{Duration, SystemTime},
 };
 
@@ -20,6 +22,9 @@ const UNIQUE_BYTES: usize = 128;
 
 /// A program that dies may never end its last line.
 const LINE_ENDS_WITHIN: Duration = Duration::from_secs(5);
+
+/// A longer text without a line end counts as a line. Otherwise, each run would read it again.
+const PART_BYTES_MAX: usize = 64 << 10;
 
 /// Takes a line, and says whether it counts.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(&str) -> bool;
@@ -39,8 +44,15 @@ impl Bookmark {
     }
 }
 
-pub(super) struct Position {
-    file: File,
+/// A position whose file is not open.
+pub(super) type Closed = Position<()>;
+
+pub(super) struct Position<F = File> {
+    file: F,
+    /// With the number of the inode, it identifies the file. That number is soon used again.
+    born: Option<SystemTime>,
+    /// Where the file was last found. `path` stays the name of the log.
+    pub(super) found_at: PathBuf,
     pub(super) path: PathBuf,
     pub(super) inode: (u64, u64),
     pub(super) bookmark: Bookmark,
@@ -49,11 +61,57 @@ pub(super) struct Position {
     counted_part: Option<String>,
 }
 
+impl<F> Position<F> {
+    fn with<G>(self, file: G) -> Position<G> {
+        let Self { born, found_at, path, inode, bookmark, modified, counted_part, file: _ } = self;
+        Position { file, born, found_at, path, inode, bookmark, modified, counted_part }
+    }
+
+    /// The number of a device can change with each mount.
+    pub(super) fn is_of(&self, other: &Position) -> bool {
+        (self.inode.1, self.born) == (other.inode.1, other.born)
+            && (self.born.is_some()
+                || other
+                    .bookmark_at(self.bookmark.offset)
+                    .is_ok_and(|it| it.head == self.bookmark.head))
+    }
+}
+
+impl Closed {
+    pub(super) fn reopen(self, Position { file, inode, found_at, .. }: Position) -> Position {
+        Position { inode, found_at, ..self.with(file) }
+    }
+}
+
+fn mount_of(file: &File) -> Option<String> {
+    let facts = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", file.as_raw_fd())).ok()?;
+    facts.lines().find(|it| it.starts_with("mnt_id:")).map(str::to_owned)
+}
+
 impl Position {
+    pub(super) fn close(self) -> Closed {
+        self.with(())
+    }
+
+    /// An open file would keep any other mount busy.
+    pub(super) fn is_on_root_mount(&self) -> bool {
+        static ROOT: LazyLock<Option<String>> = LazyLock::new(|| mount_of(&File::open("/").ok()?));
+        ROOT.is_some() && mount_of(&self.file) == *ROOT
+    }
+
     pub(super) fn of(file: File, path: PathBuf) -> io::Result<Self> {
         let found = file.metadata()?;
         let (inode, modified) = ((found.dev(), found.ino()), found.modified()?);
-        Ok(Self { file, path, inode, bookmark: Bookmark::default(), modified, counted_part: None })
+        Ok(Self {
+            file,
+            born: found.created().ok(),
+            found_at: path.clone(),
+            path,
+            inode,
+            bookmark: Bookmark::default(),
+            modified,
+            counted_part: None,
+        })
     }
 
     pub(super) fn bytes(&self, from: u64, to: u64) -> io::Result<Vec<u8>> {
@@ -119,7 +177,9 @@ impl Position {
         let from = self.bookmark.offset.max(found.len().saturating_sub(BYTES_MAX) & !1);
         let (has_skipped, head, bytes) =
             (from > self.bookmark.offset, self.bytes(0, 2)?, self.bytes(from, found.len())?);
-        let (whole, part) = bytes.split_at(length_of_lines(&head, &bytes));
+        let ended =
+            Some(length_of_lines(&head, &bytes)).filter(|it| bytes.len() - it <= PART_BYTES_MAX);
+        let (whole, part) = bytes.split_at(ended.unwrap_or(bytes.len() & !1));
         for line in lines(&text(&head, whole)) {
             if !self.counted_part.take().is_some_and(|part| line.starts_with(&part)) {
                 sink(line);

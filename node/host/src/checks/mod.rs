@@ -70,6 +70,7 @@ use crate::{
     system::shortage::{self, Shortage},
 };
 use bound_probe::BoundRun;
+use protocol::types::internal::text_order::in_order;
 use protocol::{
     agent::Observation,
     document::{
@@ -369,7 +370,8 @@ async fn in_time(timeout: Duration, probe: impl Future<Output = CheckRun>) -> Ch
 
 /// Returns one short line without control characters, safe to show anywhere.
 fn summary_of(text: &str) -> String {
-    let printable: String = text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let printable: String =
+        in_order(text).chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
     beginning(printable.trim(), SUMMARY_MAX_BYTES).to_owned()
 }
 

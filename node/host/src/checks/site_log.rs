@@ -13,6 +13,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     sync::{Arc, LazyLock, Weak},
+    time::Duration,
 };
 
 /// What nginx and Apache log if they may not read a file, or have no backend left.
@@ -26,19 +27,50 @@ static BROKEN: LazyLock<Regex> = LazyLock::new(|| {
 const OF_VISITORS: [&str; 3] = ["(2: ", "(20: ", "(36: "];
 
 const LINES_KEPT: usize = 256;
+const LINE_BYTES_MAX: usize = 16 << 10;
+
+/// A log that has grown by so much is only read during one of so many parts of the time.
+const FLOOD_BYTES: usize = 256 << 10;
+const FLOOD_TIME_PARTS: u32 = 10;
 
 /// A thousand sites can share one log, which is then read once.
-static LOGS: Mutex<BTreeMap<PathBuf, Weak<Mutex<SharedLog>>>> = Mutex::new(BTreeMap::new());
+static LOGS: Mutex<BTreeMap<PathBuf, Weak<SharedLog>>> = Mutex::new(BTreeMap::new());
 
 #[derive(Default)]
 struct SharedLog {
-    file: LogFile,
+    /// With the time since the boot until which it rests.
+    file: Mutex<(LogFile, Duration)>,
     /// The latest lines about broken pages, and how many there have been.
-    broken: VecDeque<String>,
-    count: usize,
+    broken: Mutex<(VecDeque<String>, usize)>,
 }
 
-fn shared_log(path: &Path) -> Arc<Mutex<SharedLog>> {
+impl SharedLog {
+    /// No site waits while another one reads. It gets those lines with its next run.
+    fn read(&self, path: &Path) -> io::Result<()> {
+        let began = uptime();
+        let Some(mut file) = self.file.try_lock().filter(|it| it.1 <= began) else { return Ok(()) };
+        let mut bytes = 0;
+        let read = file.0.read(&path.to_string_lossy(), &mut |line| {
+            bytes += line.len();
+            let counts = line.len() <= LINE_BYTES_MAX
+                && BROKEN.is_match(line)
+                && !OF_VISITORS.iter().any(|code| line.contains(code));
+            if counts {
+                let (broken, total) = &mut *self.broken.lock();
+                *total += 1;
+                broken.push_front(line.to_owned());
+                broken.truncate(LINES_KEPT);
+            }
+            counts
+        });
+        if bytes > FLOOD_BYTES {
+            file.1 = began + uptime().saturating_sub(began) * FLOOD_TIME_PARTS;
+        }
+        read.map(drop)
+    }
+}
+
+fn shared_log(path: &Path) -> Arc<SharedLog> {
     let mut logs = LOGS.lock();
     logs.get(path).and_then(Weak::upgrade).unwrap_or_else(|| {
         let log = Arc::default();
@@ -51,7 +83,7 @@ fn shared_log(path: &Path) -> Arc<Mutex<SharedLog>> {
 #[derive(Default)]
 pub(super) struct SiteLog {
     /// With its count at the latest run.
-    log: Option<(Arc<Mutex<SharedLog>>, usize)>,
+    log: Option<(Arc<SharedLog>, usize)>,
     errors: PageErrors,
     latest: String,
     /// An operator has closed the incident about this error.
@@ -62,17 +94,8 @@ impl SiteLog {
     /// Returns the latest error while pages are broken.
     pub(super) fn read(&mut self, path: &Path, site: Option<&str>) -> io::Result<Option<String>> {
         let log = shared_log(path);
-        let SharedLog { file, broken, count: total } = &mut *log.lock();
-        file.read(&path.to_string_lossy(), &mut |line| {
-            let counts =
-                BROKEN.is_match(line) && !OF_VISITORS.iter().any(|code| line.contains(code));
-            if counts {
-                *total += 1;
-                broken.push_front(line.to_owned());
-                broken.truncate(LINES_KEPT);
-            }
-            counts
-        })?;
+        log.read(path)?;
+        let (broken, total) = &*log.broken.lock();
         let earlier = self
             .log
             .replace((Arc::clone(&log), *total))
@@ -159,5 +182,13 @@ mod tests {
         ] {
             assert_eq!(error_in(&nginx(error, ""), None), None, "{error}");
         }
+    }
+
+    #[test]
+    fn site_does_not_wait_while_another_one_reads() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let log = shared_log(file.path());
+        let _reading = log.file.lock();
+        assert_eq!(SiteLog::default().read(file.path(), None).unwrap(), None);
     }
 }

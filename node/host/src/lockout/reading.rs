@@ -3,10 +3,12 @@
 use super::tool::run;
 use crate::{inventory::is_installed, system::service_memory::uptime};
 use protocol_changes::lockout::{
-    Address, Entry, EntryKind, Link, Network, Routing, Tables, parse_iptables, parse_nftables,
+    Address, Entry, EntryKind, Link, Network, Routing, Tables,
+    internal::{DeviceKind, ipsets},
+    parse_iptables, parse_nftables,
 };
 use serde::Deserialize;
-use std::{net::IpAddr, time::Duration};
+use std::{collections::BTreeMap, fs, net::IpAddr, path::Path, time::Duration};
 
 #[derive(Deserialize)]
 struct Device {
@@ -33,7 +35,7 @@ pub async fn read() -> Result<Network, String> {
 
 /// `family` is `ip` or `ip6`. Running the program instead would load its modules.
 pub(super) fn has_legacy_tables(family: &str) -> bool {
-    std::fs::read(format!("/proc/net/{family}_tables_names")).is_ok_and(|it| !it.is_empty())
+    fs::read(format!("/proc/net/{family}_tables_names")).is_ok_and(|it| !it.is_empty())
 }
 
 async fn tables() -> Result<Tables, String> {
@@ -52,7 +54,42 @@ async fn tables() -> Result<Tables, String> {
             }
         }
     }
+    for name in ipsets::names_in(&all) {
+        match run(&format!("ipset save {name}"), "").await {
+            Ok(saved) => ipsets::add(&mut all, &name, &saved),
+            // The check of the guard names it.
+            Err(why) => tracing::debug!(why, "an ipset can't be read"),
+        }
+    }
     Ok(all)
+}
+
+/// The kernel reports no change of an ipset.
+pub fn has_ipsets(network: &Network) -> bool {
+    network.tables.contains_key(&ipsets::table_id())
+}
+
+pub fn device_kinds(network: &Network) -> BTreeMap<String, DeviceKind> {
+    let fact = |device: &str, name: &str| Path::new("/sys/class/net").join(device).join(name);
+    let is_of_guest = |port: &str| {
+        let [own, peer] = ["ifindex", "iflink"].map(|it| fs::read(fact(port, it)).ok());
+        let mut entries = fs::read_dir(fact(port, "")).into_iter().flatten().flatten();
+        let is_stacked = entries.any(|it| it.file_name().as_encoded_bytes().starts_with(b"lower_"));
+        fact(port, "tun_flags").exists() || (own != peer && !is_stacked)
+    };
+    let kind = |device: &str| match fs::read_dir(fact(device, "brif")) {
+        Ok(ports) => ports
+            .flatten()
+            .all(|it| is_of_guest(&it.file_name().to_string_lossy()))
+            .then_some(DeviceKind::OfGuests),
+        Err(_) => fs::read(fact(device, "addr_len"))
+            .is_ok_and(|it| it == b"0\n")
+            .then_some(DeviceKind::Tunnel),
+    };
+    let devices = network.routing.addresses.iter().map(|it| &it.device);
+    let mut all = BTreeMap::from_iter(devices.filter_map(|it| Some((it.clone(), kind(it)?))));
+    all.insert("lo".to_owned(), DeviceKind::OfGuests);
+    all
 }
 
 pub(super) async fn routing() -> Result<Routing, String> {
@@ -78,7 +115,7 @@ pub(super) async fn routing() -> Result<Routing, String> {
         };
         all.links.insert(ifname, link);
     }
-    let has_ipv6 = std::path::Path::new("/proc/net/if_inet6").exists();
+    let has_ipv6 = Path::new("/proc/net/if_inet6").exists();
     for family in [4].into_iter().chain(has_ipv6.then_some(6)) {
         for (kind, words) in [(EntryKind::Route, "route show table all"), (EntryKind::Rule, "rule")]
         {

@@ -2,7 +2,7 @@
 
 use super::{reading, tool::run};
 use crate::system::service_memory::uptime;
-use protocol_changes::lockout::{Entry, Link, Network, Routing, Table, TableId};
+use protocol_changes::lockout::{Entry, Link, Network, Routing, Table, TableId, internal::ipsets};
 use std::collections::BTreeSet;
 
 /// Returns the errors. It goes on after each, because the rest may be enough.
@@ -61,6 +61,12 @@ async fn write_table(
     now: Option<&Table>,
     wanted: Option<&Table>,
 ) -> Result<String, String> {
+    if *id == ipsets::table_id() {
+        let Some((now, wanted)) = now.zip(wanted) else { return Ok(String::new()) };
+        return run("ipset -exist restore", &ipsets::script(now, wanted)).await;
+    } else if id.iptables.is_none() && now.is_some() && wanted.is_none() {
+        return run(&format!("nft delete table {}", id.name), "").await;
+    }
     let command =
         id.iptables.as_ref().map_or("nft --file -".to_owned(), |it| format!("{it}-restore --wait"));
     let changes = now.zip(wanted).and_then(|(now, wanted)| id.script_of_changes(now, wanted));

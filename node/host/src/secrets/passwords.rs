@@ -2,7 +2,10 @@
 
 use super::{Mask, redact::without_line_ends};
 use protocol::document::redaction::{Redaction, password_places, without_passwords};
-use protocol_changes::{Passwords, internal::ServerAddresses};
+use protocol_changes::{
+    Passwords,
+    internal::{ServerAddresses, places_of_parts},
+};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, HashMap},
@@ -129,6 +132,10 @@ impl Mask {
         for passwords in &self.passwords {
             has_hidden |= passwords.encoded_in(bytes).overwrite(bytes)?;
             has_hidden |= Self::of_plain(passwords.values.long_values()).overwrite(bytes)?;
+            for place in places_of_parts(&passwords.values, bytes) {
+                has_hidden = true;
+                bytes[place].fill(b'*');
+            }
         }
         has_hidden |= self.patterns.as_ref().is_some_and(|patterns| patterns.overwrite(bytes));
         let places =

@@ -4,6 +4,7 @@
 //! ufw. A condition that it doesn't know may be true or false. So a port counts as closed only if no way leads in.
 
 use super::ruleset::ruleset;
+use protocol_changes::lockout::internal::without_map;
 use std::{collections::BTreeMap, path::Path};
 
 /// The kernel has the same limit.
@@ -223,17 +224,6 @@ impl Visitor<'_> {
 enum Key<'a> {
     Port,
     Word(&'a str),
-}
-
-/// Turns `KEY vmap { a : accept, b : drop }` into a rule for each entry.
-fn without_map(line: &str) -> Vec<String> {
-    match line.split_once(" vmap {").and_then(|(key, rest)| Some((key, rest.split_once('}')?.0))) {
-        Some((key, map)) => map
-            .split(',')
-            .map(|entry| format!("{key} {}", entry.trim().replacen(" : ", " ", 1)))
-            .collect(),
-        None => vec![line.to_owned()],
-    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,10 @@
 use parking_lot::Mutex;
 use protocol::document::spec::CheckSpec;
 use std::{any::Any, collections::BTreeMap, sync::Arc, time::Instant};
-use tokio::sync::OwnedMutexGuard;
+use tokio::sync::{OwnedMutexGuard, Semaphore};
+
+/// A thousand checks can wait for one mount. They must leave half of the threads for the log and the repairs.
+static THREADS: Semaphore = Semaphore::const_new(256);
 
 #[derive(Debug, Default)]
 pub(crate) struct RunMemory {
@@ -45,9 +48,9 @@ impl RunMemory {
         work: impl FnOnce(&mut T) -> Result<R, String> + Send + 'static,
     ) -> Result<R, String> {
         let mut value = self.lock::<T>(check).await;
-        node_disk::blocking::run_blocking(move || work(&mut value))
-            .await
-            .map_err(|error| error.to_string())?
+        let permit = THREADS.acquire().await.map_err(|error| error.to_string())?;
+        let done = node_disk::blocking::run_blocking(move || (work(&mut value), permit)).await;
+        done.map_err(|error| error.to_string())?.0
     }
 
     /// Forgets the checks that no longer run.

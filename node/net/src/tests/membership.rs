@@ -118,3 +118,11 @@ async fn cloned_host_with_the_same_id_is_refused() {
     assert!(error.to_string().contains("cloned"), "{error}");
     assert_eq!(b.counted("own_name"), 1);
 }
+
+#[tokio::test]
+async fn agent_that_calls_itself_finds_no_clone() {
+    let own = Peer::start(2);
+    assert_eq!(crate::twin::runs_at(own.address(), &key(2), MESH).await, Ok(false));
+    assert_eq!(own.net.meet(own.address()).await, None);
+    assert_eq!(own.counted("own_name"), 0);
+}

@@ -3,7 +3,7 @@
 use super::{
     ChangeOptions, Cli, Since,
     common::{KeyOption, Shown},
-    values::{parse_name, parse_since},
+    values::{parse_name, parse_since, parse_some_time},
 };
 use clap::{ArgMatches, Args, Command, CommandFactory, FromArgMatches, Subcommand};
 use protocol::types::id::Name;
@@ -135,6 +135,16 @@ pub(crate) enum HoldCommand {
     Lift {
         /// Its name, as `hearten hold list` shows it.
         package: String,
+        #[command(flatten)]
+        key: KeyOption,
+    },
+    /// Put off the next try of a held package, and the daily question about it.
+    Extend {
+        /// Its name, as `hearten hold list` shows it.
+        package: String,
+        /// How much longer it is held.
+        #[arg(long = "for", value_name = "DURATION", default_value = "3d", value_parser = parse_some_time)]
+        lasts: std::time::Duration,
         #[command(flatten)]
         key: KeyOption,
     },

@@ -9,6 +9,7 @@ pub(crate) mod yaml;
 use crate::cli::arguments::common::{Format, Shown};
 use node_api::{Exit, Failure};
 use protocol::text::printable;
+use protocol::types::internal::text_order::{in_order, reorders_text};
 use serde_json::Value;
 use std::io::{self, IsTerminal, Write};
 
@@ -29,7 +30,7 @@ impl Text {
     pub(super) fn push_str(&mut self, more: &str) {
         let more = printable(more);
         if io::stdout().is_terminal() {
-            self.0.push_str(&more.replace(reorders_text, "\u{fffd}"));
+            self.0.push_str(&in_order(&more));
         } else {
             self.0.push_str(&more);
         }
@@ -70,11 +71,6 @@ impl std::ops::Deref for Text {
     fn deref(&self) -> &str {
         &self.0
     }
-}
-
-/// These characters can make a script look like another one.
-const fn reorders_text(character: char) -> bool {
-    matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Prints data to standard output, without control characters.
@@ -119,7 +115,7 @@ pub(super) fn verbatim(text: &str) -> Result<(), Failure> {
 
 /// Prints a message to standard error. Errors are ignored.
 pub(super) fn message(text: &str) {
-    drop(writeln!(io::stderr(), "{}", printable(text).replace(reorders_text, "\u{fffd}")));
+    drop(writeln!(io::stderr(), "{}", in_order(&printable(text))));
 }
 
 /// Prints an answer: as JSON or YAML for scripts, or as the text that `table` makes for people.

@@ -1,5 +1,6 @@
 //! Text tables for people, without borders.
 
+use protocol::types::internal::text_order::in_order;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -102,7 +103,7 @@ fn json_text(value: &Value) -> String {
 
 /// Replaces control characters, so that text from hosts and checks cannot move a terminal's cursor.
 pub(in crate::cli) fn one_line(string: &str) -> String {
-    string.trim().chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
+    in_order(string.trim()).chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
 /// The width of a small terminal.
@@ -171,7 +172,10 @@ pub(in crate::cli) fn narrow(rows: impl IntoIterator<Item = Vec<Cell>>, empty: &
 /// Indents each line and replaces its control characters.
 pub(in crate::cli) fn indented(string: &str, margin: &str) -> String {
     let safe = |line: &str| -> String {
-        line.chars().map(|c| if c.is_control() && c != '\t' { '\u{fffd}' } else { c }).collect()
+        in_order(line)
+            .chars()
+            .map(|c| if c.is_control() && c != '\t' { '\u{fffd}' } else { c })
+            .collect()
     };
     string.lines().map(|line| format!("{margin}{}\n", safe(line))).collect()
 }

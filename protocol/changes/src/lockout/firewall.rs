@@ -43,21 +43,6 @@ pub(super) fn way_back(good: &Tables, now: &Tables, lifeline: &Lifeline) -> Opti
     is_suspect.then_some(all)
 }
 
-/// Whether a rule names a machine that may reach this port. An old rule for all ports may be about containers.
-pub(super) fn admits_other([good, all]: [&Tables; 2], port: u16, lifeline: &Lifeline) -> bool {
-    all.iter().any(|(id, table)| {
-        let mut rules = on_the_way(id, table).into_iter().flat_map(|it| &it.lines);
-        let is_old = |line| {
-            good.get(id).is_some_and(|old| old.parts.iter().any(|it| it.lines.contains(line)))
-        };
-        rules.any(|line| {
-            let rule = Rule::new(line);
-            rule.admits_other(port, table, lifeline)
-                && (rule.has(&[&port.to_string()]) || !is_old(line))
-        })
-    })
-}
-
 /// These chains, and all to which they lead.
 fn reached<'a>(table: &'a Table, mut all: Vec<&'a Part>) -> Vec<&'a Part> {
     let (mut known, mut next) = (BTreeSet::from_iter(all.iter().map(|it| it.title.clone())), 0);

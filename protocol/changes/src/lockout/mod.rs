@@ -4,17 +4,30 @@
 //! - `network` is one version of the firewall and the routing, and finds the way back to an earlier one.
 //! - `tables` reads and writes the rules of nftables and iptables. `rule` says what one of them can do, and `firewall`
 //!   which ones go back.
+//! - `admins` says whether someone can still log in, and follows a `packet` for that. `ipsets` has the lists of iptables.
 //! - `routing` does the same for links, addresses and routes. `lifeline` has those that lead to the neighbors.
 
+mod admins;
 mod firewall;
+mod ipsets;
 mod lifeline;
 mod network;
+mod packet;
 mod routing;
 mod rule;
 mod tables;
 #[cfg(test)]
 mod tests;
 mod watch;
+
+/// Items for Hearten's own crates.
+pub mod internal {
+    pub use super::{admins::DeviceKind, packet::without_map};
+
+    pub mod ipsets {
+        pub use super::super::ipsets::{add, members, names_in, script, table_id};
+    }
+}
 
 pub use network::Network;
 pub use routing::{Address, Entry, EntryKind, Link, Routing};

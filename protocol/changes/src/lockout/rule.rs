@@ -6,10 +6,10 @@ const SOURCES: [&str; 2] = ["saddr", "-s"];
 const DESTINATIONS: [&str; 2] = ["daddr", "-d"];
 const DEVICES: [&str; 6] = ["iif", "iifname", "oif", "oifname", "-i", "-o"];
 
-/// The members of an ipset are not read. These hold only attackers.
+/// These ipsets hold only attackers, and are not read.
 const BAN_LISTS: [&str; 3] = ["f2b-", "crowdsec", "sshguard"];
 
-pub(super) struct Rule<'a>(Vec<&'a str>);
+pub(super) struct Rule<'a>(pub(super) Vec<&'a str>);
 
 impl<'a> Rule<'a> {
     pub(super) fn new(line: &'a str) -> Self {
@@ -71,18 +71,9 @@ impl<'a> Rule<'a> {
                 .any(|set| BAN_LISTS.iter().any(|it| set.starts_with(it)))
     }
 
-    /// Whether it lets another machine, such as a bastion, reach this TCP port.
-    pub(super) fn admits_other(&self, port: u16, table: &Table, lifeline: &Lifeline) -> bool {
-        let is_local = self
-            .values(&SOURCES)
-            .flatten()
-            .any(|it| ["127.", "::1", "fe80:"].iter().any(|start| it.starts_with(start)));
-        let has_other_purpose =
-            self.0.iter().any(|it| ["port", "icmp", "udp"].iter().any(|word| it.contains(word)));
-        self.has_only_other(&SOURCES, table, lifeline)
-            && (self.has(&["accept"]) || self.jumps().any(|it| table.part(&it).is_some()))
-            && !is_local
-            && !self.has(&["lo"])
-            && (self.has(&[&port.to_string()]) || !has_other_purpose)
+    /// Without the lists of attackers.
+    pub(super) fn ipsets(&self) -> Vec<&'a str> {
+        let names = self.0.windows(2).filter(|it| it[0] == "--match-set").map(|it| it[1]);
+        names.filter(|name| !BAN_LISTS.iter().any(|it| name.starts_with(it))).collect()
     }
 }

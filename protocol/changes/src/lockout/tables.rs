@@ -178,12 +178,20 @@ impl TableId {
             });
             return format!("*{name}\n{}COMMIT\n", String::from_iter(heads.chain(rules)));
         }
-        let deletion = format!("table {name}\ndelete table {name}\n");
+        // A table with `persist` can't be declared without it. Each kernel that has this flag can `destroy`.
+        let deletion = if table.is_some_and(|it| it.options.iter().any(|it| it.contains("persist")))
+        {
+            format!("destroy table {name}\n")
+        } else {
+            format!("table {name}\ndelete table {name}\n")
+        };
         let Some(table) = table else { return deletion };
         let parts = parts().map(Part::text);
-        // A table with an owner would vanish when `nft` ends.
-        let options =
-            table.options.iter().filter(|it| !is_owner_flag(it)).map(|it| format!("\t{it}\n"));
+        // A table with an owner would vanish when `nft` ends. Its owner can only take it over again with `persist`.
+        let options = table.options.iter().filter_map(|it| match is_owner_flag(it) {
+            true => it.contains("persist").then(|| "\tflags persist\n".to_owned()),
+            false => Some(format!("\t{it}\n")),
+        });
         format!("{deletion}table {name} {{\n{}}}\n", String::from_iter(options.chain(parts)))
     }
 }

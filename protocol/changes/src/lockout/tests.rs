@@ -1,4 +1,4 @@
-use super::*;
+use super::{admins::DeviceKind, *};
 use protocol_types::id::PeerId;
 use std::time::Duration;
 
@@ -38,6 +38,9 @@ fn look(second: u64, network: &Network, contacts: [Contact; 3]) -> Look {
         contacts: (2..).map(PeerId::from_random).zip(contacts).collect(),
         addresses: ["10.0.0.1", "10.0.0.2"].map(|it| it.parse().unwrap()).into(),
         ssh_port: 22,
+        devices: [("wg0", DeviceKind::Tunnel), ("docker0", DeviceKind::OfGuests)]
+            .map(|(name, it)| (name.to_owned(), it))
+            .into(),
         is_intended: false,
     }
 }
@@ -165,7 +168,7 @@ fn change_that_is_put_back_keeps_a_ban_from_the_meantime() {
 
 #[test]
 fn way_back_opens_no_new_port_and_restores_what_a_flush_has_removed() {
-    let narrow = "-A INPUT ! -s 192.0.2.7/32 -j DROP\n-A INPUT -p tcp --dport 5432 -j ACCEPT\n";
+    let narrow = "-A INPUT ! -s 192.0.2.7/32 -j DROP\n-A INPUT -p tcp --dport 5432 -j ACCEPT\n-A INPUT -j DROP\n";
     assert_eq!(way_back(&with_rules(""), &with_rules(narrow)), Some(with_rules("")));
     let nat = "COMMIT\n*nat\n:POSTROUTING ACCEPT\n";
     let good = with_rules(&format!("{DOCKER}{nat}-A POSTROUTING -j MASQUERADE\n"));
@@ -186,4 +189,79 @@ fn new_firewall_goes_whole_even_if_its_first_half_was_seen() {
         watch.look(look(30, &bad, [Contact::None; 3])).unwrap().ways_back,
         [with_rules(BAN)]
     );
+}
+
+fn with_interfaces(mut network: Network) -> Network {
+    for (device, ip) in [
+        ("wg0", "10.7.0.2"),
+        ("eth1", "192.168.1.2"),
+        ("docker0", "172.17.0.1"),
+        ("eth0", "2001:db8::1"),
+    ] {
+        network.routing.links.insert(device.to_owned(), Link::Up);
+        network.routing.addresses.push(Address {
+            device: device.to_owned(),
+            ip: ip.parse().unwrap(),
+            prefix: 24,
+            peer: None,
+        });
+    }
+    network
+}
+
+#[test]
+fn firewall_stays_if_and_only_if_an_admin_gets_in() {
+    use Contact::{None as Lost, Outward};
+    let of_iptables = |rules: &str| {
+        with_rules(&format!(":OUTPUT ACCEPT\n:user -\n-A {}\n{LOCK}", rules.replace('|', "\n-A ")))
+    };
+    let of_nftables = |rules: &str| {
+        let head = "table inet f {\n\tset admins {|elements = { 192.0.2.7 }\n\t}\n\tchain in {|type filter hook input priority 0; policy drop;";
+        Network {
+            tables: parse_nftables(&format!("{head}|{rules}\n\t}}\n}}\n").replace('|', "\n\t\t")),
+            ..with_rules("")
+        }
+    };
+    for (rules, contact, stays) in [
+        ("INPUT -j user|user -i wg0 -p tcp -m tcp --dport 22 -j ACCEPT", Outward, true),
+        ("INPUT -i wg+ -j ACCEPT|INPUT -p udp --dport 51820 -j ACCEPT", Lost, true),
+        ("INPUT -d 192.168.1.2/32 -p tcp -m multiport --dports 80,20:25 -j ACCEPT", Lost, true),
+        ("INPUT ! -s 192.0.2.7/32 -j DROP|INPUT -j ACCEPT", Lost, true),
+        ("ct state established,related accept|iifname != \"eth0\" accept", Outward, true),
+        ("iifname vmap { \"lo\" : accept, \"eth1\" : accept }", Lost, true),
+        ("ip saddr @admins tcp dport { 22, 80 } limit rate 3/minute accept", Lost, true),
+        ("ip6 saddr 2001:db8:7::/48 tcp dport 22 ct state new accept", Outward, true),
+        ("INPUT -i wg0 -j ACCEPT", Lost, false),
+        ("INPUT -i wg0 -p tcp --dport 80 -j ACCEPT|INPUT -i wg0 -p icmp -j ACCEPT", Outward, false),
+        (
+            "INPUT -i docker0 -j ACCEPT|INPUT -i lo -j ACCEPT|INPUT -i tun9 -j ACCEPT",
+            Outward,
+            false,
+        ),
+        ("INPUT -j DROP|INPUT -s 192.0.2.7/32 -p tcp --dport 22 -j ACCEPT", Outward, false),
+        ("INPUT -i eth1 -j ACCEPT|OUTPUT -j DROP", Lost, false),
+        ("user -i eth1 -j ACCEPT", Outward, false),
+        ("meta mark 7 accept|iif \"eth1\" ct state established,related accept", Outward, false),
+    ] {
+        let bad = if rules.contains("-j") { of_iptables(rules) } else { of_nftables(rules) };
+        let both = [with_rules(""), bad].map(with_interfaces);
+        assert_eq!(
+            after_change(&mut Watch::default(), both.each_ref(), [contact; 3]).is_none(),
+            stays,
+            "{rules}"
+        );
+    }
+}
+
+#[test]
+fn ipset_loses_only_the_network_of_the_neighbors() {
+    let blocking = |saved: &str| {
+        let mut network = with_rules("-A INPUT -m set --match-set bad src -j DROP\n");
+        ipsets::add(&mut network.tables, "bad", saved);
+        network
+    };
+    let (good, bad) = (blocking(""), blocking("add bad 10.0.0.0/8\nadd bad 192.0.2.7 timeout 5"));
+    let (back, id) = (way_back(&good, &bad).unwrap(), ipsets::table_id());
+    assert_eq!(ipsets::script(&bad.tables[&id], &back.tables[&id]), "del bad 10.0.0.0/8\n");
+    assert_eq!(way_back(&good, &back), None);
 }

@@ -2,7 +2,11 @@
 //!
 //! A loss that no change explains soon becomes the new normal. So a later change is not blamed.
 
-use super::{firewall, network::Network};
+use super::{
+    admins::{DeviceKind, Login},
+    firewall,
+    network::Network,
+};
 use protocol_types::{id::PeerId, internal::shared_change::EditId};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -40,6 +44,8 @@ pub struct Look {
     /// The addresses of those neighbors, and that of this host.
     pub addresses: BTreeSet<IpAddr>,
     pub ssh_port: u16,
+    /// The interfaces that are no ordinary ones.
+    pub devices: BTreeMap<String, DeviceKind>,
     /// A person has held the repairs.
     pub is_intended: bool,
 }
@@ -133,13 +139,22 @@ impl Watch {
     fn lockout(&self, look: &Look) -> Option<Lockout> {
         let (good, [_, bad]) = (&self.good, &look.networks);
         let lifeline = good.routing.lifeline(&self.addresses);
-        // The mesh still reports this host, and someone can log in.
-        let has_bastion = look.contacts.values().any(|it| *it > Contact::None)
-            && firewall::admits_other([&good.tables, &bad.tables], look.ssh_port, &lifeline);
-        if has_bastion {
-            return None;
-        }
-        let tables = firewall::way_back(&good.tables, &bad.tables, &lifeline);
+        let gets_answers = look.contacts.values().any(|it| *it > Contact::None);
+        let (devices, port) = (&look.devices, look.ssh_port);
+        let login = Login {
+            good: &good.tables,
+            now: bad,
+            lifeline: &lifeline,
+            devices,
+            port,
+            gets_answers,
+        };
+        let tables = match login.is_possible() {
+            // The routes work too.
+            true if gets_answers => return None,
+            true => None,
+            false => firewall::way_back(&good.tables, &bad.tables, &lifeline),
+        };
         let mut ways_back = Vec::from_iter(tables.map(|tables| Network { tables, ..bad.clone() }));
         if let Some(routing) = good.routing.way_back(&bad.routing, &lifeline, look.at) {
             ways_back.push(Network { routing, ..ways_back.first().unwrap_or(bad).clone() });

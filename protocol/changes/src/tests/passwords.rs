@@ -134,3 +134,23 @@ fn link_of_a_user_shows_no_line_of_its_target() {
         assert_eq!(lines.concat().contains("1234"), is_shown, "{lines:?}");
     }
 }
+
+#[test]
+fn long_part_of_a_password_is_hidden_but_no_part_of_a_name() {
+    let given = |variable: &str| {
+        of_given(&Given { variables: [variable.to_owned()].into(), ..Given::default() })
+    };
+    for (variable, part) in [
+        ("DB=postgres://shop:t7Rq2mVb9#x1@db/shop", "t7Rq2mVb9"),
+        ("PASSWORD=a1%t7Rq2mVb9", "%t7Rq2mVb9"),
+        ("PASSWORD=blue Rhubarb river", "Rhubarb"),
+        ("PASSWORD=correcthorsebatterystaple", "correcthorsebat"),
+        ("PASSWORD=für-Größe7-ändern", "ür-Größe7-ä"),
+        ("ANYTHING=t7Rq2mVb9Kd4Lp", "Rq2mVb9Kd"),
+    ] {
+        assert_hidden(&given(variable), part, variable);
+    }
+    for variable in ["MODULE=shop.settings.production", "PASSWORD=1production2"] {
+        assert_eq!(given(variable).hide("in production".to_owned()), "in production");
+    }
+}

@@ -138,3 +138,37 @@ fn package_stays_if_it_has_brought_another_password() {
     server.write("/etc/orders.conf", "token = yam-root", 9_998);
     assert!(server.findings().diagnosis.hint.contains("another password"));
 }
+
+#[test]
+fn undo_that_was_put_back_is_not_the_author() {
+    let mut server = deployed(LINK, Kind::Link, ["releases/41", "releases/42"]);
+    for (release, second) in [("releases/41", 10_004), ("releases/42", 10_008)] {
+        server.touch(LINK, TouchKind::Written, second);
+        server.history.touches.get_mut(LINK).unwrap().author =
+            Some(Author::Unit("hearten.service".to_owned()));
+        server.put(LINK, Some(Kind::Link), release, second);
+    }
+    let change = server.history.change_since(&Subject::File(LINK.to_owned()), at(5), &Copies);
+    assert_eq!(change.unwrap().author, Some(Author::User("anna".to_owned())));
+}
+
+#[test]
+fn plan_names_its_paths_and_keeps_what_looks_like_the_files_of_a_service() {
+    use internal::{Obstacle, Operation, Plan};
+    let (mut server, mut plan) = (Server::new(), Plan::in_folder("/srv/shop".as_ref()));
+    server.shop().written.insert("/srv/shop/pages/home.md".to_owned());
+    for path in ["a.md", "b.py", "c.py", "pages/view.py"] {
+        plan.add(Operation::Change, path, false);
+    }
+    assert_eq!(plan.clone().without_loss(&server.services), Ok(plan.clone()));
+    plan.add(Operation::Remove, "pages/terms.md", false);
+    assert_eq!(
+        plan.summary().unwrap(),
+        "removes pages/terms.md, and changes a.md, b.py, c.py and 1 more"
+    );
+    assert_eq!(plan.listing().unwrap().lines.len(), 5);
+    assert_eq!(
+        plan.without_loss(&server.services),
+        Err(Obstacle::Data("/srv/shop/pages/terms.md".to_owned()))
+    );
+}

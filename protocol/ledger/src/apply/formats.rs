@@ -84,7 +84,20 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
             && infos().all(|info| info.has_signed(info))
     {
         let had_marks = ledger.has(Feature::TimeToStart);
-        ledger.format = common;
+        let from = std::mem::replace(&mut ledger.format, common);
+        // A new mesh has the oldest format until its first start.
+        if from > Format::OLDEST
+            && from < since::STABLE_SELECTION
+            && common >= since::STABLE_SELECTION
+        {
+            ledger.new.upgraded_from = Some(from);
+            crate::name_labels::keep_selections(
+                ledger,
+                from,
+                !matches!(record, Record::PeerStarted { .. }),
+            );
+            crate::package_holds::rules::review_active_holds(ledger);
+        }
         if ledger.has(Feature::TimeToStart) && !had_marks {
             mark_written_values(ledger);
             ledger.later.since_index = ledger.position.index;

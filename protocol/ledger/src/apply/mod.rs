@@ -140,6 +140,9 @@ impl Ledger {
             NewRecord::Extended(record, fields) => self.apply_record(context, record, fields),
             NewRecord::StartedLocally(start) => local_starts::log(self, context, start),
             NewRecord::PackagesHeld(bad) => package_holds::rules::begin(self, context, bad),
+            NewRecord::UpdateProgressed(it) => {
+                package_holds::rules::record_progress(self, context, it)
+            }
         }
     }
 

@@ -61,7 +61,8 @@ pub(crate) fn judge_notifier(
         return;
     }
     // If the incident ended before the notification was sent, no one missed anything.
-    let not_needed = incident.state.is_over() && notice.news.is_call();
+    let not_needed = (incident.state.is_over() && notice.news.is_call())
+        || crate::overtaken::has_later_call(ledger, incident, notice);
     let about_telling = matches!(incident.trigger, Trigger::NotifierFailed { .. });
     if not_needed || about_telling || ledger.documents.notifier_spec(&notifier).is_none() {
         return;

@@ -178,6 +178,11 @@ fn carry_out(
         Action::Acknowledge { incident } => {
             ledger.incidents.acknowledge(context, *incident, operator)
         }
+        Action::StartMaintenance { name, peers, selector, until, .. }
+            if peers.is_empty() && package_holds::rules::is_extension(ledger, selector) =>
+        {
+            package_holds::rules::extend(ledger, name, *until)
+        }
         Action::StartMaintenance { name, peers, selector, until, reason } => {
             let window = MaintenanceWindow {
                 peers: peers.clone(),

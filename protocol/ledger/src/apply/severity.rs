@@ -6,7 +6,11 @@
 //! lowers it. A severity in a runbook or check wins over all labels, because operators signed it.
 
 use crate::{Ledger, documents::DocumentStore, incident::Incident, members::Roster};
-use protocol_documents::{AlertProbe, Runbook, Severity, selector::HOST_LABEL, spec::ProbeSpec};
+use protocol_documents::{
+    AlertProbe, Runbook, Severity,
+    selector::{HOST_LABEL, internal::NAME_HIDDEN_LABEL},
+    spec::ProbeSpec,
+};
 use protocol_records::{Trigger, Unhandled};
 use protocol_types::{
     alert::{Alert, AlertEvent},
@@ -118,7 +122,7 @@ impl Roster {
             // An alert or a job can name another host than the one that watches it.
             let is_name = own.get(HOST_LABEL).is_some_and(|it| it == info.name.as_str());
             if is_name && labels.contains_key(HOST_LABEL) && !info.labels.contains_key(HOST_LABEL) {
-                own.remove(HOST_LABEL);
+                own.retain(|key, _| key != HOST_LABEL && key != NAME_HIDDEN_LABEL);
             }
             labels.extend(own);
         }

@@ -30,6 +30,8 @@ pub(crate) fn correct_clock(ledger: &mut Ledger, context: &Context, by: Duration
         }
     correct!(roster incidents frozen windows silences brake storm_reset_at alerts job_store);
     correct!(streams agentless_hosts budgets later);
+    moved.new.trials = correction.of(&ledger.new.trials)?;
+    moved.new.paused_at = correction.of(&ledger.new.paused_at)?;
     moved.new.shared = correction.of(&ledger.new.shared)?;
     for (incident, before) in moved.incidents.all.values_mut().zip(ledger.incidents.all.values()) {
         incident.approved.clone_from(&before.approved);

@@ -1,7 +1,7 @@
 //! The versions of packages that have broken a host. Similar hosts leave them out for a while.
 //!
-//! A hold rests on the word of one host, and may delay a security update. So it is reported, ends by itself, and can't
-//! be renewed.
+//! A hold rests on the word of one host, and may delay a security update. So it is reported. After its
+//! time, it lasts until its versions have worked on that host, and an operator is asked each day.
 
 pub(crate) mod rules;
 

@@ -7,11 +7,11 @@ use crate::{
     incident::NotificationKind,
     outcome::{Context, Effect, Outcome},
 };
-use protocol_documents::spec::guard::Guard;
-use protocol_records::internal::BadPackages;
+use protocol_documents::{Selector, spec::guard::Guard};
+use protocol_records::internal::{BadPackages, HoldReview, HoldStage, TRIALS_MAX, UpdateProgress};
 use protocol_types::{
     id::{IncidentId, Name},
-    internal::shared_change::is_plain_package,
+    internal::{shared_change::is_plain_package, since},
     refusal::Refusal,
     time::Timestamp,
 };
@@ -28,14 +28,18 @@ const SERVICE_BYTES_MAX: usize = 256;
 #[doc(hidden)]
 impl Ledger {
     pub fn package_holds(&self, at: Timestamp) -> impl Iterator<Item = &PackageHold> {
-        self.new.shared.holds.iter().filter(move |hold| at < hold.until)
+        self.new
+            .shared
+            .holds
+            .iter()
+            .filter(move |hold| at < hold.until || review_of(self, hold).is_some())
     }
 
     /// The hold that this record would begin. `None` if it is refused.
     pub fn hold_for(&self, bad: &BadPackages, at: Timestamp) -> Option<PackageHold> {
         let incident = self.incidents.all.get(&IncidentId(bad.incident))?;
         self.guard_of(incident.peer, Guard::Updates)?;
-        let known = || self.new.shared.holds.iter().filter(|it| is_remembered(it, at));
+        let known = || self.new.shared.holds.iter().filter(|it| is_remembered(self, it, at));
         let (mut packages, mut until) = (bad.packages.clone(), at.plus(HOLD_LASTS));
         packages.retain(|name, version| {
             let same = || known().filter(|it| it.packages.get(name) == Some(version));
@@ -66,8 +70,13 @@ impl Ledger {
     }
 }
 
-fn is_remembered(hold: &PackageHold, at: Timestamp) -> bool {
-    at.since(hold.since) < REMEMBERED_FOR
+/// `None` if it ends by itself, as in format 8.
+pub fn review_of<'a>(ledger: &'a Ledger, hold: &PackageHold) -> Option<&'a HoldReview> {
+    ledger.new.shared.reviews.get(&hold.number)
+}
+
+fn is_remembered(ledger: &Ledger, hold: &PackageHold, at: Timestamp) -> bool {
+    at.since(hold.since) < REMEMBERED_FOR || review_of(ledger, hold).is_some()
 }
 
 pub(crate) fn begin(ledger: &mut Ledger, context: &Context, bad: &BadPackages) -> Outcome {
@@ -80,13 +89,87 @@ pub(crate) fn begin(ledger: &mut Ledger, context: &Context, bad: &BadPackages) -
         .retain(|name| !incident.notices_due().any(|it| it.news.is_call() && it.notifier == *name));
     notify_people(incident, context, &people, NotificationKind::Called);
     ledger.incidents.index_incident(id);
-    ledger.new.shared.holds.retain(|it| is_remembered(it, context.at));
-    ledger.new.shared.holds.push(hold);
+    let known = ledger.new.shared.holds.iter().filter(|it| is_remembered(ledger, it, context.at));
+    ledger.new.shared.holds = known.cloned().chain([hold]).collect();
+    review_active_holds(ledger);
     Ok(Effect::Done)
+}
+
+pub(crate) fn review_active_holds(ledger: &mut Ledger) {
+    let shared = &mut ledger.new.shared;
+    for hold in shared
+        .holds
+        .iter()
+        .filter(|it| ledger.last_at < it.until && ledger.format >= since::LASTING_GUARDS)
+    {
+        shared.reviews.entry(hold.number).or_default();
+    }
+}
+
+/// The hold of this name, if it is in effect.
+fn active<'a>(ledger: &'a mut Ledger, name: &Name) -> Option<&'a mut PackageHold> {
+    let number = ledger.package_holds(ledger.last_at).find(|it| it.name() == name.as_str())?.number;
+    ledger.new.shared.holds.iter_mut().find(|it| it.number == number)
 }
 
 /// Returns whether a hold had this name.
 pub(crate) fn lift(ledger: &mut Ledger, name: &Name, at: Timestamp) -> bool {
-    let mut active = ledger.new.shared.holds.iter_mut().filter(|it| at < it.until);
-    active.find(|it| it.name() == name.as_str()).map(|hold| hold.until = at).is_some()
+    let Some(hold) = active(ledger, name) else { return false };
+    hold.until = at;
+    let number = hold.number;
+    ledger.new.shared.reviews.remove(&number);
+    true
+}
+
+/// A maintenance with the name of a hold and this selector extends it. It is within no operator's scope.
+pub fn extension_selector() -> Selector {
+    Selector::of([("package hold".to_owned(), "extended".to_owned())])
+}
+
+pub(crate) fn is_extension(ledger: &Ledger, selector: &Selector) -> bool {
+    ledger.format >= since::LASTING_GUARDS && *selector == extension_selector()
+}
+
+pub(crate) fn extend(ledger: &mut Ledger, name: &Name, until: Timestamp) -> Outcome {
+    let hold = active(ledger, name).ok_or(Refusal::UnknownMaintenance { name: name.clone() })?;
+    hold.until = until.max(hold.until);
+    let number = hold.number;
+    ledger
+        .new
+        .shared
+        .reviews
+        .insert(number, HoldReview { stage: HoldStage::Held, reminded_at: ledger.last_at });
+    Ok(Effect::Done)
+}
+
+pub(crate) fn record_progress(
+    ledger: &mut Ledger,
+    context: &Context,
+    progress: &UpdateProgress,
+) -> Outcome {
+    let refusal = |why: &str| Refusal::NotAllowed { by: context.by, why: why.to_owned() };
+    match progress.clone() {
+        UpdateProgress { trial: Some((key, trial)), review: None } => {
+            let trials = &mut ledger.new.trials;
+            if trials.remove(&key).is_none() && trials.len() >= TRIALS_MAX {
+                return Err(refusal("there are too many trials"));
+            }
+            trials.extend(trial.map(|it| (key, it)));
+        }
+        UpdateProgress { review: Some((number, review)), trial: None } => {
+            // An operator may just have lifted or extended it.
+            let may_change = |hold: &PackageHold| {
+                hold.number == number
+                    && (hold.until <= context.at
+                        || review.as_ref().is_some_and(|it| it.stage == HoldStage::Held))
+            };
+            if !ledger.package_holds(context.at).any(may_change) {
+                return Err(refusal("the hold has another end now"));
+            }
+            ledger.new.shared.reviews.remove(&number);
+            ledger.new.shared.reviews.extend(review.map(|it| (number, it)));
+        }
+        UpdateProgress { .. } => return Err(refusal("it must be about one trial or one hold")),
+    }
+    Ok(Effect::Done)
 }

@@ -14,6 +14,7 @@ use protocol_records::{
 };
 use protocol_types::{
     id::PeerId,
+    internal::since,
     refusal::Refusal,
     time::{Timestamp, format_span},
 };
@@ -92,6 +93,13 @@ pub(crate) fn pause_host(
         return Ok(Effect::Done);
     }
     let old = own.by_source.insert(pause.source, (pause.clone(), until));
+    if pause.source == PauseSource::Manual
+        && !pause.lasts.is_zero()
+        && ledger.format >= since::TRUE_MESSAGES
+    {
+        ledger.new.paused_at.retain(|peer, _| roster.member(*peer).is_some());
+        ledger.new.paused_at.insert(peer, until.moved_back(Timestamp::default(), pause.lasts));
+    }
     // One run of apt calls dpkg several times.
     let is_same_run = pause.source == PauseSource::Apt
         && !pause.lasts.is_zero()

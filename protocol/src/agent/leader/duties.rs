@@ -88,6 +88,8 @@ impl Agent {
             now,
             out,
         );
+        self.follow_updates(now, out);
+        self.report_slow_fencing(now);
         self.leader.step_incidents(&self.context, now, out);
         notifications::call_again(&mut self.leader.proposals, &self.context, now, out);
         self.send_notices(now, out);

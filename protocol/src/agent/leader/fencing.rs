@@ -6,14 +6,15 @@
 
 use crate::{
     agent::{
-        Output,
+        Agent, Output,
         context::AgentContext,
         failure_detector::suspicion::{RoundResult, SuspicionTracker},
+        leader::notification_facts::Content,
     },
     document::{Action, Power},
     fault_injection::{self, InjectedBug},
     internal::Guard,
-    ledger::incident::Incident,
+    ledger::incident::{Incident, NotificationKind},
     record::Record,
     types::{
         format::Feature,
@@ -26,6 +27,9 @@ use crate::{
 use std::time::Duration;
 
 const LOCKOUT_ENDS_WITHIN: Duration = Duration::from_secs(120);
+
+/// A controller needs seconds. A cloud can take many minutes to stop a machine that hangs.
+const SWITCHES_WITHIN: Duration = Duration::from_secs(150);
 
 pub(super) enum Fencing {
     Allowed,
@@ -62,6 +66,35 @@ impl AgentContext {
         let may_return = self.needs_silence(incident, incident.next_step_index, incident.next_part)
             && self.ledger.guard_of(incident.peer, Guard::Lockout).is_some();
         may_return.then(|| incident.opened_at.plus(LOCKOUT_ENDS_WITHIN))
+    }
+}
+
+impl Agent {
+    pub(super) fn report_slow_fencing(&mut self, now: Now) {
+        let (at, context) = (self.log_now(now), &self.context);
+        for incident in context.ledger.open_incidents().filter(|it| it.notices.is_empty()) {
+            let is_slow = incident.in_flight().is_some_and(|it| {
+                it.report.is_none()
+                    && at.since(it.assigned_at) >= SWITCHES_WITHIN
+                    && context.needs_silence(incident, it.step, it.part)
+            });
+            if is_slow {
+                let title = format!(
+                    "{} is down, and switching its power takes long",
+                    context.ledger.roster().name(incident.peer)
+                );
+                let content = Content {
+                    number: 0,
+                    news: NotificationKind::Recurring,
+                    about: "slow-fencing",
+                    problem: format!("{}/slow-fencing", incident.id),
+                    text: format!("{title}. Another message follows if it doesn't return."),
+                    title,
+                    explain: format!("hearten incident explain {}", incident.id),
+                };
+                self.notes.add(context, now, &content.problem, &content);
+            }
+        }
     }
 }
 

@@ -18,6 +18,7 @@ pub(super) mod dead_man_switch;
 mod duties;
 mod effects;
 mod fencing;
+mod hold_ends;
 mod hold_timeouts;
 mod incident_steps;
 mod job_deadlines;

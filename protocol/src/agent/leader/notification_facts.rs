@@ -7,6 +7,7 @@ use crate::{
         template::{ALERT, Facts, JOB, LABEL, MESH_ID, PROBLEM, USUAL_TEXT, USUAL_TITLE},
     },
     ledger::incident::{Incident, Notice, NotificationKind, Subject},
+    types::internal::text_order::in_order,
     types::{
         id::{IncidentId, Name},
         outcome::Outcome,
@@ -235,6 +236,8 @@ pub(super) fn fill_templates(
     usual_title: String,
     usual_text: String,
 ) -> (String, String) {
+    let (usual_title, usual_text) = (in_order(&usual_title), in_order(&usual_text));
+    facts.values_mut().for_each(|fact| *fact = in_order(fact));
     facts.insert("title".to_owned(), usual_title.clone());
     facts.insert("text".to_owned(), usual_text.clone());
     facts.insert(USUAL_TITLE.to_owned(), usual_title.clone());

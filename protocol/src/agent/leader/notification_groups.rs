@@ -8,7 +8,7 @@ use crate::{
     document::{Channel, Notifier, Severity},
     ledger::incident::{Incident, Notice, NotificationKind},
     record::Trigger,
-    types::id::{IncidentId, Name},
+    types::id::{IncidentId, Name, PeerId},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -25,9 +25,10 @@ const WITH_COPIES_MAX: usize = 50;
 
 /// What the notifications of a group have in common: the notifier, the kind, the severity, the
 /// owner, the runbook or check, and the recipients that a job has named. A silent host without a
-/// runbook has neither a runbook nor a check.
+/// runbook has neither a runbook nor a check. The last part says that the same host and check
+/// have just had such a message.
 pub(crate) type GroupKey =
-    (Name, NotificationKind, Severity, Option<String>, Option<Name>, Vec<String>);
+    (Name, NotificationKind, Severity, Option<String>, Option<Name>, Vec<String>, bool);
 
 #[derive(Debug, Clone, Copy)]
 struct Pause {
@@ -42,11 +43,28 @@ pub(crate) struct NotificationGroups {
     pauses: BTreeMap<GroupKey, Pause>,
     /// When each group with its own recipients was last used.
     with_copies: BTreeMap<GroupKey, Duration>,
+    /// The first incident of each problem that keeps coming back, and when it was last seen.
+    firsts: BTreeMap<(NotificationKind, PeerId, Option<Name>), (IncidentId, Duration)>,
     /// The notifications in each message that was sent, by the first of them.
     messages: BTreeMap<(IncidentId, u32), Vec<(IncidentId, u32)>>,
 }
 
 impl NotificationGroups {
+    /// Problems that come and go get their own pauses. They must not delay the first alarm of another one.
+    pub(super) fn separate_repeats(
+        &mut self,
+        key: &mut GroupKey,
+        incident: &Incident,
+        mono: Duration,
+    ) {
+        let problem = (key.1, incident.peer, incident.trigger.check().cloned());
+        let (first, seen) = self.firsts.entry(problem).or_insert((incident.id, mono));
+        // One check can have many jobs.
+        key.6 = *first != incident.id
+            && matches!(incident.trigger, Trigger::Check { .. } | Trigger::Silent { .. });
+        *seen = mono;
+    }
+
     /// Removes the recipients from a key if too many groups have their own. Returns whether it did.
     pub(super) fn limit_copies(&mut self, key: &mut GroupKey, mono: Duration) -> bool {
         if key.5.is_empty() {
@@ -86,6 +104,7 @@ impl NotificationGroups {
 
     /// Forgets the groups that had nothing to report since their last pause.
     pub(super) fn forget_old(&mut self, mono: Duration) {
+        self.firsts.retain(|_, (_, seen)| mono < *seen + 2 * LONGEST_PAUSE);
         self.with_copies.retain(|_, used| mono < *used + LONGEST_PAUSE);
         self.pauses.retain(|_, pause| mono < pause.until + pause.length);
     }
@@ -120,5 +139,5 @@ pub(super) fn group_of(
         Vec::new()
     };
     let (owner, subject) = (incident.owner.clone(), runbook.or(problem).cloned());
-    Some((notice.notifier.clone(), notice.news, incident.severity, owner, subject, copies))
+    Some((notice.notifier.clone(), notice.news, incident.severity, owner, subject, copies, false))
 }

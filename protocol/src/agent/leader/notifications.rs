@@ -17,6 +17,7 @@ use crate::{
     ledger::{
         apply::incident_closing::OVER,
         incident::{Incident, Notice},
+        internal::{has_later_call, later_failures},
         repair_rules::may_notify,
     },
     record::{DeliveryStatus, Record},
@@ -118,6 +119,13 @@ impl NotificationQueue {
                     let answers = waits && (sending.asked || by_another);
                     (!answers).then_some(OVER)
                 }
+                // PagerDuty needs the end of each of its alerts.
+                Some(notifier)
+                    if !sending.asked && !matches!(notifier.channel, Channel::PagerDuty { .. }) =>
+                {
+                    has_later_call(&context.ledger, incident, notice)
+                        .then_some("not sent: it has failed again")
+                }
                 Some(_) => None,
                 None => Some("the notifier was removed from the documents"),
             };
@@ -139,7 +147,11 @@ impl NotificationQueue {
             sending.quiet_until = now.mono + until.since(at);
             return false;
         }
-        if notice.news.is_call() && context.is_kept_quiet(incident, at, QUIET_AFTER_PAUSE) {
+        let fails_again =
+            later_failures(&context.ledger, incident, notice).any(|it| !it.state.is_over());
+        if fails_again
+            || (notice.news.is_call() && context.is_kept_quiet(incident, at, QUIET_AFTER_PAUSE))
+        {
             sending.quiet_until = now.mono + crate::agent::TICK;
             return false;
         }
@@ -184,6 +196,7 @@ impl NotificationQueue {
                 continue;
             };
             let mut group = group_of(incident, notice, notifier);
+            group.iter_mut().for_each(|key| self.groups.separate_repeats(key, incident, now.mono));
             if group.as_mut().is_some_and(|key| self.groups.limit_copies(key, now.mono)) {
                 without_copies.insert((*id, notice.number));
             }

@@ -99,7 +99,7 @@ impl AgentContext {
             let versions = shortened(hold.packages.iter().map(|(name, it)| format!("{name} {it}")));
             let (until, name) = (hold.until, hold.packages.keys().next()?);
             Some(format!(
-                " Because of this update, similar hosts leave out {versions} until {until}; `hearten hold lift {name}` ends that."
+                " Because of this update, similar hosts leave out {versions} until {until}, and then until it works; `hearten hold lift {name}` ends that."
             ))
         });
         sentences.collect()

@@ -1,26 +1,25 @@
 //! Lets automatic updates take turns, so that a bad version has a first host.
 //!
 //! A host waits while another one tries one of its versions with one of its services. Once that has passed, all may
-//! follow together. Turns only delay an update, so the leader keeps them in memory, and a host repeats its own.
+//! follow together. The leader copies each trial to the log, because an update can take the leader down too.
 
 use crate::{
     agent::context::AgentContext,
-    internal::{AnyRecord, Envelope, Packages, SharedCause},
-    ledger::incident::Incident,
-    record::internal::{BadPackages, NewRecord},
+    internal::{AnyRecord, EditId, Envelope, Packages, ServiceStatus, SharedCause},
+    ledger::{incident::Incident, internal::trials},
+    record::internal::{
+        BadPackages, NewRecord, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress,
+    },
     types::{
         id::PeerId,
-        internal::{shared_change::is_plain_package, since},
+        internal::{numbered::Numbered, shared_change::is_plain_package, since},
         numbered,
         silence::Silence,
         time::Timestamp,
     },
 };
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 /// A silent host keeps its turn this long. By then, its versions are held.
 const TURN_LASTS: Duration = Duration::from_secs(600);
@@ -30,7 +29,6 @@ const PROOF_LASTS: Duration = Duration::from_secs(86_400);
 const FOUND_WITHIN: Duration = Duration::from_secs(90);
 /// A new leader has learned of all running trials after this time.
 const REPEATED_WITHIN: Duration = Duration::from_secs(15);
-const TRIALS_MAX: usize = 64;
 const PACKAGES_MAX: usize = 512;
 
 /// Sent: add variants only at the end.
@@ -48,6 +46,10 @@ numbered! {
     pub struct TurnRequest {
         1 => packages: Packages, since since::SHARED_CHANGES;
         2 => stage: UpdateStage, since since::SHARED_CHANGES;
+        /// With `Passed`: that says nothing about these.
+        3 => unloaded: Unloaded, since since::LASTING_GUARDS;
+        /// The request only says that the host serves with the versions of this hold, or with newer ones.
+        4 => proven_hold: Option<u64>, since since::LASTING_GUARDS;
     }
 }
 
@@ -59,24 +61,48 @@ numbered! {
         2 => is_first: bool, since since::SHARED_CHANGES;
         /// The host must ask again.
         3 => is_undecided: bool, since since::SHARED_CHANGES;
+        /// The host is first, but a new leader would not know that yet.
+        4 => is_unlogged: bool, since since::LASTING_GUARDS;
+        /// Each package that its first host has not loaded yet, with that service and host.
+        5 => unproven: BTreeSet<(String, String, String)>, since since::LASTING_GUARDS;
     }
 }
 
-#[derive(Debug, Clone)]
-struct Trial {
-    packages: Packages,
-    services: BTreeSet<String>,
-    has_passed: bool,
-    since: Timestamp,
-    until: Timestamp,
-}
-
 #[derive(Debug, Clone, Default)]
-pub(crate) struct UpdateTurns(BTreeMap<PeerId, Trial>);
+pub(crate) struct UpdateTurns {
+    trials: Trials,
+    has_read_log: bool,
+    /// With the hosts that say so.
+    pub(super) proven_holds: BTreeSet<(u64, PeerId)>,
+}
 
 impl UpdateTurns {
     pub(super) fn forget(&mut self) {
-        self.0.clear();
+        *self = Self::default();
+    }
+
+    /// A new leader continues the trials in the log. Its copy of that may lag at first.
+    pub(super) fn refresh(&mut self, context: &AgentContext, at: Timestamp, leads_for: Duration) {
+        if !self.has_read_log {
+            for (key, trial) in trials(&context.ledger) {
+                self.trials.entry(*key).or_insert_with(|| trial.clone());
+            }
+            self.has_read_log = leads_for >= REPEATED_WITHIN;
+        }
+        self.trials.retain(|_, it| at < it.until);
+    }
+
+    /// The next difference from the log. Removals come first, because they make room.
+    pub(super) fn unlogged(&self, context: &AgentContext) -> Option<UpdateProgress> {
+        if context.ledger.format() < since::LASTING_GUARDS || !self.has_read_log {
+            return None;
+        }
+        let logged = trials(&context.ledger);
+        let key = logged
+            .keys()
+            .chain(self.trials.keys())
+            .find(|it| logged.get(it) != self.trials.get(it))?;
+        Some(UpdateProgress { trial: Some((*key, self.trials.get(key).cloned())), review: None })
     }
 
     pub(crate) fn take(
@@ -87,21 +113,44 @@ impl UpdateTurns {
         at: Timestamp,
         leads_for: Duration,
     ) -> Turn {
-        if leads_for < REPEATED_WITHIN && request.stage == UpdateStage::Waiting {
+        let TurnRequest { packages, stage, unloaded, proven_hold } = request;
+        if let Some(number) = proven_hold {
+            let hold =
+                context.ledger.package_holds(at).find(|it| it.number == number && it.until <= at);
+            self.proven_holds.extend(hold.map(|_| (number, peer)));
+            return Turn::default();
+        } else if leads_for < REPEATED_WITHIN
+            && matches!(stage, UpdateStage::Waiting | UpdateStage::Unproven)
+        {
             return Turn { is_undecided: true, ..Turn::default() };
         }
-        self.0.retain(|_, it| at < it.until);
-        let earlier = self.0.remove(&peer).filter(|_| request.stage == UpdateStage::Running);
-        let plain = request.packages.into_iter().filter(|(name, it)| is_plain_package(name, it));
-        let has_passed = request.stage == UpdateStage::Passed;
+        self.refresh(context, at, leads_for);
+        let plain = packages.into_iter().filter(|(name, it)| is_plain_package(name, it));
+        let (packages, services) =
+            (Packages::from_iter(plain.take(PACKAGES_MAX)), context.services_of(peer));
+        let (key, has_passed) = ((peer, EditId::of(&packages)), stage == UpdateStage::Passed);
+        let earlier = self.trials.remove(&key);
+        // A host runs one update at a time.
+        self.trials.retain(|(host, _), it| *host != peer || it.has_passed || has_passed);
+        let earlier = earlier.filter(|it| has_passed || !it.has_passed);
+        // A restarted agent has not reported its services yet.
+        let services = earlier.as_ref().map_or(services, |it| it.services.clone());
+        let unloaded = unloaded
+            .into_iter()
+            .filter(|(name, it)| packages.contains_key(name) && services.contains(it));
+        // Each renewal is a record.
+        let is_fresh =
+            |it: &&Trial| it.has_passed == has_passed && it.until.since(at) > TURN_LASTS * 3 / 4;
+        let end = at.plus(if has_passed { PROOF_LASTS } else { TURN_LASTS });
         let trial = Trial {
-            packages: plain.take(PACKAGES_MAX).collect(),
-            services: context.services_of(peer),
+            unloaded: unloaded.take(PACKAGES_MAX).collect(),
+            since: earlier.as_ref().map_or(at, |it| it.since),
+            until: earlier.as_ref().filter(is_fresh).map_or(end, |it| it.until),
+            packages,
+            services,
             has_passed,
-            since: earlier.map_or(at, |it| it.since),
-            until: at.plus(if has_passed { PROOF_LASTS } else { TURN_LASTS }),
         };
-        let turn = match request.stage {
+        let mut turn = match stage {
             UpdateStage::Waiting => self.turn_of(context, &trial),
             UpdateStage::Running | UpdateStage::Passed => {
                 Turn { is_first: true, ..Turn::default() }
@@ -109,38 +158,41 @@ impl UpdateTurns {
             UpdateStage::Unproven => Turn::default(),
         };
         if turn.is_first {
-            let oldest = self.0.iter().min_by_key(|(_, it)| (!it.has_passed, it.until));
+            let oldest = self.trials.iter().min_by_key(|(_, it)| (!it.has_passed, it.until));
             if let Some(oldest) =
-                oldest.map(|(peer, _)| *peer).filter(|_| self.0.len() >= TRIALS_MAX)
+                oldest.map(|(key, _)| *key).filter(|_| self.trials.len() >= TRIALS_MAX)
             {
-                self.0.remove(&oldest);
+                self.trials.remove(&oldest);
             }
-            self.0.insert(peer, trial);
+            turn.is_unlogged = trials(&context.ledger).get(&key) != Some(&trial);
+            self.trials.insert(key, trial);
         }
-        turn
+        turn.limited_to(context.ledger.format())
     }
 
     fn turn_of(&self, context: &AgentContext, wanted: &Trial) -> Turn {
-        let mut is_first = false;
+        let (mut turn, roster) = (Turn::default(), context.ledger.roster());
         for (name, version) in &wanted.packages {
             let others = Vec::from_iter(
-                self.0.iter().filter(|(_, it)| it.packages.get(name) == Some(version)),
+                self.trials.iter().filter(|(_, it)| it.packages.get(name) == Some(version)),
             );
             for service in &wanted.services {
+                let is_loaded =
+                    |it: &Trial| !it.unloaded.contains(&(name.clone(), service.clone()));
                 let similar = others.iter().filter(|(_, it)| it.services.contains(service));
-                match similar.max_by_key(|(_, it)| it.has_passed) {
-                    Some((_, trial)) if trial.has_passed => {}
-                    Some((peer, _)) => {
-                        return Turn {
-                            waits_for: Some(context.ledger.roster().name(**peer)),
-                            ..Turn::default()
-                        };
+                match similar.max_by_key(|(_, it)| (it.has_passed, is_loaded(it))) {
+                    Some((_, trial)) if trial.has_passed && is_loaded(trial) => {}
+                    Some(((peer, _), trial)) if trial.has_passed => {
+                        turn.unproven.insert((name.clone(), service.clone(), roster.name(*peer)));
                     }
-                    None => is_first = true,
+                    Some(((peer, _), _)) => {
+                        return Turn { waits_for: Some(roster.name(*peer)), ..Turn::default() };
+                    }
+                    None => turn.is_first = true,
                 }
             }
         }
-        Turn { is_first, ..Turn::default() }
+        turn
     }
 
     /// The record that holds the versions behind this incident. A failure that a step repairs gets none.
@@ -153,10 +205,6 @@ impl UpdateTurns {
         if !incident.needs_person() && !incident.notices.iter().any(|it| it.news.is_call()) {
             return None;
         }
-        let trial = self
-            .0
-            .get(&incident.peer)
-            .filter(|it| !it.has_passed && at < it.until && it.since <= incident.opened_at);
         let is_lost = incident.trigger.silence() == Some(Silence::Unreachable)
             && !incident.trigger.is_shutdown();
         let details = context.details_of(incident);
@@ -165,7 +213,7 @@ impl UpdateTurns {
             Some(SharedCause::Service(service)) => service,
             None => Some(details.service).filter(|it| is_lost || !it.is_empty())?,
         };
-        let is_unexplained = |_: &&Trial| {
+        let is_unexplained = |_: &Packages| {
             let mut all = context.view.all_details(incident.peer);
             is_lost
                 || (at.since(incident.opened_at) >= FOUND_WITHIN
@@ -173,8 +221,20 @@ impl UpdateTurns {
                         it.packages.is_empty() && it.edit.is_none() && it.server.is_none()
                     }))
         };
+        // A service may load a library hours after the trial.
+        let starts_fail = details.has_failed_start
+            || matches!(details.status, Some(ServiceStatus::Looping | ServiceStatus::CannotStart));
+        let own = self.trials.iter().filter(|((peer, _), it)| {
+            *peer == incident.peer && at < it.until && it.since <= incident.opened_at
+        });
+        let on_trial = own.flat_map(|(_, trial)| {
+            trial.packages.clone().into_iter().filter(|(name, _)| {
+                !trial.has_passed
+                    || (starts_fail && trial.unloaded.contains(&(name.clone(), service.clone())))
+            })
+        });
         let found = Some(details.packages).filter(|it| !it.is_empty());
-        let packages = found.or_else(|| Some(trial.filter(is_unexplained)?.packages.clone()))?;
+        let packages = found.or_else(|| Some(on_trial.collect()).filter(is_unexplained))?;
         let bad = BadPackages { incident: incident.id.0, service, packages };
         context.ledger.hold_for(&bad, at)?;
         Some(Envelope::New(NewRecord::PackagesHeld(bad.into())))

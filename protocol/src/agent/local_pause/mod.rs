@@ -4,7 +4,7 @@ pub(crate) mod state;
 
 use super::{Agent, Output, PendingFact, context::AgentContext};
 use crate::{
-    ledger::incident::Incident,
+    ledger::{incident::Incident, internal::paused_at},
     record::{
         Record,
         pause::{Pause, PauseSource},
@@ -20,6 +20,9 @@ use std::time::Duration;
 
 /// How many changes wait for a quorum. Older ones are missing in the audit log.
 const UNLOGGED_MAX: usize = 32;
+
+/// A pause that begins during an outage hides it only until it is this old.
+const HIDDEN_FOR: Duration = Duration::from_secs(180);
 
 impl Agent {
     /// Starts, changes or ends a pause of this host. `left` is the part of it that is not over yet.
@@ -98,7 +101,15 @@ impl AgentContext {
         after: Duration,
     ) -> bool {
         let peer = incident.peer;
+        let is_overdue = || {
+            let mut calls = incident.notices.iter().filter(|it| it.news.is_call()).peekable();
+            let is_reported = calls.peek().is_some() && calls.all(|it| it.done.is_some());
+            !is_reported
+                && paused_at(&self.ledger, peer) > Some(incident.opened_at)
+                && at.since(incident.opened_at) >= HIDDEN_FOR
+        };
         self.view.is_quiet(peer)
+            && !is_overdue()
             && self.ledger.pauses_of(peer, Timestamp::default()).any(|(pause, end)| {
                 pause.source == PauseSource::Manual
                     && at < end.plus(after)

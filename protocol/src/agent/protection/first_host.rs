@@ -9,13 +9,32 @@ pub const OPERATOR_KEY: &str = "operator_key";
 /// A smaller mesh can't lose its first host anyway.
 const HOSTS_MIN: usize = 3;
 
+pub(crate) mod internal {
+    use crate::{
+        agent::context::AgentContext, ledger::internal::is_older_than, types::internal::since,
+    };
+
+    /// Monitors of an older mesh don't expect a warning for its key, so it only gets the text.
+    pub fn key_remark(context: &AgentContext) -> Option<String> {
+        (context.could_lose_a_host() && is_older_than(&context.ledger, since::PATHS))
+            .then(|| context.lone_key())?
+    }
+}
+
 #[doc(hidden)]
 impl AgentContext {
     pub fn first_host_warnings(&self) -> Vec<String> {
-        if self.ledger.roster().members().nth(HOSTS_MIN - 1).is_none() {
+        if !self.could_lose_a_host() {
             return Vec::new();
         }
-        self.lone_vote().into_iter().chain(self.lone_key()).collect()
+        self.lone_vote()
+            .into_iter()
+            .chain(self.lone_key().filter(|_| internal::key_remark(self).is_none()))
+            .collect()
+    }
+
+    fn could_lose_a_host(&self) -> bool {
+        self.ledger.roster().members().nth(HOSTS_MIN - 1).is_some()
     }
 
     /// A mesh that once had more voters has a weakness instead.

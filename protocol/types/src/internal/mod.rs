@@ -6,3 +6,4 @@ pub mod report;
 pub mod service_status;
 pub mod shared_change;
 pub mod since;
+pub mod text_order;

@@ -44,3 +44,12 @@ pub const SHARED_CHANGES: Format = Format(8);
 
 /// Pauses can be quiet, hosts ignore services, votes count without a check, and senders of alerts get time to end them.
 pub const DAILY_USE: Format = Format(8);
+
+/// The log has the turns of updates, and a hold lasts until its version has worked.
+pub const LASTING_GUARDS: Format = Format(9);
+
+/// The ledger knows which format it has come from, and which conditions must not see the names of hosts.
+pub const STABLE_SELECTION: Format = Format(9);
+
+/// The ledger knows when a pause began, and an all-clear that a new failure has overtaken is dropped.
+pub const TRUE_MESSAGES: Format = Format(9);

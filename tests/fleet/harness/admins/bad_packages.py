@@ -5,6 +5,7 @@ import json
 from ..system import REPOSITORY, wait_for
 from .bad_changes import THREE, expect, protect, serves
 from .situation import FalseAlarm, Harm, Missed, Topic
+from .units import put
 
 situation = Topic()
 
@@ -94,13 +95,32 @@ def updates_from_cron(scene, *hosts):
     good = prepare(scene, hosts)
     publish(hosts, 2, good + "nonsense;\n")
     for host in hosts:
-        host.run("(set +e; unattended-upgrade; unattended-upgrade; touch /tmp/done) >/tmp/log 2>&1 &")
-    expect(lambda: all(host.succeeds("test -e /tmp/done") for host in hosts), scene.messages, 600)
+        host.run("(set +e; unattended-upgrade; touch /tmp/done) >/tmp/log 2>&1 &")
+    expect(lambda: all(host.succeeds("test -e /tmp/done; ! systemctl list-jobs | grep hearten-update") for host in hosts), scene.messages, 600)
     must_have(hosts, ["1", "2"], ["2", "2"])
     hosts[0].run("systemctl stop hearten")
     publish(hosts, 3, good)
     update(hosts)
     must_have(hosts, *[["3", "3"]] * 2)
+
+
+@situation(hosts=THREE[:2], seconds=300, downloads=UPDATER)
+def update_restarts_the_agents(scene, first, host):
+    """The bad version kills the agent that leads and tries it. The waiting agent is restarted too."""
+    good = prepare(scene, [first, host])
+    first.run("sed -i '1a systemctl kill -s KILL hearten' /tmp/shop/DEBIAN/postinst")
+    publish([first, host], 2, good + "nonsense;\n")
+    first.run("systemctl start --no-block apt-daily-upgrade")
+    expect(lambda: versions(first)[0] == "2", scene.messages)
+    host.run("systemctl start --no-block apt-daily-upgrade")
+    expect(lambda: host.succeeds("journalctl -u apt-daily-upgrade | grep Hearten:"), scene.messages)
+    host.run("systemctl restart hearten")
+    update([host])
+    must_have([first, host], ["1", "2"], ["2", "2"])
+    before, printed = first.run("hearten hold list"), first.run("hearten hold extend shop --for 7d")
+    if (after := first.run("hearten hold list")) == before:
+        raise Missed(f"the hold is not extended: {printed}")
+    return printed + after
 
 
 def break_first(scene, hosts):
@@ -139,6 +159,36 @@ def held_package(scene, first, host):
     shown += first.run("hearten hold lift shop")
     expect(lambda: installs("test ! -e /etc/apt/apt.conf.d/81hearten-holds; APT")[0], lambda: "the hold goes on")
     return f"{refusal.stdout[refusal.stdout.index('Hearten:'):]} {shown}"
+
+
+def hours_later(scene, hosts, hours):
+    for host in hosts:
+        preload = host.run("systemctl stop hearten; ls /usr/lib/*/faketime/libfaketimeMT.so.1").strip()
+        put(host, "/run/systemd/system/hearten.service.d/clock.conf", "[Service]",
+            f"Environment=LD_PRELOAD={preload} FAKETIME=+{hours}h FAKETIME_DONT_FAKE_MONOTONIC=1")
+    for host in hosts:
+        host.run("systemctl daemon-reload; systemctl start hearten")
+    expect(scene.fleet.is_complete, scene.messages)
+
+
+@situation(hosts=THREE[:2], seconds=600, packages=("libfaketime",), downloads=UPDATER)
+def end_of_a_hold(scene, first, host):
+    """After three days, only the first host tries the version again. The next version ends the hold."""
+    hosts, good = [first, host], first.run(f"cat {SETTINGS}")
+    break_first(scene, hosts)
+    first.run("dpkg -i /var/cache/shop-1.deb")
+    expect(lambda: scene.messages(" over: "), scene.messages)
+    hours_later(scene, hosts, 50)
+    expect(lambda: scene.messages("ends within a day"), scene.messages)
+    hours_later(scene, hosts, 73)
+    expect(lambda: not holds(first), scene.messages)
+    update(hosts)
+    must_have(hosts, ["1", "2-1"], ["2-1", "2-1"])
+    expect(lambda: scene.messages("has failed again") and serves(host), scene.messages, 240)
+    publish([first], 3, good)
+    first.run("apt-get -qq install shop")
+    expect(lambda: not holds(host), scene.messages, 300)
+    return scene.messages()
 
 
 @situation(hosts=THREE[:2], seconds=220, packages=("rpm",), downloads=DNF)

@@ -3,6 +3,7 @@
 mod releases;
 
 use super::{
+    contract,
     listing::list,
     lookup::Lookup,
     recorder::Recorder,
@@ -232,7 +233,7 @@ fn file_gets_its_own_attributes_back_and_inherits_none() {
         );
         let good = folder.shell(ALL);
         let undo = folder.undo_of("main", edit);
-        assert!(restore::is_possible(&folder.store, &undo), "{edit}");
+        assert!(contract::plan(&folder.store, &undo).is_ok(), "{edit}");
         assert_eq!(restore::all(&folder.store, &[undo]), (1, None), "{edit}");
         assert_eq!(folder.shell(ALL), good, "{edit}");
     }
@@ -251,7 +252,7 @@ fn undo_is_declined_if_it_cannot_keep_everything() {
     ] {
         let mut folder = Folder::new("mkdir conf; echo a >conf/main");
         let undo = folder.undo_of(name, edit);
-        assert_eq!(restore::is_possible(&folder.store, &undo), is_possible, "{edit}");
+        assert_eq!(contract::plan(&folder.store, &undo).is_ok(), is_possible, "{edit}");
     }
 }
 

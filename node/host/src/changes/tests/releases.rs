@@ -1,16 +1,123 @@
 //! Checkouts, release links, dependencies and whole folders.
 
 use super::*;
+use protocol_changes::internal::Obstacle;
 
 const COMMIT: &str = "git add -A; git -c user.name=Dev -c user.email=dev@example commit -qm";
 
+const PULL: &str = "git -c user.name=Dev -c user.email=dev@example pull -q --rebase ../origin main";
+
+/// `clone` makes a checkout of `../origin`.
+fn checkout(first: &str, clone: &str) -> Folder {
+    Folder::new(&format!(
+        "(git init -qb main ../origin; cd ../origin; echo 1 >app.py; echo 'token = fig-tree' >seed; {first}; {COMMIT} first); {clone}"
+    ))
+}
+
+fn deploy(script: &str) -> String {
+    format!("(cd ../origin; echo 2 >app.py; {script}; {COMMIT} second); {PULL}")
+}
+
 /// Returns the way back from a second commit, which this script prepares.
 fn second_commit(script: &str) -> (Folder, Undo) {
-    let mut folder = Folder::new(&format!(
-        "git init -qb main; echo 1 >app.py; echo 'token = fig-tree' >seed; {COMMIT} first"
-    ));
-    let undo = folder.undo_of(".git", &format!("echo 2 >app.py; {script}; {COMMIT} second"));
+    let mut folder = checkout(":", "git clone -q ../origin .");
+    let undo = folder.undo_of(".git", &deploy(script));
     (folder, undo)
+}
+
+#[test]
+#[ignore = "needs git"]
+fn checkout_stays_if_a_commit_has_recorded_its_data() {
+    for before_pull in [":", "(cd ../origin; git pull -q ../etc main)"] {
+        let mut folder = checkout(":", "git clone -q ../origin .");
+        let undo = folder.undo_of(
+            ".git",
+            &format!("echo a >page; {COMMIT} save; {before_pull}; {}", deploy(":")),
+        );
+        assert_eq!(contract::plan(&folder.store, &undo), Err(Obstacle::Data(folder.path("page"))));
+        assert_eq!(
+            (restore::all(&folder.store, &[undo]).0, folder.shell("cat page")),
+            (0, "a\n".to_owned())
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn each_kind_of_checkout_goes_back_whole_keeps_its_commit_and_pulls_again() {
+    for clone in [
+        "git clone -q ../origin .".to_owned(),
+        "git clone -q ../origin .; git checkout -q --detach".to_owned(),
+        "git clone -q --bare ../origin ../bare; git -C ../bare worktree add -q ../etc main"
+            .to_owned(),
+        format!("git clone -q ../origin .; echo a >page; {COMMIT} save"),
+    ] {
+        let mut folder = checkout(":", &clone);
+        let (before, good) = (folder.shell(SHOW), folder.state("app.py"));
+        let undo = folder.undo_of(".git", &deploy("echo 2 >util.py"));
+        let one_file = Undo { path: folder.path("app.py"), good, replaced: folder.state("app.py") };
+        assert!(
+            contract::plan(&folder.store, &one_file).unwrap_err().to_string().contains("a commit")
+        );
+        let commit = folder.shell("git rev-parse HEAD");
+        assert_eq!(restore::all(&folder.store, &[undo]), (1, None), "{clone}");
+        assert_eq!(folder.shell(SHOW), before);
+        assert!(
+            folder.shell(&format!("git branch --contains {commit}")).contains("hearten-undone-")
+        );
+        assert_eq!(
+            folder.shell(&format!("{}; cat app.py util.py", deploy("echo 3 >app.py"))),
+            "3\n2\n"
+        );
+        folder.work(":");
+        let by_hand = folder.undo_of("app.py", "echo typo >app.py");
+        assert!(contract::plan(&folder.store, &by_hand).is_ok());
+    }
+}
+
+#[test]
+#[ignore = "needs git"]
+fn checkout_stays_unless_its_filter_brings_the_content() {
+    let filter = "-c 'filter.big.smudge=sed s/^/whole/' -c 'filter.big.clean=sed s/whole//'";
+    for (smudge, content) in
+        [("sed s/^/whole/", "whole1\n"), ("cat", "whole2\n"), ("false", "whole2\n")]
+    {
+        let mut folder = checkout(
+            "echo app.py filter=big >.gitattributes",
+            &format!("git clone -q {filter} ../origin ."),
+        );
+        let undo = folder
+            .undo_of(".git", &format!("{}; git config filter.big.smudge '{smudge}'", deploy(":")));
+        restore::all(&folder.store, &[undo]);
+        assert_eq!(folder.shell("cat app.py"), content);
+    }
+}
+
+#[test]
+fn useless_undo_is_not_offered_again_but_another_one_is() {
+    let mut folder = Folder::new(FILES);
+    let [useless, other] =
+        ["main", "other"].map(|it| [folder.undo_of(it, &format!("echo 2 >{it}"))]);
+    contract::record_useless_undo(&folder.store, useless.to_vec()).unwrap();
+    let found = [useless, other].map(|it| contract::plan_offer(&Store::of(&folder.top), &it).err());
+    assert_eq!(found, [Some(Obstacle::HasNotHelped), None]);
+}
+
+#[test]
+fn replaced_versions_only_make_room_after_a_month() {
+    let mut folder = Folder::new(FILES);
+    let undo = [folder.undo_of("main", "echo 2 >main")];
+    let kept = [(); 5].map(|()| folder.store.keep_versions("INC-1", &undo).unwrap());
+    assert_eq!(
+        folder.shell("cd ../changes/undone; head -c 19M /dev/urandom >INC-1/large; ls | wc -l"),
+        "5\n"
+    );
+    assert!(
+        contract::check_undo(&folder.store, &undo).unwrap_err().to_string().contains("is full")
+    );
+    folder.shell("touch -d '31 days ago' ../changes/undone/INC-1");
+    folder.store.keep_versions("INC-2", &undo).unwrap();
+    assert_eq!(kept.map(|it| it.exists()), [false, true, true, true, true]);
 }
 
 #[test]
@@ -43,11 +150,12 @@ fn checkout_stays_if_moving_it_would_lose_something() {
         ("echo 2 >seed", "chmod 600 seed"),
         ("echo 2 >site.key", "true"),
         ("echo 'token = yam-root' >seed", "true"),
-        ("touch -d yesterday app.py", "true"),
+        ("true", "touch -d yesterday app.py"),
+        ("true", "rm -r .git/logs"),
     ] {
         let (folder, undo) = second_commit(commit);
         let before = folder.shell(&format!("{later}; {SHOW}"));
-        assert!(!restore::is_possible(&folder.store, &undo), "{commit}");
+        assert!(contract::plan(&folder.store, &undo).is_err(), "{commit}");
         assert_eq!((restore::all(&folder.store, &[undo]).0, folder.shell(SHOW)), (0, before));
     }
 }
@@ -91,11 +199,15 @@ fn release_link_stays_if_it_would_hide_data_or_bring_back_a_password() {
         ("echo 2 >2/app.py", "mkdir 2/cache; touch 2/cache/page 2/app.log", true),
         ("echo TOKEN=yam-root >2/.env", "true", false),
         ("true", "mkdir 2/photos; touch 2/photos/cat", false),
+        ("true", "touch -d yesterday 2/synced", false),
+        ("mkdir shared; ln -s ../shared 2/uploads", "touch shared/cat", false),
+        ("mkdir shared; ln -s ../shared 2/uploads; cp -P 2/uploads 1", "touch shared/cat", true),
+        ("true", "echo edit >1/app.py", false),
     ] {
         let mut folder = Folder::new("mkdir 1; echo TOKEN=fig-tree >1/.env; ln -s 1 current");
         let undo = folder.undo_of("current", &format!("cp -r 1 2; {deploy}; ln -sfn 2 current"));
         folder.shell(later);
-        assert_eq!(restore::is_possible(&folder.store, &undo), may_move, "{deploy}; {later}");
+        assert_eq!(contract::plan(&folder.store, &undo).is_ok(), may_move, "{deploy}; {later}");
     }
 }
 

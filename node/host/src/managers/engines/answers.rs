@@ -13,7 +13,7 @@ pub(crate) const IMAGE_OF_UNDO: &str = ".hearten-undo.json";
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub(crate) struct Details {
-    pub(super) id: String,
+    pub(crate) id: String,
     pub(super) name: String,
     pub(crate) state: State,
     pub(crate) created: String,

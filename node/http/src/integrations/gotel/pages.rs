@@ -22,6 +22,7 @@ use axum::{
     http::{HeaderMap, header},
     response::{Html, IntoResponse, Redirect, Response},
 };
+use protocol::types::internal::text_order::in_order;
 use protocol::{
     ledger::jobs::{FAILURE_DAYS, Job},
     types::time::{Timestamp, format_span},
@@ -190,7 +191,7 @@ fn page(title: &str, content: &str, below: &str) -> Response {
 }
 
 fn escaped(text: &str) -> String {
-    let text = protocol::types::text::printable(text)
+    let text = in_order(&protocol::types::text::printable(text))
         .replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;");

@@ -10,6 +10,7 @@ use crate::{error::ApiError, web::resource::Resource};
 use axum::http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use node_api::views::{PeerState, Role, full_status::PauseRow};
+use protocol::types::internal::text_order::in_order;
 
 const SECTIONS: [(&str, &str); 6] = [
     ("", "Overview"),
@@ -49,7 +50,7 @@ fn document(title: &str, icon: &str, body: &Markup, parts: Vec<String>) -> Resou
     };
     // Escaping for HTML leaves control characters, which a terminal would obey.
     let shown =
-        |html: &str| protocol::types::text::printable(&html.replace("\r\n", "\n")).into_owned();
+        |html: &str| in_order(&protocol::types::text::printable(&html.replace("\r\n", "\n")));
     Resource::new(
         "text/html; charset=utf-8",
         shown(&page.0),

@@ -1,0 +1,67 @@
+//! The one gate for all undos. It is passed before the question, after the approval, and before a tool runs.
+
+use super::{
+    checkout, exact_files, images, packages, release_link,
+    store::{SERVICES, Store, USELESS},
+};
+use crate::system::service_memory::wall_clock;
+use protocol::types::time::Timestamp;
+use protocol_changes::{
+    Kind, State, Undo,
+    internal::{Obstacle, Plan},
+};
+use std::{io, time::Duration};
+
+/// Something else may have been broken too, so a useless undo gets another chance after this time.
+const USELESS_FOR: Duration = Duration::from_secs(86_400);
+
+/// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
+pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
+    let plan = match undo.kind() {
+        Some(Kind::Package) => packages::plan(undo)?,
+        Some(Kind::Image) => images::plan(undo)?,
+        Some(Kind::Commit) => checkout::plan(undo)?.0,
+        _ if !exact_files::is_possible(store, undo) => {
+            return Err(Obstacle::Inexact(format!(
+                "{} can't be put back exactly as it was",
+                undo.path
+            )));
+        }
+        _ => checkout::refuse_part_of_commit(undo).and_then(|()| release_link::plan(undo))?,
+    };
+    if plan.effects.is_empty() { Ok(plan) } else { plan.without_loss(&store.load(SERVICES)) }
+}
+
+/// The same for a whole undo. That is one release, or some files. This call blocks.
+pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
+    store.outdated_for(all)?;
+    all.iter().try_fold(Plan::default(), |_, undo| plan(store, undo))
+}
+
+/// The same for a question. This call blocks.
+pub(super) fn plan_offer(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
+    let is_same = |(a, b): (&Undo, &Undo)| {
+        a.path == b.path
+            && State::is_same(a.good.as_ref(), b.good.as_ref())
+            && State::is_same(a.replaced.as_ref(), b.replaced.as_ref())
+    };
+    if useless(store).any(|(_, it)| it.len() == all.len() && it.iter().zip(all).all(is_same)) {
+        return Err(Obstacle::HasNotHelped);
+    }
+    plan_all(store, all).inspect_err(|why| tracing::info!(%why, "a change can't be taken back"))
+}
+
+fn useless(store: &Store) -> impl Iterator<Item = (Timestamp, Vec<Undo>)> {
+    let all: Vec<(Timestamp, _)> = store.load(USELESS);
+    all.into_iter().filter(|(at, _)| wall_clock().since(*at) < USELESS_FOR)
+}
+
+/// Says why this undo must not run. This call blocks.
+pub fn check_undo(store: &Store, all: &[Undo]) -> Result<(), Obstacle> {
+    plan_all(store, all).map(drop)
+}
+
+/// It is not offered again. This call blocks.
+pub fn record_useless_undo(store: &Store, all: Vec<Undo>) -> io::Result<()> {
+    store.save(USELESS, &Vec::from_iter(useless(store).chain([(wall_clock(), all)])))
+}

@@ -1,0 +1,147 @@
+//! Trials of updates outlast their leader, and holds end only on evidence.
+
+use crate::{
+    common::{Mesh, at, driver::Driver, id, name},
+    shared_changes::{GUARD, breaks, mesh, mesh_in, obeys, order, serving, turn, version},
+};
+use protocol::{
+    agent::leader::update_turns::{TurnRequest, UpdateStage},
+    ledger::internal::{PackageHold, extension_selector},
+    record::operator_command::Action,
+    types::{format::Format, verdict::Verdict},
+};
+
+const HOUR: u64 = 3_600_000;
+
+fn report(driver: &mut Driver, n: u64, request: TurnRequest) {
+    let leader = driver.leader.expect("elected");
+    let now = driver.clock(leader);
+    driver.host(leader).agent.take_turn(now, id(n), request).expect("it leads");
+    driver.pass(5_000);
+}
+
+#[test]
+fn new_leader_knows_a_trial_that_no_host_repeats() {
+    let driver = &mut mesh(GUARD);
+    assert!(turn(driver, 4, "2", UpdateStage::Waiting).is_unlogged);
+    driver.pass(3_000);
+    assert!(!turn(driver, 4, "2", UpdateStage::Waiting).is_unlogged);
+    driver.elect(2);
+    driver.pass(60_000);
+    assert_eq!(turn(driver, 3, "2", UpdateStage::Waiting).waits_for.as_deref(), Some("web-4"));
+}
+
+#[test]
+fn update_that_takes_the_leader_down_is_held() {
+    let driver = &mut mesh(GUARD);
+    turn(driver, 1, "2", UpdateStage::Running);
+    driver.pass(3_000);
+    driver.kill(1);
+    driver.elect(2);
+    driver.pass(200_000);
+    assert!(obeys(driver, 3), "{}", driver.history());
+}
+
+#[test]
+fn version_that_no_service_has_loaded_proves_nothing() {
+    let driver = &mut mesh(GUARD);
+    let passed =
+        TurnRequest { packages: version("2"), stage: UpdateStage::Passed, ..Default::default() };
+    let unloaded = [("shop".to_owned(), "nginx".to_owned())].into();
+    report(driver, 2, TurnRequest { unloaded, ..passed.clone() });
+    assert_eq!(turn(driver, 3, "2", UpdateStage::Waiting).unproven.len(), 1);
+    report(driver, 2, passed);
+    assert_eq!(turn(driver, 3, "2", UpdateStage::Waiting), Default::default());
+}
+
+fn recovers(driver: &mut Driver) {
+    driver.pass(60_000);
+    driver.host(2).verdict = Verdict::Pass;
+    driver.host(2).details.insert("site".to_owned(), serving("nginx"));
+    driver.pass(60_000);
+}
+
+/// Host 2 has gone back to the good version.
+fn held(format: Format) -> (Driver, PackageHold) {
+    let mut driver = mesh_in(format, GUARD);
+    breaks(&mut driver, 2, version("2"));
+    recovers(&mut driver);
+    let hold = driver.ledger.package_holds(at(driver.now)).next().expect("a hold").clone();
+    (driver, hold)
+}
+
+/// Returns whether the host that has failed and a similar one leave the version out then.
+fn after(driver: &mut Driver, hours: u64) -> [bool; 2] {
+    for _ in 0..hours {
+        driver.now += HOUR;
+        driver.pass(200);
+    }
+    driver.pass(60_000);
+    [obeys(driver, 2), obeys(driver, 3)]
+}
+
+#[track_caller]
+fn assert_said(driver: &Driver, words: &str, times: usize) {
+    let all = driver.messages();
+    assert_eq!(all.iter().filter(|it| it.contains(words)).count(), times, "{all:#?}");
+}
+
+#[test]
+fn end_of_a_hold_is_announced_and_needs_the_proof_of_its_host() {
+    let (mut driver, hold) = held(Format::NEWEST);
+    let proof = TurnRequest { proven_hold: Some(hold.number), ..Default::default() };
+    assert_eq!(after(&mut driver, 49), [true, true]);
+    report(&mut driver, 2, proof.clone());
+    driver.elect(3);
+    assert_eq!(after(&mut driver, 24), [false, true]);
+    assert_said(&driver, "ends within a day", 1);
+    report(&mut driver, 4, proof.clone());
+    assert_eq!(after(&mut driver, 49), [false, true]);
+    assert_said(&driver, "is still held", 2);
+    report(&mut driver, 2, proof);
+    assert_eq!(after(&mut driver, 0), [false, false]);
+}
+
+#[test]
+fn version_that_fails_again_stays_held() {
+    let (mut driver, _) = held(Format::NEWEST);
+    assert_eq!(after(&mut driver, 73), [false, true]);
+    breaks(&mut driver, 2, version("2"));
+    recovers(&mut driver);
+    assert_said(&driver, "has failed again", 1);
+    assert_eq!(after(&mut driver, 25), [true, true]);
+}
+
+#[test]
+fn last_host_that_serves_does_not_try_a_held_version() {
+    let (mut driver, _) = held(Format::NEWEST);
+    [1, 3, 4].into_iter().for_each(|n| driver.fails(n));
+    assert_eq!(after(&mut driver, 97), [true, true]);
+    assert_said(&driver, "no similar host serves", 1);
+}
+
+#[test]
+fn operator_extends_a_hold() {
+    let (mut driver, hold) = held(Format::NEWEST);
+    let extension = Action::StartMaintenance {
+        name: name(&hold.name()),
+        peers: Default::default(),
+        selector: extension_selector(),
+        until: at(driver.now + 100 * HOUR),
+        reason: String::new(),
+    };
+    order(&mut driver, extension).expect("it is active");
+    assert_eq!(after(&mut driver, 99), [true, true]);
+    assert_eq!(after(&mut driver, 2), [false, true]);
+}
+
+#[test]
+fn hold_of_format_8_outlasts_its_time_after_an_upgrade() {
+    for (format, count) in [(Format(8), 0), (Format::NEWEST, 1)] {
+        let (driver, hold) = held(Format(8));
+        let mut mesh =
+            Mesh { ledger: driver.ledger, now: driver.now, term: driver.term, index: driver.index };
+        mesh.upgrade_to(format);
+        assert_eq!(mesh.ledger.package_holds(hold.until).count(), count);
+    }
+}
