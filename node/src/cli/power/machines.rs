@@ -1,6 +1,9 @@
 //! Finds the machine of a host, and reads its power state. Nothing here switches it.
 
-use super::providers::{Account, Api, Switch};
+use super::{
+    likeness::{KnownHost, Likeness},
+    providers::{Account, Api, Switch},
+};
 use node_host::{
     environment::Environment,
     fence::{self, FenceOrder},
@@ -9,39 +12,66 @@ use node_host::{
 };
 use protocol::document::{HttpCall, Power};
 use serde_json::Value;
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// Some controllers need 15 seconds for a login.
 const ANSWER_WITHIN: Duration = Duration::from_secs(40);
+
+/// An answer must fit into 64 KiB, and one machine can take 10.
+const PER_PAGE: u32 = 5;
+const PAGES_MAX: u32 = 1_000;
 
 /// Its errors may contain the secret.
 pub(super) struct Machines<'a> {
     pub(super) account: &'a Account,
     pub(super) secret: &'a str,
     pub(super) http: HttpClient,
+    pub(super) listed: tokio::sync::OnceCell<Vec<Value>>,
 }
 
 impl Machines<'_> {
-    /// The ID of the machine with this name. It must also have an address of the host, because names repeat.
-    pub(super) async fn find(
-        &self,
-        api: &Api,
-        host: &str,
-        addresses: &[IpAddr],
-    ) -> Result<Option<String>, String> {
-        let answer = self.get(api, "?name=", host).await?;
-        let named =
-            answer[format!("{}s", api.machine)].as_array().ok_or("the answer has no list")?;
-        let own =
-            named.iter().filter(|machine| addresses.iter().any(|ip| has_address(machine, *ip)));
+    /// The ID of the machine that has the addresses of this host. Names repeat, and need not be those of the hosts.
+    pub(super) async fn find(&self, api: &Api, host: &KnownHost) -> Result<Option<String>, String> {
+        let all = self.listed.get_or_try_init(|| self.list(api)).await?;
+        let own = all.iter().filter(|it| host.compare(it) == Likeness::Same);
         match Vec::from_iter(own)[..] {
-            [] if named.is_empty() => Ok(None),
+            [] if !all.iter().any(|it| host.has_name_of(it)) => Ok(None),
             [machine] => Ok(Some(machine["id"].to_string())),
             _ => Err(format!(
-                "its addresses don't show which {} with this name it is: add --host {host}=ID",
-                api.machine
+                "its addresses don't show which {} it is: add --host {}=ID",
+                api.machine, host.name
             )),
         }
+    }
+
+    async fn list(&self, api: &Api) -> Result<Vec<Value>, String> {
+        let mut all = Vec::new();
+        for page in 1..=PAGES_MAX {
+            let answer =
+                self.get(api, &format!("?per_page={PER_PAGE}&page="), &page.to_string()).await?;
+            all.extend_from_slice(
+                answer[format!("{}s", api.machine)].as_array().ok_or("the answer has no list")?,
+            );
+            if answer["meta"]["pagination"]["next_page"].is_null()
+                && answer["links"]["pages"]["next"].is_null()
+            {
+                return Ok(all);
+            }
+        }
+        Err("the account has too many machines: add --host NAME=ID".to_owned())
+    }
+
+    /// Fails if the provider describes another machine. A fence agent describes none.
+    pub(super) async fn verify(&self, id: &str, host: &KnownHost) -> Result<(), String> {
+        let Switch::Api(api) = &self.account.provider.switch else { return Ok(()) };
+        let machine = &self.get(api, "/", id).await?[api.machine];
+        if host.compare(machine) == Likeness::Other {
+            return Err(format!(
+                "{id} is {} with other addresses: check the ID, and the project of the token",
+                machine["name"]
+            ));
+        }
+        Ok(())
     }
 
     pub(super) async fn is_on(&self, id: &str) -> Result<bool, String> {
@@ -83,20 +113,5 @@ impl Machines<'_> {
         let answer = answer.map_err(|(_, why)| format!("{}: {why}", self.account.values["url"]))?;
         let body = answer.split_once('\n').map_or("", |(_status, body)| body);
         serde_json::from_str(body).map_err(|error| format!("the answer is not JSON: {error}"))
-    }
-}
-
-/// Whether this address, or its IPv6 network, is anywhere in the description of a machine.
-fn has_address(value: &Value, ip: IpAddr) -> bool {
-    match value {
-        Value::String(text) => match (text.strip_suffix("/64").map(str::parse), ip) {
-            (Some(Ok(IpAddr::V6(network))), IpAddr::V6(ip)) => {
-                network.segments()[..4] == ip.segments()[..4]
-            }
-            _ => text.parse() == Ok(ip),
-        },
-        Value::Array(all) => all.iter().any(|it| has_address(it, ip)),
-        Value::Object(all) => all.values().any(|it| has_address(it, ip)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }

@@ -1,5 +1,6 @@
 //! `hearten power add`: tests the access to the power of the hosts, and signs a runbook that uses it.
 
+mod likeness;
 mod machines;
 mod providers;
 
@@ -13,6 +14,7 @@ use super::{
     prompt, secrets,
     session::Session,
 };
+use likeness::KnownHost;
 use machines::Machines;
 use node_api::{
     Exit, Failure, Query,
@@ -22,6 +24,7 @@ use node_host::http_client::HttpClient;
 use protocol::{
     agent::paths::facts,
     document::{Selector, bundle::Source, parse::parse},
+    internal::VOLATILE_DISK,
     types::id::{Name, parse_label},
 };
 use providers::{ACCOUNT_LABEL, Account, ID_LABEL, Provider, Switch};
@@ -34,8 +37,12 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
     let hosts = chosen(session, hosts)?;
     let (account, secret) = complete(Provider::of(kind), name, values)?;
     let mut sources = vec![runbook(session, &account)?];
-    let machines =
-        Machines { account: &account, secret: &secret, http: HttpClient::new().map_err(failed)? };
+    let machines = Machines {
+        account: &account,
+        secret: &secret,
+        http: HttpClient::new().map_err(failed)?,
+        listed: Default::default(),
+    };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     for (id, host) in runtime.map_err(failed)?.block_on(try_out(session, &machines, hosts))? {
         let labels = [(ACCOUNT_LABEL, account.label.to_string()), (ID_LABEL, id)];
@@ -49,6 +56,11 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
         format::message(&format!(
             "note: the other hosts need {agent} too: `apt install fence-agents`"
         ));
+    }
+    if account.provider.stops() {
+        format::message(
+            "note: an instance is stopped and started, which changes its public IPv4 address unless that is an Elastic IP",
+        );
     }
     format::message(
         "note: only reading was tested; to test the rest, switch a spare host off without a shutdown",
@@ -114,10 +126,13 @@ fn complete(
 
 /// An equal runbook may exist, so that the same command adds new hosts.
 fn runbook(session: &Session, account: &Account) -> Result<Source, Failure> {
-    let source = Source { file: format!("runbook {}", account.document), text: account.runbook() };
+    let source =
+        Source { file: format!("runbook {}", account.document), text: account.runbook(true) };
+    let earlier = Source { text: account.runbook(false), ..source.clone() };
+    let earlier = parse(&earlier).map_err(usage)?.remove(0).document;
     let new = parse(&source).map_err(usage)?.remove(0).document;
     match host_choice::document(session, new.key()) {
-        Ok(old) if old.document != new => Err(Failure::new(
+        Ok(old) if old.document != new && old.document != earlier => Err(Failure::new(
             Exit::Conflict,
             format!("{} exists with other values: remove it, or choose another --name", new.key()),
         )),
@@ -135,13 +150,28 @@ async fn try_out(
     let mut found = BTreeMap::<String, PeerRow>::new();
     for (host, given) in hosts {
         let name = host.name.clone();
+        let earlier = if host.labels.contains_key(ID_LABEL) {
+            format!(
+                ". Its earlier setup stays active until you remove its labels {ACCOUNT_LABEL} and {ID_LABEL}"
+            )
+        } else {
+            String::new()
+        };
         let refuse = |why: String| {
             let why = why.replace(machines.secret, "[redacted]");
-            failed(format!("nothing was applied: {name}: {}", table::one_line(&why)))
+            failed(format!("nothing was applied: {name}: {}{earlier}", table::one_line(&why)))
+        };
+        let view: PeerView = session.ask_for(Query::Peer { name: name.clone() })?;
+        let addresses =
+            facts::addresses(&view.facts).chain(host.address.parse()).map(|it| it.ip()).collect();
+        let known = KnownHost {
+            name: name.clone(),
+            addresses,
+            volatile_disk: view.facts.get(VOLATILE_DISK).cloned(),
         };
         let id = match given {
             Some(id) => Some(id),
-            None => id_of(session, machines, &host).await.map_err(|it| refuse(it.message))?,
+            None => id_of(session, machines, &known).await.map_err(|it| refuse(it.message))?,
         };
         let Some(id) = id else {
             format::message(&format!("{name}: left out, because it has no machine there"));
@@ -158,6 +188,12 @@ async fn try_out(
         if let Some(other) = found.insert(id.clone(), host) {
             return Err(refuse(format!("{id} is the machine of {} too", other.name)));
         }
+        machines.verify(&id, &known).await.map_err(refuse)?;
+        if let Some(disk) = known.volatile_disk.filter(|_| machines.account.provider.stops()) {
+            return Err(refuse(format!(
+                "a stop would erase its disk \"{disk}\": name only the other hosts with --host NAME=ID"
+            )));
+        }
     }
     if found.is_empty() {
         return Err(usage(
@@ -171,22 +207,23 @@ async fn try_out(
 async fn id_of(
     session: &Session,
     machines: &Machines<'_>,
-    host: &PeerRow,
+    host: &KnownHost,
 ) -> Result<Option<String>, Failure> {
     let mut labels = host_changes::signed_labels(session, &host.name)?;
-    if let Some((account, id)) = labels.remove(ACCOUNT_LABEL).zip(labels.remove(ID_LABEL)) {
-        return Ok((account == machines.account.label.as_str()).then_some(id));
-    }
+    let earlier = match labels.remove(ACCOUNT_LABEL).zip(labels.remove(ID_LABEL)) {
+        Some((account, _)) if account != machines.account.label.as_str() => return Ok(None),
+        known => known.map(|(_, id)| id),
+    };
     match &machines.account.provider.switch {
+        Switch::FenceAgent { .. } if earlier.is_some() => Ok(earlier),
         Switch::FenceAgent { id: (_, question), .. } => {
             let answer = prompt::ask(&format!("{question} of {}, or nothing", host.name), false)?;
             Ok(Some(answer.to_string()).filter(|id| !id.is_empty()))
         }
-        Switch::Api(api) => {
-            let view: PeerView = session.ask_for(Query::Peer { name: host.name.clone() })?;
-            let addresses = facts::addresses(&view.facts).chain(host.address.parse());
-            let addresses = Vec::from_iter(addresses.map(|address| address.ip()));
-            machines.find(api, &host.name, &addresses).await.map_err(failed)
-        }
+        // The machine may have been replaced.
+        Switch::Api(api) => match machines.find(api, host).await {
+            Ok(None) | Err(_) if earlier.is_some() => Ok(earlier),
+            found => found.map_err(failed),
+        },
     }
 }

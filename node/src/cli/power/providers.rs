@@ -39,6 +39,11 @@ pub(super) struct Api {
 }
 
 impl Provider {
+    /// Whether its power cycle gives the machine up, and starts it anew.
+    pub(super) fn stops(&self) -> bool {
+        matches!(self.switch, Switch::FenceAgent { agent: "fence_aws", .. })
+    }
+
     pub(super) const fn of(kind: PowerKind) -> Self {
         match kind {
             PowerKind::Ipmi => Self {
@@ -113,9 +118,10 @@ impl Account {
         format!("{}/{}s", self.values["url"].trim_end_matches('/'), api.machine)
     }
 
-    pub(super) fn runbook(&self) -> String {
+    /// Without `is_patient`, it is the runbook of 0.4.0, which may be replaced.
+    pub(super) fn runbook(&self, is_patient: bool) -> String {
         let Self { provider: Provider { boots_within, .. }, label, document, .. } = self;
-        let [cycle, switch_on] = self.actions();
+        let [cycle, switch_on] = self.actions(is_patient);
         format!(
             r#"[[runbook]]
 name     = "{document}"
@@ -139,7 +145,7 @@ settle = "{boots_within}"
         )
     }
 
-    fn actions(&self) -> [String; 2] {
+    fn actions(&self, is_patient: bool) -> [String; 2] {
         let secret = format!("secret:{}", self.document);
         match &self.provider.switch {
             Switch::FenceAgent { agent, id: (id, _) } => {
@@ -147,7 +153,8 @@ settle = "{boots_within}"
                 params.insert((*id).to_owned(), format!("label:{ID_LABEL}"));
                 params.insert(self.provider.secret.0.to_owned(), secret);
                 let params = Value::from(params);
-                [("reboot", "3m"), ("on", "1m")].map(|(action, timeout)| {
+                let [cycle, on] = if is_patient && self.provider.stops() { ["15m", "3m"] } else { ["3m", "1m"] };
+[("reboot", cycle), ("on", on)].map(|(action, timeout)| {
                     format!("timeout = \"{timeout}\"\nfence.agent  = \"{agent}\"\nfence.action = \"{action}\"\nfence.params = {params}\n")
                 })
             }
@@ -155,7 +162,9 @@ settle = "{boots_within}"
                 let (all, id) = (self.machines_url(api), ID_LABEL.to_uppercase());
                 let url = Value::from(format!("{all}/${{HEARTEN_LABEL_{id}}}/actions{path}"));
                 let body = if body.is_empty() { String::new() } else { format!("http.body    = '{body}'\n") };
-                format!("http.method  = \"POST\"\nhttp.url     = {url}\nhttp.headers = {{ authorization = \"Bearer ${{{secret}}}\" }}\n{body}")
+                // A provider can refuse a request for a moment, or accept one and then fail.
+                let retries = if is_patient { "retries = 2\nbackoff = \"5s\"\n" } else { "" };
+                format!("{retries}http.method  = \"POST\"\nhttp.url     = {url}\nhttp.headers = {{ authorization = \"Bearer ${{{secret}}}\" }}\n{body}")
             }),
         }
     }

@@ -15,6 +15,12 @@ SECRET = "correct-horse"
 IDS = {name: 101 + place for place, name in enumerate(NAMES)}
 
 
+def page_of(form):
+    """The names on a page of a listing, and the number of the next one."""
+    page = int(form["page"])
+    return list(IDS)[2 * page - 2:2 * page], page + 1 if 2 * page < len(IDS) else None
+
+
 class Server(socketserver.ThreadingTCPServer):
     address_family, daemon_threads = socket.AF_INET6, True
 
@@ -27,6 +33,7 @@ class Outside:
         # The machines without power. One that has only crashed is not among them.
         self.off = set()
         self.refuses_on = False
+        self.has_refused = False
         self.addresses = {name: f"{V4}{number}" for number, name in enumerate(NAMES, 1)}
         pem = folder / "proxmox.pem"
         run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=pve", "-keyout", pem, "-out", pem)
@@ -98,9 +105,13 @@ class Outside:
 
         match request:
             case ["GET"]:
-                return 200, {"servers": [machine(name) for name in IDS if name == form["name"]]}
+                listed, further = page_of(form)
+                return 200, {"servers": [machine(name) for name in listed], "meta": {"pagination": {"next_page": further}}}
             case ["GET", _] if name:
                 return 200, {"server": machine(name)}
+            case ["POST", _, "actions", "reset"] if not self.has_refused:
+                self.has_refused = True
+                return 409, {"error": {"code": "conflict", "message": "the resource has changed, please retry"}}
             case ["POST", _, "actions", "reset" | "poweron" as action] if name:
                 self.switch(name, *["off"] * (action == "reset"), "on")
                 return 201, {"action": {"id": 1, "status": "running", "error": None}}
@@ -113,7 +124,8 @@ class Outside:
 
         match request:
             case ["GET"]:
-                return 200, {"droplets": [machine(name) for name in IDS if name == form["name"]]}
+                listed, further = page_of(form)
+                return 200, {"droplets": [machine(name) for name in listed], "links": {"pages": {"next": further}}}
             case ["GET", _] if name:
                 return 200, {"droplet": machine(name)}
             # The reference doesn't say what happens then, so this mock refuses, and the other one accepts.

@@ -45,6 +45,7 @@ def refuse_mistakes(mesh, one, kind):
     mesh.outside.off.clear()
     if kind in ("hetzner", "digitalocean"):
         expect("the machine of one too", attempt_to_add(one, kind, "--host=one=101", "--host=two=101"))
+        expect("with other addresses", attempt_to_add(one, kind, "--host=two=101"))
         own, mesh.outside.addresses["two"] = mesh.outside.addresses["two"], "192.0.2.9"
         expect("add --host two=ID", attempt_to_add(one, kind))
         mesh.outside.addresses["two"] = own
