@@ -3,6 +3,8 @@
 import json
 import re
 
+from ..play import reboot
+from ..system import run
 from .approval import UNDO, approve, differences, disk
 from .broken_servers import keep_visiting, wait_for_record
 from .databases import AS_POSTGRES, mariadb
@@ -82,6 +84,16 @@ def deploy_by_link(scene, host):
     return f"{message}\n{host.run('hearten changes')}"
 
 
+@situation(packages=["btrfs-progs"], seconds=130, on_request=True)
+def deploy_on_a_subvolume(scene, host):
+    """The same on a subvolume of btrfs, which needs Linux 6.8 and a loop device."""
+    image, folder = host.folder / "btrfs", host.folder / "root/srv"
+    run("sh", "-ec", f"truncate -s 200M {image}; mkfs.btrfs -q {image}; mount {image} {folder}; btrfs subvolume create {folder}/store")
+    reboot(host)
+    host.run("stat -f /srv/store | grep btrfs")
+    return deploy_by_link(scene, host)
+
+
 @situation(packages=["git"], seconds=130)
 def deploy_by_git(scene, host):
     """A commit breaks the application. No hook may run, and an upload must stay."""
@@ -93,6 +105,9 @@ def deploy_by_git(scene, host):
     message = goes_back(scene, host, r'deploy: commit \w+ → \w+ "Pad the prices" in /srv/store, with app.py', r"/srv/store/(app.py|\.git/.*)")
     if wrong := host.run("find /srv/store ! -user deploy -o ! -perm -o=r"):
         raise Harm(f"these have another owner or mode: {wrong}")
+    if "Pad the prices" not in as_deployer(host, "git log --branches"):
+        raise Harm("the undone commit is on no branch")
+    as_deployer(host, f"(cd /tmp/origin; sed -i 1d app.py; {COMMIT} Fix); git pull -q /tmp/origin main; grep photo upload")
     return message
 
 
@@ -175,7 +190,9 @@ def broken_package(scene, host, password):
 def deploy_by_package(scene, host):
     """The next version of a package is broken, and the cache of apt still has the earlier one. The host has no fanotify."""
     broken_package(scene, host, "fig-tree")
-    return goes_back(scene, host, "orders 1 → 2", "/usr/share/orders/.*|/var/lib/dpkg/.*|/var/cache/.*")
+    message = goes_back(scene, host, "orders 1 → 2", "/usr/share/orders/.*|/var/lib/dpkg/.*|/var/cache/.*")
+    host.run("dpkg -i /var/cache/apt/archives/orders_2_all.deb")
+    return message
 
 
 @situation(seconds=130)
@@ -211,14 +228,15 @@ def deploy_of_a_web_root(scene, host):
     return goes_back(scene, host, "release 1 → 2", "/var/www/store/current|/var/lib/php/.*")
 
 
-def broken_image(scene, host, password):
+def broken_image(scene, host, password, broken="left_pad"):
     put(host, "/etc/docker/daemon.json", '{"bridge": "none", "iptables": false, "ip-forward": false}')
-    put(host, "/srv/store/compose.yaml", "services:", " web: {image: 'web:1', command: /busybox sh /start, network_mode: host, restart: always}",
+    put(host, "/srv/store/compose.yaml", "services:", " web: {image: 'web:1', command: /busybox sh /start, network_mode: host, restart: always,",
+        "  healthcheck: {test: [CMD, /busybox, wget, -qO-, 127.0.0.1], interval: 5s, retries: 2}}",
         " idle: {image: 'web:1', command: /busybox sleep 9999, network_mode: host, restart: always}")
     host.run("systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/busybox; touch /tmp/image/index.html")
-    for version, script, secret in [(1, "exec /busybox httpd -f", "fig-tree"), (2, "left_pad", password)]:
+    for version, script, secret in [(1, "exec /busybox httpd -f", "fig-tree"), (2, broken, password)]:
         put(host, "/tmp/image/store.conf", f"password = {secret}")
-        host.run(f"echo {script} >/tmp/image/start; tar -C /tmp/image -c . | docker import - web:{version}")
+        host.run(f"cat >/tmp/image/start; tar -C /tmp/image -c . | docker import - web:{version}", input=script)
     host.run("cd /srv/store; docker compose up -d")
     protect(scene, host, "store-web-1")
     host.run("cd /srv/store; sed -i 2s/web:1/web:2/ compose.yaml; docker compose up -d -t 1")
@@ -237,6 +255,8 @@ def deploy_by_image(scene, host):
     before, message = host.run(others), goes_back(scene, host, "image web:1 .* → web:2", "/var/lib/(docker|containerd)/.*")
     if host.run(others) != before:
         raise Harm("a tag or the other container has changed")
+    host.run("cd /srv/store; sed -i s/web:2/web:1/ compose.yaml; docker compose up -d -t 1")
+    wait_until(host, VISIT)
     return message
 
 

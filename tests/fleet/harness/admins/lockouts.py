@@ -210,6 +210,8 @@ def no_lockout_if_intended(scene, _admin, _other, host):
         "ssh only from a bastion": nftables(f"{bastion}; udp dport 4327 accept"),
         "nothing but ssh from a bastion": nftables(bastion),
         "nothing but ssh": nftables(f"{STATEFUL}; tcp dport 22 accept"),
+        "nothing but a VPN": "ip link add vpn0 up type veth peer laptop; ip link set laptop up; ip address add 10.64.0.2/24 dev vpn0; "
+                             f"{nftables(f'{STATEFUL}; iifname vpn0 accept')}; systemctl restart hearten",
         "one neighbor is blocked": "iptables -A INPUT -s 10.0.0.2 -j DROP",
         "a quarantine during a pause": f"hearten pause --for 10s; {nftables('iif lo accept')}",
     }.items()})

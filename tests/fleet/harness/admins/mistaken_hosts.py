@@ -47,6 +47,21 @@ def dead_host_that_answered_pings(scene, first, second, host):
         raise Missed(f"it was not reset: {scene.messages()}")
 
 
+@situation(hosts=THREE[:2], seconds=150)
+def corrected_address(scene, _first, host):
+    """A typo in an address is corrected. Then the host gets the marker that 0.4.0 wrote in that case."""
+    scene.form_mesh()
+    scene.ready()
+    move = "ip address flush dev eth0; ip address add {}/24 dev eth0"
+    host.run(f"{move.format('10.0.1.2')}; ip route add default via {GATEWAY} dev eth0 onlink")
+    wait_for("its silence", lambda: not scene.fleet.is_complete())
+    for script in (f"sleep 30; {move.format(host.address)}",
+                   "systemctl stop hearten; echo copied >/var/lib/hearten/farewell; systemctl start hearten"):
+        host.run(script)
+        if not happens(scene.fleet.is_complete) or happens(lambda: host.succeeds("test -e /var/lib/hearten/farewell"), 20):
+            raise Harm(f"it is out of the mesh: {host.journal()[-1000:]}")
+
+
 def clone(name, summary, prepare):
     def play(scene, _first, _second, original):
         scene.form_mesh()

@@ -57,5 +57,7 @@ def pinned_guards(scene, *hosts):
     expect(lambda: all(map(serves, hosts)), scene.messages)
     if (changed := [differences(one, disk(host)) for one, host in zip(before, hosts)]) != [{SITE}, {SITE}]:
         raise Harm(f"the old approval has changed {changed}")
-    if any(host.succeeds("systemctl is-active spare") for host in hosts) or scene.messages("spare"):
+    # Only the first host ignores it.
+    expect(lambda: scene.messages("web-2: spare"), scene.messages)
+    if hosts[0].succeeds("systemctl is-active spare") or scene.messages("spare", "web-1"):
         raise Harm(f"the ignored service is watched again: {scene.messages()}")

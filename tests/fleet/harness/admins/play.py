@@ -18,6 +18,7 @@ from . import (
     deploys,
     idle_services,
     jobs,
+    kept_data,
     large_mesh,
     lockouts,
     lone_hosts,
@@ -44,7 +45,7 @@ from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, deploys, safe_undo, passwords, looking, mistaken_hosts,
           managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day,
-          bad_changes, bad_packages, lockouts, rollouts, daily_use, pinned_guards]
+          bad_changes, bad_packages, lockouts, rollouts, daily_use, pinned_guards, kept_data]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
