@@ -88,6 +88,8 @@ impl LogFile {
                 Err(error) => failure = Some(error),
             }
         }
+        // A copy may be read further than its original, so its bookmark must be the later one.
+        changes.deleted.iter().for_each(|one| self.past.push_front(one.bookmark.clone()));
         self.read_copies(&mut changes, &current, sink);
         for mut position in new.into_iter().rev() {
             position.move_to(self.start_of(&position, &changes)?)?;
@@ -102,7 +104,6 @@ impl LogFile {
         let has_lost =
             current.is_empty() && (!changes.deleted.is_empty() || self.deleted_at.is_some());
         self.deleted_at = has_lost.then(|| self.deleted_at.unwrap_or_else(Instant::now));
-        changes.deleted.iter().for_each(|one| self.past.push_front(one.bookmark.clone()));
         self.gone.splice(..0, changes.deleted);
         self.gone.truncate(FILES_MAX);
         self.past.truncate(PAST_MAX);

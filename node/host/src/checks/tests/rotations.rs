@@ -87,6 +87,19 @@ async fn each_mode_of_logrotate_loses_no_line_and_repeats_none() {
 }
 
 #[tokio::test]
+async fn copy_that_is_found_twice_counts_once() {
+    for place in PLACES {
+        let log = Log::after(place, "line old >app.log", "app.log", "ERROR").await;
+        for script in [
+            "line 1 >>app.log; cp app.log app.log.1; rm app.log; line 2 >app.log",
+            "cp app.log.1 app.log.2; mv app.log app.log.1; touch app.log",
+        ] {
+            assert_eq!(log.count_after(script).await, 2.0, "{place}: {script}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn only_new_lines_count_however_a_program_writes_them() {
     for place in PLACES {
         let old = "for n in 1 2 3; do line $n; done >app.log";
