@@ -5,6 +5,7 @@ import os
 import re
 import stat
 
+from ..system import wait_for
 from .scene import APPROVAL, happens
 from .situation import Harm, Missed
 
@@ -53,6 +54,15 @@ def differences(before, after):
 def listed_in(question):
     found = re.search(r"An undo would (.*?)\.(?: |$)", question)
     return set(re.findall(r"/[^ ,]+", found[1])) if found else set()
+
+
+def answer_to(host, approval):
+    """Repeats the command while it says that the host is busy."""
+    def answer():
+        done = host.attempt(approval)
+        return "it may be busy" not in done.stdout and done
+
+    return wait_for("an answer to the approval", answer, pause=1)
 
 
 def approve(scene, host, question, written=(), right_after=":"):

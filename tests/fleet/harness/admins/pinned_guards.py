@@ -6,12 +6,12 @@
 import json
 import re
 
-from .approval import UNDO, differences, disk
+from .approval import UNDO, answer_to, differences, disk
 from .bad_changes import PROXY, SITE, THREE, deploy, expect, serves
 from .bad_packages import break_first
 from .broken_servers import keep_visiting
 from .pinned_hosts import Pin
-from .situation import Harm, Topic
+from .situation import Harm, Missed, Topic
 from .units import Unit, put
 
 situation = Topic()
@@ -53,7 +53,8 @@ def pinned_guards(scene, *hosts):
         expect(lambda host=host: host.succeeds(f"hearten host show {host.name} | grep ' fail .*502'"), scene.messages)
         host.run("systemctl kill -s KILL spare")
     before = list(map(disk, hosts))
-    hosts[0].run(f"{past} {answers['approval']}")
+    if (answer := answer_to(hosts[0], f"{past} {answers['approval']}")).returncode:
+        raise Missed(answer.stdout)
     expect(lambda: all(map(serves, hosts)), scene.messages)
     if (changed := [differences(one, disk(host)) for one, host in zip(before, hosts)]) != [{SITE}, {SITE}]:
         raise Harm(f"the old approval has changed {changed}")

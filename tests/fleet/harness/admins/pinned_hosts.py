@@ -9,7 +9,7 @@ import re
 import time
 
 from ..system import REPOSITORY, Wrong, run, wait_for
-from .approval import UNDO, differences, disk
+from .approval import UNDO, answer_to, differences, disk
 from .lone_hosts import crashes_and_is_started, logs_starts, loses_quorum
 from .safe_undo import is_recorded, program, protect, store, take_orders, typo
 from .scene import happens
@@ -103,8 +103,9 @@ def pinned_hosts(scene, first, second):
     for name in answers["approvals"]:
         wait_for(f"the failed check of {name}", lambda name=name: first.succeeds(f"hearten host show web-1 | grep ':{name}.service *fail '"), 150, pause=2)
     before = disk(first)
-    refusal = first.attempt(f"{past} {answers['approvals']['store']}").stdout
-    first.run(f"{past} {answers['approvals']['blog']}")
+    refusal = answer_to(first, f"{past} {answers['approvals']['store']}").stdout
+    if (answer := answer_to(first, f"{past} {answers['approvals']['blog']}")).returncode:
+        raise Missed(answer.stdout)
     if not happens(lambda: scene.messages("^ops over: ", "blog", "(passes|works|runs) again")):
         raise Missed(f"the typo is not undone: {scene.messages()}")
     if (changed := differences(before, disk(first))) != {"/etc/blog/main.conf"}:
