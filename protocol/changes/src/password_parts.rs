@@ -1,10 +1,7 @@
 //! Finds the long parts of passwords in a text. A parser cuts a value at a sign, and a trace after some letters.
 
-use crate::values::{Guess, RARE_FROM_BYTES};
+use crate::values::{Guess, RARE_FROM_BYTES, VALUE_BYTES_MAX, is_huge_number};
 use std::ops::Range;
-
-/// A longer value is a key, and no parser quotes its middle.
-const VALUE_BYTES_MAX: usize = 256;
 
 /// A shorter part with only small letters can be a usual word.
 const PLAIN_FROM_BYTES: usize = 12;
@@ -30,8 +27,9 @@ fn looks_random(part: &[u8]) -> bool {
 impl PasswordParts {
     pub(crate) fn of(values: &[(String, Guess)]) -> Self {
         let values = values.iter().map(|(value, guess)| (value.as_bytes(), *guess));
-        let secret =
-            values.filter(|(value, guess)| *guess == Guess::Password || looks_random(value));
+        let secret = values.filter(|(value, guess)| {
+            *guess == Guess::Password || (!is_huge_number(value) && looks_random(value))
+        });
         let mut all = Vec::from_iter(secret.flat_map(|(value, guess)| {
             value.array_windows().take(VALUE_BYTES_MAX).map(move |it| (*it, guess))
         }));

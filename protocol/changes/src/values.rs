@@ -70,6 +70,9 @@ const CODE: [&str; 7] = [".py", ".js", ".mjs", ".php", ".rb", ".pl", ".sh"];
 /// A shorter value is part of too many other words.
 pub(crate) const VALUE_BYTES_MIN: usize = 4;
 
+/// A longer value is a key, and no parser quotes its middle.
+pub(crate) const VALUE_BYTES_MAX: usize = 256;
+
 /// A lowercase word with fewer letters is usual in sentences.
 pub(crate) const RARE_FROM_BYTES: usize = 8;
 
@@ -77,7 +80,7 @@ pub(crate) const RARE_FROM_BYTES: usize = 8;
 pub(crate) enum Guess {
     /// A short word that is not public.
     Word,
-    /// Any other value that is not public.
+    /// Any other value that is not public, or a huge number.
     Possible,
     /// Its key or its form says so.
     Password,
@@ -105,6 +108,11 @@ pub(crate) fn is_password_key(key: &str) -> bool {
 
 pub(crate) fn is_short_word(value: &str) -> bool {
     value.len() < RARE_FROM_BYTES && value.chars().all(|c| c.is_ascii_lowercase())
+}
+
+/// Each host has hundreds of them in /etc/ssh/moduli. Their parts would take a megabyte, and most of each scan.
+pub(crate) fn is_huge_number(value: &[u8]) -> bool {
+    value.len() > VALUE_BYTES_MAX && value.iter().all(u8::is_ascii_hexdigit)
 }
 
 fn is_switch(word: &str) -> bool {
@@ -283,6 +291,9 @@ impl Values {
         static INNER: LazyLock<Regex> =
             LazyLock::new(|| regex(r#"([\w.-]+)=("[^"]*"|[^\s;&,=][^\s;&,]*)"#));
         static RANDOM: LazyLock<Regex> = LazyLock::new(|| regex(r"[A-Za-z0-9+]{16,}"));
+        if !is_closed && is_huge_number(value.as_bytes()) && !is_password_key(key) {
+            return self.insert(value, Guess::Possible);
+        }
         if value.is_empty()
             || is_reference(value)
             || is_switch(value)

@@ -154,3 +154,17 @@ fn long_part_of_a_password_is_hidden_but_no_part_of_a_name() {
         assert_eq!(given(variable).hide("in production".to_owned()), "in production");
     }
 }
+
+#[test]
+fn huge_number_has_secret_parts_only_with_a_key_or_in_a_closed_file() {
+    let (number, closed) = ("E98F2A209BA9F4C8".repeat(32), format!("{CLOSED}moduli"));
+    for (path, before, has_parts) in [
+        ("/etc/nginx/moduli", "20220714110357 2 6 100 2047 2", false),
+        ("/etc/nginx/moduli", "secret", true),
+        (&closed, "2", true),
+    ] {
+        let passwords = of_file(path, &format!("{before} {number}"));
+        assert_hidden(&passwords, &number, before);
+        assert_eq!(passwords.hide(number[..20].to_owned()) == "[redacted]", has_parts, "{before}");
+    }
+}
