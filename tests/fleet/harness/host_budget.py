@@ -10,7 +10,7 @@ import time
 
 from .system import CACHE
 
-HOSTS_MAX = int(os.environ.get("FLEET_HOSTS_MAX") or 12 * os.cpu_count())
+HOSTS_MAX = int(os.environ.get("FLEET_HOSTS_MAX") or 9 * os.cpu_count())
 FOLDER = CACHE / "host-budget"
 
 

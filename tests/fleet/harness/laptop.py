@@ -122,7 +122,8 @@ def harmful_run(fleet, laptop):
 
 def cause_at_night(fleet, laptop):
     fleet.hosts["web-2"].run(f"echo '{MISTAKE};' >>/etc/nginx/nginx.conf; systemctl stop nginx")
-    pattern = rf"ops problem: (nginx[^:]* on web-2\b|web-2\b[^.]*nginx).*{MISTAKE}"
+    # The check of its site can be the first to know the cause.
+    pattern = rf"ops problem: ((nginx|localhost)[^:]* on web-2\b|web-2\b[^.]*nginx).*{MISTAKE}"
     return wait_for("a message with the cause", lambda: next(
         (line for line in fleet.provider.notifications if re.match(pattern, line)), None), 240, pause=1)
 
