@@ -158,13 +158,14 @@ fn history_is_limited_by_bytes() {
     assert!(incidents.contains_key(&open) && incidents.contains_key(&last));
 }
 
+/// Logs of 0.4.0 have this upgrade. For one to a later format, see `stable_selection`.
 #[test]
-fn hosts_get_their_names_as_labels_when_the_last_one_is_upgraded() {
+fn hosts_get_their_names_as_labels_when_the_last_one_reaches_format_8() {
     let mut mesh = Mesh::of(2);
     mesh.documents("[[check]]\nname = 'a'\ncommand = 'true'\nwhere = { host = 'web-1' }\n")
         .unwrap();
     for (host, label) in [(1, None), (2, Some("web-1"))] {
-        mesh.done(host, started(host, Format::NEWEST));
+        mesh.done(host, started(host, Format(8)));
         let labels = &mesh.ledger.roster().member(id(1)).unwrap().labels;
         assert_eq!(labels.get("host").map(String::as_str), label);
     }

@@ -25,7 +25,7 @@ fn selected(mesh: &Mesh, check: &str) -> Vec<u64> {
 
 #[test]
 fn stored_conditions_keep_their_hosts_and_new_ones_find_names() {
-    for format in [7, 8, 9].map(Format) {
+    for format in [4, 7, 8, 9].map(Format) {
         for (condition, guest) in CONDITIONS.into_iter().flat_map(|it| [(it, ""), (it, GUEST)]) {
             let mut mesh = Mesh::of(4);
             mesh.upgrade_to(format);
@@ -35,7 +35,7 @@ fn stored_conditions_keep_their_hosts_and_new_ones_find_names() {
 
             mesh.upgrade();
             assert_eq!(selected(&mesh, "old"), before, "after the upgrade: {case}");
-            assert_eq!(is_older_than(&mesh.ledger, Format(8)), format == Format(7));
+            assert_eq!(is_older_than(&mesh.ledger, Format(8)), format < Format(8));
 
             mesh.documents(&check("new", "'web-4'")).expect("valid");
             assert_eq!(selected(&mesh, "new"), [4], "{case}");

@@ -85,8 +85,8 @@ pub(crate) fn raise_format(ledger: &mut Ledger, record: &Record) {
     {
         let had_marks = ledger.has(Feature::TimeToStart);
         let from = std::mem::replace(&mut ledger.format, common);
-        // A new mesh has the oldest format until its first start.
-        if from > Format::OLDEST
+        // A new mesh has the oldest format until its first start, but no documents.
+        if (from > Format::OLDEST || ledger.documents.revision() > 0)
             && from < since::STABLE_SELECTION
             && common >= since::STABLE_SELECTION
         {
