@@ -9,7 +9,7 @@
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
 //! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
-//!   `plan` judges all that it would change.
+//!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
@@ -39,6 +39,7 @@ mod suspects;
 #[cfg(test)]
 mod tests;
 mod touch;
+mod useless_undos;
 mod values;
 mod version;
 mod visitors;
@@ -56,6 +57,7 @@ pub mod internal {
         ranking::{Basis, findings_with_plans},
         suspects::earlier,
         touch::{Author, Touch, TouchKind, UNDO_UNIT},
+        useless_undos::UselessUndos,
         values::{is_code, shown_command},
         visitors::ServerAddresses,
         way_back::other_edit,

@@ -5,15 +5,11 @@ use super::{
     store::{SERVICES, Store, USELESS},
 };
 use crate::system::service_memory::wall_clock;
-use protocol::types::time::Timestamp;
 use protocol_changes::{
-    Kind, State, Undo,
-    internal::{Obstacle, Plan},
+    Kind, Undo,
+    internal::{Obstacle, Plan, UselessUndos},
 };
-use std::{io, time::Duration};
-
-/// Something else may have been broken too, so a useless undo gets another chance after this time.
-const USELESS_FOR: Duration = Duration::from_secs(86_400);
+use std::io;
 
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
@@ -40,20 +36,10 @@ pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
 
 /// The same for a question. This call blocks.
 pub(super) fn plan_offer(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
-    let is_same = |(a, b): (&Undo, &Undo)| {
-        a.path == b.path
-            && State::is_same(a.good.as_ref(), b.good.as_ref())
-            && State::is_same(a.replaced.as_ref(), b.replaced.as_ref())
-    };
-    if useless(store).any(|(_, it)| it.len() == all.len() && it.iter().zip(all).all(is_same)) {
+    if store.load::<UselessUndos>(USELESS).contains(all, wall_clock()) {
         return Err(Obstacle::HasNotHelped);
     }
     plan_all(store, all).inspect_err(|why| tracing::info!(%why, "a change can't be taken back"))
-}
-
-fn useless(store: &Store) -> impl Iterator<Item = (Timestamp, Vec<Undo>)> {
-    let all: Vec<(Timestamp, _)> = store.load(USELESS);
-    all.into_iter().filter(|(at, _)| wall_clock().since(*at) < USELESS_FOR)
 }
 
 /// Says why this undo must not run. This call blocks.
@@ -63,5 +49,7 @@ pub fn check_undo(store: &Store, all: &[Undo]) -> Result<(), Obstacle> {
 
 /// It is not offered again. This call blocks.
 pub fn record_useless_undo(store: &Store, all: Vec<Undo>) -> io::Result<()> {
-    store.save(USELESS, &Vec::from_iter(useless(store).chain([(wall_clock(), all)])))
+    let mut useless: UselessUndos = store.load(USELESS);
+    useless.add(all, wall_clock());
+    store.save(USELESS, &useless)
 }

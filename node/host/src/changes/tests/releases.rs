@@ -200,8 +200,8 @@ fn release_link_stays_if_it_would_hide_data_or_bring_back_a_password() {
         ("echo TOKEN=yam-root >2/.env", "true", false),
         ("true", "mkdir 2/photos; touch 2/photos/cat", false),
         ("true", "touch -d yesterday 2/synced", false),
-        ("mkdir shared; ln -s ../shared 2/uploads", "touch shared/cat", false),
-        ("mkdir shared; ln -s ../shared 2/uploads; cp -P 2/uploads 1", "touch shared/cat", true),
+        ("mkdir common; ln -s ../common 2/uploads", "touch common/cat", false),
+        ("mkdir common; ln -s ../common 2/uploads; cp -P 2/uploads 1", "touch common/cat", true),
         ("true", "echo edit >1/app.py", false),
     ] {
         let mut folder = Folder::new("mkdir 1; echo TOKEN=fig-tree >1/.env; ln -s 1 current");
