@@ -23,15 +23,56 @@ pub async fn call(
     environment: &Environment,
     timeout: Duration,
 ) -> Result<String, (Outcome, String)> {
+    call_once(http, request, environment, timeout).await.0
+}
+
+pub(crate) mod internal {
+    use crate::{environment::Environment, http_client::HttpClient, http_request::call_once};
+    use protocol::{document::HttpCall, types::outcome::Outcome};
+    use std::time::{Duration, Instant};
+
+    /// A conflict, a lock, a rate limit, and the errors of a gateway.
+    const PASSING: [u16; 6] = [409, 423, 429, 502, 503, 504];
+    const FIRST_PAUSE: Duration = Duration::from_secs(1);
+
+    /// Repeats the request while the server refuses it for the moment. The last one has half of the time.
+    pub async fn call_patiently(
+        http: &HttpClient,
+        request: &HttpCall,
+        environment: &Environment,
+        timeout: Duration,
+    ) -> Result<String, (Outcome, String)> {
+        let (began, mut pause) = (Instant::now(), FIRST_PAUSE);
+        loop {
+            let left = timeout.saturating_sub(began.elapsed());
+            let (result, status) = call_once(http, request, environment, left).await;
+            let may_pass = result.is_err() && status.is_some_and(|it| PASSING.contains(&it));
+            if !may_pass || began.elapsed() + pause > timeout / 2 {
+                return result;
+            }
+            tokio::time::sleep(pause).await;
+            pause *= 2;
+        }
+    }
+}
+
+/// Also returns the status, if there is an answer.
+async fn call_once(
+    http: &HttpClient,
+    request: &HttpCall,
+    environment: &Environment,
+    timeout: Duration,
+) -> (Result<String, (Outcome, String)>, Option<u16>) {
     let failed = |why: String| (Outcome::Failed, why);
     let unknown = |why: String| {
         (Outcome::Unknown, format!("it is unknown whether the request was executed: {why}"))
     };
-    let built = build(http, request, environment)
-        .map_err(|why| failed(format!("the request cannot be made: {why}")))?;
+    let mut answered = None;
     // Repeating a GET, PUT or DELETE is safe. Repeating a POST may not be.
     let harmless = !matches!(request.method.as_str(), "POST" | "PATCH");
     let exchange = async {
+        let built = build(http, request, environment)
+            .map_err(|why| failed(format!("the request cannot be made: {why}")))?;
         let response = built.send().await.map_err(|error| {
             let why = root_cause(&error);
             if harmless || error.is_connect() || error.is_builder() {
@@ -41,6 +82,7 @@ pub async fn call(
             }
         })?;
         let status = response.status();
+        answered = Some(status.as_u16());
         let answer = body_beginning(response, ANSWER_MAX_BYTES).await;
         let answer = beginning(answer.trim(), ANSWER_MAX_BYTES);
         match objection(request, status.as_u16(), answer) {
@@ -52,7 +94,8 @@ pub async fn call(
         let why = format!("no answer within {timeout:?}");
         Err(if harmless { (Outcome::TimedOut, why) } else { unknown(why) })
     };
-    tokio::time::timeout(timeout, exchange).await.unwrap_or_else(late)
+    let result = tokio::time::timeout(timeout, exchange).await.unwrap_or_else(late);
+    (result, answered)
 }
 
 fn build(

@@ -41,10 +41,15 @@ pub mod http_request;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::{
-        changes::contract::{check_undo, record_useless_undo},
+        changes::{
+            contract::{check_undo, record_useless_undo},
+        },
+        fence::internal::{FenceQuestion, ask_fence_agent},
+        http_request::internal::call_patiently,
         name_resolver::NameResolver,
         process::priority::{raise_priority, with_usual_priority},
         secrets::passwords::Redacted,
+        system::machine::Machine,
     };
 }
 pub mod inventory;

@@ -1,6 +1,7 @@
 """Management controllers for the real `fence_ipmilan`. Debian's `ipmi_sim` speaks IPMI for them."""
 
 import subprocess
+import uuid
 
 from .host import GATEWAY
 from .system import attempt, run, wait_for
@@ -14,7 +15,7 @@ allowed_auths_callback none md2 md5 straight
 allowed_auths_user none md2 md5 straight
 allowed_auths_operator none md2 md5 straight
 allowed_auths_admin none md2 md5 straight
-guid a123456789abcdefa123456789abcdef
+guid {guid}
 endlan
 chassis_control "{chassis} 0x20"
 user 2 true "ops" "correct-horse" admin 10 none md2 md5 straight
@@ -32,6 +33,10 @@ exec curl --silent --fail --noproxy '*' http://{gateway}/power --data "host={nam
 """
 
 
+def guid_of(name):
+    return uuid.uuid5(uuid.NAMESPACE_DNS, name)
+
+
 def start_controller(host):
     """The controller ends with the namespaces of its fleet."""
     folder = host.fleet.folder / f"{host.name}.controller"
@@ -39,7 +44,7 @@ def start_controller(host):
     chassis = folder / "chassis"
     chassis.write_text(CHASSIS.format(gateway=GATEWAY, name=host.name))
     chassis.chmod(0o755)
-    (folder / "settings").write_text(SETTINGS.format(name=host.name, address=host.controller, chassis=chassis))
+    (folder / "settings").write_text(SETTINGS.format(name=host.name, address=host.controller, chassis=chassis, guid=guid_of(host.name).bytes_le.hex()))
     (folder / "commands").write_text(COMMANDS)
     run("ip", "address", "add", f"{host.controller}/32", "dev", "switch")
     with open(folder / "log", "w") as log:

@@ -5,7 +5,7 @@ use crate::{
 };
 use node_agent::shared_agent::SharedAgent;
 use node_api::views::secrets::of_notifier;
-use node_host::secrets::Secrets;
+use node_host::{internal::Machine, secrets::Secrets};
 use node_setup::phone_address::{FINGERPRINT, PhoneFiles};
 use protocol::{
     agent::{
@@ -42,9 +42,13 @@ pub(crate) struct FactCollector {
 /// Sends the facts about this host to the agent, at the start and then regularly.
 pub(crate) async fn collect(mut task: FactCollector) {
     let mut problems = task.problems.subscribe();
+    let controller = Machine::read_controller().await;
     loop {
-        let mut facts =
-            task.test_hooks.effects().as_ref().map_or_else(|| facts(&task), |it| it.facts());
+        let mut facts = task
+            .test_hooks
+            .effects()
+            .as_ref()
+            .map_or_else(|| facts(&task, controller.clone()), |it| it.facts());
         let current = problems.borrow_and_update().clone();
         facts.extend(current.into_iter().map(|(fact, problem)| (fact.to_owned(), problem)));
         let revision = task.agent.lock().ledger().documents().revision();
@@ -85,7 +89,7 @@ fn lacking_secrets(agent: &SharedAgent, secrets: &Secrets) -> Option<(String, St
     )
 }
 
-fn facts(task: &FactCollector) -> BTreeMap<String, String> {
+fn facts(task: &FactCollector, controller: Option<String>) -> BTreeMap<String, String> {
     let system = rustix::system::uname();
     let text = |value: &std::ffi::CStr| value.to_string_lossy().into_owned();
     let mut facts = BTreeMap::from([
@@ -106,14 +110,7 @@ fn facts(task: &FactCollector) -> BTreeMap<String, String> {
     facts.extend(key.map(|at| (OPERATOR_KEY.to_owned(), format!("file {}", at.millis()))));
     // Most hosts have no such certificate. A broken one is reported when its address is opened.
     facts.extend(PhoneFiles::of(&task.data).fingerprint().map(|it| (FINGERPRINT.to_owned(), it)));
-    let models = std::fs::read_dir("/sys/class/nvme")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .flat_map(|it| std::fs::read_to_string(it.path().join("model")));
-    let volatile =
-        models.filter(|it| it.contains("Instance Storage")).map(|it| it.trim().to_owned());
-    facts.extend(volatile.map(|it| (protocol::internal::VOLATILE_DISK.to_owned(), it)));
+    facts.extend(Machine::with_controller(controller).into_facts());
     // systemd sets this variable for its services. It restarts the agent after a failure.
     if std::env::var_os("INVOCATION_ID").is_some() {
         facts.insert(SERVICE_MANAGER.to_owned(), "systemd".to_owned());

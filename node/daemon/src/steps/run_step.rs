@@ -146,14 +146,30 @@ async fn request_within(
         Err(why) => return (Outcome::Failed, None, format!("the request cannot be made: {why}")),
     };
     let stopped = "it is unknown whether the request was executed: the agent stopped";
+    let calling = async {
+        if is_repeatable_reboot(daemon, order) {
+            node_host::internal::call_patiently(&http, request, environment, timeout).await
+        } else {
+            http_request::call(&http, request, environment, timeout).await
+        }
+    };
     let called = tokio::select! {
-        called = http_request::call(&http, request, environment, timeout) => called,
+        called = calling => called,
         () = daemon.shutdown.cancel_commands.cancelled() => Err((Outcome::Unknown, stopped.to_owned())),
     };
     match called {
         Ok(answer) => (Outcome::Succeeded, None, answer),
         Err((outcome, why)) => (outcome, None, why),
     }
+}
+
+/// With `retries`, such a step would wait for a whole boot after each refusal.
+fn is_repeatable_reboot(daemon: &Daemon, order: &WorkOrder) -> bool {
+    let agent = daemon.agent();
+    let incident = agent.ledger().incidents().get(&order.incident);
+    let step = incident
+        .and_then(|it| it.step(it.attempts.iter().find(|one| one.number == order.attempt)?.step));
+    step.is_some_and(|it| it.reboot && it.effect == protocol::document::Effect::Idempotent)
 }
 
 async fn restart_container(

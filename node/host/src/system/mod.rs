@@ -11,6 +11,7 @@
 
 mod cached;
 pub mod filesystems;
+pub(crate) mod machine;
 pub(crate) mod mounts;
 pub(crate) mod owner;
 #[doc(hidden)]

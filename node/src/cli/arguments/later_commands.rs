@@ -101,6 +101,9 @@ pub(crate) struct AddPowerOptions {
     /// Tells several accounts apart. Default: the kind.
     #[arg(long, value_parser = parse_name)]
     pub(crate) name: Option<Name>,
+    /// Also accept a machine that seems to be another one, or that would lose a disk or its address.
+    #[arg(long, requires = "hosts")]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) change: ChangeOptions,
 }

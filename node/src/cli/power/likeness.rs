@@ -1,5 +1,6 @@
 //! Decides whether a provider's description is that of a host. Names and private addresses repeat in each project.
 
+use node_host::internal::Machine;
 use serde_json::Value;
 use std::net::IpAddr;
 
@@ -14,8 +15,9 @@ pub(super) enum Likeness {
 pub(super) struct KnownHost {
     pub(super) name: String,
     pub(super) addresses: Vec<IpAddr>,
-    /// A disk that a stop would erase.
-    pub(super) volatile_disk: Option<String>,
+    pub(super) machine: Machine,
+    /// Otherwise, nothing is known about its machine.
+    pub(super) has_reported: bool,
 }
 
 impl KnownHost {
@@ -93,7 +95,12 @@ mod tests {
             ("10.0.0.1", "db-1", None, "10.0.0.9", Other),
         ] {
             let addresses = own.split(' ').map(|it| it.parse().unwrap()).collect();
-            let host = KnownHost { name: "web-1".to_owned(), addresses, volatile_disk: None };
+            let host = KnownHost {
+                name: "web-1".to_owned(),
+                addresses,
+                machine: Machine::default(),
+                has_reported: true,
+            };
             let machine = serde_json::json!({ "name": name, "public_net": { "ipv4": { "ip": public } }, "private_net": [{ "ip": private }] });
             assert_eq!(host.compare(&machine), expected, "{own} {machine}");
         }

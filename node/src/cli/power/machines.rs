@@ -61,35 +61,27 @@ impl Machines<'_> {
         Err("the account has too many machines: add --host NAME=ID".to_owned())
     }
 
-    /// Fails if the provider describes another machine. A fence agent describes none.
-    pub(super) async fn verify(&self, id: &str, host: &KnownHost) -> Result<(), String> {
-        let Switch::Api(api) = &self.account.provider.switch else { return Ok(()) };
-        let machine = &self.get(api, "/", id).await?[api.machine];
-        if host.compare(machine) == Likeness::Other {
-            return Err(format!(
-                "{id} is {} with other addresses: check the ID, and the project of the token",
-                machine["name"]
-            ));
-        }
-        Ok(())
+    /// How the API describes a machine.
+    pub(super) async fn description(&self, api: &Api, id: &str) -> Result<Value, String> {
+        Ok(self.get(api, "/", id).await?[api.machine].clone())
+    }
+
+    /// The parameters of the account, and one more.
+    pub(super) fn order(&self, agent: &str, parameter: (&str, &str)) -> FenceOrder {
+        let mut params = self.account.values.clone();
+        let own = [parameter, (self.account.provider.secret.0, self.secret)];
+        params.extend(own.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        FenceOrder { agent: agent.to_owned(), power: Power::Reboot, params, timeout: ANSWER_WITHIN }
     }
 
     pub(super) async fn is_on(&self, id: &str) -> Result<bool, String> {
-        let provider = &self.account.provider;
-        match &provider.switch {
+        match &self.account.provider.switch {
             Switch::FenceAgent { agent, id: (key, _) } => {
-                let mut params = self.account.values.clone();
-                params.extend(
-                    [(*key, id), (provider.secret.0, self.secret)]
-                        .map(|(key, value)| (key.to_owned(), value.to_owned())),
-                );
-                let (agent, power) = ((*agent).to_owned(), Power::Reboot);
-                fence::is_on(&FenceOrder { agent, power, params, timeout: ANSWER_WITHIN }).await
+                fence::is_on(&self.order(agent, (key, id))).await
             }
             Switch::Api(api) => {
-                let answer = self.get(api, "/", id).await?;
-                Ok(answer[api.machine]["status"].as_str().ok_or("the answer has no status")?
-                    == api.on)
+                let machine = self.description(api, id).await?;
+                Ok(machine["status"].as_str().ok_or("the answer has no status")? == api.on)
             }
         }
     }

@@ -1,11 +1,15 @@
 //! `hearten power add`: tests the access to the power of the hosts, and signs a runbook that uses it.
 
+mod doubts;
 mod likeness;
 mod machines;
 mod providers;
 
 use super::{
-    arguments::{LabelChange, later_commands::AddPowerOptions},
+    arguments::{
+        LabelChange,
+        later_commands::{AddPowerOptions, PowerKind},
+    },
     browsers::failed,
     documents,
     format::{self, table},
@@ -14,17 +18,17 @@ use super::{
     prompt, secrets,
     session::Session,
 };
+use doubts::Doubt;
 use likeness::KnownHost;
 use machines::Machines;
 use node_api::{
     Exit, Failure, Query,
     views::{PeerRow, PeerState, PeerView},
 };
-use node_host::http_client::HttpClient;
+use node_host::{http_client::HttpClient, internal::Machine};
 use protocol::{
     agent::paths::facts,
     document::{Selector, bundle::Source, parse::parse},
-    internal::VOLATILE_DISK,
     types::id::{Name, parse_label},
 };
 use providers::{ACCOUNT_LABEL, Account, ID_LABEL, Provider, Switch};
@@ -32,10 +36,10 @@ use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
 pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Failure> {
-    let AddPowerOptions { kind, values, hosts, name, change } = options;
+    let AddPowerOptions { kind, values, hosts, name, force, change } = options;
     let operator = documents::author(session, &change)?;
     let hosts = chosen(session, hosts)?;
-    let (account, secret) = complete(Provider::of(kind), name, values)?;
+    let (account, secret) = complete(kind, name, values)?;
     let mut sources = vec![runbook(session, &account)?];
     let machines = Machines {
         account: &account,
@@ -44,7 +48,9 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
         listed: Default::default(),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    for (id, host) in runtime.map_err(failed)?.block_on(try_out(session, &machines, hosts))? {
+    for (id, host) in
+        runtime.map_err(failed)?.block_on(try_out(session, &machines, hosts, force))?
+    {
         let labels = [(ACCOUNT_LABEL, account.label.to_string()), (ID_LABEL, id)];
         let labels = labels.map(|(key, it)| LabelChange { key: key.to_owned(), value: Some(it) });
         sources.push(host_changes::with_labels(session, &host, &labels)?);
@@ -56,11 +62,6 @@ pub(super) fn add(session: &Session, options: AddPowerOptions) -> Result<(), Fai
         format::message(&format!(
             "note: the other hosts need {agent} too: `apt install fence-agents`"
         ));
-    }
-    if account.provider.stops() {
-        format::message(
-            "note: an instance is stopped and started, which changes its public IPv4 address unless that is an Elastic IP",
-        );
     }
     format::message(
         "note: only reading was tested; to test the rest, switch a spare host off without a shutdown",
@@ -84,10 +85,11 @@ fn chosen(
 
 /// Asks for what the arguments lack. Also returns the secret.
 fn complete(
-    provider: Provider,
+    kind: PowerKind,
     name: Option<Name>,
     given: Vec<(String, String)>,
 ) -> Result<(Account, Zeroizing<String>), Failure> {
+    let provider = Provider::of(kind);
     let defaults = provider.defaults.iter().map(|(key, it)| ((*key).to_owned(), (*it).to_owned()));
     let mut values = BTreeMap::from_iter(defaults.chain(given));
     let secret = values.remove(provider.secret.0).map(Zeroizing::new);
@@ -121,7 +123,7 @@ fn complete(
     }
     let label = name.map_or_else(|| Name::parse(provider.word).map_err(usage), Ok)?;
     let document = Name::parse(&format!("power-{label}")).map_err(usage)?;
-    Ok((Account { provider, label, document, values }, secret))
+    Ok((Account { kind, provider, label, document, values }, secret))
 }
 
 /// An equal runbook may exist, so that the same command adds new hosts.
@@ -146,6 +148,7 @@ async fn try_out(
     session: &Session,
     machines: &Machines<'_>,
     hosts: Vec<(PeerRow, Option<String>)>,
+    force: bool,
 ) -> Result<BTreeMap<String, PeerRow>, Failure> {
     let mut found = BTreeMap::<String, PeerRow>::new();
     for (host, given) in hosts {
@@ -157,17 +160,17 @@ async fn try_out(
         } else {
             String::new()
         };
-        let refuse = |why: String| {
-            let why = why.replace(machines.secret, "[redacted]");
-            failed(format!("nothing was applied: {name}: {}{earlier}", table::one_line(&why)))
-        };
+        let shown = |why: &str| table::one_line(&why.replace(machines.secret, "[redacted]"));
+        let refuse =
+            |why: String| failed(format!("nothing was applied: {name}: {}{earlier}", shown(&why)));
         let view: PeerView = session.ask_for(Query::Peer { name: name.clone() })?;
         let addresses =
             facts::addresses(&view.facts).chain(host.address.parse()).map(|it| it.ip()).collect();
         let known = KnownHost {
             name: name.clone(),
             addresses,
-            volatile_disk: view.facts.get(VOLATILE_DISK).cloned(),
+            machine: Machine::from_facts(&view.facts),
+            has_reported: !view.facts.is_empty(),
         };
         let id = match given {
             Some(id) => Some(id),
@@ -188,10 +191,23 @@ async fn try_out(
         if let Some(other) = found.insert(id.clone(), host) {
             return Err(refuse(format!("{id} is the machine of {} too", other.name)));
         }
-        machines.verify(&id, &known).await.map_err(refuse)?;
-        if let Some(disk) = known.volatile_disk.filter(|_| machines.account.provider.stops()) {
+        let mut harms = Vec::new();
+        for doubt in doubts::about(machines, &id, &known).await.map_err(refuse)? {
+            match doubt {
+                Doubt::Harm(why) if force => {
+                    format::message(&format!("warning: {name}: {}", shown(&why)))
+                }
+                Doubt::Harm(why) => harms.push(why),
+                Doubt::Unverified(why) => format::message(&format!(
+                    "warning: {name}: check {id} yourself, because {}",
+                    shown(&why)
+                )),
+            }
+        }
+        if !harms.is_empty() {
             return Err(refuse(format!(
-                "a stop would erase its disk \"{disk}\": name only the other hosts with --host NAME=ID"
+                "{}. To accept that, use --host {name}={id} --force",
+                harms.join("; ")
             )));
         }
     }

@@ -40,7 +40,7 @@ pub(super) struct Api {
 
 impl Provider {
     /// Whether its power cycle gives the machine up, and starts it anew.
-    pub(super) fn stops(&self) -> bool {
+    fn stops(&self) -> bool {
         matches!(self.switch, Switch::FenceAgent { agent: "fence_aws", .. })
     }
 
@@ -106,6 +106,7 @@ impl Provider {
 
 /// A provider with the answers of the operator, but without the secret.
 pub(super) struct Account {
+    pub(super) kind: PowerKind,
     pub(super) provider: Provider,
     pub(super) label: Name,
     /// The name of its runbook, and of its secret.
@@ -162,8 +163,8 @@ settle = "{boots_within}"
                 let (all, id) = (self.machines_url(api), ID_LABEL.to_uppercase());
                 let url = Value::from(format!("{all}/${{HEARTEN_LABEL_{id}}}/actions{path}"));
                 let body = if body.is_empty() { String::new() } else { format!("http.body    = '{body}'\n") };
-                // A provider can refuse a request for a moment, or accept one and then fail.
-                let retries = if is_patient { "retries = 2\nbackoff = \"5s\"\n" } else { "" };
+                // A provider can refuse a request for a moment. But one without an answer may have begun a boot.
+                let retries = if is_patient { "effect = \"idempotent\"\non_unknown = \"ask\"\n" } else { "" };
                 format!("{retries}http.method  = \"POST\"\nhttp.url     = {url}\nhttp.headers = {{ authorization = \"Bearer ${{{secret}}}\" }}\n{body}")
             }),
         }

@@ -76,6 +76,8 @@ class Host:
         self.cables("up")
         (self.home / "boot").write_text(f"{uuid.uuid4()}\n")
         boot = f'mount --bind {self.home}/boot /proc/sys/kernel/random/boot_id; {SHOP}; exec "$@"'
+        if (devices := self.home / "devices").exists():
+            boot = f"mount --bind {devices} /sys/class; {boot}"
         with open(self.log, "a") as log:
             self.agent = subprocess.Popen([*self.inside, "sh", "-ec", boot, "-", self.binary, "up", *options],
                                           stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -105,6 +107,12 @@ class Mesh:
             ip address add {OUTSIDE}/24 dev world; ip address add {V6}200/64 dev world nodad""")
         self.outside = outside.Outside(self.hosts, FOLDER)
         self.messages = self.outside.messages
+
+    def add_device(self, name, path, text=""):
+        """The host finds this file in /sys/class after its next boot."""
+        file = FOLDER / name / "devices" / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(f"{text}\n")
 
     def join(self, name, *options, binary=None):
         host = self.hosts[name] = Host(name, binary or self.binary)

@@ -1,7 +1,9 @@
-"""A receiver for ntfy, and mocks of Proxmox VE, Hetzner Cloud and DigitalOcean, after their API references."""
+"""A receiver for ntfy, and mocks of Proxmox VE, EC2, Hetzner Cloud and DigitalOcean, after their API references."""
 
+import fnmatch
 import http.server
 import json
+import re
 import socket
 import socketserver
 import ssl
@@ -35,6 +37,8 @@ class Outside:
         self.refuses_on = False
         self.has_refused = False
         self.addresses = {name: f"{V4}{number}" for number, name in enumerate(NAMES, 1)}
+        # The machines whose public address belongs to Amazon.
+        self.without_elastic_ip = set()
         pem = folder / "proxmox.pem"
         run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=pve", "-keyout", pem, "-out", pem)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -67,6 +71,8 @@ class Outside:
                 # The controller of `ipmi_sim`.
                 self.switch(form["host"], *{"0": ["off"], "1": ["on"]}.get(form.get("set"), []))
                 return 200, f"power:{int(form['host'] not in self.off)}\n"
+            case ["ec2"] if form["Action"] == "DescribeInstances" and re.search("AKIA1/.*/eu-west-1/", headers["Authorization"]):
+                return self.ec2(form["Filter.1.Name"], form["Filter.1.Value.1"])
             case ["api2", "json", *rest]:
                 return self.proxmox([method, *rest], name, headers, form)
             case ["v1", "servers", *rest] if has_token:
@@ -77,6 +83,21 @@ class Outside:
             case ["v1", *_]:
                 return 401, {"error": {"code": "unauthorized", "message": "unable to authenticate"}}
         return 401, {"id": "unauthorized", "message": "Unable to authenticate you."}
+
+    def ec2(self, key, pattern):
+        def values(name):
+            return {
+                "instance-id": [f"i-{IDS[name]}"],
+                "block-device-mapping.device-name": ["/dev/sda1", "/dev/xvdf"],
+                "network-interface.addresses.private-ip-address": [self.addresses[name]],
+                "network-interface.ipv6-addresses.ipv6-address": [],
+                "network-interface.association.ip-owner-id": ["amazon" if name in self.without_elastic_ip else "123456789012"],
+            }[key]
+
+        items = "".join(f"<item><instanceId>i-{IDS[name]}</instanceId><instanceState><name>running</name></instanceState></item>"
+                        for name in IDS if fnmatch.filter(values(name), pattern))
+        found = f"<reservationSet><item><instancesSet>{items}</instancesSet></item></reservationSet>"
+        return 200, f"<DescribeInstancesResponse>{found}</DescribeInstancesResponse>"
 
     def proxmox(self, request, name, headers, form):
         def machine(name):

@@ -1,19 +1,22 @@
 """`hearten power add`, and the dead host that its runbook brings back."""
 
 import signal
+from pathlib import Path
 from types import SimpleNamespace
 
-from ..controllers import start_controller
+from ..controllers import guid_of, start_controller
 from ..host import GATEWAY
-from ..system import Wrong, run
+from ..system import Wrong, run, wait_for
 from .layouts import LAYOUTS, OUTSIDE, shell
-from .mesh import DOCUMENTS, SHOP, expect, until
+from .mesh import DOCUMENTS, FOLDER, PATIENCE, SHOP, expect, until
 from .outside import IDS, SECRET
 
+# `ipmi_sim` has no GUID of the device, so that of the system takes its place.
+IPMITOOL, WRAPPER = FOLDER / "ipmitool", '#!/bin/sh\nexec /usr/bin/ipmitool $(echo "$*" | sed "s/raw 6 8$/raw 6 0x37/")\n'
 CONTROLLERS = {name: f"10.8.0.{number}" for name, number in IDS.items()}
 # The arguments, and the answers after the secret. The hosts are asked for in the order of their names.
 ARGUMENTS = {
-    "ipmi": (["username=ops", "cipher=3"], [CONTROLLERS[name] for name in sorted(IDS)]),
+    "ipmi": (["username=ops", "cipher=3", f"ipmitool_path={IPMITOOL}"], [CONTROLLERS[name] for name in sorted(IDS)]),
     "proxmox": ([f"ip={OUTSIDE}", "username=fence@pve", "ssl_insecure=1", *(f"--host={name}={it}" for name, it in IDS.items())], []),
     "hetzner": ([f"url=http://{OUTSIDE}/v1"], []),
     "digitalocean": ([f"url=http://{OUTSIDE}/v2"], []),
@@ -49,13 +52,22 @@ def refuse_mistakes(mesh, one, kind):
         own, mesh.outside.addresses["two"] = mesh.outside.addresses["two"], "192.0.2.9"
         expect("add --host two=ID", attempt_to_add(one, kind))
         mesh.outside.addresses["two"] = own
+    elif kind == "ipmi":
+        expect("controller of another machine", attempt_to_add(one, kind, f"--host=two={CONTROLLERS['one']}"))
+    else:
+        account = [word for word in ARGUMENTS[kind][0] if not word.startswith("--host")]
+        expect('101 is named "one"', one.says("power", "add", kind, *account, "--host=two=101", input=f"{SECRET}\n"))
     if one.status()["revision"] != revision:
         raise Wrong("a refused command has changed the documents")
 
 
 def cycle(mesh, kind):
+    for name in IDS if kind == "ipmi" else []:
+        mesh.add_device(name, "ipmi/ipmi0/device/bmc/guid", guid_of(name))
     one, two, three = mesh.set_up(LAYOUTS["lan"], LONE_STARTS)
     if kind == "ipmi":
+        IPMITOOL.write_text(WRAPPER)
+        IPMITOOL.chmod(0o755)
         shell(f"ip link add name switch up type bridge; ip address add {GATEWAY}/32 dev switch")
         for name, address in CONTROLLERS.items():
             start_controller(SimpleNamespace(fleet=mesh, name=name, controller=address))
@@ -74,7 +86,8 @@ def cycle(mesh, kind):
     mesh.settle()
     expect_switched(mesh, "off one", "on one")
     mesh.outside.switch("two", "off")
-    until("the power", lambda: two.is_on)
+    # A provider may refuse the first step, which then still waits for a boot.
+    wait_for("the power", lambda: two.is_on, PATIENCE + 180, pause=1)
     mesh.settle()
     expect_switched(mesh, *["off two"] * (1 + (kind == "hetzner")), "on two")
     for host in one, two:
@@ -96,12 +109,29 @@ def stays_off(mesh):
 
 
 def aws(mesh):
-    """The real agent can't be sent to a mock, so a script stands in for it."""
+    """The real agent reads from a mock. It has no parameter for that, so a copy gets the address."""
+    def add_instance(host, *more):
+        return one.says("power", "add", "aws", f"--host={host}", *more, input=f"eu-west-1\nAKIA1\n{SECRET}\n")
+
+    for path in "xvda/size", "xvda1/partition", "xvdf/size":
+        mesh.add_device("one", f"block/{path}")
+    mesh.add_device("two", "block/xvdb/size")
+    mesh.add_device("three", "nvme/nvme1/model", "Amazon EC2 NVMe Instance Storage")
     one, _, _ = mesh.set_up(LAYOUTS["lan"])
-    script = mesh.folder / "fence_aws"
-    script.write_text(f"#!/bin/sh\nsort >{mesh.folder}/asked; echo 'Status: ON'\n")
-    script.chmod(0o755)
-    run("mount", "--bind", script, "/usr/sbin/fence_aws")
-    one.run("power", "add", "aws", "--host=two=i-2", input=f"eu-west-1\nAKIA1\n{SECRET}\n")
-    expect(f"access_key=AKIA1\naction=status\nplug=i-2\nregion=eu-west-1\nsecret_key={SECRET}\n", (mesh.folder / "asked").read_text())
-    return "the agent gets its parameters"
+    real, copy, call = Path("/usr/sbin/fence_aws"), mesh.folder / "fence_aws", "boto3.resource('ec2',"
+    copy.write_text(expect(call, real.read_text()).replace(call, f"{call} endpoint_url='http://{OUTSIDE}/ec2',"))
+    copy.chmod(0o755)
+    run("mount", "--bind", copy, real)
+    revision = one.status()["revision"]
+    expect("belongs to i-101, not to i-102", add_instance("one=i-102"))
+    expect('would erase its disk "xvdb"', add_instance("two=i-102"))
+    expect('would erase its disk "Amazon EC2', add_instance("three=i-103"))
+    mesh.outside.without_elastic_ip.add("one")
+    refusal = expect("would change its public address", add_instance("one=i-101"))
+    if one.status()["revision"] != revision:
+        raise Wrong("a refused command has changed the documents")
+    mesh.outside.without_elastic_ip.clear()
+    if "warning" in (said := expect("only reading was tested", add_instance("one=i-101"))):
+        raise Wrong(said)
+    expect("only reading was tested", expect("warning: two: a stop would erase", add_instance("two=i-102", "--force")))
+    return refusal.splitlines()[-1]
