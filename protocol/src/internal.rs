@@ -127,7 +127,4 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
     })
 }
 
-pub use crate::agent::protection::first_host::internal::key_remark;
-
-/// The fact of a host with a disk that a stop of its machine erases.
-pub const VOLATILE_DISK: &str = "volatile_disk";
+pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};

@@ -83,6 +83,7 @@ mod ledger_trust;
 mod local_starts;
 mod log_repairs;
 mod message_examples;
+mod only_key;
 mod paths;
 mod pauses;
 mod protection;
