@@ -161,6 +161,20 @@ def held_package(scene, first, host):
     return f"{refusal.stdout[refusal.stdout.index('Hearten:'):]} {shown}"
 
 
+@situation(hosts=THREE[:2], seconds=260, downloads=UPDATER)
+def held_behind_a_newer_version(scene, first, host):
+    """apt's candidate has an origin that unattended-upgrades may not use. So it chooses the held version."""
+    break_first(scene, [first, host])
+    host.run("""cp -r /srv/packages /srv/security; cd /srv/security
+        printf 'Origin: security\\nSHA256:\\n %s %s Packages\\n' $(sha256sum Packages | cut -c -64) $(stat -c %s Packages) >Release
+        echo 'deb [trusted=yes] copy:/srv/security ./' >>/etc/apt/sources.list
+        sed -i 's/origin=[*]/origin=security/' /etc/apt/apt.conf.d/20automatic""")
+    publish([host], 3, host.run(f"cat {SETTINGS}"))
+    update([host])
+    expect(lambda: not host.succeeds("systemctl list-jobs | grep hearten-update"), scene.messages, 400)
+    must_have([host], ["1", "2-1"])
+
+
 def hours_later(scene, hosts, hours):
     for host in hosts:
         preload = host.run("systemctl stop hearten; ls /usr/lib/*/faketime/libfaketimeMT.so.1").strip()
@@ -201,3 +215,16 @@ def held_for_dnf(scene, first, host):
         raise Missed(printed)
     if "shop-2-1" not in (printed := host.run(f"HEARTEN_IGNORE_HOLDS=1 {WITH_DNF} upgrade")):
         raise Harm(printed)
+
+
+@situation(hosts=THREE[:1], seconds=60)
+def no_holds_for_dnf_5(scene, host):
+    """Debian has no dnf 5, so the host only gets its link, as in Fedora."""
+    def summary():
+        return host.run("hearten check run updates")
+
+    protect(scene, [host])
+    host.run(": >/var/lib/dpkg/status; mkdir -p /usr/share/hearten; touch /usr/share/hearten/hearten_holds.py /usr/bin/dnf5 /usr/bin/dnf-3")
+    for program, words in ("dnf-3", "leave out held versions"), ("dnf5", "doesn't leave them out"):
+        host.run(f"ln -sf {program} /usr/bin/dnf")
+        expect(lambda words=words: words in summary(), summary)
