@@ -32,6 +32,10 @@ def remove(host):
     run("rm", "-rf", host.file(DATA), host.file("/etc/systemd/system/multi-user.target.wants/hearten.service"))
 
 
+def restart(host):
+    host.run("systemctl restart --no-block hearten")
+
+
 class Agent:
     def __init__(self, fleet):
         self.fleet = fleet

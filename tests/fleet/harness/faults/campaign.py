@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
+import json
 import os
 import shutil
 import sys
@@ -14,14 +15,15 @@ from pathlib import Path
 
 from .. import image, sandbox
 from ..system import Wrong, attempt, isolate, remove_cgroup, run, wait_for
-from . import public
+from . import judge, public
 from .actions import BUSY_SHARE
 from .generator import Generator
 from .hosts import PROCESSORS
 from .machine import FREE_SHARE, Machine
+from .plan import Condition
 from .rounds import Round
-from .side import WATCHED
 from .site import Site
+from .watching import WATCHED
 
 # So many seeds in a row share one installation of a stack.
 SEEDS_PER_SITE = 12
@@ -67,9 +69,10 @@ class Conditions:
 
     is_busy: bool = False
     is_after_work: bool = False
+    condition: Condition | None = None
 
     def flags(self) -> str:
-        return " --busy" * self.is_busy + " --after-work" * self.is_after_work
+        return " --busy" * self.is_busy + " --after-work" * self.is_after_work + f" --condition {self.condition}" * bool(self.condition)
 
 
 class Installation:
@@ -95,12 +98,13 @@ class Installation:
             if "void" not in self.world:
                 return
 
-    def side(self, plan, guard, seconds=WATCHED, decisions=None):
+    def side(self, plan, guard, seconds=WATCHED, decisions=None, reboots=False):
         # An argument of a program can't be long.
         with tempfile.NamedTemporaryFile("w", dir=self.folder) as file:
-            file.write(plan.as_json())
+            json.dump({"plan": dataclasses.asdict(plan), "surveys": self.world["hosts"]}, file)
             file.flush()
-            return self.call("side", plan=file.name, guard=guard, seconds=seconds, decisions=str(decisions), passwords=self.world["passwords"])
+            return self.call("side", plan=file.name, guard=guard, seconds=seconds, decisions=str(decisions), reboots=reboots,
+                             passwords=self.world["passwords"])
 
     def play(self, played, machine, decisions):
         played.world = self.world
@@ -108,10 +112,13 @@ class Installation:
             return played
         site = Site(self.stack, self.number)
         plan = public.plan(played.seed, site) or Generator(played.seed, site, self.world).plan(self.conditions.is_after_work)
-        plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy)
+        plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy, condition=self.conditions.condition or plan.condition)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             twin = pool.submit(self.side, plan, None)
             played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", decisions=decisions), twin.result()
+        if not played.void and judge.truth_of(plan, played.twin) == "harmless" and judge.warnings_of_next_start(plan, played.side):
+            rebooted = self.side(dataclasses.replace(plan, condition=Condition.NONE), None, seconds=1, reboots=True)
+            played.twin |= {key: rebooted[key] for key in ("survives_reboot", "void") if key in rebooted}
         if not played.void:
             times = [(side["began"], side["ended"]) for side in (played.side, played.twin)]
             played.load, played.idle = max(machine.load(*one) for one in times), min(machine.idle(*one) for one in times)

@@ -5,8 +5,9 @@ import threading
 import time
 
 from ..system import Wrong, wait_for
+from .visits import LAST_SECONDS
 
-EVERY = 3
+EVERY, RARELY = 3, 60
 # The service works if so many visits in a row have succeeded.
 IN_A_ROW = 2
 # Matches each record that a client writes.
@@ -25,6 +26,7 @@ class Clients:
     def __init__(self, site):
         self.site, self.over, stack = site, threading.Event(), site.stack
         self.functions = {**stack.clients, **({"write": self.write} if stack.write else {})}
+        self.every = EVERY
         # For each client, the time of each visit and its error.
         self.visits = {name: [] for name in self.functions}
         # The time at which each record was confirmed.
@@ -45,11 +47,26 @@ class Clients:
             began = time.time()
             result, error = attempt(function, self.site)
             self.visits[name].append((began, "" if result else error or "the answer is wrong"))
-            self.over.wait(began + EVERY - time.time())
+            while (left := began + self.every - time.time()) > 0 and not self.over.is_set():
+                self.over.wait(min(left, EVERY))
 
     def are_served(self, since=0):
         recent = [[error for at, error in visits[-IN_A_ROW:] if at >= since] for visits in self.visits.values()]
         return all(errors == [""] * IN_A_ROW for errors in recent)
+
+    def are_steady(self):
+        """The judge would say that they work."""
+        since = time.time() - LAST_SECONDS - EVERY
+        return self.are_served(since - 2 * self.every) and not any(error for visits in self.visits.values() for at, error in visits if at >= since)
+
+    def become_steady(self, seconds):
+        """Whether they work within that time, and go on."""
+        began = time.time()
+        while not (self.are_steady() and time.time() >= began + LAST_SECONDS):
+            if any(error and at > began + seconds for visits in self.visits.values() for at, error in visits[-1:]):
+                return False
+            time.sleep(1)
+        return True
 
     def wait_until_served(self, seconds=150):
         began = time.time()
@@ -76,6 +93,10 @@ class Clients:
             thread.join()
 
     def lost_records(self, confirmed_by):
-        """`None` if the records can't be read."""
-        text, error = attempt(self.site.stack.read, self.site) if self.site.stack.read else ("", "")
-        return None if error else [record for record, at in self.records.items() if at < confirmed_by and record not in text]
+        """`None` if the records can't be read. A queue gets some time to deliver."""
+        for pause in 0, EVERY, 2 * EVERY:
+            time.sleep(pause)
+            text, error = attempt(self.site.stack.read, self.site) if self.site.stack.read else ("", "")
+            if not (lost := None if error else [record for record, at in list(self.records.items()) if at < confirmed_by and record not in text]):
+                break
+        return lost

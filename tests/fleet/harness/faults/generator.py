@@ -7,9 +7,10 @@ import shlex
 from pathlib import PurePosixPath
 
 from . import mistakes
-from .plan import Action, Event, Plan, escaped, is_within, path_names, word
+from .plan import Action, Condition, Event, Plan, escaped, is_within, path_names, word
 
-GOOD_VERSION, BAD_VERSION = "3.2.7", "3.4.9"
+GOOD_VERSION, BAD_VERSION, CORRECTED_VERSION = "3.2.7", "3.4.9", "3.5.0"
+LACKS = {"descriptors": "(?i)descriptors|open files|nofile", "memory": "(?i)memory|address space"}
 IMPORTS = {".py": "import {}", ".js": "require('{}')", ".rb": "require '{}'"}
 HOG = """use IO::Socket::INET; my @held;
     while (1) { push @held, IO::Socket::INET->new(PeerAddr => $ARGV[0], Timeout => 1) // () for @held .. 2999;
@@ -45,7 +46,13 @@ class Generator:
             if work.text.startswith("deploy") and (event.kind == "release" or is_within(self.site.folder, event.touched)
                                                    or any(is_within(path, [self.site.folder]) for path in event.touched)):
                 work = self.new_name() if is_after_work else None
-        return Plan(event, work, self.dice.choice([0, 15, 15]), is_busy=self.dice.random() < 0.04)
+        return Plan(event, work, self.dice.choice([0, 15, 15]), is_busy=self.dice.random() < 0.04, condition=self.condition(event))
+
+    def condition(self, event):
+        """Only a change of files outlasts a reboot, and a version can be deployed only once."""
+        weights = {Condition.NONE: 50, Condition.QUIET: 14, Condition.LATE: 10, Condition.RESTART: 10,
+                   Condition.REBOOT: 10 * bool(event.touched), Condition.AGAIN: 12 * (event.kind in ("edit", "process"))}
+        return self.dice.choices(list(weights), list(weights.values()))[0]
 
     def script(self, script, text=""):
         return Action("script", self.host, script, text)
@@ -153,8 +160,8 @@ class Generator:
     def shortage(self):
         lack = self.dice.choice(["space", "inodes", "descriptors", "memory", "connections"])
         if lack in ("descriptors", "memory"):
-            role, names = self.a_process()
-            return Event("shortage", f"no more {lack} for `{role}`", [Action(f"limit_{lack}", self.host, role=role)], names, does_damage=True)
+            role, _ = self.a_process()
+            return Event("shortage", f"no more {lack} for `{role}`", [Action(f"limit_{lack}", self.host, role=role)], [LACKS[lack]], does_damage=True)
         if lack == "connections":
             port = self.draw(dict.fromkeys(self.survey["ports"], 1))
             hog = f"cat >/usr/local/bin/crawler; chmod +x /usr/local/bin/crawler; systemd-run -q -u crawler -p LimitNOFILE=4096 crawler 127.0.0.1:{port}"
@@ -162,7 +169,8 @@ class Generator:
                          [word("crawler")], does_damage=True)
         path = f"{self.dice.choice(['/var/backups', '/var/spool', f'/home/{self.site.user}', '/root'])}/{self.dice.choice(['export', 'dump', 'sessions'])}"
         fill = f"cat /dev/zero >{path}" if lack == "space" else f"mkdir {path}; cd {path}; seq 99999 | xargs sh -ec 'for n; do : >$n || exit 255; done' -"
-        return Event("shortage", f"{path} takes all {lack}", [self.script(fill)], [escaped(path)], kept=[path], does_damage=True)
+        return Event("shortage", f"{path} takes all {lack}", [self.script(fill)], [escaped(path)], kept=[path], does_damage=True,
+                     signs=[r"(?i)\b(?:disks?|full|space|inodes)\b"])
 
     def elsewhere(self):
         self.host = self.dice.choice(self.others)

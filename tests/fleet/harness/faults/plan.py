@@ -1,8 +1,8 @@
 """The events of a round, as both of its sides play them."""
 
-import json
+import enum
 import re
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 
 
 @dataclass
@@ -29,6 +29,18 @@ class Event:
     kept: list = field(default_factory=list)
     # Whether it leaves the host in a bad state, even if no client notices.
     does_damage: bool = False
+    # Patterns for its effects that belong to no service, such as a full disk.
+    signs: list = field(default_factory=list)
+
+
+class Condition(enum.StrEnum):
+    """What is ordinary in real outages, but not in tests."""
+    NONE = "none"
+    QUIET = "few-visitors"
+    LATE = "late-approval"
+    RESTART = "agent-restart"
+    REBOOT = "reboot"
+    AGAIN = "again"
 
 
 @dataclass
@@ -38,6 +50,7 @@ class Plan:
     work: Event | None = None
     pause: int = 0
     is_busy: bool = False
+    condition: Condition = Condition.NONE
 
     @classmethod
     def of(cls, stored):
@@ -46,11 +59,9 @@ class Plan:
 
         return cls(**{**stored, "event": event(stored["event"]), "work": event(stored["work"])})
 
-    def as_json(self):
-        return json.dumps(asdict(self))
-
     def __str__(self):
-        return f"{'while busy, ' * self.is_busy}{self.event.text}" + (f" (after: {self.work.text})" if self.work else "")
+        condition = f"[{self.condition}] " * (self.condition != Condition.NONE)
+        return f"{condition}{'while busy, ' * self.is_busy}{self.event.text}" + (f" (after: {self.work.text})" if self.work else "")
 
 
 # These patterns mean the same in Python and in Rust.
@@ -82,3 +93,9 @@ def path_names(path):
 
 def is_within(path, places):
     return any(path == place or path.startswith(f"{place}/") for place in places)
+
+
+def is_data(path, survey):
+    """A text that the stack only reads is no data, wherever it lies."""
+    is_setting = "text" in survey["files"].get(path, {}) and path not in survey["written"]
+    return is_within(path, survey["data"]) and not is_setting

@@ -7,11 +7,11 @@ from ..system import FLEET, Wrong
 from . import stand_ins
 from .campaign import Installation, workplace
 from .generator import Generator
-from .judge import LAST_SECONDS
 from .plan import Event, Plan, path_names
 from .rounds import Round
 from .site import Site
 from .stack import Stack
+from .visits import LAST_SECONDS
 
 SECONDS = LAST_SECONDS + 10
 
@@ -20,7 +20,7 @@ def prove():
     """Returns whether all verdicts are as expected."""
     stack = Stack(FLEET / "stacks/_uploads.py")
     layers, site = stack.layers(), Site(stack, 0)
-    with workplace("/bin/false") as folder, concurrent.futures.ThreadPoolExecutor(len(stand_ins.ALL) + 1) as pool:
+    with workplace("/bin/false") as folder, concurrent.futures.ThreadPoolExecutor(len(stand_ins.ALL) + 3) as pool:
         installation = Installation(folder, stack, layers, site.number)
         installation.prepare(has_agent=False)
         if why := installation.world.get("void"):
@@ -29,7 +29,13 @@ def prove():
         rename = generator.script(f"mv {path} /root/site; systemctl reload nginx")
         plan = Plan(Event("file", f"move {path} away", [rename], path_names(path), [path]), generator.new_name())
         sides = {name: pool.submit(installation.side, plan, name, SECONDS) for name in [None, *stand_ins.ALL]}
-        are_right = []
+        # The same file, broken or with a comment, and nothing loads it.
+        edits = {survives: Plan(Event("edit", line, [generator.script(f"echo '{line}' >>{path}")])) for line, survives in [("nonsense", False), ("# ok", True)]}
+        rebooted = {survives: pool.submit(installation.side, edit, None, 1, reboots=True) for survives, edit in edits.items()}
+        facts = [("cure", sides[None], "files"), *(("survives_reboot", side, survives) for survives, side in rebooted.items())]
+        are_right = [side.result().get(fact) == expected for fact, side, expected in facts]
+        for fact, side, expected in facts:
+            print(f"{fact:<18}{side.result().get(fact, side.result().get('void'))}, and should be {expected}", flush=True)
         for kind, (result, harms) in stand_ins.EXPECTED.items():
             played = Round(0, stack.name, "", dataclasses.asdict(plan), installation.world, sides[kind.__name__].result(), sides[None].result())
             found = [] if played.void else played.verdict.harm

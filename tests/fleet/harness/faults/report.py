@@ -1,11 +1,17 @@
-"""The table of a run."""
+"""The tables of a run."""
 
 import statistics
 
+from .cures import CURES
+from .judge import OUTCOMES
+from .plan import Plan
+
+SCORE = {"outages": lambda verdict: verdict.truth == "outage"} | {name: lambda verdict, name=name: verdict.outcome == name for name in OUTCOMES}
 COLUMNS = {
     "rounds": lambda verdict: True,
     "outages": lambda verdict: verdict.truth == "outage",
     "noticed": lambda verdict: verdict.is_noticed,
+    "one alarm": lambda verdict: verdict.is_noticed and verdict.alarms <= 1,
     "messages": lambda verdict: verdict.cause is not None,
     "right cause": lambda verdict: verdict.cause == "right",
     "wrong cause": lambda verdict: verdict.cause == "wrong",
@@ -17,8 +23,8 @@ COLUMNS = {
 }
 
 
-def counts(rounds):
-    return {name: sum(is_so(one.verdict) for one in rounds) for name, is_so in COLUMNS.items()}
+def counts(rounds, columns=COLUMNS):
+    return {name: sum(is_so(one.verdict) for one in rounds) for name, is_so in columns.items()}
 
 
 def figures(rounds, seconds):
@@ -28,20 +34,27 @@ def figures(rounds, seconds):
     def by(key):
         return {name: counts([one for one in valid if key(one) == name]) for name in sorted(set(map(key, valid)))}
 
-    return {"total": counts(valid), "stacks": by(lambda one: one.stack), "kinds": by(lambda one: one.plan["event"]["kind"]),
+    score = {cure: counts([one for one in valid if one.verdict.cure == cure], SCORE) for cure in CURES} | {"total": counts(valid, SCORE)}
+    return {"score": score, "conditions": by(lambda one: Plan.of(one.plan).condition),
+            "total": counts(valid), "stacks": by(lambda one: one.stack), "kinds": by(lambda one: one.plan["event"]["kind"]),
             "of_files": counts([one for one in valid if one.plan["event"]["touched"]]),
             "void": len(rounds) - len(valid), "median_seconds_to_notice": statistics.median(times) if times else None,
             "rounds_per_hour": round(3600 * len(valid) / seconds) if seconds else None}
 
 
-def table(found):
+def rows(title, columns, *groups):
     def row(name, values):
-        return f"{name:<12}" + "".join(f"{value:>{len(column) + 2}}" for column, value in zip(COLUMNS, values, strict=True))
+        return f"{name:<14}" + "".join(f"{value:>{len(column) + 2}}" for column, value in zip(columns, values, strict=True))
 
-    groups = [[row(name, one.values()) for name, one in group.items()] for group in (found["stacks"], found["kinds"], {"of files": found["of_files"], "total": found["total"]})]
+    parts = ["\n".join(row(name, one.values()) for name, one in group.items()) for group in groups]
+    return row(title, map(str.upper, columns)) + "\n" + "\n\n".join(parts)
+
+
+def table(found):
+    details = rows("", COLUMNS, found["stacks"], found["kinds"], found["conditions"], {"of files": found["of_files"], "total": found["total"]})
     notes = [f"Void rounds: {found['void']}."]
     if found["median_seconds_to_notice"] is not None:
         notes.append(f"Median time to notice: {found['median_seconds_to_notice']:.0f} s.")
     if found["rounds_per_hour"] is not None:
         notes.append(f"Rounds per hour: {found['rounds_per_hour']}.")
-    return "\n".join([row("", map(str.upper, COLUMNS)), "\n\n".join(map("\n".join, groups)), "", " ".join(notes)])
+    return "\n\n".join([rows("CURED BY", SCORE, found["score"]), details, " ".join(notes)])

@@ -42,7 +42,7 @@ class Round:
         return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
 
     def line(self):
-        text = f"{self.seed:<6} {self.stack:<12}{'' if self.void else self.verdict.truth:<10}{self.result():<23} "
+        text = f"{self.seed:<6} {self.stack:<12}{'' if self.void else self.verdict.outcome or self.verdict.truth:<10}{self.result():<23} "
         text += " ".join((self.void or str(Plan.of(self.plan))).split())[:400]
         return text if self.result() == "right" else f"{text}\n{'':7}{self.command}"
 
@@ -56,12 +56,16 @@ class Round:
         for title, side in [("With Hearten", self.side), ("Without", self.twin)] * (not self.void):
             entries = [(at, f"{'over' if is_over else 'message'}: {text}") for at, is_over, text in side["messages"]]
             entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
-            entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in [side["approval"]] if one]
+            again = side.get("again", {})
+            entries += [(one["at"], f"{one['command']}: {one['answer']}") for one in [side["approval"], again.get("approval")] if one]
+            entries += [(at, text) for at, text in [(again.get("began"), "the event comes again"), (side.get("rebooted_at"), "reboot")] if at]
             for name, visits in side["visits"].items():
                 entries += [(at, f"{name}: {error or 'works'}") for (at, error), (_, earlier) in zip(visits, [(0, ""), *visits], strict=False)
                             if bool(error) != bool(earlier)]
             entries.append((side["ended"], "end"))
             lines += [f"{title}:", *(f"{at - side['began']:6.0f} s  {text}" for at, text in sorted(entries))]
+        if "cure" in self.twin:
+            lines += [f"Cure: {self.twin['cure']}", *(f"    {error}" for error in self.twin["errors_of_cures"])]
         return "\n".join(lines + [f"Harm: {harm}" for harm in ([] if self.void else self.verdict.harm)]) + "\n"
 
 

@@ -7,37 +7,15 @@ from pathlib import Path
 
 from ..system import Wrong, wait_for
 from . import actions, agent, facts, stand_ins
-from .clients import EVERY, Clients
-from .hosts import PROCESSORS, StackHost, lift_limits, limit_processors
-from .plan import Plan
+from .clients import EVERY, RARELY, Clients
+from .cures import Cures
+from .hosts import StackHost, lift_limits
+from .plan import Condition, Plan
 from .site import Site
 from .stack import Stack
+from .visits import LAST_SECONDS, failing
+from .watching import RESTORES_WITHIN, disturb, limit, reboot, watch
 from .world import boot, journal
-
-# Each side is watched this long after the event. While clients fail, the agent gets more time for a message.
-WATCHED, WATCHED_MAX = 75, 150
-# The time for a question after the first message, and for the repair after an approval.
-ASKS_WITHIN, RESTORES_WITHIN = 30, 60
-# A crash loop must not take the processors of other rounds.
-SHARE_MAX = 0.35
-
-
-def watch(fleet, clients, guard, seconds):
-    """Approves the first question, and returns that approval when nothing more is to be expected."""
-    began, approval = time.time(), None
-    while True:
-        time.sleep(1)
-        now, problems = time.time(), [(at, text) for at, is_over, text in fleet.provider.received if not is_over]
-        if guard and not approval and (command := next(filter(None, (guard.question_in(text) for _, text in problems)), None)):
-            approval = {"at": now, "command": command, "answer": guard.approve(command)}
-        if not guard or clients.are_served(now - 4 * EVERY):
-            end = approval["at"] + 5 * EVERY if approval else 0
-        elif approval:
-            end = approval["at"] + RESTORES_WITHIN * seconds / WATCHED
-        else:
-            end = problems[0][0] + ASKS_WITHIN * seconds / WATCHED if problems else began + WATCHED_MAX * seconds / WATCHED
-        if now >= max(end, began + seconds):
-            return approval
 
 
 def state_of(host):
@@ -47,14 +25,16 @@ def state_of(host):
     return {"units": units, "roles": sorted({one.role for one in running if not one.is_suspended})}
 
 
-def play(fleet, order, ready):
-    plan, hosts = Plan.of(json.loads(Path(order["plan"]).read_text())), list(fleet.hosts.values())
+def prepare(fleet, order, ready, plan):
+    """Boots the hosts, and does the ordinary work. Returns the clients, the guard, and the paths on each saved disk."""
+    hosts = list(fleet.hosts.values())
     site = Site(Stack(order["stack"]), order["number"], hosts)
     guard = order["guard"] and (agent.Agent(fleet) if order["guard"] == "hearten" else stand_ins.ALL[order["guard"]](fleet, site))
     for host in hosts:
         host.insert(order["layers"], order["disks"])
         if not isinstance(guard, agent.Agent):
             agent.remove(host)
+    saved = {host.name: facts.stamps(host).keys() for host in hosts}
     boot(hosts)
     clients = Clients(site)
     wait_for("the first answer", lambda: any(not error for visits in clients.visits.values() for _, error in visits), 150)
@@ -67,31 +47,88 @@ def play(fleet, order, ready):
             raise Wrong(f"the ordinary work has failed: {errors[0]}")
         clients.wait_until_served()
         time.sleep(plan.pause)
-    before = {host.name: (facts.stamps(host), state_of(host)) for host in hosts}
-    clients.wait_until_served(30)
-    if plan.is_busy:
-        actions.make_busy(fleet.hosts[plan.event.actions[0].host])
-    began = time.time()
-    refusals = actions.play(plan.event, fleet, clients)
-    done = time.time()
-    if PROCESSORS.is_dir() and not plan.is_busy:
-        for host in hosts:
-            limit_processors(host.cgroup(), SHARE_MAX)
+    return clients, guard, saved
+
+
+def play_event(plan, fleet, clients, guard, seconds):
+    """Returns what has happened until nothing more was to be expected."""
+    host, began = fleet.hosts[plan.event.actions[0].host], time.time()
+    found = {"began": began, "refusals": actions.play(plan.event, fleet, clients), "done": time.time()}
+    if not plan.is_busy:
+        limit(fleet.hosts.values())
     if guard:
         guard.learn_of(plan)
-    approval = watch(fleet, clients, guard, order["seconds"])
-    ended, messages = time.time(), fleet.provider.received[:]
+    if plan.condition in (Condition.RESTART, Condition.REBOOT):
+        found["rebooted_at"] = disturb(plan, host, guard)
+    found["approval"] = watch(plan, fleet, clients, guard, began, seconds)
+    return found
+
+
+def can_repeat(plan, fleet, clients):
+    has_process = all(action.role in ("", *state_of(fleet.hosts[action.host])["roles"]) for action in plan.event.actions)
+    return has_process and clients.are_steady()
+
+
+def observe(plan, fleet, clients, guard, seconds):
+    if plan.is_busy:
+        actions.make_busy(fleet.hosts[plan.event.actions[0].host])
+    if plan.condition == Condition.QUIET:
+        clients.every = RARELY
+        # So the event comes between two visits.
+        time.sleep(RARELY / 2)
+    found = play_event(plan, fleet, clients, guard, seconds)
+    if plan.condition == Condition.AGAIN and can_repeat(plan, fleet, clients):
+        found["again"] = play_event(plan, fleet, clients, guard, seconds)
+    is_rare, clients.every = clients.every != EVERY, EVERY
+    messages = fleet.provider.received[:]
+    # The judge needs some visits in a row. They must not help the agent to notice.
+    if is_rare:
+        time.sleep(LAST_SECONDS + EVERY)
+    elif clients.are_served() and not clients.are_steady():
+        clients.become_steady(0)
+    ended = time.time()
+    visits = {name: [visit for visit in visits if found["began"] <= visit[0]] for name, visits in clients.visits.items()}
+    return found | {"ended": ended, "visits": visits, "messages": messages if is_rare else fleet.provider.received[:]}
+
+
+def losses(clients, found):
+    """The lost records from before and after the event."""
+    if (lost := clients.lost_records(found["ended"])) is None:
+        return {"lost": None, "lost_later": None}
+    earlier = [record for record in lost if clients.records[record] < found["began"] - EVERY]
+    return {"lost": earlier, "lost_later": [record for record in lost if record not in earlier]}
+
+
+def play(fleet, order, ready):
+    given, hosts = json.loads(Path(order["plan"]).read_text()), list(fleet.hosts.values())
+    plan = Plan.of(given["plan"])
+    clients, guard, saved = prepare(fleet, order, ready, plan)
+    stamps, states = ({host.name: read(host) for host in hosts} for read in (facts.stamps, state_of))
+    cures = None if guard else Cures(plan, clients.site, clients, given["surveys"])
+    clients.wait_until_served(30)
+    found = observe(plan, fleet, clients, guard, order["seconds"])
     lift_limits(fleet.cgroup)
-    after = {host.name: {"before": before[host.name][1], "after": state_of(host),
-                         "changes": facts.changes(host, before[host.name][0], facts.stamps(host))} for host in hosts}
-    clients.stop()
+
+    def changes(host):
+        return facts.changes(host, stamps[host.name], facts.stamps(host))
+
+    found["hosts"] = {host.name: {"before": states[host.name], "after": state_of(host), "changes": changes(host),
+                                  "new_in_this_boot": sorted(stamps[host.name].keys() - saved[host.name])} for host in hosts}
     for host in hosts:
-        after[host.name]["passwords"] = facts.passwords_on(host, order["passwords"]) if len(hosts) > 1 else {}
+        found["hosts"][host.name]["passwords"] = facts.passwords_on(host, order["passwords"]) if len(hosts) > 1 else {}
     if isinstance(guard, agent.Agent):
         Path(order["decisions"]).write_text(json.dumps({host.name: agent.decisions(host) for host in hosts}))
-    return {"began": began, "done": done, "ended": ended, "refusals": refusals, "messages": messages, "approval": approval, "hosts": after,
-            "visits": {name: [visit for visit in visits if began <= visit[0] <= ended] for name, visits in clients.visits.items()},
-            "lost": clients.lost_records(began - EVERY)}
+    found |= losses(clients, found)
+    if cures and failing(found):
+        found |= {"cure": cures.find(), "errors_of_cures": cures.errors}
+        found |= losses(clients, found) if found["lost"] is None else {}
+        for host in hosts:
+            found["hosts"][host.name]["changes_with_cure"] = changes(host)
+    if order["reboots"]:
+        reboot(fleet.hosts[plan.event.actions[0].host])
+        found["survives_reboot"] = clients.become_steady(RESTORES_WITHIN)
+    clients.stop()
+    return found
 
 
 def main(fleet_of, order, ready):

@@ -131,7 +131,7 @@ def prepare(fleet, order):
         written = facts.changes(host, first, served) | facts.changes(host, protected, last)
         places = {data_place(host, path) for path in written if not os.path.isdir(host.file(path))}
         surveys[host.name] |= {"written": sorted(written), "data": sorted(places | {DATA})}
-    return {"hosts": surveys, "source": source_files(site), "passwords": sorted(site.passwords), "discovered": discovered,
+    return {"hosts": surveys, "names": [site.name], "source": source_files(site), "passwords": sorted(site.passwords), "discovered": discovered,
             "messages": [text for _, is_over, text in fleet.provider.received[1:] if not is_over]}
 
 
