@@ -43,6 +43,7 @@ pub mod internal {
     pub use crate::{
         changes::{
             contract::{check_undo, record_useless_undo},
+            internal::save_explanations,
         },
         fence::internal::{FenceQuestion, ask_fence_agent},
         http_request::internal::call_patiently,

@@ -22,6 +22,9 @@ use std::time::{Duration, Instant};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
+/// A disk that hangs must not keep the cause from people.
+const SAVE_WITHIN: Duration = Duration::from_secs(2);
+
 /// An open page asks every few seconds.
 const FRESH_FOR: Duration = Duration::from_secs(20);
 
@@ -120,6 +123,11 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
     }
     let found = Explanation { diagnosis, ..found };
     changes.remember(id, &found);
+    let saved =
+        tokio::time::timeout(SAVE_WITHIN, node_host::internal::save_explanations(changes)).await;
+    if !matches!(saved, Ok(Ok(()))) {
+        tracing::info!(incident = %id, ?saved, "a restart of the agent may lose this cause");
+    }
     Ok(found)
 }
 

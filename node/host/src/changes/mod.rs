@@ -106,6 +106,13 @@ pub fn age_of(at: Timestamp) -> Duration {
     wall_clock().since(at)
 }
 
+pub(crate) mod internal {
+    /// Call it before people are asked, so that their answer also works after a restart.
+    pub async fn save_explanations(changes: &crate::changes::Changes) -> Result<(), String> {
+        changes.save_incidents().await
+    }
+}
+
 #[derive(Debug)]
 pub struct Changes {
     store: Store,
@@ -113,6 +120,8 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
+    /// Held while the incidents are written.
+    saving: Arc<tokio::sync::Mutex<()>>,
     /// The servers that each service uses. This is a copy, because a check must not wait for a scan.
     servers: Mutex<BTreeMap<String, BTreeSet<Server>>>,
     /// The time of the latest edit that was tested, for each service.
@@ -135,6 +144,7 @@ impl Changes {
         Self {
             recorder: Arc::new(Recorder::open(&store, "/etc").into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
+            saving: Arc::default(),
             store,
             private,
             texts: tokio::sync::Mutex::default(),
@@ -149,12 +159,21 @@ impl Changes {
     /// Looks for changes. A host on which no service is watched records none.
     pub async fn record(&self, facts: &Facts) -> Result<(), String> {
         self.scan(facts, false).await?;
+        self.save_incidents().await
+    }
+
+    async fn save_incidents(&self) -> Result<(), String> {
+        let turn = Arc::clone(&self.saving).lock_owned().await;
         let unsaved = {
             let mut incidents = self.incidents.lock();
             std::mem::take(&mut incidents.is_changed).then(|| incidents.clone())
         };
         let Some((incidents, store)) = unsaved.zip(Some(self.store.clone())) else { return Ok(()) };
-        let saved = run_blocking(move || store.save(INCIDENTS, &incidents)).await;
+        let saved = run_blocking(move || {
+            let _turn = turn;
+            store.save(INCIDENTS, &incidents)
+        })
+        .await;
         saved.map_err(std::io::Error::other).flatten().map_err(|error| {
             self.incidents.lock().is_changed = true;
             error.to_string()

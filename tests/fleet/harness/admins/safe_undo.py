@@ -98,6 +98,21 @@ def undo_beside_data(scene, host):
 
 
 @situation()
+def agent_dies_after_its_question(scene, host):
+    """The new agent knows what the approval is about, before any check has run."""
+    program(host, "store", "/etc/store/app.conf")
+    protect(scene, host, "store")
+    typo(host, "store", "/etc/store/app.conf")
+    question = scene.reports(Unit(host, "store"), UNDO)
+    stored = host.attempt("systemctl kill -s KILL hearten; cat /var/lib/hearten/changes/incidents.json").stdout
+    if re.search(UNDO, question)[1].split()[-1] not in stored:
+        raise Missed(f"the change is not stored: {question}")
+    if not happens(lambda: host.succeeds("hearten incident list") and scene.fleet.is_complete()):
+        raise Missed("the agent is not back")
+    return undoes_only(scene, host, "/etc/store/app.conf")
+
+
+@situation()
 def setting_among_data(scene, host):
     """The same, but the file lies among the data, and the application could write it."""
     store(host, "/srv/store/app.conf")
