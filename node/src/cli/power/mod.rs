@@ -1,9 +1,9 @@
 //! `hearten power add`: tests the access to the power of the hosts, and signs a runbook that uses it.
 
-mod doubts;
 mod likeness;
 mod machines;
 mod providers;
+mod risks;
 
 use super::{
     arguments::{
@@ -18,7 +18,6 @@ use super::{
     prompt, secrets,
     session::Session,
 };
-use doubts::Doubt;
 use likeness::KnownHost;
 use machines::Machines;
 use node_api::{
@@ -32,6 +31,7 @@ use protocol::{
     types::id::{Name, parse_label},
 };
 use providers::{ACCOUNT_LABEL, Account, ID_LABEL, Provider, Switch};
+use risks::Risk;
 use std::collections::BTreeMap;
 use zeroize::Zeroizing;
 
@@ -192,13 +192,13 @@ async fn try_out(
             return Err(refuse(format!("{id} is the machine of {} too", other.name)));
         }
         let mut harms = Vec::new();
-        for doubt in doubts::about(machines, &id, &known).await.map_err(refuse)? {
-            match doubt {
-                Doubt::Harm(why) if force => {
+        for risk in risks::find(machines, &id, &known).await.map_err(refuse)? {
+            match risk {
+                Risk::Harm(why) if force => {
                     format::message(&format!("warning: {name}: {}", shown(&why)))
                 }
-                Doubt::Harm(why) => harms.push(why),
-                Doubt::Unverified(why) => format::message(&format!(
+                Risk::Harm(why) => harms.push(why),
+                Risk::Unverified(why) => format::message(&format!(
                     "warning: {name}: check {id} yourself, because {}",
                     shown(&why)
                 )),

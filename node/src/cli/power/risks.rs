@@ -29,18 +29,18 @@ const IPMI_OPTIONS: [(&str, &str); 7] = [
 const GET_DEVICE_GUID: [&str; 3] = ["raw", "6", "8"];
 
 /// Its text may contain the secret.
-pub(super) enum Doubt {
+pub(super) enum Risk {
     /// The power cycle would hit another machine, or lose something.
     Harm(String),
     /// Why that can't be ruled out.
     Unverified(String),
 }
 
-pub(super) async fn about(
+pub(super) async fn find(
     machines: &Machines<'_>,
     id: &str,
     host: &KnownHost,
-) -> Result<Vec<Doubt>, String> {
+) -> Result<Vec<Risk>, String> {
     let (agent, key) = match &machines.account.provider.switch {
         Switch::FenceAgent { agent, id: (key, _) } => (agent, key),
         Switch::Api(api) => {
@@ -50,7 +50,7 @@ pub(super) async fn about(
                 machine["name"]
             );
             return Ok(Vec::from_iter(
-                (host.compare(&machine) == Likeness::Other).then_some(Doubt::Harm(why)),
+                (host.compare(&machine) == Likeness::Other).then_some(Risk::Harm(why)),
             ));
         }
     };
@@ -65,8 +65,8 @@ pub(super) async fn about(
 }
 
 /// A controller tells its GUID to its own host too.
-async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Doubt> {
-    let unknown = || Doubt::Unverified("the host doesn't know its controller".to_owned());
+async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Risk> {
+    let unknown = || Risk::Unverified("the host doesn't know its controller".to_owned());
     let own = host.machine.controller.as_deref().and_then(guid_bytes).ok_or_else(unknown)?;
     let value = |key: &str| order.params.get(key).map(String::as_str);
     let interface = if value("lanplus") == Some("0") { "lan" } else { "lanplus" };
@@ -83,10 +83,10 @@ async fn of_controller(order: &FenceOrder, id: &str, host: &KnownHost) -> Result
     .await;
     match guid_bytes(&ran.output) {
         Some(other) if other == own => Ok(()),
-        Some(_) => Err(Doubt::Harm(format!(
-            "{id} is the controller of another machine: check the address"
-        ))),
-        None => Err(Doubt::Unverified(format!(
+        Some(_) => {
+            Err(Risk::Harm(format!("{id} is the controller of another machine: check the address")))
+        }
+        None => Err(Risk::Unverified(format!(
             "the controller tells no GUID: {} {}",
             ran.end, ran.errors
         ))),
@@ -106,20 +106,20 @@ fn guid_bytes(text: &str) -> Option<Vec<u8>> {
 }
 
 /// The `list` of `fence_pve` 4.12 fails on numeric IDs. But its log has the answers of Proxmox.
-async fn of_guest(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Doubt> {
+async fn of_guest(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<(), Risk> {
     let log =
-        ask_fence_agent(order, FenceQuestion::VerboseStatus).await.map_err(Doubt::Unverified)?;
+        ask_fence_agent(order, FenceQuestion::VerboseStatus).await.map_err(Risk::Unverified)?;
     let answers =
         log.lines().filter_map(|line| serde_json::from_str::<Value>(&line[line.find('{')?..]).ok());
     match answers.map(|it| it["data"].clone()).find(|it| it["name"].is_string()) {
         Some(guest) if host.has_name_of(&guest) => Ok(()),
-        Some(guest) => Err(Doubt::Harm(format!("{id} is named {}: check the ID", guest["name"]))),
-        None => Err(Doubt::Unverified(format!("{} doesn't tell its name", order.agent))),
+        Some(guest) => Err(Risk::Harm(format!("{id} is named {}: check the ID", guest["name"]))),
+        None => Err(Risk::Unverified(format!("{} doesn't tell its name", order.agent))),
     }
 }
 
 /// `fence_aws` describes no instance, but lists those that pass a filter of EC2.
-async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Vec<Doubt>, String> {
+async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<Vec<Risk>, String> {
     let instances = async |filter: &str, value: &str| {
         let mut order = order.clone();
         order.params.insert("filter".to_owned(), format!("{filter}={value}"));
@@ -131,17 +131,17 @@ async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<V
     let passes = async |filter: &str, value: &str| {
         Ok::<_, String>(instances(filter, value).await?.iter().any(|it| it == id))
     };
-    let erases = |disk: &String| Doubt::Harm(format!("a stop would erase its disk \"{disk}\""));
-    let mut doubts = Vec::from_iter(host.machine.volatile_disk.iter().map(erases));
+    let erases = |disk: &String| Risk::Harm(format!("a stop would erase its disk \"{disk}\""));
+    let mut risks = Vec::from_iter(host.machine.volatile_disk.iter().map(erases));
     if !host.has_reported {
-        doubts.push(Doubt::Unverified(
+        risks.push(Risk::Unverified(
             "the host has not reported its disks, and a stop erases an instance store".to_owned(),
         ));
     }
     if passes("instance-id", id).await != Ok(true) {
         let why = "doesn't list it; a stop erases an instance store, and changes a public address that is no Elastic IP";
-        doubts.push(Doubt::Unverified(format!("{} {why}", order.agent)));
-        return Ok(doubts);
+        risks.push(Risk::Unverified(format!("{} {why}", order.agent)));
+        return Ok(risks);
     }
     let mut owners = Vec::new();
     for ip in &host.addresses {
@@ -154,24 +154,23 @@ async fn of_instance(order: &FenceOrder, id: &str, host: &KnownHost) -> Result<V
     }
     match owners.first() {
         Some(_) if owners.iter().any(|it| it == id) => {}
-        Some(other) => doubts.push(Doubt::Harm(format!(
-            "its address belongs to {other}, not to {id}: check the ID"
-        ))),
-        None => doubts.push(Doubt::Unverified("no instance has an address of the host".to_owned())),
+        Some(other) => risks
+            .push(Risk::Harm(format!("its address belongs to {other}, not to {id}: check the ID"))),
+        None => risks.push(Risk::Unverified("no instance has an address of the host".to_owned())),
     }
     // EC2 lists only the disks on EBS. It may call `xvda` /dev/sda or /dev/sda1.
     for disk in &host.machine.xen_disks {
         let (filter, pattern) = ("block-device-mapping.device-name", disk.replacen("xv", "*", 1));
         if !passes(filter, &pattern).await? && !passes(filter, &format!("{pattern}1")).await? {
-            doubts.push(erases(disk));
+            risks.push(erases(disk));
         }
     }
     if passes("network-interface.association.ip-owner-id", "amazon").await? {
-        doubts.push(Doubt::Harm(
+        risks.push(Risk::Harm(
             "a stop would change its public address: give it an Elastic IP".to_owned(),
         ));
     }
-    Ok(doubts)
+    Ok(risks)
 }
 
 #[cfg(test)]
