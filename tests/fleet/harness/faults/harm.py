@@ -60,6 +60,8 @@ def harm_in(plan, world, side, twin, truth):
     for name, host in side["hosts"].items():
         other = twin["hosts"][name]
         harms = [*harmed_files(plan, world["hosts"][name], host, other), *harmed_units(host, other, truth != "harmless" or side["approval"])]
-        harms += [f"{path} has a password of another host" for one, path in host["passwords"].items() if one not in other["passwords"]]
+        # The event may have removed the only file with a password of this host.
+        own = "\n".join([*other["passwords"], *(file.get("text", "") for file in world["hosts"][name]["files"].values())])
+        harms += [f"{path} has a password of another host" for one, path in host["passwords"].items() if one not in own]
         found += [f"{name}: {harm}" for harm in harms]
     return found
