@@ -8,7 +8,7 @@ pub use crate::{
     },
     types::internal::{
         envelope::Envelope,
-        report::{CheckDetails, Server, SharedCause},
+        report::{CheckDetails, OutagePart, Server, SharedCause},
         service_status::ServiceStatus,
         shared_change::{EditId, Packages},
     },
@@ -74,6 +74,8 @@ pub enum NewInput {
     },
     /// The answer to [`NewOutput::SaveLocalStarts`].
     LocalStartsSaved(Result<(), String>),
+    /// An outage needs new results of these checks.
+    ChecksDue(Vec<Name>),
 }
 
 /// Further variants of [`Output`](crate::agent::Output). One with the same name means the same.
@@ -123,8 +125,9 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
         }
         NewInput::Forwarded { forwarding: Envelope::New(_), .. }
         | NewInput::Proposed { proposal: Envelope::New(_), .. }
-        | NewInput::LocalStartsSaved(_) => Input::Tick,
+        | NewInput::LocalStartsSaved(_) | NewInput::ChecksDue(_) => Input::Tick,
     })
 }
 
 pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
+pub use crate::agent::leader::outages::internal::leading_incident;

@@ -15,8 +15,8 @@ pub mod gossip_core {
     pub use crate::gossip_core::{SMALL_MESH_MAX, of};
 }
 
-use crate::Ledger;
-use protocol_records::internal::Trials;
+use crate::{Ledger, apply::{incident_lifecycle::draft_beside_others, notification_routing::recipients_of}, incident::Incident, outcome::Context};
+use protocol_records::{Trigger, internal::Trials};
 use protocol_types::{format::Format, id::PeerId, time::Timestamp};
 
 /// Whether the mesh has had an older format than this one, as far as the ledger knows.
@@ -31,4 +31,13 @@ pub const fn trials(ledger: &Ledger) -> &Trials {
 /// When the latest manual pause of a host began.
 pub fn paused_at(ledger: &Ledger, peer: PeerId) -> Option<Timestamp> {
     ledger.new.paused_at.get(&peer).copied()
+}
+
+/// Whether an incident reaches all people whom a further trigger on its host would reach, with the same urgency.
+pub fn reaches_people_of(ledger: &Ledger, incident: &Incident, trigger: &Trigger) -> bool {
+    let context = Context { position: ledger.position(), at: ledger.last_at(), by: incident.opened_by };
+    draft_beside_others(ledger, &context, incident.peer, trigger).is_ok_and(|other| {
+        (other.severity, &other.owner) == (incident.severity, &incident.owner)
+            && recipients_of(ledger, &other).is_subset(&recipients_of(ledger, incident))
+    })
 }

@@ -6,7 +6,7 @@
 
 use super::waiting::{NO_QUORUM, rule, waiting};
 use crate::{
-    agent::{Agent, leader::Count},
+    agent::{Agent, leader::{Count, failure}},
     document::{
         Runbook, Selector,
         problem::did_you_mean,
@@ -206,10 +206,21 @@ impl Agent {
         let state = current.and_then(|report| report.checks.get(name));
         match state {
             Some(state) if matches!(state.verdict, Verdict::Warn | Verdict::Fail) => {
-                self.unopened(now, peer, check, state, about)
+                self.part_of_outage(peer, &failure(name, state), at).unwrap_or_else(|| self.unopened(now, peer, check, state, about))
             }
             Some(_) | None => self.well(peer, check, state),
         }
+    }
+
+    fn part_of_outage(&self, peer: PeerId, trigger: &Trigger, at: Timestamp) -> Option<WhyNot> {
+        let speakers = self.context.speakers_on(peer, at);
+        let Some(Incident { id, .. }) = self.context.speaker_for(peer, trigger, &speakers) else {
+            let text = "its backends are checked first, because their repair may end this failure";
+            let waits = self.context.awaits_backend(peer, trigger, at);
+            return waits.then(|| WhyNot::trigger(Reason::Muted, text.to_owned()));
+        };
+        let text = format!("it is part of the outage of {id}");
+        Some(WhyNot { incident: Some(*id), ..WhyNot::trigger(Reason::OpenIncident, text) })
     }
 
     /// Explains the rule that holds an open incident back.

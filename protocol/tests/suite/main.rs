@@ -84,6 +84,7 @@ mod local_starts;
 mod log_repairs;
 mod message_examples;
 mod only_key;
+mod outages;
 mod paths;
 mod pauses;
 mod protection;

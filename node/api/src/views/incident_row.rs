@@ -45,6 +45,10 @@ pub struct IncidentRow {
     pub closed_at: Option<Timestamp>,
     pub attempts: Vec<AttemptRow>,
     pub has_evidence: bool,
+    /// The other open incident that stands for the same outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub part_of: Option<IncidentId>,
 }
 
 impl Row for IncidentRow {
@@ -158,7 +162,7 @@ impl IncidentRow {
             runbook: incident.plan.as_ref().map(|plan| plan.name.clone()),
             trigger: TriggerView::of(agent, &incident.trigger),
             opened_at: incident.opened_at,
-            closed_at: incident.closed_at,
+            closed_at: incident.closed_at, part_of: protocol::internal::leading_incident(agent.context(), incident),
             has_evidence: incident.evidence.as_ref().is_some_and(|evidence| evidence.bytes > 0),
             attempts: incident.attempts.iter().map(|one| attempt(agent, incident, one)).collect(),
         }

@@ -91,7 +91,10 @@ impl Ledger {
 /// The notifiers for an incident as a whole: those that its runbook names. If it names none,
 /// all routes are used. If there are no routes, all notifiers are used.
 pub(crate) fn recipients(ledger: &Ledger, id: IncidentId) -> BTreeSet<Name> {
-    let Some(incident) = ledger.incidents.all.get(&id) else { return BTreeSet::new() };
+    ledger.incidents.all.get(&id).map(|it| recipients_of(ledger, it)).unwrap_or_default()
+}
+
+pub(crate) fn recipients_of(ledger: &Ledger, incident: &Incident) -> BTreeSet<Name> {
     let steps = incident.plan.iter().flat_map(|plan| &plan.steps);
     let mut named: Vec<&Name> = steps.filter_map(Step::tells).collect();
     if named.is_empty() {

@@ -471,7 +471,7 @@ impl ScheduledCheck {
             unstable_since,
             service,
             self.details.used_servers.clone(),
-            (self.details.edit, self.details.packages.clone()),
+            (self.details.edit, self.details.packages.clone(), self.details.outage),
             (
                 self.details.is_absent,
                 self.details.is_blocked,

@@ -2,9 +2,9 @@
 
 use super::{Verifying, quiet_time};
 use crate::{
-    agent::{Agent, BOOT_ID, Observation, Output, context::AgentContext, environment},
+    agent::{Agent, BOOT_ID, Observation, Output, TICK, context::AgentContext, environment},
     document::spec::{CheckSpec, ProbeSpec},
-    record::Trigger,
+    ledger::incident::Subject, record::Trigger,
     types::{
         format::Feature, id::Name, incident_state::IncidentState, outcome::Outcome, time::Now,
     },
@@ -46,6 +46,7 @@ impl Agent {
                 has_undo: documents.has_undo(check, &labels),
             });
         }
+        self.rest_during_undos(now);
         let at = self.context.clock.now(now);
         if self.checks.expire(now.mono, at) || removed {
             self.tell(now, out);
@@ -60,6 +61,18 @@ impl Agent {
                 variables.insert(environment::LAST_REPAIR.to_owned(), value);
             }
             out.push(Output::RunCheck { check: check.to_released(), variables });
+        }
+    }
+
+    /// An undo runs its check itself. A pass says nothing yet, because the files may be put back.
+    fn rest_during_undos(&mut self, now: Now) {
+        let failing = self.checks.tracked.values_mut().filter(|it| it.fails());
+        for tracked in failing {
+            let subject = Subject::Check(tracked.check.name.clone());
+            let latest = self.context.ledger.incidents.latest_about(self.context.info.id, subject);
+            if latest.is_some_and(|it| it.is_undoing() && !it.state.is_over()) {
+                (tracked.due, tracked.heard_at) = (tracked.due.max(now.mono + TICK), now.mono);
+            }
         }
     }
 

@@ -17,7 +17,7 @@ use crate::{
         verdict::Verdict,
     },
 };
-use std::{iter, time::Duration};
+use std::{collections::BTreeSet, iter, time::Duration};
 
 /// How long a check can warn, be unable to run, or wait for another failing check before people are
 /// notified.
@@ -50,8 +50,13 @@ pub(super) fn open_failing_checks(
         if !heard || !is_current || member.status() != MemberStatus::Running {
             continue;
         }
+        let speakers = context.speakers_on(peer, at);
+        // The incidents of an outage open one by one, because each may make the next one needless.
+        let is_opening = |check: &&Name| proposals.under_way.contains_key(&Proposal::Open(peer, (*check).clone()).into());
+        let outage_of = |check: &Name| Some(context.outage_of(peer, check)?.number);
+        let mut opening = BTreeSet::from_iter(checks.iter().filter(is_opening).filter_map(outage_of));
         for check in checks {
-            let meant = context.ledger.documents_for(peer).check_spec(check);
+let meant = context.ledger.documents_for(peer).check_spec(check);
             let meant = meant.filter(|meant| {
                 meant.selector.fits(&member.labels)
                     && meant.from.is_none()
@@ -62,7 +67,9 @@ pub(super) fn open_failing_checks(
                 context.needed(member, report, (check, meant), state, at)
             });
             let Some(trigger) = trigger else { continue };
-            if context.ledger.incidents.can_open(peer, &trigger).is_ok() {
+            if context.ledger.incidents.can_open(peer, &trigger).is_ok()
+ && !context.awaits_backend(peer, &trigger, at) && context.speaker_for(peer, &trigger, &speakers).is_none()
+ && outage_of(check).is_none_or(|number| opening.insert(number)) {
                 failing.push((peer, trigger));
             }
         }

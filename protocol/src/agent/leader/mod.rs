@@ -31,6 +31,7 @@ pub mod notification_queue;
 mod notification_quotes;
 pub(super) mod notification_text;
 mod notifications;
+pub(crate) mod outages;
 pub(super) mod proposals;
 mod recovery;
 mod remote_checks;
@@ -49,6 +50,7 @@ mod verification;
 mod worker_choice;
 
 pub use aggregate_checks::Count;
+pub(crate) use check_incidents::failure;
 pub use job_deadlines::MISSED_AFTER;
 pub use test_message::TestMessageError;
 

@@ -1,4 +1,5 @@
-//! Sends one message for the checks that fail for the same cause, and says how far the failure reaches.
+//! Sends one message for failures with the same cause that are not one outage, as on several hosts or on a full disk.
+//! It also says how far a failure reaches.
 //!
 //! The other notifications only wait. So a problem that outlasts its cause, or that message, is still reported.
 
@@ -78,7 +79,7 @@ impl AgentContext {
         };
         let same = self.ledger.open_incidents().filter(|other| {
             let has_cause = if other.peer == incident.peer {
-                cause.is_some() && self.details_of(other).shared_cause == cause
+                cause.is_some() && self.details_of(other).shared_cause == cause && !self.is_one_outage(incident, other)
             } else {
                 server.as_ref().is_some_and(|server| self.is_about(other, server))
                     && !self.is_kept_quiet(other, at, Duration::ZERO)
@@ -174,13 +175,14 @@ impl AgentContext {
         text.extend(self.lost_services(incident));
         text += &self.holds_of(incident);
         let checks = self.view.report(incident.peer).into_iter().flat_map(|report| &report.checks);
+        let number = |it: &CheckDetails| it.outage.map(|it| it.number);
         let same = checks.filter(|(check, state)| {
-            Some(*check) != own
-                && state.verdict == Verdict::Fail
-                && details.shared_cause.is_some()
-                && self.view.details(incident.peer, check).shared_cause == details.shared_cause
+            let other = self.view.details(incident.peer, check);
+            let has_cause = details.shared_cause.is_some() && other.shared_cause == details.shared_cause;
+            let is_part = details.outage.is_some() && number(&other) == number(&details);
+            Some(*check) != own && state.verdict == Verdict::Fail && (has_cause || is_part)
         });
-        let mut names = Vec::from_iter(
+let mut names = Vec::from_iter(
             same.map(|(check, _)| check.item().unwrap_or(check.as_str()).to_owned()),
         );
         names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));

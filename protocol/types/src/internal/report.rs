@@ -65,7 +65,18 @@ numbered! {
         19 => packages: Packages, since since::SHARED_CHANGES;
         /// The site fails, but still shows its first page.
         20 => has_page: bool, since since::DAILY_USE;
+        /// A check that passes again keeps this while others of its outage fail.
+        21 => outage: Option<OutagePart>, since since::OUTAGES;
     }
+}
+
+/// The place of a check in an outage. Sent in health reports.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutagePart {
+    /// Each host counts its own outages.
+    pub number: u64,
+    /// The host still looks at a backend, whose repair may end this failure.
+    pub awaits_backend: bool,
 }
 
 /// A service on another host. Sent in health reports.

@@ -53,3 +53,6 @@ pub const STABLE_SELECTION: Format = Format(9);
 
 /// The ledger knows when a pause began, and an all-clear that a new failure has overtaken is dropped.
 pub const TRUE_MESSAGES: Format = Format(9);
+
+/// A host says which of its failing checks belong to one outage.
+pub const OUTAGES: Format = Format(9);

@@ -9,7 +9,7 @@ use super::{
 };
 use maud::{Markup, html};
 use node_api::views::{Health, PeerRow, PeerState, services::ServiceRow};
-use protocol::ledger::incident::Incident;
+use protocol::{explain::why_not::Reason, internal::leading_incident, ledger::incident::Incident};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// In a larger mesh, healthy hosts are small squares without names.
@@ -44,7 +44,7 @@ fn problems(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
     let open = view
         .ledger
         .open_incidents()
-        .filter(|one| !(is_storm && one.trigger.is_silence() && mark_of(one) == Mark::OnHold));
+        .filter(|one| !(is_storm && one.trigger.is_silence() && mark_of(one) == Mark::OnHold)).filter(|one| leading_incident(view.agent.context(), one).is_none());
     let (urgent, others): (Vec<&Incident>, Vec<_>) =
         open.partition(|one| mark_of(one) == Mark::NeedsAction);
     let healthy = hosts.iter().filter(|host| host.mark == Mark::Healthy).count();
@@ -120,7 +120,9 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
         if state.muted_by.is_some() && view.agent.view().details(peer, check).is_stopped() {
             return None;
         }
-        let why = sentence(&view.agent.why_not(view.now, check, peer).text);
+        let why = view.agent.why_not(view.now, check, peer);
+if why.reason == Reason::OpenIncident && view.agent.view().details(peer, check).outage.is_some() { return None; }
+let why = sentence(&why.text);
         let texts = [
             html! { (view.subject(peer, check)) ": " (state.verdict.as_str()) },
             view.age(state.since),

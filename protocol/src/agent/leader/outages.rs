@@ -1,0 +1,201 @@
+//! Gives an outage one incident, one question and one end.
+//!
+//! The host says which of its failing checks belong together. A further check only gets an incident if it has a better
+//! repair, or concerns other people. Checks with runbooks of users are left out of all this.
+
+use crate::{
+    agent::context::AgentContext,
+    document::Step,
+    internal::{OutagePart, ServiceStatus, SharedCause},
+    ledger::{
+        incident::{Incident, Notice, NotificationKind, Subject},
+        internal::reaches_people_of,
+    },
+    record::Trigger,
+    types::{
+        id::{Name, PeerId},
+        incident_state::IncidentState,
+        refusal::Refusal,
+        time::Timestamp,
+        verdict::Verdict,
+    },
+};
+use std::time::Duration;
+
+/// No message goes out for this long while an automatic repair is due or under way.
+const REPAIRED_WITHIN: Duration = Duration::from_secs(120);
+/// The rest of an outage has this time to recover after one of its incidents is resolved.
+const FOLLOWS_WITHIN: Duration = Duration::from_secs(60);
+
+/// What an incident can do about its outage, the least first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Offer {
+    Nothing,
+    /// The cause lies in another service.
+    RestartOfUser,
+    RestartOfCause,
+    Undo,
+    /// A step runs, or has just helped.
+    Repair,
+}
+
+/// The incidents of one host that can speak for their outages, each with the number of its outage.
+pub(crate) type Speakers<'a> = Vec<(u64, &'a Incident)>;
+
+pub(crate) mod internal {
+    use crate::{agent::context::AgentContext, ledger::incident::Incident, types::id::IncidentId};
+
+    /// The other open incident that stands for the outage of this one.
+    pub fn leading_incident(context: &AgentContext, incident: &Incident) -> Option<IncidentId> {
+        context.outage_of_incident(incident).filter(|_| !incident.state.is_over())?;
+        let all = context.ledger.open_incidents().filter(|it| context.is_one_outage(it, incident));
+        let best = all.max_by_key(|it| context.rank_of(it))?;
+        Some(best.id).filter(|id| *id != incident.id)
+    }
+}
+
+impl AgentContext {
+    /// `None` unless the check and its runbook have the form of a recipe.
+    pub(crate) fn outage_of(&self, peer: PeerId, check: &Name) -> Option<OutagePart> {
+        let part = check.item().and_then(|_| self.view.details(peer, check).outage)?;
+        let (since, summary) = Default::default();
+        let failure = Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary };
+        let labels = &self.ledger.roster().member(peer)?.labels;
+        let runbook = self.ledger.documents_for(peer).runbook_for(&failure, labels)?;
+        (runbook.acts() && runbook.steps.iter().all(Step::is_built_in_repair)).then_some(part)
+    }
+
+    fn outage_of_incident(&self, incident: &Incident) -> Option<u64> {
+        let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else { return None };
+        Some(self.outage_of(incident.peer, check)?.number)
+    }
+
+    pub(super) fn is_one_outage(&self, one: &Incident, other: &Incident) -> bool {
+        one.peer == other.peer
+            && self.outage_of_incident(one).is_some_and(|it| self.outage_of_incident(other) == Some(it))
+    }
+
+    pub(crate) fn speakers_on(&self, peer: PeerId, at: Timestamp) -> Speakers<'_> {
+        let checks = self.view.all_details(peer).filter(|(_, it)| it.outage.is_some());
+        let latest = checks.filter_map(|(check, _)| self.ledger.incidents.latest_about(peer, Subject::Check(check.clone())));
+        let speaking = latest.filter(|incident| match incident.closed_at {
+            Some(end) => at.since(end) < FOLLOWS_WITHIN && self.has_recovered(incident),
+            None => has_call(incident) || is_about_to_repair(incident, at),
+        });
+        speaking.filter_map(|it| Some((self.outage_of_incident(it)?, it))).collect()
+    }
+
+    /// The incident that makes one for this trigger needless.
+    pub(crate) fn speaker_for<'a>(&self, peer: PeerId, trigger: &Trigger, speakers: &Speakers<'a>) -> Option<&'a Incident> {
+        let check = trigger.check().filter(|it| !self.needs_no_approval(peer, it))?;
+        let number = self.outage_of(peer, check)?.number;
+        let mut own = speakers.iter().filter(|(outage, _)| *outage == number).map(|(_, it)| *it);
+        own.find(|it| self.offer_in(it) >= self.offer_of(peer, check) && reaches_people_of(&self.ledger, it, trigger))
+    }
+
+    /// Whether the incident for this trigger can wait for the results of a backend.
+    pub(crate) fn awaits_backend(&self, peer: PeerId, trigger: &Trigger, at: Timestamp) -> bool {
+        trigger.check().is_some_and(|check| {
+            self.outage_of(peer, check).is_some_and(|it| it.awaits_backend)
+                && at.since(trigger.since()) < REPAIRED_WITHIN
+                && !self.needs_no_approval(peer, check)
+        })
+    }
+
+    /// An alarm waits while another incident speaks for its outage. An all-clear waits for the end of the outage.
+    pub(super) fn waits_for_outage(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> bool {
+        let (Some(number), peer) = (self.outage_of_incident(incident), incident.peer) else { return false };
+        let mut parts = self.view.all_details(peer).filter(|(check, it)| {
+            it.outage.is_some_and(|it| it.number == number) && self.outage_of(peer, *check).is_some()
+        });
+        match notice.news {
+            NotificationKind::Resolved | NotificationKind::Repaired => parts.any(|(check, it)| {
+                it.is_starting || self.verdict_of(peer, check) == Some(Verdict::Fail)
+            }),
+            NotificationKind::Called | NotificationKind::Asked => {
+                let may_improve = self.offer_in(incident) < Offer::Undo
+                    && at.since(incident.opened_at) < REPAIRED_WITHIN
+                    && parts.any(|(_, it)| it.outage.is_some_and(|it| it.awaits_backend));
+                let covers = |(outage, other): &(u64, &Incident)| {
+                    *outage == number && other.id != incident.id && self.covers(other, incident, notice)
+                };
+                !incident.has_notified() && !incident.state.is_over()
+                    && (may_improve || self.speakers_on(peer, at).iter().any(covers))
+            }
+            NotificationKind::Recurring | NotificationKind::Closed => false,
+        }
+    }
+
+    fn covers(&self, speaker: &Incident, incident: &Incident, notice: &Notice) -> bool {
+        let reaches = |it: &Notice| {
+            it.news.is_call() && it.notifier == notice.notifier
+                && it.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
+        };
+        speaker.state.is_over()
+            || !has_call(speaker)
+            || (speaker.notices.iter().any(reaches)
+                && (speaker.severity, &speaker.owner) == (incident.severity, &incident.owner)
+                && self.rank_of(speaker) > self.rank_of(incident))
+    }
+
+    /// No two incidents have the same rank, so they never wait for each other.
+    fn rank_of(&self, incident: &Incident) -> impl Ord + use<> {
+        (self.offer_in(incident), incident.has_notified(), std::cmp::Reverse(incident.id))
+    }
+
+    fn verdict_of(&self, peer: PeerId, check: &Name) -> Option<Verdict> {
+        Some(self.view.check(peer, check)?.verdict)
+    }
+
+    fn has_recovered(&self, incident: &Incident) -> bool {
+        incident.trigger.check().and_then(|it| self.verdict_of(incident.peer, it)) == Some(Verdict::Pass)
+    }
+
+    /// Whether its runbook has a repair, and whether it has an undo.
+    fn remedies_of(&self, peer: PeerId, check: &Name) -> [bool; 2] {
+        let (host, documents) = (self.ledger.roster().member(peer), self.ledger.documents_for(peer));
+        host.map(|it| [documents.has_repair(check, &it.labels), documents.has_undo(check, &it.labels)]).unwrap_or_default()
+    }
+
+    fn needs_no_approval(&self, peer: PeerId, check: &Name) -> bool {
+        matches!(self.view.details(peer, check).status, Some(ServiceStatus::Crashed | ServiceStatus::Frozen))
+            && self.remedies_of(peer, check)[0]
+    }
+
+    fn offer_of(&self, peer: PeerId, check: &Name) -> Offer {
+        let (details, [has_repair, has_undo]) = (self.view.details(peer, check), self.remedies_of(peer, check));
+        let loops = details.status == Some(ServiceStatus::Looping) && !details.is_given_up;
+        if has_undo && details.can_undo {
+            Offer::Undo
+        } else if !has_repair || loops || details.fails_visitors || details.is_blocked || details.is_broken_by_change {
+            Offer::Nothing
+        } else if details.shared_cause.is_none_or(|it| it == SharedCause::Service(details.service)) {
+            Offer::RestartOfCause
+        } else {
+            Offer::RestartOfUser
+        }
+    }
+
+    fn offer_in(&self, incident: &Incident) -> Offer {
+        let offer = incident.trigger.check().map_or(Offer::Nothing, |it| self.offer_of(incident.peer, it));
+        if matches!(incident.state, IncidentState::Acting | IncidentState::Verifying) || self.has_recovered(incident) {
+            Offer::Repair
+        } else if offer == Offer::Undo || incident.asks_for_undo() || incident.has_approved_undo() {
+            Offer::Undo
+        } else if incident.state == IncidentState::HandedOver {
+            Offer::Nothing
+        } else {
+            offer
+        }
+    }
+}
+
+fn has_call(incident: &Incident) -> bool {
+    incident.notices.iter().any(|it| it.news.is_call())
+}
+
+/// A freeze or a pause must not delay the message.
+fn is_about_to_repair(incident: &Incident, at: Timestamp) -> bool {
+    let is_stopped = matches!(incident.held, Some(Refusal::Frozen { .. } | Refusal::Paused { .. } | Refusal::Maintenance { .. }));
+    at.since(incident.opened_at) < REPAIRED_WITHIN && !is_stopped
+}
