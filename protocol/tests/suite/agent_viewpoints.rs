@@ -50,7 +50,7 @@ fn one_host_wakes_no_one_and_two_repair_the_named_host() {
     driver.fails(chosen[1]);
     driver.pass(10_000);
     let expected = format!(
-        "fails from web-{}, web-{} (as it is); passes from web-{}",
+        "fails from web-{}, web-{} (as it is); no failure so far from web-{}",
         chosen[0], chosen[1], chosen[2]
     );
     assert_eq!(opened_with(&driver), (Verdict::Fail, expected.as_str()));

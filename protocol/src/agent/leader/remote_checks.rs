@@ -65,7 +65,8 @@ impl AgentContext {
             (Verdict::Fail, "fails"),
             (Verdict::Warn, "warns"),
             (Verdict::Unknown, "no result"),
-            (Verdict::Pass, "passes"),
+            // A pass can be older than the failure.
+(Verdict::Pass, if verdict == Verdict::Fail { "no failure so far" } else { "passes" }),
         ];
         let groups = groups.into_iter().filter_map(|(verdict, word)| {
             // Hosts that say the same are named together.

@@ -42,18 +42,12 @@ fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
     let of_hosts = view.from_hosts.histories.keys().filter_map(|peer| {
         let is_about_it = |one: &Excerpt| {
             let details = view.agent.view().details(*peer, &one.name);
-            // A site names its web server, but has its own row.
-            let is_of_site = view
-                .ledger
-                .documents()
-                .check_spec(&one.name.base())
-                .is_some_and(|it| matches!(it.probe, ProbeSpec::Site(_)));
-            !service.is_site
-                && !is_of_site
-                && details.status.is_some()
-                && details.service == service.name
+            let probe = view.ledger.documents().check_spec(&one.name.base()).map(|it| &it.probe);
+            // A site names its web server, but has its own row. `work` only has a state while it fails.
+            let has_state = details.status.is_some() || matches!(probe, Some(ProbeSpec::Work(_)));
+            !service.is_site && !matches!(probe, Some(ProbeSpec::Site(_))) && has_state && details.service == service.name
         };
-        let own = view.history(*peer).ok()?.iter().filter(|one| {
+let own = view.history(*peer).ok()?.iter().filter(|one| {
             service.hosts.iter().any(|host| host.check == one.name)
                 || (trouble(one) > 0 && is_about_it(one))
         });
