@@ -47,6 +47,9 @@ struct AppState {
     pm_uptime: Option<u64>,
     autorestart: Value,
     cron_restart: Value,
+    stop_exit_codes: Value,
+    exit_code: Option<i32>,
+    restart_time: Option<u32>,
 }
 
 pub(super) fn is_manager(process: &Process) -> bool {
@@ -130,6 +133,9 @@ impl App {
         let (Self { name, pm_id, pm2_env: state, .. }, pid) = (self, self.pid.unwrap_or(0));
         let names = [format!("App [{name}:{pm_id}] "), format!("Stopping app:{name} id:{pm_id}")];
         let exit = last_exit(log.lines().rev().filter_map(|line| logged(line, &names)));
+        // The loop of another program can fill the log.
+        let waits = state.status == "waiting restart";
+        let exit = exit.or(state.exit_code.filter(|code| waits && *code != 0).map(Exit::of_code));
         let runs_once = state.autorestart == false || state.autorestart == "false";
         let started = Timestamp::from_millis(state.pm_uptime.unwrap_or(0));
         let phase = match (state.status.as_str(), exit) {
@@ -139,6 +145,12 @@ impl App {
                 if runs_once =>
             {
                 ended(exit, started, written)
+            }
+            // It is "stopped" for a moment before each restart.
+            ("stopped" | "waiting restart", Some(Exit::Error | Exit::Signal))
+                if waits || state.stop_exit_codes.is_null() =>
+            {
+                Phase::before_restart(state.restart_time.or(Some(0)), wall_clock().since(started))
             }
             ("stopped", _) => ended(Exit::Clean, started, started),
             ("waiting restart", Some(Exit::Clean)) => ended(Exit::Clean, started, started),
@@ -151,7 +163,7 @@ impl App {
         }
         Program {
             id: pm_id.to_string(),
-            should_run: !runs_once && state.status != "waiting restart",
+            should_run: !runs_once && (!waits || program.follows_failure),
             ..program
         }
     }
@@ -194,6 +206,27 @@ mod tests {
             let mut history = ServiceHistory::default();
             history.was_seen_running = true;
             assert_eq!(program.facts.state(&history, Default::default()), expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn pause_between_two_crashes_is_no_stop() {
+        let crash = "PM2 log: App [api:1] exited with code [1] via signal [SIGINT]";
+        for (status, log, expected) in [
+            ("stopped", crash, Looping),
+            ("waiting restart", crash, Looping),
+            ("waiting restart", "", Looping),
+            ("stopped", "", Stopped),
+        ] {
+            let state = json!({ "status": status, "exit_code": 1, "restart_time": 9, "pm_uptime": u64::MAX / 2 });
+            let app =
+                App::deserialize(json!({ "name": "api", "pm_id": 1, "pm2_env": state })).unwrap();
+            let program = app.program(false, log, wall_clock());
+            assert_eq!(
+                program.facts.state(&ServiceHistory::default(), Default::default()),
+                expected
+            );
+            assert!(program.should_run);
         }
     }
 }
