@@ -74,12 +74,11 @@ impl Dumps {
             }
         }
         match &dump.text {
-            Some(text) => add_missing(
-                text,
-                &rustix::system::uname().nodename().to_string_lossy(),
-                files,
-                sites,
-            ),
+            Some(text) => {
+                let machine = rustix::system::uname().nodename().to_string_lossy().into_owned();
+                remove_unlisted(text, &machine, sites);
+                add_missing(text, &machine, files, sites);
+            }
             None => {
                 files.complain("some may be missing, because Apache could not list them".to_owned())
             }
@@ -120,6 +119,27 @@ fn command(unit: &UnitState, command_line: &str, files: &Files) -> Command {
     words.extend(unit.environment.iter().map(|it| format!("--setenv={it}")));
     words.extend([own.unwrap_or("apachectl"), "-t", "-DDUMP_VHOSTS"].map(str::to_owned));
     Command::Argv([words, options].concat())
+}
+
+/// Such a virtual host is in a section that is switched off. The last site is the main server.
+pub(super) fn remove_unlisted(dump: &str, machine: &str, sites: &mut Vec<WrittenSite>) {
+    let Some(main) = sites.pop() else { return };
+    let listed = BTreeSet::from_iter(dump.split_whitespace().filter_map(host_name));
+    // The only host of an address is listed without its aliases.
+    let mut single = dump
+        .lines()
+        .filter(|it| !it.starts_with(' '))
+        .filter_map(|it| it.split_whitespace().nth(1));
+    let is_default = |name: &str| {
+        host_name(name) == main.name || name.split('.').next() == machine.split('.').next()
+    };
+    let has_unnamed = sites.iter().any(|it| it.name.is_none());
+    let may_hide_alias =
+        single.any(|name| host_name(name).is_some() && is_default(name)) && !has_unnamed;
+    sites.retain(|site| {
+        may_hide_alias || site.name.as_ref().is_none_or(|name| listed.contains(name))
+    });
+    sites.push(main);
 }
 
 /// A virtual host without a name is listed with that of the `machine`.

@@ -273,3 +273,16 @@ fn apache_adds_the_hosts_that_its_files_do_not_show() {
     let urls = sites[1..].iter().map(|site| site.ports[0].url(site.name.as_ref().unwrap()));
     assert_eq!(Vec::from_iter(urls), ["http://a", "https://b"]);
 }
+
+#[test]
+fn apache_drops_a_host_that_it_has_not_loaded() {
+    for (dump, expected) in [("*:80   shop.example (/a:1)", 2), ("*:80   web-1.lan (/a:1)", 3)] {
+        let site = |name: Option<&str>| WrittenSite {
+            name: name.map(str::to_owned),
+            ..WrittenSite::default()
+        };
+        let mut sites = Vec::from([Some("shop.example"), Some("off.example"), None].map(site));
+        apache_dump::remove_unlisted(dump, "web-1", &mut sites);
+        assert_eq!((sites.len(), sites[0].name.as_deref()), (expected, Some("shop.example")));
+    }
+}
