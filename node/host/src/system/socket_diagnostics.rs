@@ -1,4 +1,4 @@
-//! Asks the kernel for the sockets that listen, as `ss` does. Reading `/proc/net/tcp` instead walks the
+//! Asks the kernel for its sockets, as `ss` does. Reading `/proc/net/tcp` instead walks the
 //! table of all connections, which takes milliseconds even if it is empty.
 
 use super::sockets::Socket;
@@ -38,6 +38,21 @@ const BYTES_ACKED_AT: usize = 120;
 const BYTES_RECEIVED_AT: usize = 128;
 const TCP_ESTABLISHED: u8 = 1;
 const TCP_SYN_SENT: u8 = 2;
+/// By their numbers in the kernel.
+pub(super) const STATES: [&str; 12] = [
+    "unknown",
+    "established",
+    "syn_sent",
+    "syn_received",
+    "fin_wait_1",
+    "fin_wait_2",
+    "time_wait",
+    "closed",
+    "close_wait",
+    "last_ack",
+    "listen",
+    "closing",
+];
 
 // See linux/unix_diag.h. The length of the queue is the first attribute.
 const AF_UNIX: u8 = 1;
@@ -57,7 +72,14 @@ pub(super) fn listeners() -> io::Result<Vec<(Socket, u32)>> {
     )
 }
 
-/// The same for Unix sockets, by their inodes.
+/// The TCP sockets in any state.
+pub(super) fn tcp_sockets() -> io::Result<Vec<Socket>> {
+    let states = (1 << STATES.len()) - 1;
+    let ask = |family| request([family, IPPROTO_TCP, 0], states, &[0; 48]);
+    dump(&[AF_INET, AF_INET6].map(ask), |body| Some(socket_in(body)?.0))
+}
+
+/// The queues of the Unix sockets that listen, by their inodes.
 pub(super) fn unix_listeners() -> io::Result<Vec<(u64, u32)>> {
     let rest = [0, UDIAG_SHOW_RQLEN, 0, 0].map(u32::to_ne_bytes).concat();
     dump(&[request([AF_UNIX, 0, 0], 1 << TCP_LISTEN, &rest)], |body| {
@@ -171,11 +193,7 @@ fn socket_in(body: &[u8]) -> Option<(Socket, u32)> {
         protocol: "tcp",
         local: address(ADDRESS_AT, PORT_AT)?,
         remote: address(REMOTE_AT, REMOTE_PORT_AT)?,
-        state: match *body.get(1)? {
-            TCP_ESTABLISHED => "established",
-            TCP_SYN_SENT => "syn_sent",
-            _ => "listen",
-        },
+        state: STATES.get(usize::from(*body.get(1)?)).unwrap_or(&STATES[0]),
         uid: number(UID_AT)?,
         inode: number(INODE_AT)?.into(),
     };
@@ -227,5 +245,27 @@ mod tests {
                 && asked == of_this_test(crate::system::sockets::listeners(Path::new("/proc/self")))
         });
         assert!(agree && own.len() >= 300);
+    }
+
+    #[test]
+    fn kernel_gives_the_same_connections_as_its_tables() {
+        let server = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = server.local_addr().unwrap();
+        let _ends = (TcpStream::connect(address).unwrap(), server.accept().unwrap());
+        let read = |proc: &str| {
+            let mut all = crate::system::sockets::read(Path::new(proc)).unwrap();
+            all.retain(|one| {
+                one.inode != 0
+                    && one.protocol == "tcp"
+                    && [one.local, one.remote].contains(&address)
+            });
+            all.sort_by_key(|one| one.inode);
+            all
+        };
+        assert!(
+            (0..100)
+                .map(|_| read("/proc"))
+                .any(|asked| asked.len() == 3 && asked == read("/proc/self"))
+        );
     }
 }

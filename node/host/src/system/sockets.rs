@@ -2,9 +2,10 @@
 //!
 //! `net/unix` is parsed here, because procfs leaves out the flag of a listening socket.
 
+use super::socket_diagnostics::STATES;
 use procfs_core::{
     ExplicitSystemInfo, FromBufReadSI,
-    net::{TcpNetEntries, TcpNetEntry, TcpState},
+    net::{TcpNetEntries, TcpNetEntry},
 };
 use serde::Serialize;
 use std::{
@@ -35,8 +36,13 @@ pub struct Socket {
 
 /// Reads all sockets of the host's network namespace.
 pub(crate) fn read(proc: &Path) -> Result<Vec<Socket>, String> {
-    let mut sockets = Vec::new();
-    for (file, protocol) in [("tcp", "tcp"), ("tcp6", "tcp"), ("udp", "udp"), ("udp6", "udp")] {
+    // The kernel's tables are slow for many connections, but also show other network namespaces.
+    let asked = (proc == Path::new("/proc"))
+        .then(super::socket_diagnostics::tcp_sockets)
+        .and_then(Result::ok);
+    let tables = [("tcp", "tcp"), ("tcp6", "tcp"), ("udp", "udp"), ("udp6", "udp")];
+    let (has_tcp, mut sockets) = (asked.is_some(), asked.unwrap_or_default());
+    for (file, protocol) in tables.into_iter().filter(|it| !has_tcp || it.1 != "tcp") {
         // Without IPv6, the kernel has no such file.
         let text = fs::read_to_string(proc.join("net").join(file)).unwrap_or_default();
         let lines = text.lines().skip(1);
@@ -227,20 +233,7 @@ fn entry(line: &str) -> Option<TcpNetEntry> {
 }
 
 fn socket(protocol: &'static str, entry: &TcpNetEntry) -> Socket {
-    let state = match entry.state {
-        TcpState::Established => "established",
-        TcpState::SynSent => "syn_sent",
-        TcpState::SynRecv => "syn_received",
-        TcpState::FinWait1 => "fin_wait_1",
-        TcpState::FinWait2 => "fin_wait_2",
-        TcpState::TimeWait => "time_wait",
-        TcpState::Close => "closed",
-        TcpState::CloseWait => "close_wait",
-        TcpState::LastAck => "last_ack",
-        TcpState::Listen => "listen",
-        TcpState::Closing => "closing",
-        TcpState::NewSynRecv => "unknown",
-    };
+    let state = STATES.get(usize::from(entry.state.to_u8())).unwrap_or(&STATES[0]);
     Socket {
         protocol,
         local: entry.local_address,
