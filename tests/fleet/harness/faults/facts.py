@@ -80,7 +80,12 @@ def stamp(file):
 
 def stamps(host):
     """A value for each path that differs from the installed software."""
-    return {path: stamp(file) for path, file in walk(host.folder / "upper")}
+    def of_head(path, file):
+        """Git writes this file again even if it stays on its branch."""
+        return (file.st_mode, file.st_uid, file.st_gid, Path(f"{top}{path}").read_text())
+
+    top = host.folder / "upper"
+    return {path: of_head(path, file) if path.endswith("/.git/HEAD") and stat.S_ISREG(file.st_mode) else stamp(file) for path, file in walk(top)}
 
 
 def changes(host, before, after):
