@@ -125,9 +125,11 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
         }
         NewInput::Forwarded { forwarding: Envelope::New(_), .. }
         | NewInput::Proposed { proposal: Envelope::New(_), .. }
-        | NewInput::LocalStartsSaved(_) | NewInput::ChecksDue(_) => Input::Tick,
+        | NewInput::LocalStartsSaved(_)
+        | NewInput::ChecksDue(_) => Input::Tick,
     })
 }
 
-pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
 pub use crate::agent::leader::outages::internal::leading_incident;
+pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
+pub use crate::service::ports::KnownPorts;

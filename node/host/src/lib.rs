@@ -9,7 +9,7 @@
 //! - [`checks`], [`plugins`], [`evidence`]: built on commands.
 //! - [`service_watch`]: notices at once when the service of a check ends.
 //! - `managers`: the facts, events and actions of systemd, the container engines, supervisord and pm2.
-//! - `services`: what the processes of a service do.
+//! - `services`: samples what the processes of a service do, for `protocol_watch`.
 //! - `changes`: the last good state of each service, the cause of a failure, and the way back.
 //! - `recording`: the inputs of those decisions, which the test `corpus` replays.
 //! - `sites`: the sites in the configuration of web servers.
@@ -45,12 +45,16 @@ pub mod internal {
             contract::{check_undo, record_useless_undo},
             internal::save_explanations,
         },
+        checks::watched::record_result,
         fence::internal::{FenceQuestion, ask_fence_agent},
         http_request::internal::call_patiently,
         name_resolver::NameResolver,
         process::priority::{raise_priority, with_usual_priority},
         secrets::passwords::Redacted,
-        system::machine::Machine,
+        system::{
+            machine::Machine,
+            service_memory::{ask_watch, tell_watch, watch_time},
+        },
     };
 }
 pub mod inventory;

@@ -3,8 +3,8 @@
 //! It is off unless `HEARTEN_RECORD` names a file. That file has the settings and the logs of services, with their
 //! passwords, so only its owner can read it.
 
-use crate::system::service_memory::wall_clock;
 use parking_lot::Mutex;
+use protocol::types::time::Timestamp;
 use serde::Serialize;
 use std::{
     fs::{File, OpenOptions},
@@ -31,10 +31,10 @@ pub(crate) fn is_on() -> bool {
 }
 
 /// Adds a line of JSON. This call blocks.
-pub(crate) fn add(decision: &str, inputs: &impl Serialize) {
+pub(crate) fn add(decision: &str, at: Timestamp, inputs: &impl Serialize) {
     let Some(file) = &*FILE else { return };
     let line = serde_json::to_string(inputs)
-        .map(|inputs| format!("{{\"at\":{},\"{decision}\":{inputs}}}\n", wall_clock().millis()));
+        .map(|inputs| format!("{{\"at\":{},\"{decision}\":{inputs}}}\n", at.millis()));
     let written = line.map_err(io::Error::from).and_then(|it| file.lock().write_all(it.as_bytes()));
     if let Err(error) = written {
         tracing::warn!(%error, "a decision is not recorded");

@@ -103,6 +103,11 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     let gone = gone.filter(|(_, at)| wall_clock().since(*at) < UNINSTALLED_SHOWN_FOR);
     let gone = gone.map(|(service, at)| Unwatched::Uninstalled { service, at });
     let Gaps { ports, mut notes } = coverage::gaps(facts, checks).await?;
+    let loss = facts
+        .services()
+        .ask(|it| it.loss().cloned())
+        .filter(|(at, _)| wall_clock().since(*at) < UNINSTALLED_SHOWN_FOR);
+    notes.splice(..0, loss.map(|(_, file)| format!("failures from before {file} was damaged")));
     let ports = ports.into_iter().filter(|(port, _)| !asked.contains(port));
     let mut unwatched = Vec::from_iter((!has_systemd).then_some(Unwatched::NoSystemd));
     unwatched.extend(gone);

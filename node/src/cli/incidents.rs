@@ -21,14 +21,17 @@ pub(super) fn list(session: &Session, options: IncidentListOptions) -> Result<()
     session.show_rows(query, options.shown, |incidents: &[IncidentRow]| {
         // A failed notification comes first, because the reader may be the first person to know about
         // the incident.
-        let is_folded = |one: &IncidentRow| one.part_of.is_some_and(|id| incidents.iter().any(|it| it.id == id));
+        let is_folded = |one: &IncidentRow| {
+            one.part_of.is_some_and(|id| incidents.iter().any(|it| it.id == id))
+        };
         let rows = incidents.iter().filter(|it| !is_folded(it)).map(|incident| {
             let reasons = incident.failed_notification.iter().chain(&incident.waiting_for);
             let parts = incidents.iter().filter(|it| it.part_of == Some(incident.id));
-            let parts = parts.map(|it| note(&format!("same outage: {}, {}", it.id, it.trigger.title())));
+            let parts =
+                parts.map(|it| note(&format!("same outage: {}, {}", it.id, it.trigger.title())));
             (row(incident), reasons.map(|why| note(why)).chain(parts).collect())
         });
-table::with_notes(rows, |rows| table::narrow(rows, "no incidents"))
+        table::with_notes(rows, |rows| table::narrow(rows, "no incidents"))
     })
 }
 

@@ -15,7 +15,12 @@ pub mod gossip_core {
     pub use crate::gossip_core::{SMALL_MESH_MAX, of};
 }
 
-use crate::{Ledger, apply::{incident_lifecycle::draft_beside_others, notification_routing::recipients_of}, incident::Incident, outcome::Context};
+use crate::{
+    Ledger,
+    apply::{incident_lifecycle::draft_beside_others, notification_routing::recipients_of},
+    incident::Incident,
+    outcome::Context,
+};
 use protocol_records::{Trigger, internal::Trials};
 use protocol_types::{format::Format, id::PeerId, time::Timestamp};
 
@@ -35,7 +40,8 @@ pub fn paused_at(ledger: &Ledger, peer: PeerId) -> Option<Timestamp> {
 
 /// Whether an incident reaches all people whom a further trigger on its host would reach, with the same urgency.
 pub fn reaches_people_of(ledger: &Ledger, incident: &Incident, trigger: &Trigger) -> bool {
-    let context = Context { position: ledger.position(), at: ledger.last_at(), by: incident.opened_by };
+    let context =
+        Context { position: ledger.position(), at: ledger.last_at(), by: incident.opened_by };
     draft_beside_others(ledger, &context, incident.peer, trigger).is_ok_and(|other| {
         (other.severity, &other.owner) == (incident.severity, &incident.owner)
             && recipients_of(ledger, &other).is_subset(&recipients_of(ledger, incident))

@@ -328,7 +328,9 @@ impl Agent {
                 self.forwarded_back(now, &forwarding, &result)
             }
             NewInput::LocalStartsSaved(result) => self.local_starts.saved(now, &result),
-NewInput::ChecksDue(names) => self.checks.make_due(now.mono, |it| names.contains(&it.name)),
+            NewInput::ChecksDue(names) => {
+                self.checks.make_due(now.mono, |it| names.contains(&it.name))
+            }
         }
     }
 

@@ -6,7 +6,10 @@
 
 use super::waiting::{NO_QUORUM, rule, waiting};
 use crate::{
-    agent::{Agent, leader::{Count, failure}},
+    agent::{
+        Agent,
+        leader::{Count, failure},
+    },
     document::{
         Runbook, Selector,
         problem::did_you_mean,
@@ -205,9 +208,9 @@ impl Agent {
         let current = report.filter(|report| report.generation == member.info().generation);
         let state = current.and_then(|report| report.checks.get(name));
         match state {
-            Some(state) if matches!(state.verdict, Verdict::Warn | Verdict::Fail) => {
-                self.part_of_outage(peer, &failure(name, state), at).unwrap_or_else(|| self.unopened(now, peer, check, state, about))
-            }
+            Some(state) if matches!(state.verdict, Verdict::Warn | Verdict::Fail) => self
+                .part_of_outage(peer, &failure(name, state), at)
+                .unwrap_or_else(|| self.unopened(now, peer, check, state, about)),
             Some(_) | None => self.well(peer, check, state),
         }
     }

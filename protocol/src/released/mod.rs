@@ -2,5 +2,6 @@
 
 pub(crate) mod checks;
 mod gossip_cell;
+pub(crate) mod service;
 pub(crate) mod signed_documents;
 pub(crate) mod wording;

@@ -1,7 +1,7 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
-use super::{errors::KnownErrors, ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
-use crate::types::time::Timestamp;
+use super::{ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
+use crate::{released::service::errors::KnownErrors, types::time::Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -18,6 +18,7 @@ pub struct Expectations {
     pub program: Option<String>,
     /// When it was found to be uninstalled.
     pub uninstalled_at: Option<Timestamp>,
+    /// Release 0.4.0 has learned these four. `protocol-watch` takes them over once.
     pub ports: KnownPorts,
     pub site: SiteHistory,
     pub roles: KnownRoles,

@@ -7,38 +7,34 @@
 //! - `activity` tells a frozen server from a busy one, and `wakeups` finds a daemon without a port that hangs.
 //! - `state` turns the facts into a state.
 //! - `status` combines that state with the result of a probe.
-//! - `expectations` has what is normal for a service: its `ports`, and the answers of a `site`. `titles` compares sites.
-//! - `roles`, `backlog` and `traffic` notice that a running service no longer does its work. So do `errors` and
-//!   `addresses`, which count `repeats`, and `rejection`.
+//! - `expectations` says whether people would miss a service.
+//! - `ports`, `roles`, `backlog`, `rejection`, `site`, `landing` and `titles` are parts of the rules of `protocol-watch`.
 //! - `repair` decides whether a recipe may start or restart a service in that state.
 //! - `step` is the command with which a recipe asks for that.
 
 mod activity;
-mod addresses;
 mod backlog;
-mod errors;
 mod expectations;
 mod history;
 mod landing;
-mod ports;
+pub(crate) mod ports;
 mod rejection;
 mod repair;
-mod repeats;
 mod roles;
-mod site;
+pub(crate) mod site;
 mod state;
 mod status;
 mod step;
 #[cfg(test)]
 mod tests;
 mod titles;
-mod traffic;
 mod wakeups;
 
+pub use crate::released::service::addresses::Addresses;
+pub use crate::released::service::errors::{ErrorContext, KnownErrors, LoggedError, Severity};
+pub use crate::released::service::traffic::{BrokenRoute, Requests, Traffic};
 pub use activity::{Activity, Listener};
-pub use addresses::Addresses;
 pub use backlog::Backlog;
-pub use errors::{ErrorContext, KnownErrors, LoggedError, Severity};
 pub use expectations::Expectations;
 pub use history::{CrashLoop, DataSpace, Ending, ServiceHistory, ServiceRun};
 pub use landing::Landing;
@@ -50,5 +46,4 @@ pub use state::{End, Exit, Phase, Purpose, ServiceFacts, ServiceState};
 pub use status::{ANSWERS_WITHIN, Sample};
 pub use step::{ServiceAction, ServiceStep, StepTarget};
 pub use titles::Titles;
-pub use traffic::{BrokenRoute, Requests, Traffic};
 pub use wakeups::Wakeups;

@@ -10,7 +10,7 @@ use std::{
 const LASTING: Duration = Duration::from_secs(25);
 
 /// Linux chooses random ports from here on.
-pub(super) const EPHEMERAL: u16 = 32_768;
+pub(crate) const EPHEMERAL: u16 = 32_768;
 
 /// Below this, a port is a standard one, and clients can't know of another.
 const UNPRIVILEGED: u16 = 1_024;

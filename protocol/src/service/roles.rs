@@ -27,7 +27,7 @@ const CONFIRMED_AFTER: Duration = Duration::from_secs(8);
 const REPLACED_WITHIN: Duration = Duration::from_secs(28);
 const ROLES_MAX: usize = 32;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Origin {
     /// The manager or a script has started it.
     Launched,
@@ -39,7 +39,7 @@ pub enum Origin {
     Pause,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoleMember {
     pub name: String,
     pub origin: Origin,

@@ -27,7 +27,7 @@ const ERRORS_MIN: u32 = 3;
 const ERRORS_LAST: Duration = Duration::from_secs(45);
 const ERRORS_OVER_AFTER: Duration = Duration::from_secs(300);
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SiteAnswer {
     Status(u16),
     Timeout,
@@ -49,7 +49,7 @@ impl SiteAnswer {
 }
 
 /// A defect of an answer with a good status. The text follows the address of the site.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum PageFlaw {
     #[error("redirects in a loop")]
     RedirectLoop,
@@ -67,6 +67,8 @@ pub enum PageFlaw {
     Download,
     #[error("has a page that needs {path}, which answers {status}")]
     MissingFile { path: String, status: u16 },
+    #[error("answers with a page that has neither its title nor its scripts and styles")]
+    Bare,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

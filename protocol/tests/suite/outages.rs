@@ -7,7 +7,11 @@ use crate::common::{
 };
 use protocol::{
     agent::Observation,
-    internal::{CheckDetails, OutagePart, ServiceStatus::{self, *}, leading_incident},
+    internal::{
+        CheckDetails, OutagePart,
+        ServiceStatus::{self, *},
+        leading_incident,
+    },
     record::operator_command::Action,
     types::id::Name,
 };
@@ -39,7 +43,10 @@ fn mesh(documents: &str, start: Effect) -> Driver {
     let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
     driver.effects.insert("start".to_owned(), start);
     for (check, item) in [APP, SITE].into_iter().filter_map(|it| it.split_once(':')) {
-        driver.host(2).observations.insert(check.to_owned(), Observation::Items(vec![item.to_owned()]));
+        driver
+            .host(2)
+            .observations
+            .insert(check.to_owned(), Observation::Items(vec![item.to_owned()]));
     }
     driver.pass(15_000);
     driver
@@ -49,13 +56,19 @@ fn set<'a>(driver: &'a mut Driver, check: &str, status: ServiceStatus) -> &'a mu
     let (host, outage) = (driver.host(2), Some(OutagePart { number: 1, awaits_backend: false }));
     host.findings.insert(check.to_owned(), status.verdict());
     let details = host.details.entry(check.to_owned()).or_default();
-    *details = CheckDetails { status: Some(status), service: check.to_owned(), outage, ..Default::default() };
+    *details = CheckDetails {
+        status: Some(status),
+        service: check.to_owned(),
+        outage,
+        ..Default::default()
+    };
     details
 }
 
 /// The incidents, the alarms and the all-clears.
 fn counts(driver: &Driver) -> [usize; 3] {
-    let (alarms, ends): (Vec<_>, Vec<_>) = messages(driver).into_iter().partition(|it| it.news.is_call());
+    let (alarms, ends): (Vec<_>, Vec<_>) =
+        messages(driver).into_iter().partition(|it| it.news.is_call());
     [driver.ledger.incidents().len(), alarms.len(), ends.len()]
 }
 
@@ -89,13 +102,18 @@ fn failure_that_outlasts_the_repair_gets_an_incident_and_no_all_clear() {
 
 #[test]
 fn site_waits_for_an_automatic_repair_but_not_for_a_frozen_or_endless_one() {
-    for (effect, is_frozen, expected) in [(Effect::InVain, false, [0, 0]), (Effect::Hangs, false, [0, 1]), (Effect::Hangs, true, [1, 1])] {
+    for (effect, is_frozen, expected) in [
+        (Effect::InVain, false, [0, 0]),
+        (Effect::Hangs, false, [0, 1]),
+        (Effect::Hangs, true, [1, 1]),
+    ] {
         let helps = matches!(effect, Effect::InVain);
         let mut driver = mesh(DOCUMENTS, effect);
         if is_frozen {
             order(&mut driver, Action::Freeze { reason: "audit".to_owned() });
         }
-        set(&mut driver, SITE, Frozen).outage = Some(OutagePart { number: 1, awaits_backend: true });
+        set(&mut driver, SITE, Frozen).outage =
+            Some(OutagePart { number: 1, awaits_backend: true });
         driver.pass(30_000);
         set(&mut driver, APP, Crashed);
         driver.pass(12_000);
@@ -119,19 +137,25 @@ fn better_repair_gets_its_question_and_leads_in_lists() {
     set(&mut driver, APP, CannotStart).can_undo = true;
     driver.pass(90_000);
     assert_eq!(counts(&driver), [2, 2, 0], "{}", driver.history());
-    let (open, context) = (Vec::from_iter(driver.ledger.open_incidents()), driver.hosts[&1].agent.context());
-    assert_eq!([open[0], open[1]].map(|it| leading_incident(context, it)), [Some(open[1].id), None]);
+    let (open, context) =
+        (Vec::from_iter(driver.ledger.open_incidents()), driver.hosts[&1].agent.context());
+    assert_eq!(
+        [open[0], open[1]].map(|it| leading_incident(context, it)),
+        [Some(open[1].id), None]
+    );
 }
 
 #[test]
 fn own_runbook_other_people_and_another_outage_keep_their_incidents() {
-    let own = DOCUMENTS.replace(r#""back", run = ["hearten", "repair", "undo"]"#, r#""back", run = "true""#);
+    let own = DOCUMENTS
+        .replace(r#""back", run = ["hearten", "repair", "undo"]"#, r#""back", run = "true""#);
     let owned = format!("{DOCUMENTS}owner = 'web'\n");
     for (documents, number) in [(&*own, 1), (&*owned, 1), (DOCUMENTS, 2)] {
         let mut driver = mesh(documents, Effect::Fails);
         set(&mut driver, APP, CannotStart);
         driver.pass(60_000);
-        set(&mut driver, SITE, AnswersWrongly).outage = Some(OutagePart { number, awaits_backend: false });
+        set(&mut driver, SITE, AnswersWrongly).outage =
+            Some(OutagePart { number, awaits_backend: false });
         driver.pass(30_000);
         assert_eq!(counts(&driver), [2, 2, 0], "{documents}: {}", driver.history());
     }

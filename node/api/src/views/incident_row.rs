@@ -162,7 +162,8 @@ impl IncidentRow {
             runbook: incident.plan.as_ref().map(|plan| plan.name.clone()),
             trigger: TriggerView::of(agent, &incident.trigger),
             opened_at: incident.opened_at,
-            closed_at: incident.closed_at, part_of: protocol::internal::leading_incident(agent.context(), incident),
+            closed_at: incident.closed_at,
+            part_of: protocol::internal::leading_incident(agent.context(), incident),
             has_evidence: incident.evidence.as_ref().is_some_and(|evidence| evidence.bytes > 0),
             attempts: incident.attempts.iter().map(|one| attempt(agent, incident, one)).collect(),
         }

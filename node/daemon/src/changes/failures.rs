@@ -1,4 +1,4 @@
-//! Adds to the result of a failing check whether a change can be undone, and which cause it shares with others.
+//! Gives the result of a check to the watcher, and adds its outage, its cause and its undo.
 
 use super::{
     healthy_peer,
@@ -8,13 +8,17 @@ use crate::context::Daemon;
 use node_host::{
     changes::{Basis, Symptom},
     checks::Judged,
+    internal::{ask_watch, record_result, tell_watch, watch_time},
 };
 use protocol::{
     agent::Observation,
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
-    internal::{CheckDetails, ServiceStatus, SharedCause},
+    internal::{CheckDetails, Envelope, NewInput, ServiceStatus, SharedCause},
+    ledger::incident::{Incident, Subject},
+    record::Trigger,
     types::verdict::Verdict,
 };
+use protocol_watch::internal::{Cause, Evidence, Input, fit_repair};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -54,37 +58,55 @@ pub(super) fn symptom(check: &CheckSpec, details: &CheckDetails, summary: &str) 
 }
 
 pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &mut Judged) {
-    let (changes, known) = (&daemon.host.changes, &daemon.checks.investigated.checks);
-    let searches = &daemon.checks.investigated.searches;
-    let Judged { run, details, first_seen, observation, .. } = judged;
-    let Some(symptom) = symptom(check, details, &run.summary).filter(|_| check.items().is_none())
+    let Some(symptom) = symptom(check, &judged.details, &judged.run.summary)
+        .or_else(|| of_removed_site(check))
+        .filter(|_| check.items().is_none())
     else {
         return;
     };
+    let opened_at = |it: &Incident| {
+        matches!(it.trigger, Trigger::Check { verdict: Verdict::Fail, .. }).then_some(it.opened_at)
+    };
+    record_result(
+        &daemon.host.facts,
+        check,
+        judged,
+        of_incident(daemon, check, opened_at).flatten(),
+    );
+    add_cause(daemon, check, symptom, judged).await;
+    let (part, due) =
+        ask_watch(daemon.host.facts.services(), |it| it.outage_of(&check.name, watch_time()))
+            .unzip();
+    judged.details.outage = part;
+    if let Some(due) = due.filter(|it| !it.is_empty()) {
+        daemon.agent.send_any(Envelope::New(NewInput::ChecksDue(due))).await;
+    }
+}
+
+fn of_removed_site(check: &CheckSpec) -> Option<Symptom> {
+    matches!(check.probe, ProbeSpec::Site(_)).then(Symptom::default)
+}
+
+async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, judged: &mut Judged) {
+    let (known, searches) =
+        (&daemon.checks.investigated.checks, &daemon.checks.investigated.searches);
+    let (Judged { run, details, observation, .. }, services) =
+        (judged, daemon.host.facts.services());
     details.used_servers =
-        symptom.service.as_ref().map(|it| changes.servers_of(it)).unwrap_or_default();
+        symptom.service.as_ref().map(|it| daemon.host.changes.servers_of(it)).unwrap_or_default();
     match run.verdict {
         Verdict::Pass => {
-            changes.record_pass(&symptom.check);
-            if let Some(at) = first_seen {
-                changes.correct_last_pass(&symptom.check, *at);
-            }
             searches.lock().remove(&check.name);
             return drop(known.lock().remove(&check.name));
         }
         Verdict::Warn if details.is_stopped() => return add_ports(daemon, &symptom, details).await,
         Verdict::Warn | Verdict::Unknown => return,
-        Verdict::Fail => {
-            if let Some(at) = first_seen {
-                changes.correct_last_pass(&symptom.check, at.saturating_sub(check.every));
-            }
-            changes.record_failure(&symptom.check);
-        }
+        Verdict::Fail => {}
     }
     // The start after a crash must not wait.
     if details.status == Some(ServiceStatus::Crashed)
         && !(details.has_failed_start && has_failed_before(daemon, check))
-        && !is_with_a_step(daemon, check)
+        && of_incident(daemon, check, |it| it.attempts.is_empty()) != Some(false)
     {
         return;
     }
@@ -115,6 +137,14 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
                 {
                     tracing::info!(check = %check.name, why, "a late cause was not sent");
                 }
+                let cause = Cause {
+                    backends: found.involved.iter().skip(1).cloned().collect(),
+                    service: found.shared_cause.clone().and_then(|it| {
+                        if let SharedCause::Service(name) = it { Some(name) } else { None }
+                    }),
+                    change: Some(found.diagnosis.change.clone()).filter(|it| !it.is_empty()),
+                };
+                tell_watch(services, &Input::Explained { check: check.name.clone(), cause });
                 let (found_at, status) = (Instant::now(), details.status);
                 let began = earlier.map_or(found_at, |known| known.began);
                 let again_at = found_at + (began.elapsed() / 4).clamp(PAUSE_MIN, PAUSE_MAX);
@@ -139,20 +169,14 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
         (details.edit, details.packages) = (found.edit, found.packages.clone());
-        // A loop can end when a backend returns, but not if the service's own change has caused it.
-        let has_change = found.basis > Basis::Nothing && !found.diagnosis.differences.is_empty();
-        let is_own = found.shared_cause == Some(SharedCause::Service(details.service.clone()));
-        if details.status == Some(ServiceStatus::Looping) && has_change && is_own {
+        let evidence = Evidence {
+            basis: found.basis,
+            has_differences: !found.diagnosis.differences.is_empty(),
+            was_begun_in_vain: services.was_begun_in_vain(&details.service),
+        };
+        if fit_repair(details, evidence) {
             *observation = Some(Observation::Crash);
         }
-        // A database is not started again, so `has_failed_start` says nothing about it.
-        let has_ended =
-            matches!(details.status, Some(ServiceStatus::Crashed | ServiceStatus::CannotStart));
-        let starts_fail = details.status == Some(ServiceStatus::Looping)
-            || details.has_failed_start
-            || (has_ended && daemon.host.facts.services().was_begun_in_vain(&details.service))
-            || (details.status == Some(ServiceStatus::CannotStart) && found.basis == Basis::Proof);
-        details.is_broken_by_change = starts_fail && has_change && is_own;
     }
 }
 
@@ -179,13 +203,14 @@ fn has_failed_before(daemon: &Daemon, check: &CheckSpec) -> bool {
         .is_some_and(|it| it.verdict == Verdict::Fail)
 }
 
-/// Whether a step has already tried to repair this failure.
-fn is_with_a_step(daemon: &Daemon, check: &CheckSpec) -> bool {
+/// `None` if the check has no open incident.
+fn of_incident<T>(
+    daemon: &Daemon,
+    check: &CheckSpec,
+    read: impl FnOnce(&Incident) -> T,
+) -> Option<T> {
     let agent = daemon.agent();
-    let mut open = agent.ledger().open_incidents();
-    open.any(|one| {
-        one.peer == daemon.me
-            && one.trigger.check() == Some(&check.name)
-            && !one.attempts.is_empty()
-    })
+    let latest =
+        agent.ledger().incidents.latest_about(daemon.me, Subject::Check(check.name.clone()));
+    latest.filter(|it| !it.state.is_over()).map(read)
 }

@@ -5,10 +5,7 @@ use protocol::{
     internal::ServiceStatus,
     types::id::{IncidentId, Name},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Instant,
-};
+use std::{collections::BTreeMap, time::Instant};
 
 #[derive(Debug, Default)]
 pub(crate) struct Investigated {
@@ -19,8 +16,6 @@ pub(crate) struct Investigated {
     pub(super) incidents: tokio::sync::Mutex<BTreeMap<IncidentId, Instant>>,
     /// Held while a client on another host gets its answer.
     pub(super) client_turn: tokio::sync::Mutex<()>,
-    /// The open incidents for which an undo has begun to write files.
-    pub(super) restoring: parking_lot::Mutex<BTreeSet<IncidentId>>,
 }
 
 /// With the state and the time of the run that it has outlasted.

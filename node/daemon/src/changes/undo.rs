@@ -8,27 +8,20 @@ use node_disk::blocking::run_blocking;
 use node_host::{
     changes::{Explanation, Store, Undo},
     checks::{Judged, forget_page_errors},
-    internal::{check_undo, record_useless_undo},
+    internal::{ask_watch, check_undo, record_useless_undo},
+    services::uptime,
 };
 use protocol::{
     agent::{Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
-    internal::{EditId, NewInput},
-    ledger::incident::Incident,
-    types::{
-        id::{IncidentId, Name},
-        verdict::Verdict,
-    },
+    internal::EditId,
+    types::{id::IncidentId, verdict::Verdict},
 };
+use protocol_watch::internal::{Decision, Harm, Proof, Recovery};
 use std::time::{Duration, SystemTime};
 use tokio::time::{Instant, sleep};
 
-/// How long a service has to recover, and how long its check must then pass.
-const RECOVERS_WITHIN: Duration = Duration::from_secs(90);
-const PASSES_FOR: Duration = Duration::from_secs(10);
-/// Another check may fail for this long while the services settle.
-const HARM_LASTS: Duration = Duration::from_secs(20);
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const CHECKS_AT_ONCE: usize = 8;
 
@@ -106,7 +99,7 @@ pub(crate) async fn run(
     let kept = kept.map_err(|why| format!("{DECLINED}the present files can't be saved: {why}"))?;
     let kept = format!("Both versions are in {}", kept.display());
     let edited_at = changes.edited_at(&undo).await;
-    record_restoring(daemon, incident);
+
     let (restored, error) = changes.restore(&undo).await;
     let paths =
         Vec::from_iter(restored.iter().map(|one| one.path.trim_end_matches("/.git"))).join(", ");
@@ -148,31 +141,6 @@ async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
     daemon.checks.investigated.checks.lock().retain(|_, known| known.found.undo != undo);
 }
 
-fn record_restoring(daemon: &Daemon, incident: IncidentId) {
-    let agent = daemon.agent();
-    let mut restoring = daemon.checks.investigated.restoring.lock();
-    restoring.retain(|id| agent.ledger().open_incidents().any(|one| one.id == *id));
-    restoring.insert(incident);
-}
-
-/// The earlier result of a check whose undo has written files. A pass says nothing yet, because they may be put back.
-pub(crate) fn earlier_result(daemon: &Daemon, check: &Name) -> Option<NewInput> {
-    let agent = daemon.agent();
-    let state =
-        agent.view().check(daemon.me, check).filter(|state| state.verdict == Verdict::Fail)?;
-    let restoring = daemon.checks.investigated.restoring.lock();
-    let is_undone = |one: &Incident| {
-        restoring.contains(&one.id) && one.trigger.check() == Some(check) && one.is_undoing()
-    };
-    let is_under_way = agent.ledger().open_incidents().any(is_undone);
-    is_under_way.then(|| NewInput::CheckRan {
-        check: check.clone(),
-        verdict: state.verdict,
-        summary: state.summary.clone(),
-        details: agent.view().details(daemon.me, check),
-    })
-}
-
 /// Returns what was done to the services, as the end of a sentence.
 async fn recover(
     daemon: &Daemon,
@@ -181,38 +149,42 @@ async fn recover(
     edited_at: Option<SystemTime>,
     ((check, variables), others): (&Check, &[Check]),
 ) -> Result<String, String> {
-    let facts = &daemon.host.facts;
+    let (facts, began) = (&daemon.host.facts, uptime());
     let done = daemon.host.changes.load(facts, involved, restored, edited_at).await?;
+    let done = String::from_iter(done.iter().map(|done| format!(", {done}")));
     forget_page_errors(facts, check).await;
-    let (deadline, mut passes_since, mut harms_since) =
-        (Instant::now() + RECOVERS_WITHIN, None, None);
+    let (loaded_at, mut proof) = (Instant::now(), Proof::default());
+    let harm = async || {
+        let of_check = first_harm(daemon, check, others).await.map(Harm::Confirmed);
+        of_check.or_else(|| ask_watch(facts.services(), |it| it.harm_since(began, uptime())))
+    };
     loop {
         facts.forget();
         let Judged { run, details, .. } =
             Box::pin(check_runner::judge(daemon, check, variables.clone())).await;
-        // A service is not called stable for a while after a crash loop.
-        let serves = (run.verdict == Verdict::Pass && !details.is_absent)
-            || (run.verdict == Verdict::Warn && is_on_trial(daemon, involved));
-        let has_lasted = |since: &mut Option<Instant>, time| {
-            since.get_or_insert_with(Instant::now).elapsed() >= time
+        let recovery = match run.verdict {
+            Verdict::Pass if !details.is_absent => Recovery::Serves(harm().await),
+            // A service is not called stable for a while after a crash loop.
+            Verdict::Warn if is_on_trial(daemon, involved) => Recovery::Serves(harm().await),
+            Verdict::Pass | Verdict::Unknown
+                if ask_watch(facts.services(), |it| it.is_unproven(&check.name)) =>
+            {
+                Recovery::Unproven(harm().await)
+            }
+            Verdict::Pass | Verdict::Warn | Verdict::Fail | Verdict::Unknown => {
+                Recovery::Fails(run.summary)
+            }
         };
-        if !serves {
-            passes_since = None;
-            if Instant::now() >= deadline {
-                return Err(run.summary);
-            }
-        } else if let Some(harm) = first_harm(daemon, check, others).await {
-            if has_lasted(&mut harms_since, HARM_LASTS) {
-                return Err(harm);
-            }
-        } else if has_lasted(&mut passes_since, PASSES_FOR) {
-            return Ok(done.iter().map(|done| format!(", {done}")).collect());
+        match proof.record(loaded_at.elapsed(), recovery) {
+            Some(Decision::Keep) => return Ok(done),
+            Some(Decision::KeepUnproven) => return Ok(done + ", but no client has come since"),
+            Some(Decision::PutBack(why)) => return Err(why),
+            None => sleep(CHECK_EVERY).await,
         }
-        sleep(CHECK_EVERY).await;
     }
 }
 
-/// The other checks of services that pass now. A run of these kinds has no effect on the next one.
+/// The other checks of services that pass now. The watcher follows their `work` meanwhile.
 fn passing_checks(daemon: &Daemon, own: &CheckSpec) -> Vec<Check> {
     use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
     let agent = daemon.agent();

@@ -30,9 +30,6 @@ pub(crate) async fn run_scheduled(
     check: CheckSpec,
     variables: Variables,
 ) -> Option<NewInput> {
-    if let Some(earlier) = crate::changes::undo::earlier_result(daemon, &check.name) {
-        return Some(earlier);
-    }
     if runs_program(&check.probe) {
         let _turn = daemon.checks.starts.lock().await;
         tokio::time::sleep(BETWEEN_STARTS).await;

@@ -1,7 +1,7 @@
 //! All that the search for a cause has read, so that a test can repeat it without the host.
 
 use super::logs::Logged;
-use crate::recording;
+use crate::{recording, system::service_memory::wall_clock};
 use parking_lot::Mutex;
 use protocol::types::time::Timestamp;
 use protocol_changes::{Failure, History, Host, Service, Services, State, Undo};
@@ -139,7 +139,7 @@ pub(super) fn record(check: &str, failure: &Failure, mut logs: BTreeMap<String, 
         sites: failure.sites.clone(),
         answers: listener.1.into_inner(),
     };
-    recording::add("cause", &inputs);
+    recording::add("cause", wall_clock(), &inputs);
 }
 
 #[cfg(test)]

@@ -83,6 +83,8 @@ pub(super) struct Investigation {
     pub(super) services: Services,
     pub(super) sizes: LogSizes,
     pub(super) symptom: Symptom,
+    /// The lines of an earlier outage are not usual.
+    pub(super) well_since: Timestamp,
     pub(super) passed_at: Timestamp,
     pub(super) failed_at: Timestamp,
     /// Whether to search a full disk for its largest file.
@@ -153,7 +155,9 @@ impl Investigation {
                 }
             });
             let lacks_port = |one: &&ServiceNow| {
-                one.down_since.is_some() || one.lines.iter().any(|it| it.contains("in use"))
+                // A program that loops holds its own port now and then, within the unit of its manager.
+                (one.down_since.is_some() && !crate::managers::programs::is_program(&one.name))
+                    || one.lines.iter().any(|it| it.contains("in use"))
             };
             let down = involved.iter().filter(lacks_port);
             let port = down.rev().find_map(|one| {

@@ -103,13 +103,14 @@ impl Investigation {
         Some(site.backends.clone()).filter(|all| !all.is_empty())
     }
 
-    fn lines_since(&self, service: &Service, is_down: bool) -> Timestamp {
+    /// From when lines are usual, and from when they are recent.
+    fn lines_since(&self, service: &Service, is_down: bool) -> [Timestamp; 2] {
         let began_at = if is_down {
             Failure::began_at(self.passed_at)
         } else {
             earlier(self.passed_at, ERRORS_WITHIN)
         };
-        recent_since(began_at, service.good_load(self.passed_at))
+        [self.well_since, recent_since(began_at, service.good_load(self.passed_at))]
     }
 
     async fn journal(&self, source: &str, service: &Service, is_down: bool) -> Logged {

@@ -50,14 +50,23 @@ impl LogSizes {
     }
 
     /// This call blocks.
-    pub(super) fn add_to(&self, logged: &mut Logged, service: &Service, since: Timestamp) {
+    pub(super) fn add_to(
+        &self,
+        logged: &mut Logged,
+        service: &Service,
+        [well_since, since]: [Timestamp; 2],
+    ) {
         for path in &service.logs {
             let Ok(file) = fs::metadata(path) else { continue };
             let sizes = self.0.get(path).into_iter().flatten();
             let known = sizes.clone().rfind(|(at, _)| *at <= since).map(|(_, size)| *size);
             // An application can open its log only for an error, which is how we learn of it.
             let is_new = file.created().is_ok_and(|at| super::scan::time_of(at) >= since);
-            let first = sizes.map(|(_, size)| *size).next().unwrap_or(file.len());
+            let first = sizes
+                .filter(|(at, _)| *at >= well_since)
+                .map(|(_, size)| *size)
+                .next()
+                .unwrap_or(file.len());
             let first = match known {
                 None if is_new => 0,
                 None if service.written.contains(path)
@@ -102,25 +111,27 @@ pub(super) fn recent_since(began_at: Timestamp, good_load: Option<Timestamp>) ->
 impl Logged {
     pub(super) async fn of_journal(
         source: &str,
-        since: Timestamp,
+        [well_since, since]: [Timestamp; 2],
         good_load: Option<Timestamp>,
     ) -> Self {
         let recent = journal::between(source, since, None).await;
         let mut usual = String::new();
         if let Some(load) = good_load.filter(|_| !recent.trim().is_empty()) {
-            usual =
-                journal::between(source, earlier(since, USUAL_WITHIN).max(load), Some(since)).await;
-            let start = journal::between(
-                source,
-                earlier(load, Duration::from_secs(2)),
-                Some(load.plus(STARTS_WITHIN)),
-            );
+            let from = earlier(since, USUAL_WITHIN).max(load).max(well_since).min(since);
+            usual = journal::between(source, from, Some(since)).await;
+            // If this load has ended an outage, the lines before it are those of the outage.
+            let began =
+                if load < well_since { load } else { earlier(load, Duration::from_secs(2)) };
+            let start = journal::between(source, began, Some(load.plus(STARTS_WITHIN)));
             usual += &format!("\n{}", start.await);
         }
         Self { recent, usual }
     }
 
-    pub(super) async fn of_container(container: &Container, since: Timestamp) -> Self {
+    pub(super) async fn of_container(
+        container: &Container,
+        [well_since, since]: [Timestamp; 2],
+    ) -> Self {
         let log = container.log(200).await.inspect_err(|error| tracing::debug!(%error, "no log"));
         let mut logged = Self::default();
         for (time, line) in log.unwrap_or_default().lines().filter_map(|line| line.split_once(' '))
@@ -128,7 +139,7 @@ impl Logged {
             let Ok(at) = Timestamp::from_rfc3339(time) else { continue };
             if at >= since {
                 logged.recent += &format!("{line}\n");
-            } else if since.since(at) < USUAL_WITHIN {
+            } else if since.since(at) < USUAL_WITHIN && at >= well_since {
                 logged.usual += &format!("{line}\n");
             }
         }

@@ -71,6 +71,7 @@ pub use store::Store;
 use crate::{
     containers::Container,
     managers::programs,
+    released::check_times::CheckTimes,
     secrets::{Mask, passwords::KnownPasswords},
     system::{
         Facts,
@@ -86,9 +87,13 @@ use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
 use protocol::{
     internal::Server,
-    types::{id::IncidentId, time::Timestamp},
+    types::{
+        id::{IncidentId, Name},
+        time::Timestamp,
+    },
 };
 use protocol_changes::{History, Passwords, Role, Services};
+use protocol_watch::internal::Times;
 use recorder::Recorder;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -120,6 +125,7 @@ pub struct Changes {
     recorder: Arc<tokio::sync::Mutex<Recorder>>,
     texts: tokio::sync::Mutex<HostTexts>,
     incidents: Mutex<Incidents>,
+    check_times: Mutex<CheckTimes>,
     /// Held while the incidents are written.
     saving: Arc<tokio::sync::Mutex<()>>,
     /// The servers that each service uses. This is a copy, because a check must not wait for a scan.
@@ -144,6 +150,7 @@ impl Changes {
         Self {
             recorder: Arc::new(Recorder::open(&store, "/etc").into()),
             incidents: Mutex::new(store.load(INCIDENTS)),
+            check_times: Mutex::default(),
             saving: Arc::default(),
             store,
             private,
@@ -225,19 +232,20 @@ impl Changes {
         self.recorder.lock().await.services.clone()
     }
 
+    /// Release 0.4.0 has this method and the next two. The agent uses its watcher instead.
     pub fn record_pass(&self, check: &str) {
-        self.incidents.lock().record_pass(check, wall_clock());
+        self.check_times.lock().record_pass(check, wall_clock());
     }
 
     /// The passes after this time since the boot have only waited for more evidence. They don't make a change good.
     pub fn correct_last_pass(&self, check: &str, at: Duration) {
-        self.incidents
+        self.check_times
             .lock()
             .correct_last_pass(check, loads::before_now(uptime().saturating_sub(at)));
     }
 
     pub fn record_failure(&self, check: &str) {
-        self.incidents.lock().record_failure(check, wall_clock());
+        self.check_times.lock().record_failure(check, wall_clock());
     }
 
     /// With `is_thorough`, it also searches a full disk, which can take two seconds.
@@ -247,7 +255,12 @@ impl Changes {
         symptom: Symptom,
         is_thorough: bool,
     ) -> Result<Explanation, String> {
-        let times = self.incidents.lock().record_failure(&symptom.check, wall_clock());
+        let check = Name::parse_derived(&symptom.check).ok();
+        let times =
+            check.and_then(|check| facts.services().ask(|it| it.times(&check, wall_clock())));
+        let times = times.unwrap_or_else(|| {
+            self.check_times.lock().record_failure(&symptom.check, wall_clock())
+        });
         let services = self.services().await;
         let is_container = |name: &&String| services.get(*name).is_some_and(|it| it.is_container);
         // A deploy may have replaced it since the last scan.
@@ -277,7 +290,8 @@ impl Changes {
         hangs: bool,
     ) -> Result<String, String> {
         let [passed_at, failed_at, since] = ages.map(loads::before_now);
-        let mut investigation = self.investigation(facts, (passed_at, failed_at)).await?;
+        let mut investigation =
+            self.investigation(facts, Times { passed_at, failed_at, ..Times::default() }).await?;
         investigation.symptom.hangs = hangs;
         let runs = self.runs.lock().clone();
         investigation.for_client(facts, port, since, &runs).await
@@ -330,7 +344,7 @@ impl Changes {
     async fn investigation(
         &self,
         facts: &Facts,
-        (passed_at, failed_at): (Timestamp, Timestamp),
+        Times { well_since, passed_at, failed_at }: Times,
     ) -> Result<Investigation, String> {
         let history = self.scan(facts, true).await?.unwrap_or_default();
         let recorder = self.recorder.lock().await;
@@ -340,6 +354,7 @@ impl Changes {
             services: recorder.services.clone(),
             sizes: recorder.sizes.clone(),
             symptom: Symptom::default(),
+            well_since,
             passed_at,
             failed_at,
             is_thorough: false,
@@ -390,7 +405,8 @@ impl Changes {
         involved: &[String],
         all: &[Undo],
     ) -> Result<Option<String>, String> {
-        let investigation = self.investigation(facts, (wall_clock(), wall_clock())).await?;
+        let times = Times { passed_at: wall_clock(), failed_at: wall_clock(), ..Times::default() };
+        let investigation = self.investigation(facts, times).await?;
         let has_unit = |name: &&String| {
             let service = investigation.services.get(*name);
             service

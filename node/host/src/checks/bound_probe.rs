@@ -3,10 +3,7 @@
 //! No one has written that address, so the probe may not fit the service. It counts only after it has
 //! passed there. Until then, the ports of the unit are watched as those of any other.
 
-use super::{
-    listener::{self, PortFinding},
-    result::CheckRun,
-};
+use super::{listener, result::CheckRun};
 use crate::{
     environment::Environment,
     managers::systemd::service::record,
@@ -20,6 +17,7 @@ use protocol::{
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
     types::verdict::Verdict,
 };
+use protocol_watch::internal::Effect;
 use std::collections::BTreeMap;
 
 pub(super) type Probed = (CheckRun, Option<Observation>);
@@ -91,23 +89,16 @@ pub(super) async fn run<F: Future<Output = Probed>>(
         &Vec::from_iter(drained.map(|(address, _)| address.port())),
     )
     .await?;
-    let has_only_clock = sockets.tcp.is_empty() && matches!(check.probe, ProbeSpec::Listener(_));
-    let hangs = has_only_clock && listener::hangs(facts, check, &unit).await;
-    let mut passive = match listener::examine(facts, &unit, &sockets) {
-        PortFinding::Open(_) if hangs => {
-            plain(Verdict::Fail, format!("{name} has not woken up for two minutes"), None, false)
-        }
-        PortFinding::Open(summary) => plain(Verdict::Pass, summary, None, false),
-        PortFinding::Missing(summary) => {
-            return Ok(BoundRun { lacks_port: true, ..plain(Verdict::Fail, summary, None, false) });
-        }
-        PortFinding::Stuck(address) => {
-            let summary =
-                if has_only_clock { "it is suspended" } else { "it accepts no connection" }
-                    .to_owned();
-            plain(Verdict::Fail, summary, address.map(|address| address.to_string()), true)
-        }
-    };
+    let health = listener::examine(facts, check, &unit, &sockets).await;
+    let mut passive = plain(health.verdict(), format!("{name} {}", health.text()), None, false);
+    if health.effect() == Some(Effect::Loss) {
+        return Ok(BoundRun { lacks_port: true, ..passive });
+    } else if health.effect() == Some(Effect::Stuck) {
+        let has_only_clock =
+            sockets.tcp.is_empty() && matches!(check.probe, ProbeSpec::Listener(_));
+        let state = if has_only_clock { "is suspended" } else { health.text() };
+        passive = plain(Verdict::Fail, format!("it {state}"), fullest(&sockets), true);
+    }
     let Some(values) = values else { return Ok(passive) };
     let (mut bound, address) = (check.clone(), values.get("address").cloned());
     if let (ProbeSpec::Tcp(tcp), Some(address)) = (&mut bound.probe, &address) {
@@ -161,11 +152,10 @@ pub async fn address_of(facts: &Facts, check: &CheckSpec) -> Result<Option<Strin
     };
     let Some(unit) = facts.active_unit(&name).await? else { return Ok(None) };
     let (sockets, values) = bind(facts, check, &unit).await?;
-    let fullest = sockets
-        .tcp
-        .iter()
-        .filter(|(_, waiting)| **waiting > 0)
-        .max_by_key(|(_, waiting)| **waiting);
-    let own = values.and_then(|mut values| values.remove("address"));
-    Ok(own.or(fullest.map(|(address, _)| address.to_string())))
+    Ok(values.and_then(|mut values| values.remove("address")).or(fullest(&sockets)))
+}
+
+fn fullest(sockets: &UnitSockets) -> Option<String> {
+    let queues = sockets.tcp.iter().filter(|(_, waiting)| **waiting > 0);
+    Some(queues.max_by_key(|(_, waiting)| **waiting)?.0.to_string())
 }

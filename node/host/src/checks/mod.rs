@@ -10,7 +10,7 @@
 //! - `items` lists what a pattern covers, and `bindings` what `each` means on this host.
 //! - `bound_probe` asks a unit on its current address. `service` adds its state to a result.
 //! - `resting` leaves out a request that would start a service.
-//! - `masking` removes secrets from the results.
+//! - `masking` removes secrets from the results, and `watched` gives them to the watcher.
 //! - `tools` gives checks access to the agent's own state (`Own`), for example for `mesh` checks.
 //! - [`crate::plugins`] runs plugins.
 
@@ -52,6 +52,7 @@ mod systemd_unit;
 mod tcp;
 mod tls;
 pub mod tools;
+pub(crate) mod watched;
 pub(crate) mod work;
 
 pub use result::CheckRun;
@@ -66,7 +67,6 @@ use crate::{
     process::bounded_output::beginning,
     secrets::{Mask, Secrets},
     service_watch::targets,
-    services::other_checks::Interruptions,
     system::shortage::{self, Shortage},
 };
 use bound_probe::BoundRun;
@@ -157,14 +157,6 @@ pub async fn run_with_details(
     run.summary = summary_of(&run.summary);
     run.took = started.elapsed();
     details.is_starting = observation == Some(Observation::Starting);
-    let (others, is_stop) = (facts.shared::<Interruptions>(), details.is_stopped());
-    if !details.service.is_empty()
-        && (run.verdict == Verdict::Fail || is_stop || details.is_starting)
-    {
-        others.record(&check.name, is_stop);
-    } else {
-        others.record_end(&check.name);
-    }
     Judged { run, observation, details, first_seen, awaits_restart }
 }
 

@@ -9,7 +9,7 @@ use crate::{
     managers::program_service::{ProgramError, ProgramService},
     services::{
         uptime,
-        work::{self, Subject, WorkFault},
+        work::{self, Subject},
     },
     system::Facts,
 };
@@ -17,9 +17,10 @@ use protocol::{
     agent::Observation,
     document::spec::CheckSpec,
     internal::ServiceStatus,
-    service::{ANSWERS_WITHIN, CrashLoop, RoleFault, Sample, ServiceState},
+    service::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
     types::verdict::Verdict,
 };
+use protocol_watch::internal::{Effect, Health};
 use std::time::Duration;
 
 /// Since when its manager has not listed it.
@@ -32,7 +33,7 @@ pub(super) async fn probe(
     name: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {
-    let is_accepted = service::accept(facts, name, environment);
+    service::accept(facts, name, environment);
     let found = ProgramService::find(facts, name, false).await;
     let mut missed = facts.run_memory().lock::<MissedSince>(check).await;
     let mut service = match found {
@@ -46,8 +47,14 @@ pub(super) async fn probe(
     let (run, mut fault) = (service.program.run.clone(), None);
     if service.state() == ServiceState::Serving {
         let subject = Subject::new(name.to_owned(), service.members(), run.id, run.started);
-        fault = work::examine(facts, check, subject, is_accepted).await?;
-        if let Some(WorkFault::Backlog(_) | WorkFault::Role(RoleFault::Suspended(_))) = fault {
+        fault = match work::examine(facts, check, subject).await? {
+            Health::Works(_) => None,
+            Health::Fails(fault) => Some(fault),
+            other @ (Health::Waits(_) | Health::Absent(_) | Health::Unclear(_)) => {
+                return Ok(Judged::of_health(&other, name, name));
+            }
+        };
+        if fault.as_ref().is_some_and(|it| matches!(it.effect, Effect::Stuck | Effect::Suspended)) {
             service = service.observe().await?;
         }
     }
@@ -63,18 +70,14 @@ pub(super) async fn probe(
         // `work::examine` has already waited for a slow start.
         uptime: service.program.runs().then_some(ANSWERS_WITHIN),
     };
-    let fails_visitors = fault.as_ref().is_some_and(|it| !it.is_of_processes());
-    let first_seen = fault.as_ref().and_then(WorkFault::doubtful_since);
-    let hangs = fault.as_ref().is_some_and(WorkFault::hangs);
-    let summary =
-        fault.map_or_else(|| format!("{name} {state}"), |fault| format!("{name} {fault}"));
-    let mut judged = Judged::of((CheckRun::new(sample.result, String::new()), None), name, sample);
-    (judged.run.summary, judged.details.fails_visitors) = (summary, fails_visitors);
-    judged.details.hangs = hangs;
+    let mut judged = Judged::of((CheckRun::new(sample.result, String::new()), None), name, sample)
+        .with_effect(fault.as_ref().map(|it| it.effect));
+    judged.run.summary =
+        format!("{name} {}", fault.map_or_else(|| state.to_string(), |it| it.text));
     // supervisord and pm2 give up within seconds if a program doesn't come up.
     judged.details.is_given_up =
         state == ServiceState::Looping && !service.program.runs() && !name.starts_with("systemd/");
-    Ok(Judged { first_seen, ..judged })
+    Ok(judged)
 }
 
 async fn missing(

@@ -9,7 +9,7 @@ use crate::{
     environment::Environment,
     managers::engines::service::age,
     services::{ContainerService, UnitService, listeners::UnitSockets, serving, uptime},
-    system::Facts,
+    system::{Facts, service_memory::tell_watch},
 };
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
@@ -18,6 +18,7 @@ use protocol::{
     service::{Ending, Phase, Purpose, Sample, ServiceState},
     types::{health_report::STARTING, id::IncidentId, verdict::Verdict},
 };
+use protocol_watch::internal::{Effect, Health, Input};
 use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
@@ -26,7 +27,7 @@ pub struct Judged {
     pub run: CheckRun,
     pub observation: Option<Observation>,
     pub details: CheckDetails,
-    /// The passes after this time prove nothing: they have waited for more evidence, or have repeated a result.
+    /// Always `None`. The watcher knows how long a service was proven good.
     pub first_seen: Option<Duration>,
     /// Its service has failed, but counts as starting, because a repair or a restart is expected.
     pub awaits_restart: bool,
@@ -60,6 +61,21 @@ impl Judged {
         let details =
             CheckDetails { status, service: service.to_owned(), ..CheckDetails::default() };
         Self { details, ..probed.into() }
+    }
+
+    /// `subject` is the service, or a site of it.
+    pub(super) fn of_health(health: &Health, subject: &str, service: &str) -> Self {
+        let run = CheckRun::new(health.verdict(), format!("{subject} {}", health.text()));
+        let observation = matches!(health, Health::Waits(_)).then_some(Observation::Starting);
+        let mut judged = Self::new((run, observation), service, health.status());
+        judged.details.is_absent = matches!(health, Health::Absent(_));
+        judged
+    }
+
+    pub(super) fn with_effect(mut self, effect: Option<Effect>) -> Self {
+        self.details.fails_visitors = effect.is_some_and(|it| !it.is_of_processes());
+        self.details.hangs = effect.is_some_and(Effect::hangs);
+        self
     }
 
     /// A pass although nothing serves.
@@ -110,10 +126,12 @@ impl Judged {
     }
 }
 
-/// Returns whether an operator has closed a further incident about this check.
-pub(super) fn accept(facts: &Facts, key: &str, environment: &Environment) -> bool {
+/// Tells the watcher if an operator has closed a further incident about this check.
+pub(super) fn accept(facts: &Facts, key: &str, environment: &Environment) {
     let closed = environment.get(LAST_CLOSED).and_then(|id| IncidentId::parse(id).ok());
-    closed.is_some_and(|id| facts.services().expect(key, |expected| expected.accept(id.0)))
+    if closed.is_some_and(|id| facts.services().expect(key, |expected| expected.accept(id.0))) {
+        tell_watch(facts.services(), &Input::Accepted { key: key.to_owned() });
+    }
 }
 
 pub(super) async fn of_unit(
@@ -164,6 +182,7 @@ pub(super) async fn of_unit(
         && let Some(other) = running_sibling(facts, name).await?
     {
         facts.services().expect(name, |expected| expected.forget());
+        tell_watch(facts.services(), &Input::Removed { key: name.to_owned() });
         return Ok(Judged::absent(format!("{name} was stopped, and {other} runs"), name));
     }
     let runs = matches!(unit.facts.phase, Phase::Running(_));
@@ -232,7 +251,7 @@ async fn is_active(
     let Some(state) = facts.active_unit(name).await? else { return Ok(false) };
     // Its sockets are only read once for each run.
     let expected = facts.services().get(name).expected;
-    let now = (state.run_id(), expected.ports.is_empty(), expected.should_run);
+    let now = (state.run_id(), facts.services().ask(|it| it.had_ports(name)), expected.should_run);
     let mut examined = facts.run_memory().lock::<(String, bool, bool)>(check).await;
     if *examined != now {
         let unit = UnitService::of(facts, state.clone(), check.is_for_known_services()).await?;

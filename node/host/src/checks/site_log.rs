@@ -6,7 +6,7 @@
 use super::log_file::LogFile;
 use crate::services::uptime;
 use parking_lot::Mutex;
-use protocol::service::PageErrors;
+
 use regex::Regex;
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -84,15 +84,11 @@ fn shared_log(path: &Path) -> Arc<SharedLog> {
 pub(super) struct SiteLog {
     /// With its count at the latest run.
     log: Option<(Arc<SharedLog>, usize)>,
-    errors: PageErrors,
-    latest: String,
-    /// An operator has closed the incident about this error.
-    accepted: String,
 }
 
 impl SiteLog {
-    /// Returns the latest error while pages are broken.
-    pub(super) fn read(&mut self, path: &Path, site: Option<&str>) -> io::Result<Option<String>> {
+    /// Returns the new errors of this site.
+    pub(super) fn read(&mut self, path: &Path, site: Option<&str>) -> io::Result<Vec<String>> {
         let log = shared_log(path);
         log.read(path)?;
         let (broken, total) = &*log.broken.lock();
@@ -101,21 +97,7 @@ impl SiteLog {
             .replace((Arc::clone(&log), *total))
             .filter(|(known, _)| Arc::ptr_eq(known, &log));
         let new = broken.iter().take(earlier.map_or(0, |(_, seen)| *total - seen)).rev();
-        let mut count = 0;
-        for error in
-            new.filter_map(|line| error_in(line, site)).filter(|error| *error != self.accepted)
-        {
-            (self.latest, count) = (error.to_owned(), count + 1);
-        }
-        Ok(self.errors.record(count, uptime()).then(|| self.latest.clone()))
-    }
-
-    pub(super) fn begin_anew(&mut self) {
-        self.errors = PageErrors::default();
-    }
-
-    pub(super) fn accept(&mut self) {
-        (self.accepted, self.errors) = (self.latest.clone(), PageErrors::default());
+        Ok(new.filter_map(|line| error_in(line, site)).map(str::to_owned).collect())
     }
 }
 
@@ -163,13 +145,10 @@ mod tests {
                     .unwrap();
             }
             for (name, log) in &mut sites {
-                log.read(file.path(), Some(name)).unwrap();
+                let expected = Vec::from_iter(lines.contains(name).then(|| error(*name)));
+                assert_eq!(log.read(file.path(), Some(name)).unwrap(), expected);
             }
         }
-        assert_eq!(
-            sites.map(|(_, log)| log.latest),
-            [error("a.example"), error("b.example"), String::new()]
-        );
     }
 
     #[test]
@@ -189,6 +168,6 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let log = shared_log(file.path());
         let _reading = log.file.lock();
-        assert_eq!(SiteLog::default().read(file.path(), None).unwrap(), None);
+        assert!(SiteLog::default().read(file.path(), None).unwrap().is_empty());
     }
 }

@@ -10,6 +10,7 @@ use protocol::{
     service::{Landing, PageFlaw, SiteAnswer},
     types::time::format_span,
 };
+use protocol_watch::internal::Visit;
 use regex::bytes::Regex;
 use reqwest::{
     Client, Response, StatusCode, Url,
@@ -42,19 +43,6 @@ static TITLE: LazyLock<Regex> =
 static PASSWORD: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r#"(?i-u)\stype=["']?password"#).expect("the tests use it"));
 
-/// The last answer to a request, after the redirects within the site.
-pub(super) struct Visit {
-    pub(super) answer: SiteAnswer,
-    pub(super) text: String,
-    pub(super) has_expired: bool,
-    /// It has `Retry-After`.
-    pub(super) is_announced: bool,
-    pub(super) flaw: Option<PageFlaw>,
-    /// It is a page that was examined in time, and has no flaw.
-    pub(super) is_whole: bool,
-    pub(super) landing: Option<Landing>,
-}
-
 /// The latest answers about the files of a page.
 #[derive(Default)]
 pub(super) struct NeededFiles {
@@ -66,20 +54,6 @@ pub(super) struct NeededFiles {
 impl NeededFiles {
     pub(super) fn ask_again(&mut self) {
         self.urls.clear();
-    }
-}
-
-impl Visit {
-    pub(super) const fn plain(answer: SiteAnswer, text: String) -> Self {
-        Self {
-            answer,
-            text,
-            has_expired: false,
-            is_announced: false,
-            flaw: None,
-            is_whole: false,
-            landing: None,
-        }
     }
 }
 

@@ -1,9 +1,6 @@
 //! The `work` check: a unit or a container that runs must also do its work. Other checks report its end.
 
-use super::{
-    result::CheckRun,
-    service::{self, Judged},
-};
+use super::service::{self, Judged};
 use crate::{
     changes::reload,
     containers::Container,
@@ -16,17 +13,16 @@ use crate::{
     services::{
         members::{self, Members},
         uptime,
-        work::{self, Subject, WorkFault},
+        work::{self, Subject},
     },
     system::Facts,
 };
 use parking_lot::Mutex;
 use protocol::{
-    agent::Observation,
     document::spec::{CheckSpec, ServiceName},
     internal::ServiceStatus,
-    types::verdict::Verdict,
 };
+use protocol_watch::internal::{Run, Sample};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -57,7 +53,6 @@ impl RecentContainers {
 struct Memory {
     /// Its engine is only asked again after the end of the container.
     container: Option<(i32, Subject)>,
-    has_failed: bool,
 }
 
 pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
@@ -71,8 +66,8 @@ pub(crate) async fn candidates(facts: &Facts) -> Result<Vec<String>, String> {
             let watched = all.filter(|unit| {
                 let expected = host.services().get(&unit.name).expected;
                 (unit.is_lasting() || expected.should_run)
-                    && !(expected.roles.is_empty()
-                        && members::in_cgroup(&unit.control_group).is_empty())
+                    && (host.services().ask(|it| it.had_processes(&unit.name))
+                        || !members::in_cgroup(&unit.control_group).is_empty())
             });
             Ok(Units(watched.map(|unit| unit.name.clone()).collect()))
         });
@@ -93,25 +88,31 @@ pub(super) async fn probe(
     let (name, mut memory) = (service.as_str(), facts.run_memory().lock::<Memory>(check).await);
     let (subject, is_only_check) = if let ServiceName::Unit(_) = service {
         let unit = facts.systemd().known_unit(name).await?;
-        if !unit.is_active() && !unit.is_down() && memory.has_failed {
-            let run = CheckRun::new(Verdict::Unknown, format!("{name} is starting or stopping"));
-            return Ok(Judged::new((run, Some(Observation::Starting)), name, None));
+        if !unit.is_active() {
+            service::accept(facts, name, environment);
+            let sample = Sample::Down { clients: None, is_removed: unit.is_missing() };
+            let health = facts.services().judge(&check.name, name, sample);
+            return Ok(Judged::of_health(&health, name, name).with_effect(health.effect()));
         }
         let manager = programs::manager_in(facts, name).await?;
         let members =
             manager.map_or_else(|| Members::Cgroup(unit.control_group.clone()), Members::One);
         let load = format!("{} {} {manager:?}", unit.run_id(), unit.state_change.as_secs());
-        let subject = unit.is_active().then(|| Subject {
+        let subject = Subject::new(name.to_owned(), members, load, unit.started());
+        let run = Run {
             // An init script has this setting too, but no main process.
             has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
             needs_ports: manager.is_none() && (unit.has_exited() || unit.spares_children()),
             loaded: unit.state_change,
-            is_custom: unit.is_custom() || manager.is_some(),
+
             has_failed_reload: unit.has_failed_reload(),
             has_test: reload::has_test(&unit),
-            ..Subject::new(name.to_owned(), members, load, unit.started())
-        });
-        (subject, unit.has_exited())
+            ..subject.run
+        };
+        (
+            Subject { run, is_custom: unit.is_custom() || manager.is_some(), ..subject },
+            unit.has_exited(),
+        )
     } else {
         memory.container.take_if(|(pid, _)| !facts.places().proc.join(pid.to_string()).exists());
         if memory.container.is_none() {
@@ -121,48 +122,32 @@ pub(super) async fn probe(
             return ended_container(facts, check, name, environment).await;
         };
         facts.shared::<RecentContainers>().keep(name);
-        (Some(subject), false)
+        (subject, false)
     };
-    let Some(subject) = subject else {
-        return Ok(Judged::absent(format!("{name} doesn't run"), name));
-    };
-    let is_accepted = service::accept(facts, &subject.key, environment);
-    let fault = work::examine(facts, check, subject, is_accepted).await?;
-    memory.has_failed = fault.is_some();
-    let Some(fault) = fault else {
-        let run = CheckRun::new(Verdict::Pass, format!("{name} has its usual processes"));
-        return Ok(Judged::new((run, None), name, is_only_check.then_some(ServiceStatus::Serving)));
-    };
-    Ok(failure(name, &fault))
+    service::accept(facts, &subject.key, environment);
+    let health = work::examine(facts, check, subject).await?;
+    let mut judged = Judged::of_health(&health, name, name).with_effect(health.effect());
+    judged.details.status.take_if(|it| *it == ServiceStatus::Serving && !is_only_check);
+    Ok(judged)
 }
 
-fn failure(name: &str, fault: &WorkFault) -> Judged {
-    let run = CheckRun::new(Verdict::Fail, format!("{name} {fault}"));
-    let mut judged = Judged::new((run, None), name, Some(ServiceStatus::AnswersWrongly));
-    judged.details.fails_visitors = !fault.is_of_processes();
-    judged.details.hangs = fault.hangs();
-    Judged { first_seen: fault.doubtful_since(), ..judged }
-}
-
-/// No other check speaks for a container that someone has removed. Its clients show whether it is still needed.
+/// No other check speaks for a container that someone has removed.
 async fn ended_container(
     facts: &Facts,
     check: &CheckSpec,
     name: &str,
     environment: &Environment,
 ) -> Result<Judged, String> {
-    let (fault, may_have_clients) = work::examine_removed(facts, check).await?;
-    let is_removed = |key: &String| {
-        let was_removed = || facts.services().get(key).expected.uninstalled_at.is_some();
-        was_removed() && !service::accept(facts, key, environment)
+    let Some(key) = facts.services().ask(|it| it.key_of(&check.name)) else {
+        return Ok(Judged::absent(format!("{name} doesn't run"), name));
     };
-    if may_have_clients && engines::keys(name, None).iter().any(is_removed) {
+    service::accept(facts, &key, environment);
+    let is_removed = facts.services().get(&key).expected.uninstalled_at.is_some();
+    let health = work::examine_ended(facts, check, &key, is_removed).await?;
+    if is_removed && !facts.services().ask(|it| it.lost_ports(&key)).is_empty() {
         facts.shared::<RecentContainers>().keep(name);
-        if let Some(fault) = fault {
-            return Ok(failure(name, &fault));
-        }
     }
-    Ok(Judged::absent(format!("{name} doesn't run"), name))
+    Ok(Judged::of_health(&health, name, name).with_effect(health.effect()))
 }
 
 /// The `container` check reports an engine that doesn't answer.

@@ -3,9 +3,9 @@
 use super::members;
 use crate::system::{owner::Owner, processes};
 use node_disk::blocking::run_blocking;
+use protocol_watch::internal::DownBackend;
 use rustix::fs::{Mode, OFlags, ResolveFlags, open, openat2};
 use std::{
-    collections::BTreeMap,
     fs::File,
     io::{self, Read},
     os::fd::AsRawFd,
@@ -24,18 +24,6 @@ pub(super) struct Proxy {
     root: Option<PathBuf>,
     socket: PathBuf,
     request: &'static str,
-}
-
-/// The backends that are down.
-#[derive(Debug, Default)]
-pub(super) struct Backends(BTreeMap<String, Down>);
-
-#[derive(Debug)]
-struct Down {
-    sessions: u64,
-    /// Since when clients need it. The idle half of a blue-green pair gets none.
-    needed_since: Option<Duration>,
-    is_accepted: bool,
 }
 
 impl Proxy {
@@ -97,39 +85,22 @@ fn locate(root: Option<&Path>, path: &Path) -> io::Result<(File, PathBuf)> {
     Ok((place.into(), path.into()))
 }
 
-impl Backends {
-    pub(super) fn record(&mut self, table: &str, now: Duration) {
-        let rows = Vec::from_iter(table.lines().filter_map(|line| {
-            let mut cells = line.split(',');
-            Some((cells.next()?, cells.next()?, cells.nth(5)?.parse::<u64>().ok()?, cells.nth(9)?))
-        }));
-        let mut known = std::mem::take(&mut self.0);
-        for group in rows.chunk_by(|one, other| one.0 == other.0) {
-            let [servers @ .., (name, "BACKEND", sessions, "DOWN")] = group else { continue };
-            // Otherwise, an operator has put them all into maintenance.
-            if servers.iter().any(|(.., status)| status.starts_with("DOWN")) {
-                let mut down = known.remove(*name).unwrap_or(Down {
-                    sessions: *sessions,
-                    needed_since: None,
-                    is_accepted: false,
-                });
-                let is_needed = *sessions > down.sessions || servers[0].1 == "FRONTEND";
-                (down.needed_since, down.sessions) =
-                    (down.needed_since.or(is_needed.then_some(now)), *sessions);
-                self.0.insert((*name).to_owned(), down);
-            }
-        }
-    }
-
-    /// The one that clients have missed for the longest time.
-    pub(super) fn first_missed(&self) -> Option<(Duration, &str)> {
-        let open = self.0.iter().filter(|(_, down)| !down.is_accepted);
-        open.filter_map(|(name, down)| Some((down.needed_since?, name.as_str()))).min()
-    }
-
-    pub(super) fn accept(&mut self) {
-        self.0.values_mut().for_each(|down| down.is_accepted = true);
-    }
+pub(super) fn down_in(table: &str) -> Vec<DownBackend> {
+    let rows = Vec::from_iter(table.lines().filter_map(|line| {
+        let mut cells = line.split(',');
+        Some((cells.next()?, cells.next()?, cells.nth(5)?.parse::<u64>().ok()?, cells.nth(9)?))
+    }));
+    let down = rows.chunk_by(|one, other| one.0 == other.0).filter_map(|group| {
+        let [servers @ .., (name, "BACKEND", sessions, "DOWN")] = group else { return None };
+        // Otherwise, an operator has put them all into maintenance.
+        let has_failed = servers.iter().any(|(.., status)| status.starts_with("DOWN"));
+        has_failed.then(|| DownBackend {
+            name: (*name).to_owned(),
+            sessions: *sessions,
+            has_frontend: servers[0].1 == "FRONTEND",
+        })
+    });
+    down.collect()
 }
 
 #[cfg(test)]
@@ -149,21 +120,18 @@ mod tests {
     }
 
     #[test]
-    fn backend_is_missed_only_if_clients_need_it() {
-        let is_missed = |rows: &[(&str, &str)], sessions: [u32; 2]| {
-            let mut backends = Backends::default();
-            for count in sessions {
-                let row = |(server, status): &(&str, &str)| {
-                    format!("db,{server},0,0,0,0,,{count},0,0,,0,,0,0,0,0,{status},1\n")
-                };
-                backends.record(&String::from_iter(rows.iter().map(row)), Duration::ZERO);
-            }
-            backends.first_missed().is_some()
+    fn backend_is_down_if_its_last_server_has_failed() {
+        let down = |rows: &[(&str, &str)]| {
+            let row = |(server, status): &(&str, &str)| {
+                format!("db,{server},0,0,0,0,,4,0,0,,0,,0,0,0,0,{status},1\n")
+            };
+            down_in(&String::from_iter(rows.iter().map(row)))
+                .pop()
+                .map(|it| (it.sessions, it.has_frontend))
         };
         let listen = [("FRONTEND", "OPEN"), ("a", "DOWN 1/2"), ("BACKEND", "DOWN")];
-        assert!(is_missed(&listen, [4, 4]) && is_missed(&listen[1..], [4, 5]));
-        assert!(!is_missed(&listen[1..], [4, 4]));
-        assert!(!is_missed(&[("a", "MAINT"), ("BACKEND", "DOWN")], [4, 5]));
-        assert!(!is_missed(&[("a", "DOWN"), ("b", "UP"), ("BACKEND", "UP")], [4, 5]));
+        assert_eq!([down(&listen), down(&listen[1..])], [Some((4, true)), Some((4, false))]);
+        assert_eq!(down(&[("a", "MAINT"), ("BACKEND", "DOWN")]), None);
+        assert_eq!(down(&[("a", "DOWN"), ("b", "UP"), ("BACKEND", "UP")]), None);
     }
 }

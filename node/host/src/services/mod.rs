@@ -1,9 +1,9 @@
 //! Examines the processes of a service, whichever manager runs it.
 //!
 //! - `members` finds the processes of a service. `activity`, `databases`, `listeners` and `serving` examine them.
-//! - `work` follows a running service, with the `census` of its processes, its `backends`, and the `attempts` of
-//!   its clients. It finds its `output` and its `rejections` in the journal and in its `open_logs`.
-//! - `loads` says whether a start or a reload can explain errors, and `other_checks` whether another failure can.
+//! - `work` samples a running service, with the `census` of its processes, its `backends`, and the `attempts` of
+//!   its clients. It reads the journal and its `open_logs`, and finds the files of `rejections` there.
+//! - `loads` has the latest start and reload on the host.
 //! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
 
 pub(crate) mod activity;
@@ -17,8 +17,7 @@ pub(crate) mod listeners;
 pub(crate) mod loads;
 pub(crate) mod members;
 pub(crate) mod open_logs;
-pub(crate) mod other_checks;
-mod output;
+
 mod rejections;
 pub(crate) mod serving;
 pub(crate) mod work;

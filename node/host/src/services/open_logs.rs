@@ -3,7 +3,7 @@
 //! An access log is known by its lines, and not by its name. It is opened through the descriptor of the server, so
 //! this also works in a container and after a rotation. A fast log is sampled.
 
-use super::output::Output;
+use protocol_watch::internal::Logged;
 use rustix::fs::{Mode, OFlags};
 use std::{
     collections::BTreeMap,
@@ -30,6 +30,10 @@ pub(super) struct OpenLogs {
 }
 
 impl OpenLogs {
+    pub(super) fn is_empty(&self) -> bool {
+        self.files.is_empty()
+    }
+
     /// Finds the files that these processes only write. This call blocks.
     pub(super) fn find(&mut self, proc: &Path, pids: &[i32], output: Option<PathBuf>) {
         let descriptors = |pid| {
@@ -60,8 +64,8 @@ impl OpenLogs {
     }
 
     /// This call blocks.
-    pub(super) fn read(&mut self) -> Output {
-        let (mut grown, mut output) = (Vec::new(), Output::default());
+    pub(super) fn read(&mut self) -> Logged {
+        let (mut grown, mut output) = (Vec::new(), Logged::default());
         for (inode, (path, read)) in &mut self.files {
             match path.metadata().ok().filter(|file| (file.dev(), file.ino()) == *inode) {
                 Some(file) if file.len() == *read => {}
@@ -74,15 +78,15 @@ impl OpenLogs {
             let from = if from > to { 0 } else { from };
             match part(path, from.max(to.saturating_sub(share)), to) {
                 // A database also has files that it only writes.
-                Ok(bytes) if bytes.contains(&0) => {}
+                Ok(bytes) if bytes.contains(&0) => output.add_write(),
                 Ok(bytes) => {
                     let is_log = is_named_as_log(path);
                     for line in String::from_utf8_lossy(&bytes).lines() {
                         if is_log {
-                            output.add(line, None)
-                        } else {
-                            output.add_request(line)
-                        };
+                            output.add(line, None);
+                        } else if !output.add_request(line) {
+                            output.add_write();
+                        }
                     }
                 }
                 Err(error) => {
@@ -130,9 +134,10 @@ mod tests {
             let mut logs = OpenLogs::default();
             logs.find(Path::new("/proc"), &[], Some(file.path().to_owned()));
             write!(&file, "{LINE}{}", LINE.replace("502", "200").repeat(5_000)).unwrap();
-            assert!(logs.read().requests.have_succeeded());
+            let read = format!("{:?}", logs.read());
+            assert!(read.contains("status: 200") && !read.contains("status: 502"), "{read}");
             fs::write(&file, LINE.to_owned() + "ERROR a\n").unwrap();
-            let found = [logs.read(), logs.read()].map(|it| (it.has_requests, it.errors.len()));
+            let found = [logs.read(), logs.read()].map(|it| (it.has_requests, it.lines));
             assert_eq!(found, [(true, errors), (false, 0)]);
         }
     }

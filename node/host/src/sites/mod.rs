@@ -193,7 +193,7 @@ impl Sites {
         let (mut earlier, urls) =
             (earlier.0.lock(), BTreeSet::from_iter(self.sites.iter().map(|it| &it.url)));
         let record = |url: &str, is_gone| {
-            if facts.services().get(url).expected.site.normal.is_some() {
+            if facts.services().ask(|it| it.has_answered(url)) {
                 facts.services().record_site(url, is_gone);
             }
         };

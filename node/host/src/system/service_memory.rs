@@ -1,16 +1,21 @@
-//! The history of each watched service. A file keeps it across restarts of the agent.
+//! The history and the good state of each watched service. A file keeps them across restarts of the agent.
 //!
 //! The copy in memory decides, so a full disk changes no judgment.
 
+use crate::{recording, released::learned};
 use node_disk::{
     blocking::run_blocking,
     durable_file::{PRIVATE, read_if_present, write_durably},
 };
 use parking_lot::Mutex;
 use protocol::{
-    service::{CrashLoop, Expectations, ServiceHistory, SiteHistory},
-    types::time::Timestamp,
+    service::{CrashLoop, Expectations, ServiceHistory},
+    types::{
+        id::Name,
+        time::{Now, Timestamp},
+    },
 };
+use protocol_watch::internal::{Health, Input, Sample, Watch};
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -39,6 +44,26 @@ pub(crate) fn wall_clock() -> Timestamp {
     Timestamp::default().plus(std::time::UNIX_EPOCH.elapsed().unwrap_or_default())
 }
 
+/// The time for the watcher.
+pub fn watch_time() -> Now {
+    Now { wall: wall_clock(), mono: uptime() }
+}
+
+/// Gives the watcher an input, and stores its state when it asks for that.
+pub fn tell_watch(memory: &ServiceMemory, input: &Input) -> Option<Health> {
+    let (watch, now) = (&mut memory.stored.lock().watch, watch_time());
+    recording::add("watch", now.wall, &(now.mono, input));
+    let health = watch.handle(now, input);
+    if watch.take_unsaved(now.mono) {
+        memory.changed.notify_one();
+    }
+    health
+}
+
+pub fn ask_watch<T>(memory: &ServiceMemory, ask: impl FnOnce(&Watch) -> T) -> T {
+    ask(&memory.stored.lock().watch)
+}
+
 #[derive(Debug, Default)]
 pub struct ServiceMemory {
     stored: Mutex<Stored>,
@@ -51,11 +76,22 @@ struct Stored {
     boot: String,
     /// By the name of the unit, or by the socket of the engine and the name of the container.
     services: BTreeMap<String, ServiceHistory>,
+    #[serde(default)]
+    watch: Watch,
     #[serde(skip)]
     used: BTreeMap<String, Duration>,
 }
 
 impl ServiceMemory {
+    pub(crate) fn judge(&self, check: &Name, key: &str, sample: Sample) -> Health {
+        let input = Input::Sampled { check: check.clone(), key: key.to_owned(), sample };
+        tell_watch(self, &input).unwrap_or_else(|| unreachable!("each sample has a health"))
+    }
+
+    pub(crate) fn ask<T>(&self, ask: impl FnOnce(&Watch) -> T) -> T {
+        ask_watch(self, ask)
+    }
+
     pub(crate) fn get(&self, service: &str) -> ServiceHistory {
         self.stored.lock().services.get(service).cloned().unwrap_or_default()
     }
@@ -115,6 +151,7 @@ impl ServiceMemory {
                 expected.forget();
                 expected.uninstalled_at = Some(wall_clock());
             });
+            tell_watch(self, &Input::Removed { key: service.to_owned() });
         }
     }
 
@@ -182,35 +219,31 @@ impl ServiceMemory {
         result
     }
 
-    /// Changes the history of a site, and returns it.
-    pub(crate) fn update_site<T>(
-        &self,
-        url: &str,
-        change: impl FnOnce(&mut SiteHistory) -> T,
-    ) -> (T, SiteHistory) {
-        let result =
-            self.expect(url, |expected| Some((change(&mut expected.site), expected.site.clone())));
-        result.unwrap_or_else(|| unreachable!("each update makes its change"))
-    }
-
     /// Without a readable file, no service was seen running. So recipes ask before they start one.
     pub fn load(&self, file: &Path, proc: &Path) {
         let boot = fs::read_to_string(proc.join("sys/kernel/random/boot_id")).unwrap_or_default();
         let mut stored = read(file).unwrap_or_else(|error| {
-            tracing::warn!(file = %file.display(), %error, "the history of the services begins anew");
-            Stored::default()
+            let kept = fs::rename(file, file.with_extension("json.damaged"));
+            tracing::error!(file = %file.display(), %error, ?kept, "this file is damaged, so the services are learned anew");
+            Stored { watch: Watch::after_damage(wall_clock(), file.display().to_string()), ..Stored::default() }
         });
-        if stored.boot != boot.trim() || boot.is_empty() {
+        let has_booted = stored.boot != boot.trim() || boot.is_empty();
+        if has_booted {
             stored.services.values_mut().for_each(|history| *history = history.after_reboot());
         }
         stored.services.values_mut().for_each(ServiceHistory::record_agent_start);
+        recording::add("stored", wall_clock(), &stored.watch);
         *self.stored.lock() = Stored { version: VERSION, boot: boot.trim().to_owned(), ..stored };
+        tell_watch(self, &Input::Started { has_booted });
     }
 
     /// Writes the file after each change. Never returns.
     pub async fn keep_saved(&self, file: PathBuf) {
         loop {
             self.changed.notified().await;
+            if self.is_empty() {
+                continue;
+            }
             while let Err(error) = self.save(file.clone()).await {
                 tracing::warn!(file = %file.display(), %error, "could not save the history of the services");
                 tokio::time::sleep(AFTER_FAILED_WRITE).await;
@@ -239,7 +272,7 @@ fn read(file: &Path) -> anyhow::Result<Stored> {
     let Some(bytes) = read_if_present(file)? else { return Ok(Stored::default()) };
     let stored: Stored = serde_json::from_slice(&bytes)?;
     anyhow::ensure!(stored.version == VERSION, "it has the unknown version {}", stored.version);
-    Ok(stored)
+    Ok(Stored { watch: learned::migrate(&bytes, file)?.unwrap_or(stored.watch), ..stored })
 }
 
 #[cfg(test)]
@@ -263,6 +296,9 @@ mod tests {
         assert_eq!(opened(proc).get("a.service"), history);
         assert_eq!(opened(folder.path()).get("a.service"), history.after_reboot());
         fs::write(&file, "{\"version\":").unwrap();
-        assert_eq!(opened(proc).get("a.service"), ServiceHistory::default());
+        let damaged = opened(proc);
+        assert_eq!(damaged.get("a.service"), ServiceHistory::default());
+        assert!(damaged.ask(|it| it.loss().unwrap().1.ends_with("services.json")));
+        assert!(folder.path().join("services.json.damaged").exists());
     }
 }

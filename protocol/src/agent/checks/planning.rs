@@ -4,7 +4,8 @@ use super::{Verifying, quiet_time};
 use crate::{
     agent::{Agent, BOOT_ID, Observation, Output, TICK, context::AgentContext, environment},
     document::spec::{CheckSpec, ProbeSpec},
-    ledger::incident::Subject, record::Trigger,
+    ledger::incident::Subject,
+    record::Trigger,
     types::{
         format::Feature, id::Name, incident_state::IncidentState, outcome::Outcome, time::Now,
     },

@@ -52,11 +52,14 @@ pub(super) fn open_failing_checks(
         }
         let speakers = context.speakers_on(peer, at);
         // The incidents of an outage open one by one, because each may make the next one needless.
-        let is_opening = |check: &&Name| proposals.under_way.contains_key(&Proposal::Open(peer, (*check).clone()).into());
+        let is_opening = |check: &&Name| {
+            proposals.under_way.contains_key(&Proposal::Open(peer, (*check).clone()).into())
+        };
         let outage_of = |check: &Name| Some(context.outage_of(peer, check)?.number);
-        let mut opening = BTreeSet::from_iter(checks.iter().filter(is_opening).filter_map(outage_of));
+        let mut opening =
+            BTreeSet::from_iter(checks.iter().filter(is_opening).filter_map(outage_of));
         for check in checks {
-let meant = context.ledger.documents_for(peer).check_spec(check);
+            let meant = context.ledger.documents_for(peer).check_spec(check);
             let meant = meant.filter(|meant| {
                 meant.selector.fits(&member.labels)
                     && meant.from.is_none()
@@ -68,8 +71,10 @@ let meant = context.ledger.documents_for(peer).check_spec(check);
             });
             let Some(trigger) = trigger else { continue };
             if context.ledger.incidents.can_open(peer, &trigger).is_ok()
- && !context.awaits_backend(peer, &trigger, at) && context.speaker_for(peer, &trigger, &speakers).is_none()
- && outage_of(check).is_none_or(|number| opening.insert(number)) {
+                && !context.awaits_backend(peer, &trigger, at)
+                && context.speaker_for(peer, &trigger, &speakers).is_none()
+                && outage_of(check).is_none_or(|number| opening.insert(number))
+            {
                 failing.push((peer, trigger));
             }
         }

@@ -149,7 +149,9 @@ impl NotificationQueue {
         }
         let fails_again =
             later_failures(&context.ledger, incident, notice).any(|it| !it.state.is_over());
-        if fails_again || context.waits_for_outage(incident, notice, at) || (notice.news.is_call() && context.is_kept_quiet(incident, at, QUIET_AFTER_PAUSE))
+        if fails_again
+            || context.waits_for_outage(incident, notice, at)
+            || (notice.news.is_call() && context.is_kept_quiet(incident, at, QUIET_AFTER_PAUSE))
         {
             sending.quiet_until = now.mono + crate::agent::TICK;
             return false;

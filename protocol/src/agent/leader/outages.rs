@@ -58,26 +58,30 @@ impl AgentContext {
     /// `None` unless the check and its runbook have the form of a recipe.
     pub(crate) fn outage_of(&self, peer: PeerId, check: &Name) -> Option<OutagePart> {
         let part = check.item().and_then(|_| self.view.details(peer, check).outage)?;
-        let (since, summary) = Default::default();
-        let failure = Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary };
         let labels = &self.ledger.roster().member(peer)?.labels;
-        let runbook = self.ledger.documents_for(peer).runbook_for(&failure, labels)?;
+        let runbook = self.ledger.documents_for(peer).runbook_for(&failure_of(check), labels)?;
         (runbook.acts() && runbook.steps.iter().all(Step::is_built_in_repair)).then_some(part)
     }
 
     fn outage_of_incident(&self, incident: &Incident) -> Option<u64> {
-        let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else { return None };
+        let Trigger::Check { check, verdict: Verdict::Fail, .. } = &incident.trigger else {
+            return None;
+        };
         Some(self.outage_of(incident.peer, check)?.number)
     }
 
     pub(super) fn is_one_outage(&self, one: &Incident, other: &Incident) -> bool {
         one.peer == other.peer
-            && self.outage_of_incident(one).is_some_and(|it| self.outage_of_incident(other) == Some(it))
+            && self
+                .outage_of_incident(one)
+                .is_some_and(|it| self.outage_of_incident(other) == Some(it))
     }
 
     pub(crate) fn speakers_on(&self, peer: PeerId, at: Timestamp) -> Speakers<'_> {
         let checks = self.view.all_details(peer).filter(|(_, it)| it.outage.is_some());
-        let latest = checks.filter_map(|(check, _)| self.ledger.incidents.latest_about(peer, Subject::Check(check.clone())));
+        let latest = checks.filter_map(|(check, _)| {
+            self.ledger.incidents.latest_about(peer, Subject::Check(check.clone()))
+        });
         let speaking = latest.filter(|incident| match incident.closed_at {
             Some(end) => at.since(end) < FOLLOWS_WITHIN && self.has_recovered(incident),
             None => has_call(incident) || is_about_to_repair(incident, at),
@@ -86,11 +90,19 @@ impl AgentContext {
     }
 
     /// The incident that makes one for this trigger needless.
-    pub(crate) fn speaker_for<'a>(&self, peer: PeerId, trigger: &Trigger, speakers: &Speakers<'a>) -> Option<&'a Incident> {
+    pub(crate) fn speaker_for<'a>(
+        &self,
+        peer: PeerId,
+        trigger: &Trigger,
+        speakers: &Speakers<'a>,
+    ) -> Option<&'a Incident> {
         let check = trigger.check().filter(|it| !self.needs_no_approval(peer, it))?;
         let number = self.outage_of(peer, check)?.number;
         let mut own = speakers.iter().filter(|(outage, _)| *outage == number).map(|(_, it)| *it);
-        own.find(|it| self.offer_in(it) >= self.offer_of(peer, check) && reaches_people_of(&self.ledger, it, trigger))
+        own.find(|it| {
+            self.offer_in(it) >= self.offer_of(peer, check)
+                && reaches_people_of(&self.ledger, it, trigger)
+        })
     }
 
     /// Whether the incident for this trigger can wait for the results of a backend.
@@ -103,23 +115,40 @@ impl AgentContext {
     }
 
     /// An alarm waits while another incident speaks for its outage. An all-clear waits for the end of the outage.
-    pub(super) fn waits_for_outage(&self, incident: &Incident, notice: &Notice, at: Timestamp) -> bool {
-        let (Some(number), peer) = (self.outage_of_incident(incident), incident.peer) else { return false };
+    pub(super) fn waits_for_outage(
+        &self,
+        incident: &Incident,
+        notice: &Notice,
+        at: Timestamp,
+    ) -> bool {
+        let (Some(number), peer) = (self.outage_of_incident(incident), incident.peer) else {
+            return false;
+        };
         let mut parts = self.view.all_details(peer).filter(|(check, it)| {
-            it.outage.is_some_and(|it| it.number == number) && self.outage_of(peer, *check).is_some()
+            it.outage.is_some_and(|it| it.number == number) && self.outage_of(peer, check).is_some()
         });
         match notice.news {
             NotificationKind::Resolved | NotificationKind::Repaired => parts.any(|(check, it)| {
-                it.is_starting || self.verdict_of(peer, check) == Some(Verdict::Fail)
+                let latest =
+                    self.ledger.incidents.latest_about(peer, Subject::Check(check.clone()));
+                let is_closed = latest.is_some_and(|it| {
+                    it.state == IncidentState::Closed && it.closed_at >= Some(incident.opened_at)
+                });
+                (it.is_starting || self.verdict_of(peer, check) == Some(Verdict::Fail))
+                    && !is_closed
+                    && reaches_people_of(&self.ledger, incident, &failure_of(check))
             }),
             NotificationKind::Called | NotificationKind::Asked => {
                 let may_improve = self.offer_in(incident) < Offer::Undo
                     && at.since(incident.opened_at) < REPAIRED_WITHIN
                     && parts.any(|(_, it)| it.outage.is_some_and(|it| it.awaits_backend));
                 let covers = |(outage, other): &(u64, &Incident)| {
-                    *outage == number && other.id != incident.id && self.covers(other, incident, notice)
+                    *outage == number
+                        && other.id != incident.id
+                        && self.covers(other, incident, notice)
                 };
-                !incident.has_notified() && !incident.state.is_over()
+                !incident.has_notified()
+                    && !incident.state.is_over()
                     && (may_improve || self.speakers_on(peer, at).iter().any(covers))
             }
             NotificationKind::Recurring | NotificationKind::Closed => false,
@@ -128,7 +157,8 @@ impl AgentContext {
 
     fn covers(&self, speaker: &Incident, incident: &Incident, notice: &Notice) -> bool {
         let reaches = |it: &Notice| {
-            it.news.is_call() && it.notifier == notice.notifier
+            it.news.is_call()
+                && it.notifier == notice.notifier
                 && it.done.as_ref().is_none_or(|(_, delivered, _)| delivered.may_be())
         };
         speaker.state.is_over()
@@ -148,28 +178,42 @@ impl AgentContext {
     }
 
     fn has_recovered(&self, incident: &Incident) -> bool {
-        incident.trigger.check().and_then(|it| self.verdict_of(incident.peer, it)) == Some(Verdict::Pass)
+        incident.trigger.check().and_then(|it| self.verdict_of(incident.peer, it))
+            == Some(Verdict::Pass)
     }
 
     /// Whether its runbook has a repair, and whether it has an undo.
     fn remedies_of(&self, peer: PeerId, check: &Name) -> [bool; 2] {
-        let (host, documents) = (self.ledger.roster().member(peer), self.ledger.documents_for(peer));
-        host.map(|it| [documents.has_repair(check, &it.labels), documents.has_undo(check, &it.labels)]).unwrap_or_default()
+        let (host, documents) =
+            (self.ledger.roster().member(peer), self.ledger.documents_for(peer));
+        host.map(|it| {
+            [documents.has_repair(check, &it.labels), documents.has_undo(check, &it.labels)]
+        })
+        .unwrap_or_default()
     }
 
     fn needs_no_approval(&self, peer: PeerId, check: &Name) -> bool {
-        matches!(self.view.details(peer, check).status, Some(ServiceStatus::Crashed | ServiceStatus::Frozen))
-            && self.remedies_of(peer, check)[0]
+        matches!(
+            self.view.details(peer, check).status,
+            Some(ServiceStatus::Crashed | ServiceStatus::Frozen)
+        ) && self.remedies_of(peer, check)[0]
     }
 
     fn offer_of(&self, peer: PeerId, check: &Name) -> Offer {
-        let (details, [has_repair, has_undo]) = (self.view.details(peer, check), self.remedies_of(peer, check));
+        let (details, [has_repair, has_undo]) =
+            (self.view.details(peer, check), self.remedies_of(peer, check));
         let loops = details.status == Some(ServiceStatus::Looping) && !details.is_given_up;
         if has_undo && details.can_undo {
             Offer::Undo
-        } else if !has_repair || loops || details.fails_visitors || details.is_blocked || details.is_broken_by_change {
+        } else if !has_repair
+            || loops
+            || details.fails_visitors
+            || details.is_blocked
+            || details.is_broken_by_change
+        {
             Offer::Nothing
-        } else if details.shared_cause.is_none_or(|it| it == SharedCause::Service(details.service)) {
+        } else if details.shared_cause.is_none_or(|it| it == SharedCause::Service(details.service))
+        {
             Offer::RestartOfCause
         } else {
             Offer::RestartOfUser
@@ -177,8 +221,11 @@ impl AgentContext {
     }
 
     fn offer_in(&self, incident: &Incident) -> Offer {
-        let offer = incident.trigger.check().map_or(Offer::Nothing, |it| self.offer_of(incident.peer, it));
-        if matches!(incident.state, IncidentState::Acting | IncidentState::Verifying) || self.has_recovered(incident) {
+        let offer =
+            incident.trigger.check().map_or(Offer::Nothing, |it| self.offer_of(incident.peer, it));
+        if matches!(incident.state, IncidentState::Acting | IncidentState::Verifying)
+            || self.has_recovered(incident)
+        {
             Offer::Repair
         } else if offer == Offer::Undo || incident.asks_for_undo() || incident.has_approved_undo() {
             Offer::Undo
@@ -190,12 +237,20 @@ impl AgentContext {
     }
 }
 
+fn failure_of(check: &Name) -> Trigger {
+    let (since, summary) = Default::default();
+    Trigger::Check { check: check.clone(), verdict: Verdict::Fail, since, summary }
+}
+
 fn has_call(incident: &Incident) -> bool {
     incident.notices.iter().any(|it| it.news.is_call())
 }
 
 /// A freeze or a pause must not delay the message.
 fn is_about_to_repair(incident: &Incident, at: Timestamp) -> bool {
-    let is_stopped = matches!(incident.held, Some(Refusal::Frozen { .. } | Refusal::Paused { .. } | Refusal::Maintenance { .. }));
+    let is_stopped = matches!(
+        incident.held,
+        Some(Refusal::Frozen { .. } | Refusal::Paused { .. } | Refusal::Maintenance { .. })
+    );
     at.since(incident.opened_at) < REPAIRED_WITHIN && !is_stopped
 }

@@ -66,7 +66,7 @@ impl AgentContext {
             (Verdict::Warn, "warns"),
             (Verdict::Unknown, "no result"),
             // A pass can be older than the failure.
-(Verdict::Pass, if verdict == Verdict::Fail { "no failure so far" } else { "passes" }),
+            (Verdict::Pass, if verdict == Verdict::Fail { "no failure so far" } else { "passes" }),
         ];
         let groups = groups.into_iter().filter_map(|(verdict, word)| {
             // Hosts that say the same are named together.

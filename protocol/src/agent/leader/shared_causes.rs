@@ -79,7 +79,9 @@ impl AgentContext {
         };
         let same = self.ledger.open_incidents().filter(|other| {
             let has_cause = if other.peer == incident.peer {
-                cause.is_some() && self.details_of(other).shared_cause == cause && !self.is_one_outage(incident, other)
+                cause.is_some()
+                    && self.details_of(other).shared_cause == cause
+                    && !self.is_one_outage(incident, other)
             } else {
                 server.as_ref().is_some_and(|server| self.is_about(other, server))
                     && !self.is_kept_quiet(other, at, Duration::ZERO)
@@ -178,11 +180,12 @@ impl AgentContext {
         let number = |it: &CheckDetails| it.outage.map(|it| it.number);
         let same = checks.filter(|(check, state)| {
             let other = self.view.details(incident.peer, check);
-            let has_cause = details.shared_cause.is_some() && other.shared_cause == details.shared_cause;
+            let has_cause =
+                details.shared_cause.is_some() && other.shared_cause == details.shared_cause;
             let is_part = details.outage.is_some() && number(&other) == number(&details);
             Some(*check) != own && state.verdict == Verdict::Fail && (has_cause || is_part)
         });
-let mut names = Vec::from_iter(
+        let mut names = Vec::from_iter(
             same.map(|(check, _)| check.item().unwrap_or(check.as_str()).to_owned()),
         );
         names.retain(|name| Some(name.as_str()) != own.and_then(|own| own.item()));

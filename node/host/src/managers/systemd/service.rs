@@ -10,7 +10,10 @@ use crate::{
     managers::engines::quadlets,
     recording,
     services::{activity, configuration, data_space, databases, members},
-    system::{Facts, service_memory::uptime},
+    system::{
+        Facts,
+        service_memory::{uptime, wall_clock},
+    },
 };
 use node_disk::blocking::run_blocking;
 use protocol::{
@@ -181,7 +184,7 @@ impl UnitService {
         if recording::is_on() {
             let (properties, history) = (serde_json::json!(*state), history.clone());
             let inputs = UnitInputs { properties, is_named, lacks_dependency, history, now };
-            let added = run_blocking(move || recording::add("unit", &inputs));
+            let added = run_blocking(move || recording::add("unit", wall_clock(), &inputs));
             added.await.map_err(|error| error.to_string())?;
         }
         Ok(Self { facts, history, host: host.clone(), state, companions: Vec::new() })

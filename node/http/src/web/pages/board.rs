@@ -45,9 +45,12 @@ fn histories_of<'a>(view: &View<'a>, service: &ServiceRow) -> Vec<&'a Excerpt> {
             let probe = view.ledger.documents().check_spec(&one.name.base()).map(|it| &it.probe);
             // A site names its web server, but has its own row. `work` only has a state while it fails.
             let has_state = details.status.is_some() || matches!(probe, Some(ProbeSpec::Work(_)));
-            !service.is_site && !matches!(probe, Some(ProbeSpec::Site(_))) && has_state && details.service == service.name
+            !service.is_site
+                && !matches!(probe, Some(ProbeSpec::Site(_)))
+                && has_state
+                && details.service == service.name
         };
-let own = view.history(*peer).ok()?.iter().filter(|one| {
+        let own = view.history(*peer).ok()?.iter().filter(|one| {
             service.hosts.iter().any(|host| host.check == one.name)
                 || (trouble(one) > 0 && is_about_it(one))
         });

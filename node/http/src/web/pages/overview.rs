@@ -44,7 +44,8 @@ fn problems(view: &View<'_>, hosts: &[MarkedHost<'_>]) -> Markup {
     let open = view
         .ledger
         .open_incidents()
-        .filter(|one| !(is_storm && one.trigger.is_silence() && mark_of(one) == Mark::OnHold)).filter(|one| leading_incident(view.agent.context(), one).is_none());
+        .filter(|one| !(is_storm && one.trigger.is_silence() && mark_of(one) == Mark::OnHold))
+        .filter(|one| leading_incident(view.agent.context(), one).is_none());
     let (urgent, others): (Vec<&Incident>, Vec<_>) =
         open.partition(|one| mark_of(one) == Mark::NeedsAction);
     let healthy = hosts.iter().filter(|host| host.mark == Mark::Healthy).count();
@@ -121,8 +122,12 @@ fn unreported(view: &View<'_>) -> Vec<Markup> {
             return None;
         }
         let why = view.agent.why_not(view.now, check, peer);
-if why.reason == Reason::OpenIncident && view.agent.view().details(peer, check).outage.is_some() { return None; }
-let why = sentence(&why.text);
+        if why.reason == Reason::OpenIncident
+            && view.agent.view().details(peer, check).outage.is_some()
+        {
+            return None;
+        }
+        let why = sentence(&why.text);
         let texts = [
             html! { (view.subject(peer, check)) ": " (state.verdict.as_str()) },
             view.age(state.since),

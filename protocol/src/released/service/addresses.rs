@@ -1,6 +1,7 @@
 //! Notices clients that still ask for an address which a service has given up. Without them, the move was planned.
 
-use super::{ports::EPHEMERAL, repeats::Repeats};
+use super::repeats::Repeats;
+use crate::service::ports::EPHEMERAL;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,

@@ -2,7 +2,7 @@
 //!
 //! Requests are grouped by route. A message names only the method and the first word of the path.
 
-use super::site::SiteAnswer;
+use crate::service::site::SiteAnswer;
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 const ROUTES_MAX: usize = 256;

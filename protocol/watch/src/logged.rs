@@ -1,10 +1,10 @@
-//! Finds the requests and the errors in the lines that a service logs.
+//! Finds the requests, the errors and the shapes of the lines that a service logs. None of their text is kept.
 
-use protocol::service::{LoggedError, Requests, Severity};
+use crate::requests::{Requests, digest};
 use protocol_changes::log_lines;
 use regex::bytes::Regex;
-use sha2::{Digest, Sha256};
-use std::sync::LazyLock;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, sync::LazyLock};
 
 /// The Common Log Format with its relatives.
 static COMMON: LazyLock<Regex> = LazyLock::new(|| {
@@ -48,18 +48,84 @@ const KIND_WORDS: usize = 6;
 const ERRORS_MAX: usize = 64;
 const SYSLOG_ERROR: u8 = 3;
 
-/// The requests and errors of a service since the last run.
-#[derive(Debug, Default)]
-pub(super) struct Output {
-    pub(super) requests: Requests,
-    /// Our own ones count here.
-    pub(super) has_requests: bool,
-    pub(super) errors: Vec<LoggedError>,
+const SHAPE_WORDS: usize = 8;
+/// So many lines of one sample are read for their shapes.
+const SHAPED_MAX: usize = 128;
+/// The shape of data that is appended to a file. No line has it.
+pub(crate) const WRITES: Shape = Shape(0);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Severity {
+    /// Any client can cause it, so it only counts after a start or a reload.
+    Error,
+    /// A wrong password can be "fatal" too. On a public port, it counts like any error.
+    Fatal,
+    /// The kernel has refused something.
+    System,
 }
 
-impl Output {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LoggedError {
+    /// A digest of its first words.
+    pub(crate) kind: u32,
+    pub(crate) severity: Severity,
+}
+
+/// The first plain words of a line, as one bit for each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Shape(u64);
+
+impl Shape {
+    fn of(line: &str) -> Option<Self> {
+        let words = line.split(|c: char| !c.is_alphanumeric());
+        let plain = words.filter(|it| it.len() > 3 && it.chars().all(char::is_alphabetic));
+        let bits =
+            plain.take(SHAPE_WORDS).map(|word| 1 << (digest(&word.to_lowercase()) % u64::BITS));
+        bits.reduce(|all, bit| all | bit).map(Self)
+    }
+
+    /// Whether one line may be the other in new words.
+    pub(crate) const fn resembles(self, other: Self) -> bool {
+        3 * (self.0 & other.0).count_ones() >= (self.0 | other.0).count_ones()
+    }
+}
+
+/// The output of a service since its last sample.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Logged {
+    pub(crate) requests: Requests,
+    /// Our own ones count here.
+    pub has_requests: bool,
+    pub(crate) errors: Vec<LoggedError>,
+    /// Each with whether its level calls it routine.
+    pub(crate) shapes: BTreeMap<Shape, bool>,
+    /// Those that are no requests.
+    pub lines: usize,
+}
+
+impl Logged {
+    pub fn add_write(&mut self) {
+        self.shapes.insert(WRITES, true);
+    }
+
+    /// A daemon such as rsyslog writes the lines and the requests of others.
+    pub fn keep_own(&mut self, has_own_lines: bool, is_server: bool) {
+        if !has_own_lines {
+            (self.errors, self.shapes, self.lines) = Default::default();
+        }
+        if !is_server {
+            (self.requests, self.has_requests) = Default::default();
+        }
+    }
+
+    /// Whether a shape may be missing only because there were too many lines.
+    pub(crate) const fn is_cut(&self) -> bool {
+        self.lines > SHAPED_MAX
+    }
+
     /// Returns whether the line is a request.
-    pub(super) fn add_request(&mut self, line: &str) -> bool {
+    pub fn add_request(&mut self, line: &str) -> bool {
         let Some((method, target, status)) = request_in(line) else { return false };
         // Our own requests prove nothing.
         // The probe of a recipe has no headers, so that the server itself refuses it.
@@ -73,32 +139,35 @@ impl Output {
     }
 
     /// Returns whether the line is an error.
-    pub(super) fn add(&mut self, line: &str, priority: Option<u8>) -> bool {
-        if self.add_request(line) || self.errors.len() >= ERRORS_MAX {
+    pub fn add(&mut self, line: &str, priority: Option<u8>) -> bool {
+        if line.starts_with("{\"log\":") {
+            let entry = serde_json::from_str::<serde_json::Value>(line).unwrap_or_default();
+            return entry["log"].as_str().is_some_and(|inner| self.add(inner, None));
+        } else if self.add_request(line) || self.errors.len() >= ERRORS_MAX {
             return false;
         }
-        let error = error_in(line, priority);
+        let (level, is_shaped) = (level_of(line), self.lines < SHAPED_MAX);
+        let error = error_in(line, &level, priority);
+        let is_routine = !level.is_empty() && error.is_none() && !level.contains("warn");
+        self.lines += 1;
+        self.shapes.extend(is_shaped.then(|| Shape::of(line)).flatten().zip(Some(is_routine)));
         self.errors.extend(error);
         error.is_some()
     }
 }
 
-fn error_in(line: &str, priority: Option<u8>) -> Option<LoggedError> {
-    if line.starts_with("{\"log\":") {
-        return error_in(
-            serde_json::from_str::<serde_json::Value>(line).ok()?["log"].as_str()?,
-            None,
-        );
-    }
+fn level_of(line: &str) -> String {
     let level = LEVEL.find(&line.as_bytes()[..line.len().min(LEVEL_WITHIN_BYTES)]);
-    let level =
-        level.map(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase()).unwrap_or_default();
+    level.map(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase()).unwrap_or_default()
+}
+
+fn error_in(line: &str, level: &str, priority: Option<u8>) -> Option<LoggedError> {
     let is = |levels: &[&str]| levels.iter().any(|it| level.contains(it));
     let severity = match priority {
         Some(..SYSLOG_ERROR) => Severity::Fatal,
         _ if is(&["crit", "alert", "emerg", "fatal", "panic"]) => Severity::Fatal,
         _ if is(&["err", "severe", "exception"]) => Severity::Error,
-        Some(SYSLOG_ERROR) => Severity::Error,
+        Some(SYSLOG_ERROR) if !is(&["warn"]) => Severity::Error,
         Some(_) | None => return None,
     };
     let text =
@@ -112,8 +181,7 @@ fn error_in(line: &str, priority: Option<u8>) -> Option<LoggedError> {
     // Names, numbers and dates differ each time.
     let words = text.split(' ').map(|word| word.trim_matches([':', ',', '.', '[', ']']));
     let words = words.filter(|word| word.len() > 3 && word.chars().all(char::is_alphabetic));
-    let digest = Sha256::digest(String::from_iter(words.take(KIND_WORDS).chain(of_system)));
-    let kind = u32::from_be_bytes(*digest.first_chunk()?);
+    let kind = digest(&String::from_iter(words.take(KIND_WORDS).chain(of_system)));
     Some(LoggedError { kind, severity: of_system.map_or(severity, |_| Severity::System) })
 }
 
@@ -195,7 +263,7 @@ mod tests {
 
     #[test]
     fn own_requests_are_not_counted() {
-        let mut output = Output::default();
+        let mut output = Logged::default();
         output.add(&LINE.replace("curl", "hearten/1"), None);
         output
             .add(r#"::1 - - [01/Jan/2027:18:01:19 +0000] "GET / HTTP/1.1" 400 157 "-" "-""#, None);
@@ -210,12 +278,13 @@ mod tests {
             ("KeyError: 'id'", 6, Some(Severity::Error)),
             ("ERROR:  permission denied for table a", 6, Some(Severity::Error)),
             ("zone a: not loaded", 3, Some(Severity::Error)),
+            ("Warning: unknown option in /etc/a/b.conf", 3, None),
             ("a@b FATAL:  no such role", 6, Some(Severity::Fatal)),
             ("auth: Error: open(/a) failed: Permission denied", 6, Some(Severity::System)),
             ("level=info msg=\"ERROR: Permission denied\"", 6, None),
             ("0 errors, and the error rate is low", 6, None),
         ] {
-            assert_eq!(error_in(line, Some(priority)).map(|it| it.severity), expected, "{line}");
+            assert_eq!(error_of(line, Some(priority)).map(|it| it.severity), expected, "{line}");
         }
     }
 
@@ -226,7 +295,13 @@ mod tests {
             "Feb 3 ERROR order 9 of 'bert' failed",
             "Feb 3 ERROR login failed",
         ]
-        .map(|line| error_in(line, None).unwrap().kind);
+        .map(|line| error_of(line, None).unwrap().kind);
         assert!(first == second && first != other);
+    }
+
+    fn error_of(line: &str, priority: Option<u8>) -> Option<LoggedError> {
+        let mut logged = Logged::default();
+        logged.add(line, priority);
+        logged.errors.pop()
     }
 }

@@ -1,0 +1,53 @@
+//! Gives the result of a regular run to the watcher, which may hold back an all-clear.
+
+use super::service::Judged;
+use crate::system::{Facts, service_memory::tell_watch};
+use protocol::{
+    document::spec::{CheckSpec, ProbeSpec},
+    internal::CheckDetails,
+    types::{health_report::STARTING, time::Timestamp},
+};
+use protocol_watch::internal::{CheckKind, CheckResult, Health, Input};
+
+/// `incident` says when the open incident about its failure was opened.
+pub fn record_result(
+    facts: &Facts,
+    check: &CheckSpec,
+    judged: &mut Judged,
+    incident: Option<Timestamp>,
+) {
+    let CheckDetails { ref service, status, is_starting, is_absent, .. } = judged.details;
+    let result = CheckResult {
+        kind: kind_of(check),
+        service: service.clone(),
+        verdict: judged.run.verdict,
+        status,
+        is_starting,
+        is_absent,
+        incident,
+    };
+    if let Some(held) =
+        tell_watch(facts.services(), &Input::Checked { check: check.name.clone(), result })
+    {
+        let prefix = if let Health::Waits(_) = held { STARTING } else { "" };
+        *judged = Judged::of_health(
+            &held,
+            &format!("{prefix}{}", check.name.item().unwrap_or(service)),
+            service,
+        );
+    }
+}
+
+#[allow(clippy::wildcard_enum_match_arm, reason = "all other kinds ask the service")]
+fn kind_of(check: &CheckSpec) -> CheckKind {
+    match check.probe {
+        _ if check.name.item().is_none() => CheckKind::Written,
+        ProbeSpec::Disk(_) => CheckKind::Written,
+        ProbeSpec::Unit(_) | ProbeSpec::Container(_) => CheckKind::State,
+        ProbeSpec::Listener(_) => CheckKind::Listener,
+        ProbeSpec::Program(_) => CheckKind::Program,
+        ProbeSpec::Work(_) => CheckKind::Work,
+        ProbeSpec::Site(_) => CheckKind::Site,
+        _ => CheckKind::Probe,
+    }
+}

@@ -1,0 +1,78 @@
+//! How a service or a site last worked. It is stored on the host as JSON, so a new field needs a default.
+
+use crate::logged::Shape;
+use protocol::{
+    internal::KnownPorts,
+    service::{KnownRoles, SiteHistory},
+    types::time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    time::Duration,
+};
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct GoodState {
+    pub(crate) roles: KnownRoles,
+    pub(crate) ports: KnownPorts,
+    /// Each with the time since the boot at which it was first seen.
+    pub(crate) addresses: BTreeMap<SocketAddr, Duration>,
+    pub(crate) errors: UsualErrors,
+    pub(crate) site: SiteHistory,
+    /// For a site: the unit of its web server, and an error in its log that an operator has accepted.
+    pub(crate) server: String,
+    pub(crate) accepted_error: String,
+    pub(crate) title: String,
+    pub(crate) routes: BTreeMap<u32, Route>,
+    pub(crate) shapes: BTreeMap<Shape, Rhythm>,
+}
+
+impl GoodState {
+    /// A change of this part is stored at once. The rest changes with each visitor.
+    pub(crate) fn essence(&self) -> impl Serialize {
+        (
+            &self.roles,
+            &self.ports,
+            &self.addresses,
+            &self.errors,
+            &self.site,
+            &self.server,
+            &self.accepted_error,
+        )
+    }
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct UsualErrors {
+    pub(crate) is_learned: bool,
+    /// Each kind, and how often it has ended by itself. The latest comes last.
+    pub(crate) harmless: Vec<(u32, u8)>,
+    /// These count whenever they return, until an operator accepts them.
+    pub(crate) reported: BTreeSet<u32>,
+}
+
+/// The requests of a route while it has worked.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Route {
+    pub(crate) served: u32,
+    pub(crate) failed: u32,
+    pub(crate) served_at: Option<Timestamp>,
+    /// Its outage has ended without a success, so it stays on trial.
+    pub(crate) has_failed: bool,
+}
+
+/// How regularly a service logs lines of one shape.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Rhythm {
+    /// The samples since its last long pause, and the longest time between two of them.
+    pub(crate) samples: u8,
+    pub(crate) gap: Duration,
+    #[serde(skip)]
+    pub(crate) last: Option<Duration>,
+}

@@ -1,0 +1,48 @@
+//! Remembers how each service of a host last worked, and compares each sample with that. Only Hearten's own crates use it.
+//!
+//! The host samples, stores and acts. This crate reads no clock and no file, so tests replay recorded inputs.
+//!
+//! - `sample` has the inputs. `logged` finds errors, shapes of lines and `requests` in logs.
+//! - `good_state` is how a service last worked. `released` takes over what release 0.4.0 has learned.
+//! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
+//! - `service` applies the rules, and returns the `health` of a service.
+//! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
+//! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
+//! - `watch` has the entry, `Watch::handle(now, input)`.
+
+#![doc(hidden)]
+
+mod deviation;
+mod good_state;
+mod health;
+mod logged;
+mod outage;
+mod released;
+mod repair;
+mod requests;
+mod results;
+mod rules;
+mod sample;
+mod service;
+#[cfg(test)]
+mod tests;
+mod undo;
+mod watch;
+
+/// Items for Hearten's own crates.
+pub mod internal {
+    pub use crate::{
+        health::{Effect, Fault, Health},
+        logged::Logged,
+        released::ReleasedService,
+        repair::{Evidence, fit_repair},
+        results::Times,
+        rules::site::NextVisit,
+        sample::{
+            Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
+            PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,
+        },
+        undo::{Decision, Harm, Proof, Recovery},
+        watch::Watch,
+    };
+}

@@ -1,0 +1,129 @@
+//! Finds the failing checks that belong to one outage, such as those of a site, its application and its database.
+//!
+//! A service that only passes errors on waits for the checks of its backends. So the deepest failure gets the incident.
+
+use crate::{
+    results::{Check, Results},
+    sample::CheckKind,
+};
+use protocol::{
+    internal::ServiceStatus,
+    types::{id::Name, time::Now},
+};
+use std::time::Duration;
+
+/// Later failures only belong together if one change has caused them.
+const TOGETHER_WITHIN: Duration = Duration::from_secs(300);
+const BACKENDS_KNOWN_WITHIN: Duration = Duration::from_secs(60);
+const RECHECK_EVERY: Duration = Duration::from_secs(4);
+/// The recipes report a service after so many bad results.
+const FAILS_AFTER: u32 = 2;
+
+const fn fails(check: &Check) -> bool {
+    check.failed_at.is_some() && check.outage.is_some()
+}
+
+fn has_same_change(one: &Check, other: &Check) -> bool {
+    one.cause.change.is_some() && one.cause.change == other.cause.change
+}
+
+/// Each site of a server can fail for its own reason.
+fn are_apart(one: &Check, other: &Check) -> bool {
+    let has_one_backend = one.cause.service == other.cause.service
+        && one.cause.service.as_ref().is_some_and(|it| *it != one.service);
+    [one.kind, other.kind] == [CheckKind::Site; 2]
+        && !has_same_change(one, other)
+        && !has_one_backend
+}
+
+fn are_related(one: &Check, other: &Check) -> bool {
+    let is_near = one
+        .failed_at
+        .zip(other.failed_at)
+        .is_some_and(|(a, b)| a.max(b).since(a.min(b)) < TOGETHER_WITHIN);
+    let is_linked = one.service == other.service
+        || one.cause.backends.contains(&other.service)
+        || other.cause.backends.contains(&one.service)
+        || (one.cause.service.is_some() && one.cause.service == other.cause.service);
+    has_same_change(one, other) || (is_near && is_linked)
+}
+
+fn others<'a>(
+    results: &'a Results,
+    name: &'a Name,
+    number: Option<u64>,
+) -> impl Iterator<Item = &'a Check> {
+    results
+        .0
+        .iter()
+        .filter(move |(other, it)| it.outage == number && fails(it) && *other != name)
+        .map(|(_, it)| it)
+}
+
+/// Puts a check into its outage. A check that passes stays there until all others do.
+pub(crate) fn assign(results: &mut Results, name: &Name, count: &mut u64) {
+    let Some(own) = results.0.get(name).filter(|it| it.kind != CheckKind::Written) else { return };
+    let is_failing = fails(own) || own.latest.failures_in_row > 0;
+    if (own.outage.is_none() && !is_failing) || others(results, name, own.outage).next().is_some() {
+        return;
+    }
+    let fits = |(other, it): &(&Name, &Check)| {
+        fails(it)
+            && *other != name
+            && are_related(own, it)
+            && !are_apart(own, it)
+            && !others(results, name, it.outage).any(|it| are_apart(own, it))
+    };
+    // A check whose outage has a part that works again must stay, or that part would give the all-clear.
+    let is_alone = own.outage.is_none()
+        || results.0.values().filter(|it| it.outage == own.outage).count() == 1;
+    let number = is_failing.then(|| {
+        let found = results.0.iter().filter(|_| is_alone).find(fits).and_then(|(_, it)| it.outage);
+        found.or(own.outage).unwrap_or_else(|| {
+            *count += 1;
+            *count
+        })
+    });
+    results.0.entry(name.clone()).and_modify(|it| it.outage = number);
+}
+
+/// The checks of backends that may still find the cause of this failure, each with whether it should run now.
+pub(crate) fn awaited<'a>(
+    results: &'a Results,
+    own: &Check,
+    has_queue: impl Fn(&str) -> bool,
+    now: Now,
+) -> Vec<(&'a Name, bool)> {
+    let passes_errors_on = matches!(own.kind, CheckKind::Site | CheckKind::Work | CheckKind::Probe);
+    let Some(since) = own.latest.interrupted_at.filter(|_| {
+        passes_errors_on
+            && own.failed_at.is_some_and(|at| now.wall.since(at) < BACKENDS_KNOWN_WITHIN)
+    }) else {
+        return Vec::new();
+    };
+    let is_open = |it: &Check| match it.latest.failures_in_row {
+        // A deadlock only shows when enough connections wait.
+        0 => it.latest.at < Some(since) || (it.kind != CheckKind::State && has_queue(&it.service)),
+        count => count < FAILS_AFTER && it.latest.status != Some(ServiceStatus::Crashed),
+    };
+    let all = results.0.iter().filter(|(_, it)| {
+        matches!(
+            it.kind,
+            CheckKind::State | CheckKind::Probe | CheckKind::Listener | CheckKind::Program
+        ) && own.cause.backends.contains(&it.service)
+            && it.is_current(now.mono)
+            && is_open(it)
+    });
+    all.map(|(name, it)| (name, it.latest.at.is_some_and(|at| now.mono >= at + RECHECK_EVERY)))
+        .collect()
+}
+
+/// The slow checks that have waited for the verdict which this one has just reached.
+pub(crate) fn released<'a>(results: &'a Results, own: &'a Check) -> impl Iterator<Item = &'a Name> {
+    let all =
+        (own.latest.failures_in_row == FAILS_AFTER).then_some(&results.0).into_iter().flatten();
+    all.filter(|(_, it)| {
+        it.kind == CheckKind::Probe && fails(it) && it.cause.backends.contains(&own.service)
+    })
+    .map(|(name, _)| name)
+}

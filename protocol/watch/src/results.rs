@@ -1,0 +1,187 @@
+//! Follows the results of all checks about services: when each was last proven good, and since when it fails.
+//!
+//! A result can look like a recovery and be none. A shutdown stops a failing service, and after a boot it runs for a
+//! moment. Such a result must last before it ends an incident.
+
+use crate::{
+    health::Health,
+    sample::{Cause, CheckKind, CheckResult},
+};
+use protocol::{
+    internal::ServiceStatus,
+    types::{
+        id::Name,
+        time::{Now, Timestamp},
+        verdict::Verdict,
+    },
+};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, time::Duration};
+
+/// Two checks notice one event within this time, and each runs again within it.
+const NOTICED_WITHIN: Duration = Duration::from_secs(90);
+/// The lists of units and sites can be this old.
+const DOUBTFUL_FOR: Duration = Duration::from_secs(28);
+/// The rules need this long to find a failure again that was not stored.
+const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(75);
+
+/// The times that the search for a cause needs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Times {
+    /// The end of the outage before. Earlier lines of a log are not usual.
+    pub well_since: Timestamp,
+    pub passed_at: Timestamp,
+    pub failed_at: Timestamp,
+}
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Check {
+    pub(crate) kind: CheckKind,
+    pub(crate) service: String,
+    /// The key of its samples.
+    pub(crate) key: Option<String>,
+    pub(crate) well_since: Timestamp,
+    pub(crate) proven_at: Option<Timestamp>,
+    pub(crate) failed_at: Option<Timestamp>,
+    pub(crate) outage: Option<u64>,
+    pub(crate) cause: Cause,
+    pub(crate) has_booted: bool,
+    pub(crate) seen_at: Timestamp,
+    #[serde(skip)]
+    pub(crate) latest: Latest,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Latest {
+    pub(crate) at: Option<Duration>,
+    pub(crate) status: Option<ServiceStatus>,
+    pub(crate) failures_in_row: u32,
+    /// Since when it is down, stopped or starting.
+    pub(crate) interrupted_at: Option<Duration>,
+    /// Its latest sample shows nothing good after this time.
+    pub(crate) evidence_until: Option<Timestamp>,
+    /// It has an incident about a failure that is not stored.
+    is_forgotten: bool,
+    doubtful_since: Option<Duration>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Results(pub(crate) BTreeMap<Name, Check>);
+
+impl Check {
+    /// Returns what replaces a result that must not end its incident. `loss` has the time and the name of a damaged file.
+    pub(crate) fn record(
+        &mut self,
+        result: &CheckResult,
+        loss: Option<&(Timestamp, String)>,
+        now: Now,
+    ) -> Option<Health> {
+        let (fails, is_stop) =
+            (result.verdict == Verdict::Fail, result.status == Some(ServiceStatus::Stopped));
+        (self.kind, self.service, self.seen_at) = (result.kind, result.service.clone(), now.wall);
+        let latest = &mut self.latest;
+        if latest.at.replace(now.mono).is_none() {
+            latest.is_forgotten = result.incident.is_some() && self.outage.is_none();
+        }
+        latest.status = result.status;
+        latest.failures_in_row = if fails { latest.failures_in_row.saturating_add(1) } else { 0 };
+        let is_interrupted = !result.service.is_empty() && (fails || is_stop || result.is_starting);
+        latest.interrupted_at = is_interrupted.then(|| latest.interrupted_at.unwrap_or(now.mono));
+        let evidence_until = latest.evidence_until.take().unwrap_or(now.wall);
+        if result.verdict != Verdict::Pass && !is_stop {
+            latest.doubtful_since = None;
+            latest.is_forgotten &= !fails;
+            if fails && self.failed_at.is_none() {
+                self.proven_at = self.proven_at.map(|at| at.min(evidence_until));
+                (self.failed_at, self.outage, self.cause) =
+                    (Some(now.wall), None, Cause::default());
+            }
+            return None;
+        }
+        if let Some(held) = self.hold(result, loss, now.mono) {
+            return Some(held);
+        }
+        if is_stop {
+            self.outage = None;
+        } else {
+            self.well_since =
+                if self.failed_at.take().is_some() { now.wall } else { self.well_since };
+            self.proven_at = if result.is_absent { self.proven_at } else { Some(evidence_until) };
+            (self.has_booted, self.latest.is_forgotten) = (false, false);
+        }
+        None
+    }
+
+    fn hold(
+        &mut self,
+        result: &CheckResult,
+        loss: Option<&(Timestamp, String)>,
+        now: Duration,
+    ) -> Option<Health> {
+        let opened_at = result.incident.filter(|_| self.kind != CheckKind::Written)?;
+        let is_passive = matches!(self.kind, CheckKind::Work | CheckKind::Program);
+        let is_learned = is_passive || matches!(self.kind, CheckKind::Listener | CheckKind::Site);
+        if let Some((_, file)) =
+            loss.filter(|(at, _)| is_learned && opened_at <= *at && self.failed_at.is_none())
+        {
+            return Some(Health::Unclear(format!(
+                "may still fail, because {file} was damaged; if it works, close the incident"
+            )));
+        }
+        let lasts = if self.latest.is_forgotten && is_passive {
+            FOUND_AGAIN_WITHIN
+        } else if result.is_absent
+            || result.verdict != Verdict::Pass
+            || (self.has_booted && self.kind != CheckKind::Site)
+        {
+            DOUBTFUL_FOR
+        } else {
+            return None;
+        };
+        (now < *self.latest.doubtful_since.get_or_insert(now) + lasts).then(|| {
+            Health::Waits("has failed before, and has not shown yet that it works".to_owned())
+        })
+    }
+
+    pub(crate) fn times(&self, now: Timestamp) -> Times {
+        let failed_at = self.failed_at.unwrap_or(now);
+        Times {
+            well_since: self.well_since,
+            passed_at: self.proven_at.map_or(failed_at, |at| at.min(failed_at)),
+            failed_at,
+        }
+    }
+
+    pub(crate) fn is_current(&self, now: Duration) -> bool {
+        self.latest.at.is_some_and(|at| now < at + NOTICED_WITHIN)
+    }
+}
+
+impl Results {
+    /// Whether that of another check has begun around this time, and goes on.
+    pub(crate) fn has_interruption(&self, own: &Name, since: Duration, now: Duration) -> bool {
+        self.0.iter().any(|(name, it)| {
+            it.latest.interrupted_at.is_some_and(|at| at.abs_diff(since) < NOTICED_WITHIN)
+                && it.is_current(now)
+                && name != own
+        })
+    }
+
+    pub(crate) fn latest_stop(&self) -> Option<Duration> {
+        let stopped = self.0.values().filter(|it| it.latest.status == Some(ServiceStatus::Stopped));
+        stopped.filter_map(|it| it.latest.interrupted_at).max()
+    }
+
+    /// Whether the manager reports a failure for the service of this check.
+    pub(crate) fn has_ended_badly(&self, check: &Name, now: Duration) -> bool {
+        let service = self.0.get(check).map(|it| &it.service);
+        self.0.values().any(|it| {
+            it.kind == CheckKind::State
+                && it.latest.failures_in_row > 0
+                && it.is_current(now)
+                && Some(&it.service) == service
+        })
+    }
+}

@@ -1,0 +1,17 @@
+//! Each rule compares one part of a sample with the good state. It begins, confirms and ends deviations, and moves its
+//! part of the good state forward while that part works.
+//!
+//! - `state` has what they share.
+//! - `processes` follows roles, ports and queues, and `addresses` the clients of a lost address.
+//! - `visitors` follows requests, and the backends of a proxy.
+//! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
+//! - `site` judges our own visits.
+
+pub(crate) mod addresses;
+pub(crate) mod errors;
+pub(crate) mod processes;
+pub(crate) mod settings;
+pub(crate) mod site;
+pub(crate) mod state;
+pub(crate) mod trial;
+pub(crate) mod visitors;

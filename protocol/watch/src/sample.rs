@@ -1,0 +1,255 @@
+//! The inputs of the watcher. A `Duration` that is a point in time counts from the boot.
+//!
+//! The corpus has them as JSON, so a new field needs a default.
+
+use crate::logged::Logged;
+use protocol::{
+    internal::ServiceStatus,
+    service::{Landing, PageFlaw, RoleMember, SiteAnswer},
+    types::{id::Name, time::Timestamp, verdict::Verdict},
+};
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeSet, net::SocketAddr, time::Duration};
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Input {
+    /// The agent has started, with the stored state.
+    Started {
+        has_booted: bool,
+    },
+    /// `key` names a service or a site across its restarts.
+    Sampled {
+        check: Name,
+        key: String,
+        sample: Sample,
+    },
+    /// A regular run of a check about a service or a disk has ended.
+    Checked {
+        check: Name,
+        result: CheckResult,
+    },
+    Explained {
+        check: Name,
+        cause: Cause,
+    },
+    /// An undo for this check has loaded its files.
+    Repaired {
+        check: Name,
+    },
+    /// An operator has closed an incident, so the present state is intended.
+    Accepted {
+        key: String,
+    },
+    /// If it returns, it may have other processes and ports.
+    Removed {
+        key: String,
+    },
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Sample {
+    Work(Box<WorkSample>),
+    /// It doesn't run. The clients are only followed for a container.
+    Down {
+        clients: Option<Clients>,
+        is_removed: bool,
+    },
+    Ports(PortSample),
+    Site(Box<SiteSample>),
+}
+
+/// A run of a service, as its manager describes it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Run {
+    /// Changes with each start and reload.
+    pub load: String,
+    pub started: Duration,
+    /// Its latest start or reload.
+    pub loaded: Duration,
+    /// Its children are sessions or jobs.
+    pub has_guests: bool,
+    /// No other check follows its ports.
+    pub needs_ports: bool,
+    pub has_failed_reload: bool,
+    /// The test of its configuration reports an invalid edit.
+    pub has_test: bool,
+}
+
+/// The activity of a running service since its last sample.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct WorkSample {
+    pub run: Run,
+    pub members: Vec<RoleMember>,
+    pub cpu_time: Duration,
+    /// Its TCP listeners, in its own network.
+    pub listeners: Vec<SocketAddr>,
+    /// The longest queue of connections, of any socket and of those for TCP.
+    pub waiting: u32,
+    pub waiting_for_tcp: u32,
+    /// It has taken a connection since its start.
+    pub has_served: bool,
+    pub clients: Option<Clients>,
+    pub logged: Logged,
+    /// The end of the logs that were just found. It teaches, but proves nothing about the present.
+    pub logged_earlier: Logged,
+    pub complaints: Vec<Complaint>,
+    /// When the file of [`Watch::rejected_file`](crate::internal::Watch::rejected_file) was last edited.
+    pub edited: Option<Timestamp>,
+    /// `None` for a proxy that has not answered.
+    pub backends: Option<Vec<DownBackend>>,
+    pub loads: Loads,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Clients {
+    /// The addresses of the host that lead to the service, and all that are open there.
+    pub own: Vec<SocketAddr>,
+    pub open: Vec<SocketAddr>,
+    /// One for each attempt to connect to a lost port.
+    pub asked: Vec<SocketAddr>,
+}
+
+/// An error that names a file with settings.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Complaint {
+    pub path: String,
+    pub edited: Timestamp,
+    pub at: Duration,
+}
+
+/// A backend of a proxy that has no server left.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DownBackend {
+    pub name: String,
+    pub sessions: u64,
+    pub has_frontend: bool,
+}
+
+/// The latest start, and the latest start or reload, among the services that people would miss.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Loads {
+    pub started: Duration,
+    pub changed: Duration,
+}
+
+/// The sockets of a unit.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PortSample {
+    pub open: BTreeSet<u16>,
+    pub waiting: u32,
+    pub loaded: Duration,
+    /// Its ports belong to containers or sessions, which come and go.
+    pub has_guests: bool,
+    pub is_suspended: bool,
+    /// The context switches of a daemon that has no port.
+    pub wakeups: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SiteSample {
+    /// The unit of its web server.
+    pub server: String,
+    pub has_name: bool,
+    /// The content of a site without a name may have moved to one with a name.
+    pub may_have_moved: bool,
+    /// `None` if no visit was due.
+    pub visit: Option<Visit>,
+    /// The new errors in its log about pages that can't be served.
+    pub errors: Vec<String>,
+    pub reach: Option<Reach>,
+    pub loads: Loads,
+}
+
+/// The last answer to a request, after the redirects within the site.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Visit {
+    pub answer: SiteAnswer,
+    pub text: String,
+    pub has_expired: bool,
+    /// It has `Retry-After`.
+    pub is_announced: bool,
+    pub flaw: Option<PageFlaw>,
+    /// It is a page that was examined in time, and has no flaw.
+    pub is_whole: bool,
+    pub landing: Option<Landing>,
+}
+
+impl Visit {
+    pub const fn plain(answer: SiteAnswer, text: String) -> Self {
+        Self {
+            answer,
+            text,
+            has_expired: false,
+            is_announced: false,
+            flaw: None,
+            is_whole: false,
+            landing: None,
+        }
+    }
+}
+
+impl Default for Visit {
+    fn default() -> Self {
+        Self::plain(SiteAnswer::None, String::new())
+    }
+}
+
+/// Whether visitors can connect to the port of a site.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Reach {
+    pub port: u16,
+    /// The neighbor that has tried, and whether it could connect.
+    pub neighbor: Option<(String, bool)>,
+    /// According to the rules of the firewall.
+    pub is_blocked: Option<bool>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CheckKind {
+    /// It is no item of a rule, or not about a service. Its results are never changed.
+    #[default]
+    Written,
+    /// It asks the manager of the service.
+    State,
+    /// It asks the service.
+    Probe,
+    /// It compares the service with its good state, and can find it frozen.
+    Listener,
+    Program,
+    Work,
+    Site,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct CheckResult {
+    pub kind: CheckKind,
+    pub service: String,
+    pub verdict: Verdict,
+    pub status: Option<ServiceStatus>,
+    #[serde(default)]
+    pub is_starting: bool,
+    #[serde(default)]
+    pub is_absent: bool,
+    /// When the open incident about its failure was opened.
+    pub incident: Option<Timestamp>,
+}
+
+/// The findings of the search for a cause.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Cause {
+    /// The services of this host that the failing one uses.
+    pub backends: BTreeSet<String>,
+    /// The service in which the cause lies.
+    pub service: Option<String>,
+    /// The digest of the change that can be undone.
+    pub change: Option<String>,
+}

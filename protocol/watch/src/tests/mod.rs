@@ -1,0 +1,6 @@
+//! `services` and `outages` play invented samples on a `host`. `corpus` replays recorded ones.
+
+mod corpus;
+mod host;
+mod outages;
+mod services;

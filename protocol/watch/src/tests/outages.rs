@@ -1,0 +1,101 @@
+//! The results of several checks: which belong together, and which may end an incident.
+
+use super::host::{Host, name};
+use crate::internal::*;
+use protocol::internal::{OutagePart, ServiceStatus::*};
+
+type Check = (&'static str, CheckKind, &'static str);
+const SHOP: Check = ("sites:shop", CheckKind::Site, "nginx");
+const WIKI: Check = ("sites:wiki", CheckKind::Site, "nginx");
+const PROXY: Check = ("work:nginx", CheckKind::Work, "nginx");
+const APP: Check = ("ports:app", CheckKind::Listener, "app");
+const MAIL: Check = ("units:mail", CheckKind::State, "mail");
+const OWN: Check = ("own", CheckKind::Written, "app");
+
+fn fail(host: &mut Host, check: Check, backends: &[&str]) {
+    host.check(check, AnswersWrongly);
+    let cause = Cause {
+        backends: backends.iter().copied().map(str::to_owned).collect(),
+        ..Cause::default()
+    };
+    host.tell(&Input::Explained { check: name(check.0), cause });
+}
+
+fn part(host: &Host, check: Check) -> Option<OutagePart> {
+    Some(host.watch.outage_of(&name(check.0), host.now)?.0)
+}
+
+#[test]
+fn site_proxy_and_backend_are_one_outage_until_all_work() {
+    let mut host = Host::new();
+    for (check, backends) in
+        [(APP, &[][..]), (SHOP, &["app"]), (PROXY, &[]), (WIKI, &[]), (MAIL, &[]), (OWN, &[])]
+    {
+        fail(&mut host, check, backends);
+    }
+    host.restart(true);
+    let is_with_shop = |host: &Host, check| part(host, check) == part(host, SHOP);
+    assert_eq!(
+        [APP, PROXY, WIKI, MAIL, OWN].map(|it| is_with_shop(&host, it)),
+        [true, true, false, false, false]
+    );
+    let goes_on = [APP, PROXY, SHOP, APP]
+        .map(|check| host.check(check, Serving).is_none() && part(&host, check).is_some());
+    assert_eq!(goes_on, [true, true, false, false]);
+}
+
+#[test]
+fn failure_of_yesterday_does_not_cover_a_new_one() {
+    let mut host = Host::new();
+    fail(&mut host, PROXY, &["app"]);
+    host.pass(86_400);
+    fail(&mut host, APP, &[]);
+    assert_ne!(part(&host, APP), part(&host, PROXY));
+}
+
+#[test]
+fn site_waits_until_its_backend_has_a_verdict() {
+    for results in [&[Serving][..], &[Frozen, Frozen], &[Crashed]] {
+        let mut host = Host::new();
+        host.check(APP, Serving);
+        host.pass(20);
+        fail(&mut host, SHOP, &["app"]);
+        for status in results {
+            assert_eq!(host.watch.outage_of(&name(SHOP.0), host.now).unwrap().1, [name(APP.0)]);
+            host.check(APP, *status);
+            host.pass(5);
+        }
+        assert!(!part(&host, SHOP).unwrap().awaits_backend);
+    }
+}
+
+#[test]
+fn shutdown_and_a_short_run_after_the_boot_end_no_incident() {
+    let mut host = Host::new();
+    host.check(MAIL, Serving);
+    host.pass(60);
+    host.check(MAIL, Looping);
+    let times = |host: &Host| host.watch.times(&name(MAIL.0), host.now.wall);
+    let before = times(&host);
+    host.incident = Some(host.now.wall);
+    assert!(host.check(MAIL, Stopped).is_some());
+    host.restart(true);
+    assert!(host.check(MAIL, Serving).is_some() && times(&host) == before);
+    host.pass(60);
+    assert_eq!(host.check(MAIL, Serving), None);
+}
+
+#[test]
+fn damaged_state_is_named_and_gives_no_all_clear() {
+    let mut host = Host::new();
+    (host.incident, host.watch) =
+        (Some(host.now.wall), Watch::after_damage(host.now.wall, "/a.json".to_owned()));
+    for _ in 0..3 {
+        assert!(host.check(PROXY, Serving).unwrap().text().contains("/a.json was damaged"));
+        host.pass(600);
+        host.restart(false);
+    }
+    assert_eq!(host.check(MAIL, Serving), None, "its manager knows that it runs");
+    host.incident = None;
+    assert_eq!(host.check(PROXY, Serving), None);
+}

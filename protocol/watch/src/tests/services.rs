@@ -1,0 +1,254 @@
+//! Each fault of a running service, beside the harmless event that looks like it.
+
+use super::host::{Host, fails, name};
+use crate::internal::*;
+use protocol::internal::ServiceStatus;
+use std::time::Duration;
+
+const DENIED: &str = "ERROR cannot send mail: Permission denied";
+
+#[test]
+fn broken_page_is_told_from_scanners_restarts_and_maintenance() {
+    let usual =
+        "/=200;/cart=200;/api/v1/orders=200;/api/v1/users=200;/api/v1/items=200;/api/v1/stock=200";
+    for (lines, every, seconds, is_loaded, expected) in [
+        ("/=200;/cart=500", 10, 40, false, Some("4 of 4 requests for GET /cart got 500")),
+        ("/cart=200;/cart=502", 10, 40, false, Some("4 of 8 requests for GET /cart got 502")),
+        (
+            &usual.replace("orders=200", "orders=500"),
+            10,
+            40,
+            false,
+            Some("4 of 4 requests for GET /api/* got 500"),
+        ),
+        ("/cart=500", 60, 180, true, Some("3 of 3 requests for GET /cart got 500")),
+        ("/cart=404", 70, 210, true, Some("3 of 3 requests for GET /cart got 404")),
+        ("/=200;/cart=401", 10, 900, false, None),
+        ("/wp-login.php=404;/.env=403;/=501", 10, 900, true, None),
+        ("/=200;/=200;/cart=200;/cgi-bin=500", 10, 900, false, None),
+        ("/cart=200;/cart=499", 10, 900, false, None),
+        ("/=502;/cart=502", 10, 100, true, None),
+        ("/=503;/cart=503", 10, 70, false, None),
+    ] {
+        let mut host = Host::new();
+        host.repeat(usual, 60, 180);
+        if is_loaded {
+            host.load();
+        }
+        let found = host.repeat(lines, every, seconds).into_iter().rfind(fails);
+        assert_eq!(
+            found.as_ref().and_then(|it| it.text().strip_prefix("fails its visitors: ")),
+            expected,
+            "{lines}"
+        );
+    }
+}
+
+#[test]
+fn load_fails_its_trial_if_a_new_line_replaces_the_steady_work() {
+    for (lines, every, is_loaded, expected) in [
+        ("peer rejected, wrong token", 10, true, true),
+        ("peer rejected, wrong token", 60, true, true),
+        ("ERROR unknown column", 60, true, true),
+        ("ERROR unknown column", 10, false, false),
+        ("peer rejected, wrong token", 10, false, false),
+        ("order 7 shipped;peer rejected, wrong token", 10, true, false),
+        ("order 7 shipped today", 10, true, false),
+        ("INFO parcel left", 10, true, false),
+        ("", 10, true, false),
+    ] {
+        let mut host = Host::new();
+        host.repeat("order 1 shipped", every, 300);
+        if is_loaded {
+            host.load();
+        }
+        assert_eq!(host.repeat(lines, every, 240).iter().any(fails), expected, "{lines} {every}");
+    }
+}
+
+#[test]
+fn error_is_usual_if_it_was_always_there_or_has_often_ended_by_itself() {
+    for (samples, expected) in [
+        ("....eeeee", true),
+        ("....eeee.", false),
+        ("eeeeeeeeeeee", false),
+        ("....e...e...e...eeeeeee", false),
+    ] {
+        let mut host = Host::new();
+        assert_eq!(
+            samples.chars().any(|it| fails(&host.log(if it == 'e' { DENIED } else { "" }))),
+            expected,
+            "{samples}"
+        );
+    }
+}
+
+#[test]
+fn outage_survives_a_restart_and_a_boot_and_is_never_learned() {
+    for (good, bad) in
+        [("/cart=200", "/cart=502"), ("", DENIED), ("order shipped", "peer rejected")]
+    {
+        let mut host = Host::new();
+        host.repeat(good, 10, 60);
+        for round in 0..5 {
+            host.load();
+            assert!(host.repeat(bad, 10, 150).iter().any(fails), "{bad} {round}");
+            host.restart(round % 2 == 1);
+            assert!(host.repeat(bad, 30, 600).iter().all(fails), "{bad} {round}");
+            host.load();
+            assert!(
+                matches!(host.repeat(good, 10, 120).pop(), Some(Health::Works(_))),
+                "{bad} {round}"
+            );
+        }
+    }
+}
+
+fn with_broken_cart() -> Host {
+    let mut host = Host::new();
+    host.repeat("/cart=200", 10, 60);
+    assert!(host.repeat("/cart=500", 10, 60).iter().any(fails));
+    host
+}
+
+#[test]
+fn silence_and_old_lines_are_no_evidence_of_health() {
+    let mut host = with_broken_cart();
+    host.sample.logged_earlier.add("a - - [] \"GET /cart HTTP/1.1\" 200 9", None);
+    assert!(host.repeat("", 10, 3_600).iter().all(fails));
+    assert!(matches!(host.log("/=200"), Health::Absent(_)));
+
+    let (mut host, check) = (with_broken_cart(), name("work:app"));
+    host.tell(&Input::Repaired { check: check.clone() });
+    assert!(matches!(host.log(""), Health::Waits(_)) && host.watch.is_unproven(&check));
+    assert!(fails(&host.log("/cart=500")));
+    host.tell(&Input::Accepted { key: "app".to_owned() });
+    assert!(!host.repeat("/cart=500", 10, 600).iter().any(fails));
+}
+
+#[test]
+fn crash_does_not_end_an_outage_but_a_lasting_stop_does() {
+    for (status, ends) in [(ServiceStatus::Looping, false), (ServiceStatus::Stopped, true)] {
+        let mut host = with_broken_cart();
+        host.check(("work:app", CheckKind::Work, "app"), ServiceStatus::AnswersWrongly);
+        let all = [(); 20].map(|()| {
+            host.check(("units:app", CheckKind::State, "app"), status);
+            matches!(
+                host.judge(Sample::Down { clients: None, is_removed: false }),
+                Health::Absent(_)
+            )
+        });
+        assert_eq!([all[3], all[19]], [false, ends]);
+    }
+}
+
+#[test]
+fn undo_is_only_blamed_for_work_that_fails_since() {
+    let host = with_broken_cart();
+    let harm = |ago| host.watch.harm_since(host.now.mono - Duration::from_secs(ago), host.now.mono);
+    assert!(matches!([harm(70), harm(20)], [Some(Harm::Confirmed(_)), None]));
+}
+
+#[test]
+fn old_address_is_missed_only_while_clients_are_refused() {
+    for (addresses, expected) in [
+        (["0.0.0.0:81", "", "10.0.0.1:80"], Some(3)),
+        (["127.0.0.1:80", "", "10.0.0.1:80"], Some(3)),
+        (["", "", "10.0.0.1:80"], Some(12)),
+        (["127.0.0.1:80", "", "127.0.0.1:80"], None),
+        (["0.0.0.0:81", "[::]:80", "10.0.0.1:80"], None),
+        (["0.0.0.0:81", "", ""], None),
+    ] {
+        let mut host = Host::new();
+        let found = [["0.0.0.0:80", "", ""], addresses].map(|texts| {
+            let [own, open, asked] = texts.map(|it| Vec::from_iter(it.parse()));
+            host.sample.clients = Some(Clients { own, open, asked });
+            host.repeat("", 10, 300).iter().position(fails)
+        });
+        assert_eq!(found, [None, expected], "{addresses:?}");
+        assert_eq!(host.watch.lost_ports("app").is_empty(), expected.is_none());
+    }
+}
+
+#[test]
+fn backend_is_missed_only_if_clients_need_it() {
+    for (has_frontend, clients, expected) in [(true, 0, true), (false, 1, true), (false, 0, false)]
+    {
+        let mut host = Host::new();
+        let is_missed = (0..9).any(|count| {
+            host.sample.backends = Some(vec![DownBackend {
+                name: "db".to_owned(),
+                sessions: count * clients,
+                has_frontend,
+            }]);
+            fails(&host.log(""))
+        });
+        assert_eq!(is_missed, expected);
+    }
+}
+
+#[test]
+fn rejected_file_fails_until_its_next_edit_unless_visitors_are_served() {
+    for (lines, expected) in [("", true), ("/=200", false)] {
+        let mut host = Host::new();
+        host.repeat("", 10, 30);
+        host.load();
+        let (edited, at) = (host.now.wall, host.now.mono);
+        (host.sample.complaints, host.sample.edited) =
+            (vec![Complaint { path: "/etc/a/b".to_owned(), edited, at }], Some(edited));
+        assert_eq!(fails(&host.log(lines)), expected);
+        host.sample.complaints.clear();
+        host.restart(true);
+        assert!(host.repeat(lines, 10, 600).iter().all(|it| fails(it) == expected));
+        host.sample.edited = Some(host.now.wall);
+        assert!(!fails(&host.log(lines)));
+    }
+}
+
+#[test]
+fn error_page_with_a_good_status_is_told_from_a_new_design() {
+    for (title, files, expected) in [
+        ("", &[][..], true),
+        ("Fatal error", &[], true),
+        ("Tea for two", &[], false),
+        ("Leaves", &["/b.css"], false),
+    ] {
+        let mut host = Host::new();
+        host.visit("Tea shop", &["/a.css"]);
+        assert_eq!((0..12).any(|_| fails(&host.visit(title, files))), expected, "{title}");
+        host.restart(true);
+        assert_eq!(fails(&host.visit(title, files)), expected, "{title}");
+        assert!(matches!(host.visit("Tea shop", &["/a.css"]), Health::Works(_)));
+    }
+}
+
+#[test]
+fn what_a_release_has_learned_still_holds() {
+    use protocol::service::{ErrorContext, LoggedError, ServiceHistory, Severity};
+    let (mut history, mut host) = (ServiceHistory::default(), Host::new());
+    // The kind of `DENIED`, by the rule of release 0.4.0.
+    let usual = [LoggedError { kind: 0xe34c_dc56, severity: Severity::System }];
+    for now in [0, 60].map(Duration::from_secs) {
+        history.expected.ports.record(&[80].into(), None, now);
+        history.expected.errors.record(
+            &usual,
+            ErrorContext { now, ..ErrorContext::default() },
+            |_| false,
+        );
+    }
+    let (services, times) =
+        (serde_json::json!({ "app": history }), (Default::default(), host.now.wall));
+    host.watch = Watch::of_release(
+        serde_json::from_value(services).unwrap(),
+        [(name("sites:a"), times)].into(),
+    );
+    assert!(!host.repeat(DENIED, 10, 100).iter().any(fails));
+    assert_eq!(
+        host.judge(Sample::Ports(PortSample::default())).text(),
+        "no longer listens on port 80"
+    );
+    assert_eq!(
+        host.watch.times(&name("sites:a"), host.now.wall).map(|it| (it.passed_at, it.failed_at)),
+        Some(times)
+    );
+}

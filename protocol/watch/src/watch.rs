@@ -1,0 +1,358 @@
+//! The watcher of one host.
+
+use crate::{
+    deviation::{LOADS_WITHIN, Signal},
+    health::Health,
+    outage,
+    released::ReleasedService,
+    results::{Check, Results, Times},
+    rules::{
+        addresses, settings,
+        site::{self, NextVisit},
+        state::{Around, Service},
+    },
+    sample::{Input, Loads, Sample},
+    service,
+    undo::Harm,
+};
+use protocol::{
+    codec,
+    internal::OutagePart,
+    service::Titles,
+    types::{
+        id::Name,
+        time::{Now, Timestamp},
+    },
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// Containers and instances of units come and go.
+const KEPT_MAX: usize = 8_192;
+/// Counts and times are stored this often, and twice soon after a load. So a crash of the agent makes no good load a suspect.
+const SAVE_EVERY: Duration = Duration::from_secs(900);
+const SAVE_AFTER_LOAD: Duration = Duration::from_secs(40);
+/// A sample of a site or of its server stands for this time.
+const CURRENT_FOR: Duration = Duration::from_secs(15);
+/// A failing site speaks for the visitors of its server, and at first for those of all others.
+const SITE_EXPLAINS_FOR: Duration = Duration::from_secs(3_600);
+const SITE_EXPLAINS_OTHERS_FOR: Duration = Duration::from_secs(180);
+
+/// Stored on the host as JSON, so a new field needs a default.
+///
+/// Only [`Self::handle`] changes it. Ask [`Self::take_unsaved`] after each input. The other methods say what to sample,
+/// and what is known about a failure.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Watch {
+    services: BTreeMap<String, Service>,
+    checks: Results,
+    outages: u64,
+    /// When the stored state was found damaged, and the name of its file.
+    loss: Option<(Timestamp, String)>,
+    #[serde(skip)]
+    titles: Titles,
+    #[serde(skip)]
+    is_unsaved: bool,
+    #[serde(skip)]
+    saved_at: Duration,
+    #[serde(skip)]
+    loaded_at: Duration,
+}
+
+impl Watch {
+    /// `failures` has the last pass and the first failure of each failing check.
+    pub fn of_release(
+        services: BTreeMap<String, ReleasedService>,
+        failures: BTreeMap<Name, (Timestamp, Timestamp)>,
+    ) -> Self {
+        let services = services
+            .into_iter()
+            .map(|(key, it)| (key, Service { good: it.expected, ..Service::default() }));
+        let checks = failures.into_iter().map(|(name, (passed_at, failed_at))| {
+            (
+                name,
+                Check {
+                    proven_at: Some(passed_at),
+                    failed_at: Some(failed_at),
+                    ..Check::default()
+                },
+            )
+        });
+        Self {
+            services: services.collect(),
+            checks: Results(checks.collect()),
+            is_unsaved: true,
+            ..Self::default()
+        }
+    }
+
+    pub fn after_damage(at: Timestamp, file: String) -> Self {
+        Self { loss: Some((at, file)), is_unsaved: true, ..Self::default() }
+    }
+
+    /// Returns the health that a sample shows, or the one that replaces the result of a check.
+    pub fn handle(&mut self, now: Now, input: &Input) -> Option<Health> {
+        match input {
+            Input::Started { has_booted } => self.resume(*has_booted, now),
+            Input::Sampled { check, key, sample } => {
+                return Some(self.judge(now, check, key, sample));
+            }
+            Input::Checked { check, result } => {
+                let loss = self.loss.clone();
+                return self.change_check(check, |it| it.record(result, loss.as_ref(), now));
+            }
+            Input::Explained { check, cause } => {
+                self.change_check(check, |it| it.cause.clone_from(cause))
+            }
+            Input::Repaired { check } => {
+                let own = self.checks.0.get(check)?;
+                let parts = self
+                    .checks
+                    .0
+                    .values()
+                    .filter(|it| it.outage.is_some() && it.outage == own.outage);
+                for key in parts.chain([own]).filter_map(|it| it.key.clone()) {
+                    self.services
+                        .entry(key)
+                        .and_modify(|it| it.recent.repaired_at = Some(now.mono));
+                }
+            }
+            Input::Accepted { key } => {
+                service::accept(self.services.entry(key.clone()).or_default());
+                self.titles.forget(key);
+                self.is_unsaved = true;
+            }
+            Input::Removed { key } => {
+                let good = &mut self.services.get_mut(key)?.good;
+                (good.roles, good.ports) = Default::default();
+            }
+        }
+        None
+    }
+
+    /// Whether the state must be stored now.
+    pub fn take_unsaved(&mut self, now: Duration) -> bool {
+        let every = if self.saved_at < self.loaded_at + 2 * SAVE_AFTER_LOAD {
+            SAVE_AFTER_LOAD
+        } else {
+            SAVE_EVERY
+        };
+        let is_due = std::mem::take(&mut self.is_unsaved) || now >= self.saved_at + every;
+        self.saved_at = if is_due { now } else { self.saved_at };
+        is_due
+    }
+
+    fn resume(&mut self, has_booted: bool, now: Now) {
+        for (key, Service { good, deviations, .. }) in &mut self.services {
+            deviations.resume(has_booted, now.mono);
+            good.addresses.values_mut().filter(|_| has_booted).for_each(|at| *at = Duration::ZERO);
+            for at in [Duration::ZERO, now.mono].into_iter().filter(|_| !good.title.is_empty()) {
+                self.titles.record(key, &good.title, at);
+            }
+        }
+        self.checks
+            .0
+            .values_mut()
+            .for_each(|it| it.has_booted |= has_booted && it.failed_at.is_some());
+        self.is_unsaved |= has_booted && !self.services.is_empty();
+        self.saved_at = now.mono;
+    }
+
+    fn judge(&mut self, now: Now, check: &Name, key: &str, sample: &Sample) -> Health {
+        let (loads, has_failing_site, has_visitors) = match sample {
+            Sample::Work(work) => {
+                self.loaded_at = self.loaded_at.max(work.run.loaded);
+                let has_clients = work.logged.has_requests
+                    || work.backends.as_ref().is_some_and(|it| !it.is_empty());
+                (work.loads, has_clients && self.has_failing_site(key, now.mono), false)
+            }
+            Sample::Site(site) => (site.loads, false, self.has_visitors(&site.server, now.mono)),
+            Sample::Down { .. } | Sample::Ports(_) => (Loads::default(), false, false),
+        };
+        let around = Around { now, check, results: &self.checks, loads, has_failing_site };
+        forget_oldest(&mut self.services, |it| it.seen_at);
+        let service = self.services.entry(key.to_owned()).or_default();
+        let essence = |it: &Service| {
+            codec::encode(&(
+                it.good.essence(),
+                Vec::from_iter(it.deviations.confirmed().map(|it| &it.signal)),
+            ))
+        };
+        let before = essence(service);
+        let health = service::judge(service, (key, &mut self.titles), sample, &around);
+        (service.seen_at, self.is_unsaved) =
+            (now.wall, self.is_unsaved || essence(service) != before);
+
+        let by_visitors = has_visitors.then(|| now.mono.saturating_sub(CURRENT_FOR));
+        let visited_at = service.recent.visit.as_ref().map(|(at, _)| *at).max(by_visitors);
+        // Each visit of a site has its own result, so its passes are exact.
+        let worst = service::worst(service)
+            .filter(|it| it.signal != Signal::Answer && !matches!(sample, Sample::Ports(_)));
+        let evidence_until =
+            worst.map(|it| it.proven_at).or(visited_at.map(|at| around.date_of(at)));
+        let own = self.checks.0.entry(check.clone()).or_default();
+        (own.key, own.seen_at, own.latest.evidence_until) =
+            (Some(key.to_owned()), now.wall, evidence_until);
+        health
+    }
+
+    fn change_check<T>(&mut self, name: &Name, change: impl FnOnce(&mut Check) -> T) -> T {
+        let essence = |all: &Results| {
+            all.0
+                .get(name)
+                .map(|it| (it.failed_at, it.outage, it.cause.clone()))
+                .unwrap_or_default()
+        };
+        forget_oldest(&mut self.checks.0, |it| it.seen_at);
+        let before = essence(&self.checks);
+        let result = change(self.checks.0.entry(name.clone()).or_default());
+        outage::assign(&mut self.checks, name, &mut self.outages);
+        self.is_unsaved |= essence(&self.checks) != before;
+        result
+    }
+
+    fn has_failing_site(&self, server: &str, now: Duration) -> bool {
+        self.services.values().filter(|it| it.good.site.normal.is_some()).any(|site| {
+            let limit = if site.good.server == server {
+                SITE_EXPLAINS_FOR
+            } else {
+                SITE_EXPLAINS_OTHERS_FOR
+            };
+            site.deviations.get(&Signal::Answer).is_some_and(|it| {
+                !(100..400).contains(&it.status)
+                    && it.quiet_for(now) < CURRENT_FOR
+                    && (!it.is_confirmed || now < it.first + limit)
+            })
+        })
+    }
+
+    fn has_visitors(&self, server: &str, now: Duration) -> bool {
+        self.services
+            .get(server)
+            .and_then(|it| it.recent.served_at)
+            .is_some_and(|at| now < at + CURRENT_FOR)
+    }
+}
+
+/// What to sample.
+impl Watch {
+    pub fn key_of(&self, check: &Name) -> Option<String> {
+        self.checks.0.get(check)?.key.clone()
+    }
+
+    pub fn had_ports(&self, key: &str) -> bool {
+        self.services.get(key).is_some_and(|it| !it.good.ports.is_empty())
+    }
+
+    pub fn had_processes(&self, key: &str) -> bool {
+        self.services.get(key).is_some_and(|it| !it.good.roles.is_empty())
+    }
+
+    pub fn deviates(&self, key: &str) -> bool {
+        self.services.get(key).is_some_and(|it| !it.deviations.0.is_empty())
+    }
+
+    /// The closed ports whose clients matter.
+    pub fn lost_ports(&self, key: &str) -> BTreeSet<u16> {
+        self.services.get(key).into_iter().flat_map(addresses::lost).map(|it| it.port()).collect()
+    }
+
+    pub fn rejected_file(&self, key: &str) -> Option<String> {
+        settings::rejected_file(self.services.get(key)?).map(str::to_owned)
+    }
+
+    /// The web server of a site. It stays known while that server is down.
+    pub fn server_of(&self, url: &str) -> Option<String> {
+        Some(self.services.get(url)?.good.server.clone()).filter(|it| !it.is_empty())
+    }
+
+    pub fn has_answered(&self, url: &str) -> bool {
+        self.services.get(url).is_some_and(|it| it.good.site.normal.is_some())
+    }
+
+    /// `times` are the interval of the check, the latest load of the server, and the latest repair on the host.
+    pub fn next_visit(
+        &self,
+        url: &str,
+        times: [Duration; 3],
+        sites: u32,
+        now: Duration,
+    ) -> NextVisit {
+        let new = Service::default();
+        let own = self.services.get(url).unwrap_or(&new);
+        site::next_visit(own, times, sites, self.has_visitors(&own.good.server, now), now)
+    }
+}
+
+/// What is known about a failure.
+impl Watch {
+    pub const fn loss(&self) -> Option<&(Timestamp, String)> {
+        self.loss.as_ref()
+    }
+
+    pub fn times(&self, check: &Name, now: Timestamp) -> Option<Times> {
+        Some(self.checks.0.get(check)?.times(now))
+    }
+
+    /// Also returns the checks that should run now.
+    pub fn outage_of(&self, check: &Name, now: Now) -> Option<(OutagePart, Vec<Name>)> {
+        let own = self.checks.0.get(check)?;
+        let has_queue = |key: &str| {
+            self.services
+                .get(key)
+                .is_some_and(|it| it.recent.has_tcp_queue || it.recent.waiting_at_port > Some(0))
+        };
+        let (number, awaited) = (own.outage?, outage::awaited(&self.checks, own, has_queue, now));
+        let due = awaited.iter().filter(|(_, is_due)| *is_due).map(|(name, _)| *name);
+        let due = due.chain(outage::released(&self.checks, own)).cloned();
+        Some((OutagePart { number, awaits_backend: !awaited.is_empty() }, due.collect()))
+    }
+
+    /// Whether its service runs, and no client has come since its repair.
+    pub fn is_unproven(&self, check: &Name) -> bool {
+        let own = self.key_of(check).and_then(|key| self.services.get(&key));
+        own.filter(|it| it.recent.down_since.is_none()).is_some_and(|own| {
+            service::worst(own)
+                .map_or(own.recent.lapse.is_some(), |it| service::is_unproven(own, it))
+        })
+    }
+
+    /// The worst deviation in the work of a service that had none before this time.
+    pub fn harm_since(&self, began: Duration, now: Duration) -> Option<Harm> {
+        let all = self.services.iter().filter(|(_, it)| it.good.server.is_empty()).filter_map(
+            |(key, service)| {
+                let own = || {
+                    service.deviations.0.iter().filter(|it| !it.is_weak && !it.signal.is_of_ports())
+                };
+                if own().map(|it| it.first).min()? < began {
+                    return None;
+                }
+                // The key of a container begins with the socket of its engine.
+                let name = self
+                    .checks
+                    .0
+                    .values()
+                    .find(|it| it.key.as_ref() == Some(key))
+                    .map_or(key, |it| &it.service);
+                let goes_on = own().any(|it| it.events > 0 && now < it.last + LOADS_WITHIN);
+                service::worst(service)
+                    .map(|it| Harm::Confirmed(format!("{name} {}", it.text)))
+                    .or(goes_on.then_some(Harm::Suspected))
+            },
+        );
+        all.max()
+    }
+}
+
+fn forget_oldest<K: Ord + Clone, V>(all: &mut BTreeMap<K, V>, seen_at: impl Fn(&V) -> Timestamp) {
+    if all.len() > KEPT_MAX
+        && let Some(oldest) =
+            all.iter().min_by_key(|(_, it)| seen_at(it)).map(|(key, _)| key.clone())
+    {
+        all.remove(&oldest);
+    }
+}
