@@ -236,8 +236,6 @@ def record(scene, host, fault, first, began):
 
 def break_server(scene, host, fault, first=""):
     """Returns the first message."""
-    if scene.records:
-        agent.record_decisions(host)
     fault.prepare(host)
     wait_until(host, fault.client)
     scene.protect()

@@ -3,7 +3,9 @@
 import os
 import subprocess
 import time
+from pathlib import Path
 
+from ..faults import agent, watch_corpus
 from ..play import keep_logs
 from ..system import Wrong, require
 from . import (
@@ -26,6 +28,7 @@ from . import (
     managers,
     mistaken_hosts,
     old_recipes,
+    one_outage,
     other_tools,
     outages,
     passwords,
@@ -45,7 +48,7 @@ from .situation import Finding, Skipped
 
 TOPICS = [stops, databases, working, crashes, jobs, containers, outages, broken_servers, way_back, deploys, safe_undo, passwords, looking, mistaken_hosts,
           managers, idle_services, quiet_outages, pinned_hosts, lone_hosts, large_mesh, twins, other_tools, old_recipes, day,
-          bad_changes, bad_packages, lockouts, rollouts, daily_use, pinned_guards, kept_data]
+          bad_changes, bad_packages, lockouts, rollouts, daily_use, pinned_guards, kept_data, one_outage]
 SITUATIONS = {one.name: one for topic in TOPICS for one in topic.situation}
 
 
@@ -72,7 +75,13 @@ def main(fleet_of, order, ready):
     scene = Scene(fleet, ready, order["old"], order["records"])
     try:
         boot(fleet, situation, order)
+        recorded = list(fleet.hosts.values()) if scene.records and not situation.engine else []
+        for host in recorded:
+            agent.record_decisions(host)
         remark = situation.play(scene, *fleet.hosts.values())
+        if recorded:
+            line = watch_corpus.entry_of_situation(situation.name, {host.name: agent.decisions(host) for host in recorded})
+            Path(scene.records, f"{situation.name}.watch").write_text(line or "")
         result, details = "right", f"messages: {len(scene.messages())} {remark or ''}"
     except Finding as finding:
         result, details = finding.result, str(finding)

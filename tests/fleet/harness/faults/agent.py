@@ -9,7 +9,9 @@ from ..host import GATEWAY
 from ..system import Wrong, run, wait_for
 
 DATA = "/var/lib/hearten"
-RECORD = "/run/hearten-decisions.jsonl"
+# It must outlast a boot.
+RECORDS = "/var/tmp/hearten-decisions"
+RECORD = f"{RECORDS}/latest"
 RECORDING = "/etc/systemd/system/hearten.service.d/record.conf"
 APPROVAL = r"`(hearten approve [^`]+)`"
 # The agent looks for changes twice a minute, and trusts a start after ten seconds.
@@ -17,14 +19,23 @@ LEARNS_WITHIN, TRUSTS_AFTER = 40, 15
 
 
 def record_decisions(host):
-    host.run(f"mkdir -p $(dirname {RECORDING}); printf '[Service]\\nEnvironment=HEARTEN_RECORD={RECORD}\\n"
+    host.run(f"mkdir -p {RECORDS} $(dirname {RECORDING}); printf '[Service]\\nEnvironment=HEARTEN_RECORD={RECORD}\\n"
              f"ExecStartPre=-mv --backup=numbered {RECORD} {RECORD}.old\\n' >{RECORDING}; systemctl daemon-reload")
 
 
 def decisions(host):
     """The inputs that the agent has recorded. It may be writing the last line."""
-    files = sorted(Path(f"/proc/{host.init}/root/run").glob(f"{Path(RECORD).name}*")) if host.init else []
-    return [json.loads(line) for file in files for line in file.read_text().split("\n")[:-1]]
+    files = Path(f"/proc/{host.init}/root{RECORDS}").glob("*") if host.init else []
+    lines = [line for file in files for line in file.read_text(errors="replace").split("\n")[:-1]]
+    return sorted(filter(None, map(whole_record, lines)), key=lambda one: one["at"])
+
+
+def whole_record(line):
+    """A full disk cuts a line."""
+    try:
+        return json.loads(line)
+    except json.JSONDecodeError:
+        return None
 
 
 def remove(host):

@@ -6,6 +6,7 @@ import re
 import subprocess
 
 from ..system import REPOSITORY
+from . import watch_corpus
 from .mistakes import COMMENTS
 from .plan import Plan, is_within
 
@@ -44,7 +45,7 @@ def entry(truth, decisions, began, told_at, passwords):
             if began <= record["at"] / 1000 <= told_at + SENT_WITHIN:
                 if "cause" in record:
                     causes[host, record["cause"]["check"]] = record["cause"]
-                elif all(record["unit"]["properties"] != known["properties"] for known in units):
+                elif "unit" in record and all(record["unit"]["properties"] != known["properties"] for known in units):
                     units.append(record["unit"])
     text = json.dumps(truth | {"causes": [shrink(one) for one in causes.values()], "units": units}, ensure_ascii=False)
     for number, password in enumerate(passwords):
@@ -84,8 +85,10 @@ def add(entries):
 
 
 def add_run(results):
-    """Returns the number of rounds in which the agent had something to decide."""
-    def line(played):
-        return entry_of_round(played, json.loads(results.file(played.seed, played.stack, "decisions").read_text()))
+    """Returns the number of rounds that the watcher can replay."""
+    def lines(entry_of, folder=""):
+        for played in (one for one in results.rounds() if not one.void):
+            yield folder + played.stack, entry_of(played, json.loads(results.file(played.seed, played.stack, "decisions").read_text()))
 
-    return add((played.stack, line(played)) for played in results.rounds() if not played.void)
+    add(lines(entry_of_round))
+    return add(lines(watch_corpus.entry_of_round, "watch/"))

@@ -1,0 +1,97 @@
+"""One outage has one message and one end, whatever happens to the agent meanwhile."""
+
+import re
+import time
+
+from ..play import reboot
+from .idle_services import SERVER, keep_visiting
+from .scene import APPROVAL, happens
+from .situation import FalseAlarm, Missed, Topic
+from .units import CURL, application, nginx, put, wait_until
+
+situation = Topic()
+
+STATE = "/var/lib/hearten/services.json"
+
+
+def break_cart(scene, host):
+    """Only the visitors of an inner page see the typo. Returns the question."""
+    host.run("echo ok >/srv/cart")
+    application(host, "cart", f"exec {SERVER} 7001")
+    nginx(host, "listen 80; location = / { return 200 shop; } location /cart { proxy_pass http://127.0.0.1:7001/cart; }")
+    application(host, "visitors", "while sleep 1; do curl -s -m 2 -A Browser 127.0.0.1/ 127.0.0.1/cart; done >/dev/null")
+    scene.protect()
+    wait_until(host, "grep -q nginx.service /var/lib/hearten/changes/services.json")
+    host.run("sleep 25; sed -i --follow-symlinks s,7001/cart,7001/card, /etc/nginx/sites-enabled/*; systemctl reload nginx")
+    if not (found := happens(lambda: scene.problems(APPROVAL))):
+        raise Missed(f"no question: {scene.messages()}")
+    return found[0]
+
+
+def stays_open(scene, seconds):
+    if more := happens(lambda: scene.messages()[1:], seconds):
+        raise Missed(f"a further message about the same outage: {more[0]}")
+
+
+def ends_with_one_approval(scene, host, question):
+    host.run(re.search(APPROVAL, question)[1])
+    if not happens(lambda: scene.messages("^ops over: ")) or not host.succeeds(f"{CURL} 127.0.0.1/cart"):
+        raise Missed(f"it was not restored: {scene.messages()}")
+    if len(scene.messages()) != 2 or len(host.api("incidents")["incidents"]) != 1:
+        raise FalseAlarm(f"{scene.messages()} {host.run('hearten incident list')}")
+    return str(scene.messages())
+
+
+@situation(seconds=240)
+def outage_outlasts_a_boot(scene, host):
+    """The agent is killed during an outage, and then the host boots. The first question still restores the page."""
+    question = break_cart(scene, host)
+    host.run("systemctl kill -s KILL hearten")
+    stays_open(scene, 30)
+    reboot(host)
+    stays_open(scene, 45)
+    return ends_with_one_approval(scene, host, question)
+
+
+@situation(seconds=220)
+def damaged_good_state(scene, host):
+    """The stored state is damaged during an outage. It is named, and no all-clear follows."""
+    break_cart(scene, host)
+    host.run(f"systemctl stop hearten; truncate -s 99 {STATE}; systemctl start hearten")
+    stays_open(scene, 100)
+    if f"{STATE} was damaged" not in " ".join((printed := host.run("hearten status")).split()):
+        raise Missed(printed)
+
+
+@situation(seconds=200)
+def one_typo_one_incident(scene, host):
+    """An application can't start, so its unit, its site and the visitors of its proxy fail."""
+    host.run("echo ok >/srv/cart")
+    put(host, "/etc/cart.env", "PORT=7001")
+    application(host, "cart", f"exec {SERVER} $PORT", "EnvironmentFile=/etc/cart.env")
+    nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
+    keep_visiting(host, "127.0.0.1/cart")
+    scene.protect()
+    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
+    host.run("sleep 20; echo PORT=7OO1 >/etc/cart.env; systemctl restart cart")
+    wait_until(host, "hearten explain --check sites --host web-1 | grep 'part of the outage'")
+    if not (found := happens(lambda: scene.problems(APPROVAL))):
+        raise Missed(f"no question: {scene.messages()}")
+    stays_open(scene, 20)
+    return ends_with_one_approval(scene, host, found[0])
+
+
+@situation(seconds=170)
+def deadlock_behind_a_site(scene, host):
+    """The site fails first. Its application is restarted, and no one is woken."""
+    put(host, "/opt/cart.py", "import http.server, os, time", "class Page(http.server.SimpleHTTPRequestHandler):", "    def do_GET(self):",
+        "        if os.path.exists('/run/deadlock'): os.remove('/run/deadlock'); time.sleep(9999)", "        super().do_GET()",
+        "http.server.HTTPServer(('127.0.0.1', 7001), Page).serve_forever()")
+    cart = application(host, "cart", "cd /srv; exec python3 /opt/cart.py")
+    nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
+    scene.protect()
+    wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
+    host.run("sleep 35; touch /run/deadlock")
+    scene.repairs(cart)
+    time.sleep(20)
+    scene.has_been_quiet()
