@@ -217,7 +217,8 @@ impl Agent {
 
     fn part_of_outage(&self, peer: PeerId, trigger: &Trigger, at: Timestamp) -> Option<WhyNot> {
         let speakers = self.context.speakers_on(peer, at);
-        let Some(Incident { id, .. }) = self.context.speaker_for(peer, trigger, &speakers) else {
+        let Some(Incident { id, .. }) = self.context.speaker_for(peer, trigger, &speakers, at)
+        else {
             let text = "its backends are checked first, because their repair may end this failure";
             let waits = self.context.awaits_backend(peer, trigger, at);
             return waits.then(|| WhyNot::trigger(Reason::Muted, text.to_owned()));

@@ -160,3 +160,19 @@ fn own_runbook_other_people_and_another_outage_keep_their_incidents() {
         assert_eq!(counts(&driver), [2, 2, 0], "{documents}: {}", driver.history());
     }
 }
+
+#[test]
+fn useless_repairs_in_a_row_delay_the_message_only_once() {
+    let mut driver = mesh(DOCUMENTS, Effect::InVain);
+    for status in [Crashed, Serving].repeat(3) {
+        set(&mut driver, APP, status);
+        driver.pass(12_000);
+        set(&mut driver, SITE, Frozen);
+        driver.pass(15_000);
+    }
+    assert!(
+        messages(&driver).iter().any(|it| it.text.starts_with("shop doesn't answer")),
+        "{}",
+        driver.history()
+    );
+}

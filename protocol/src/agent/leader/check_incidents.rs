@@ -72,7 +72,7 @@ pub(super) fn open_failing_checks(
             let Some(trigger) = trigger else { continue };
             if context.ledger.incidents.can_open(peer, &trigger).is_ok()
                 && !context.awaits_backend(peer, &trigger, at)
-                && context.speaker_for(peer, &trigger, &speakers).is_none()
+                && context.speaker_for(peer, &trigger, &speakers, at).is_none()
                 && outage_of(check).is_none_or(|number| opening.insert(number))
             {
                 failing.push((peer, trigger));

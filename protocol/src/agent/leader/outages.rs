@@ -95,12 +95,14 @@ impl AgentContext {
         peer: PeerId,
         trigger: &Trigger,
         speakers: &Speakers<'a>,
+        at: Timestamp,
     ) -> Option<&'a Incident> {
         let check = trigger.check().filter(|it| !self.needs_no_approval(peer, it))?;
         let number = self.outage_of(peer, check)?.number;
         let mut own = speakers.iter().filter(|(outage, _)| *outage == number).map(|(_, it)| *it);
         own.find(|it| {
-            self.offer_in(it) >= self.offer_of(peer, check)
+            may_speak(it, trigger, at)
+                && self.offer_in(it) >= self.offer_of(peer, check)
                 && reaches_people_of(&self.ledger, it, trigger)
         })
     }
@@ -145,6 +147,7 @@ impl AgentContext {
                 let covers = |(outage, other): &(u64, &Incident)| {
                     *outage == number
                         && other.id != incident.id
+                        && may_speak(other, &incident.trigger, at)
                         && self.covers(other, incident, notice)
                 };
                 !incident.has_notified()
@@ -244,6 +247,11 @@ fn failure_of(check: &Name) -> Trigger {
 
 fn has_call(incident: &Incident) -> bool {
     incident.notices.iter().any(|it| it.news.is_call())
+}
+
+/// Repairs that no one has heard of can follow each other. Together, they have the time of one.
+fn may_speak(speaker: &Incident, trigger: &Trigger, at: Timestamp) -> bool {
+    has_call(speaker) || at.since(trigger.since()) < REPAIRED_WITHIN
 }
 
 /// A freeze or a pause must not delay the message.
