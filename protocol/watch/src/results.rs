@@ -169,6 +169,13 @@ impl Results {
         })
     }
 
+    /// Whether a service was found unable to start within this time, and still is.
+    pub(crate) fn has_failed_start(&self, within: std::ops::Range<Duration>) -> bool {
+        let failed =
+            self.0.values().filter(|it| it.latest.status == Some(ServiceStatus::CannotStart));
+        failed.filter_map(|it| it.latest.interrupted_at).any(|at| within.contains(&at))
+    }
+
     pub(crate) fn latest_stop(&self) -> Option<Duration> {
         let stopped = self.0.values().filter(|it| it.latest.status == Some(ServiceStatus::Stopped));
         stopped.filter_map(|it| it.latest.interrupted_at).max()

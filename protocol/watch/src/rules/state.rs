@@ -100,9 +100,11 @@ impl Around<'_> {
         self.results.has_interruption(self.check, since, self.now.mono)
     }
 
-    /// Whether a service has started around this time, or since.
+    /// Whether a service has started around this time, or since, and may still come up.
     pub(crate) fn has_start_since(&self, time: Duration) -> bool {
-        self.loads.started + STARTED_BEFORE >= time
+        let started = self.loads.started;
+        started + STARTED_BEFORE >= time
+            && !self.results.has_failed_start(started..started + RESTART)
     }
 
     /// Whether the errors since this time may still come from the short stop of a service.

@@ -104,6 +104,18 @@ fn outage_survives_a_restart_and_a_boot_and_is_never_learned() {
     }
 }
 
+#[test]
+fn start_that_has_failed_excuses_no_errors() {
+    for (status, expected) in [(ServiceStatus::Starting, false), (ServiceStatus::CannotStart, true)]
+    {
+        let mut host = Host::new();
+        host.repeat("/=200", 10, 60);
+        host.load();
+        host.check(("units:db", CheckKind::State, "db"), status);
+        assert_eq!(host.repeat("/=502", 10, 60).iter().any(fails), expected);
+    }
+}
+
 fn with_broken_cart() -> Host {
     let mut host = Host::new();
     host.repeat("/cart=200", 10, 60);
