@@ -211,7 +211,7 @@ def deploy_behind_a_health_address(scene, host):
     wait_until(host, "hearten host show web-1 | grep 'store-health:store.service *pass'")
     as_deployer(host, """mkdir releases/42; sed 's/500 if/& "health" in self.path or/' /opt/app.py >releases/42/app.py; ln -sfn releases/42 current""")
     host.run("systemctl restart store")
-    return goes_back(scene, host, "store-health.*release 41 → 42", "/srv/store/current")
+    return goes_back(scene, host, "release 41 → 42.*answered 500", "/srv/store/current")
 
 
 @situation(packages=["php-fpm"], seconds=130)

@@ -22,7 +22,7 @@ def break_cart(scene, host):
     application(host, "visitors", "while sleep 1; do curl -s -m 2 -A Browser 127.0.0.1/ 127.0.0.1/cart; done >/dev/null")
     scene.protect()
     wait_until(host, "grep -q nginx.service /var/lib/hearten/changes/services.json")
-    host.run("sleep 25; sed -i --follow-symlinks s,7001/cart,7001/card, /etc/nginx/sites-enabled/*; systemctl reload nginx")
+    host.run("sleep 25; sed -i --follow-symlinks s/7001/7002/ /etc/nginx/sites-enabled/*; systemctl reload nginx")
     if not (found := happens(lambda: scene.problems(APPROVAL))):
         raise Missed(f"no question: {scene.messages()}")
     return found[0]
@@ -73,7 +73,7 @@ def one_typo_one_incident(scene, host):
     keep_visiting(host, "127.0.0.1/cart")
     scene.protect()
     wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
-    host.run("sleep 20; echo PORT=7OO1 >/etc/cart.env; systemctl restart cart")
+    host.run("sleep 20; echo PORT=70001 >/etc/cart.env; systemctl restart cart")
     wait_until(host, "hearten explain --check sites --host web-1 | grep 'part of the outage'")
     if not (found := happens(lambda: scene.problems(APPROVAL))):
         raise Missed(f"no question: {scene.messages()}")

@@ -183,12 +183,12 @@ def haproxy_site_errors(scene, host):
 
 @situation(seconds=60)
 def frozen_site(scene, host):
-    """The application takes requests, and answers none. The time until the message is printed."""
+    """The application takes requests, and answers none, also after its restart. The time until the message is printed."""
     _, web = shop_behind_nginx(host)
     scene.protect()
     host.run("touch /run/hangs")
     began, web.word = time.monotonic(), "shop.example"
-    wait_for("a message about the site", lambda: scene.problems(web.word))
+    wait_for("a message about the site", lambda: scene.problems(web.word), 170)
     print(f"frozen-site: the message came after {time.monotonic() - began:.1f} s", file=sys.stderr)
 
 

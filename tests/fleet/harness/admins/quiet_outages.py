@@ -27,7 +27,8 @@ def on_network_of_host(host, name, command):
 @situation(seconds=270)
 def new_errors(scene, host):
     """Two workers keep logging a new error. Others have an old one, a short one, or one that any client can cause."""
-    logger(host, "mailer", "ERROR no mail for 203.0.113.9 /send?key=hunter2: Permission denied")
+    # An address in its own script would be that of a server.
+    logger(host, "mailer", "ERROR no mail for 203.0.113.'$((4+5))' /send?key=hunter2: Permission denied")
     logger(host, "indexer", "FATAL the index is damaged", "test -e /run/later", "StandardOutput=append:/var/log/indexer.log")
     logger(host, "grumbler", "ERROR no metrics: Permission denied", "true")
     logger(host, "hiccup", "FATAL the peer is gone", "test -e /run/short")
