@@ -24,6 +24,8 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(90);
 const DOUBTFUL_FOR: Duration = Duration::from_secs(28);
 /// The rules need this long to find a failure again that was not stored.
 const FOUND_AGAIN_WITHIN: Duration = Duration::from_secs(75);
+/// A worker that ends after each batch never gets older. A crash loop is known by then.
+const LOOP_SHOWS_WITHIN: Duration = Duration::from_secs(180);
 
 /// The times that the search for a cause needs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -140,7 +142,10 @@ impl Check {
         } else {
             return None;
         };
-        (now < *self.latest.doubtful_since.get_or_insert(now) + lasts).then(|| {
+        // In a crash loop, each result can come from another run.
+        let first = *self.latest.doubtful_since.get_or_insert(now);
+        let since = result.started.unwrap_or(first).clamp(first, first + LOOP_SHOWS_WITHIN);
+        (now < since + lasts).then(|| {
             Health::Waits("has failed before, and has not shown yet that it works".to_owned())
         })
     }

@@ -1,7 +1,10 @@
 //! Gives the result of a regular run to the watcher, which may hold back an all-clear.
 
 use super::service::Judged;
-use crate::system::{Facts, service_memory::tell_watch};
+use crate::{
+    managers::engines,
+    system::{Facts, service_memory::tell_watch},
+};
 use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
     internal::CheckDetails,
@@ -17,7 +20,13 @@ pub fn record_result(
     incident: Option<Timestamp>,
 ) {
     let CheckDetails { ref service, status, is_starting, is_absent, .. } = judged.details;
+    let keys = incident
+        .into_iter()
+        .flat_map(|_| engines::keys(service, None).into_iter().chain([service.clone()]));
+
+    let runs = keys.filter_map(|key| Some(facts.services().get(&key).run()?.started));
     let result = CheckResult {
+        started: runs.max(),
         kind: kind_of(check),
         service: service.clone(),
         verdict: judged.run.verdict,

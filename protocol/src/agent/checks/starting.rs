@@ -7,6 +7,7 @@ use super::{CheckScheduler, Moment, quiet_time};
 use crate::{
     agent::{Agent, context::AgentContext},
     document::{later_formats::START_DELAY, spec::CheckSpec},
+    ledger::incident::Incident,
     record::Trigger,
     types::{
         format::Feature,
@@ -85,7 +86,11 @@ impl Agent {
         if result == Verdict::Warn && kind == "unit" && !details.is_stopped() {
             return Some(format!("{STARTING}{summary}"));
         }
-        let usual = self.has_booted.then_some(START_DELAY);
+        // A change has broken it before the boot, so its undo needn't wait for a start.
+        let is_own =
+            |it: &Incident| it.peer == self.context.info.id && it.trigger.check() == Some(name);
+        let is_explained = details.can_undo && self.context.ledger.open_incidents().any(is_own);
+        let usual = (self.has_booted && !is_explained).then_some(START_DELAY);
         let host = (self.context.info.id, &self.context.labels());
         let delay = self.context.start_delay(host, &tracked.check, result, usual);
         let delay = delay.filter(|_| !tracked.has_passed)?;

@@ -2,7 +2,7 @@
 
 use super::state::{Around, Service};
 use crate::{
-    deviation::{Deviation, RARE_GAP, Signal},
+    deviation::{Deviation, RARE_GAP, SAMPLE_EVERY, Signal},
     health::Effect,
     sample::Clients,
 };
@@ -69,7 +69,9 @@ pub(crate) fn follow(
             ));
         }
         let watched_for = if one.is_weak { MISSED_WATCHED_FOR } else { RETURNS_WITHIN };
-        is_closed(address) && (one.is_confirmed || one.quiet_for(now) < watched_for)
+        // The list of the host can be a moment older than the end of the service.
+        let is_new = !one.is_confirmed && now < one.first + SAMPLE_EVERY / 2;
+        (is_new || is_closed(address)) && (one.is_confirmed || one.quiet_for(now) < watched_for)
     });
 }
 

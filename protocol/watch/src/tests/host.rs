@@ -118,6 +118,7 @@ impl Host {
             status: Some(status),
             is_starting: status == ServiceStatus::Starting,
             is_absent: false,
+            started: Some(self.sample.run.started),
             incident: self.incident,
         };
         self.tell(&Input::Checked { check: name(check), result })

@@ -82,6 +82,9 @@ fn shutdown_and_a_short_run_after_the_boot_end_no_incident() {
     host.restart(true);
     assert!(host.check(MAIL, Serving).is_some() && times(&host) == before);
     host.pass(60);
+    host.load();
+    assert!(host.check(MAIL, Serving).is_some(), "it is another run");
+    host.pass(60);
     assert_eq!(host.check(MAIL, Serving), None);
 }
 

@@ -183,6 +183,16 @@ fn old_address_is_missed_only_while_clients_are_refused() {
 }
 
 #[test]
+fn address_is_lost_although_the_list_of_the_host_is_late() {
+    let (mut host, old) = (Host::new(), vec!["0.0.0.0:80".parse().unwrap()]);
+    for (own, open) in [(old.clone(), old.clone()), (Vec::new(), old), Default::default()] {
+        host.sample.clients = Some(Clients { own, open, asked: Vec::new() });
+        host.log("");
+    }
+    assert_eq!(host.watch.lost_ports("app"), [80].into());
+}
+
+#[test]
 fn backend_is_missed_only_if_clients_need_it() {
     for (has_frontend, clients, expected) in [(true, 0, true), (false, 1, true), (false, 0, false)]
     {
