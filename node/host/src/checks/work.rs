@@ -97,13 +97,21 @@ pub(super) async fn probe(
         let manager = programs::manager_in(facts, name).await?;
         let members =
             manager.map_or_else(|| Members::Cgroup(unit.control_group.clone()), Members::One);
-        let load = format!("{} {} {manager:?}", unit.run_id(), unit.state_change.as_secs());
+        // A manager writes the logs of its programs, so their starts are its loads.
+        let own = manager
+            .iter()
+            .flat_map(|_| programs::watched(facts))
+            .map(|it| facts.services().get(&it));
+        let own = own.filter(|it| it.expected.manager_unit.as_deref() == Some(name));
+        let loaded =
+            own.filter_map(|it| Some(it.run()?.started)).fold(unit.state_change, Duration::max);
+        let load = format!("{} {} {manager:?}", unit.run_id(), loaded.as_secs());
         let subject = Subject::new(name.to_owned(), members, load, unit.started());
         let run = Run {
             // An init script has this setting too, but no main process.
             has_guests: unit.spares_children() && unit.main_pid != 0 && manager.is_none(),
             needs_ports: manager.is_none() && (unit.has_exited() || unit.spares_children()),
-            loaded: unit.state_change,
+            loaded,
 
             has_failed_reload: unit.has_failed_reload(),
             has_test: reload::has_test(&unit),
