@@ -63,17 +63,17 @@ def damaged_good_state(scene, host):
         raise Missed(printed)
 
 
-@situation(seconds=200)
+@situation(ci=True, seconds=140)
 def one_typo_one_incident(scene, host):
     """An application can't start, so its unit, its site and the visitors of its proxy fail."""
     host.run("echo ok >/srv/cart")
-    put(host, "/etc/cart.env", "PORT=7001")
-    application(host, "cart", f"exec {SERVER} $PORT", "EnvironmentFile=/etc/cart.env")
+    put(host, "/etc/cart.conf", "module = http.server")
+    application(host, "cart", "exec python3 -m $(cut -d = -f 2 $SETTINGS) -b 127.0.0.1 -d /srv 7001", "Environment=SETTINGS=/etc/cart.conf")
     nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
     keep_visiting(host, "127.0.0.1/cart")
     scene.protect()
     wait_until(host, "grep -q cart.service /var/lib/hearten/changes/services.json")
-    host.run("sleep 20; echo PORT=70001 >/etc/cart.env; systemctl restart cart")
+    host.run("sleep 20; sed -i s/server/sever/ /etc/cart.conf; systemctl restart cart")
     wait_until(host, "hearten explain --check sites --host web-1 | grep 'part of the outage'")
     if not (found := happens(lambda: scene.problems(APPROVAL))):
         raise Missed(f"no question: {scene.messages()}")

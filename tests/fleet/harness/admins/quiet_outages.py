@@ -59,7 +59,7 @@ def moved_ports(scene, host):
     return scene.problems()[0]
 
 
-@situation(seconds=100)
+@situation(ci=True, seconds=100)
 def access_log_in_journal(scene, host):
     """A page is gone after a restart, and only the journal has the requests."""
     host.run("touch /srv/cart")
