@@ -30,8 +30,19 @@ const CHILD_PAUSE: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub struct DataDir {
     path: PathBuf,
-    /// Closing this file releases the lock.
-    _lock: File,
+    _lock: Lock,
+}
+
+#[derive(Debug)]
+struct Lock(File);
+
+/// Closing the file is not enough while a new child process still has a copy of it.
+impl Drop for Lock {
+    fn drop(&mut self) {
+        if let Err(error) = flock(&self.0, FlockOperation::Unlock) {
+            tracing::debug!(%error, "the lock of the data directory ends with its file");
+        }
+    }
 }
 
 impl DataDir {
@@ -48,7 +59,7 @@ impl DataDir {
         if format_of(path)?.is_none() {
             raise_format(path, Format::OLDEST)?;
         }
-        Ok(Self { path: path.to_owned(), _lock: lock })
+        Ok(Self { path: path.to_owned(), _lock: Lock(lock) })
     }
 
     /// Locks the directory of a host that has founded or joined a mesh.
@@ -63,7 +74,7 @@ impl DataDir {
         let lock = lock(path)?;
         Self::repair(path)?;
         format_of(path)?.ok_or_else(not_a_peer)?;
-        Ok(Self { path: path.to_owned(), _lock: lock })
+        Ok(Self { path: path.to_owned(), _lock: Lock(lock) })
     }
 
     /// Restores damaged files from their copies. A directory of another format stays unchanged.
@@ -239,6 +250,7 @@ mod tests {
         let refusal = DataDir::create(&path).unwrap_err().to_string();
         let pid = std::process::id();
         assert!(refusal.contains(&format!("in use by another agent (pid {pid})")), "{refusal}");
+        let _of_child = first._lock.0.try_clone().unwrap();
         drop(first);
         assert!(DataDir::create(&path).is_ok(), "the lock goes with its holder");
     }
