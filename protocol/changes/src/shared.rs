@@ -79,7 +79,20 @@ impl Ranked {
 impl Failure<'_> {
     pub(crate) fn bad_packages(&self, lead: Option<&Ranked>, ranked: &[Ranked]) -> Packages {
         let suspects = Some(self.suspect_updates(lead, ranked)).filter(|it| !it.is_empty());
-        suspects.or_else(|| self.own_update().filter(|_| lead.is_none())).unwrap_or_default()
+        let all = suspects.or_else(|| self.own_update().filter(|_| lead.is_none()));
+        let mut all = all.unwrap_or_default();
+        // A version that replaces a fresh one during the outage may be its fix.
+        let changes = [earlier(self.failed_at, UNNAMED_WITHIN), self.failed_at]
+            .map(|at| self.history.change_since(&Subject::Packages, at, self.host));
+        for (name, version) in &mut all {
+            let known = changes.each_ref().map(|it| it.as_ref()?.undo_of_package(name)?.good);
+            if let [Some(before), Some(at_failure)] = known
+                && before.content != at_failure.content
+            {
+                *version = at_failure.content;
+            }
+        }
+        all
     }
 
     /// A fresh update of the failing service itself. It may have run for a moment, or want a port that is taken.

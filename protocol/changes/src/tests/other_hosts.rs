@@ -88,6 +88,18 @@ fn only_the_updates_behind_the_failure_are_suspected() {
     assert_eq!(suspects(Server::new(), "less libz", 10_001), "", "nothing was restarted");
 }
 
+#[test]
+fn fix_that_is_installed_during_the_outage_is_not_held() {
+    let mut server = Server::new();
+    server.restart_shop(&[10_002, 10_101]);
+    server.involved[1].down_since = Some(at(10_003));
+    server.logs(1, "failed");
+    for (version, second) in [(1, 1), (2, 10_001), (3, 10_100)] {
+        server.write("packages", &format!("orders {version}\n"), second);
+    }
+    assert_eq!(server.findings().packages, [("orders".to_owned(), "2".to_owned())].into());
+}
+
 fn compared(texts: [&str; 2]) -> Option<String> {
     let servers = texts.map(|text| {
         let mut server = Server::new();
