@@ -50,6 +50,7 @@ pub(crate) enum Signal {
     Pages,
     Neighbor,
     Firewall,
+    Successor,
 }
 
 impl Signal {

@@ -13,7 +13,7 @@ static COMMON: LazyLock<Regex> = LazyLock::new(|| {
 
 /// The five timers and the status of `option httplog`.
 static HAPROXY: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r"(?-u)\] \S+ \S+/\S+ (?:-?[0-9]+/){4}\+?[0-9]+ ([0-9]{3}) ")
+    Regex::new(r"(?-u)\] \S+ \S+/\S+ (?:-?[0-9]+/){4}\+?[0-9]+ ([0-9]{1,3}) ")
         .expect("the tests use it")
 });
 
@@ -193,6 +193,8 @@ fn request_in(line: &str) -> Option<(String, String, u16)> {
             let (mut words, status) =
                 (request.split(' '), str::from_utf8(&found[1]).ok()?.parse().ok()?);
             let (method, target) = (words.next().filter(|it| is_method(it))?, words.next()?);
+            // It passes on a status that no client accepts.
+            let status = if status < 100 { 502 } else { status };
             // With HTTP/2, it is a whole URL. Our own request can't be recognized, and is for the first page.
             let path = target
                 .strip_prefix("https://")
@@ -247,6 +249,7 @@ mod tests {
         for line in [
             LINE,
             r#"10.0.0.9:5 [02/Jan/2026:03:04:05.6] web~ app/a 0/0/-1/-1/2 502 9 - - SH-- 1/1/0/0/0 0/0 "GET https://a/cart?a=b HTTP/2.0""#,
+            r#"10.0.0.9:5 [02/Jan/2026:03:04:05.6] web app/a 0/0/0/1/1 16 9 - - ---- 1/1/0/0/0 0/0 "GET /cart?a=b HTTP/1.1""#,
             &serde_json::json!({ "log": LINE }).to_string(),
             r#"{"request": {"method": "GET", "uri": "/cart?a=b"}, "status": 502}"#,
             r#"{"request": "GET /cart?a=b HTTP/2.0", "status": "502"}"#,

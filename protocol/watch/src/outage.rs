@@ -102,6 +102,8 @@ pub(crate) fn awaited<'a>(
         return Vec::new();
     };
     let is_open = |it: &Check| match it.latest.failures_in_row {
+        // Its manager may still give it up.
+        0 if it.latest.status == Some(ServiceStatus::Starting) => true,
         // A deadlock only shows when enough connections wait.
         0 => it.latest.at < Some(since) || (it.kind != CheckKind::State && has_queue(&it.service)),
         count => count < FAILS_AFTER && it.latest.status != Some(ServiceStatus::Crashed),

@@ -56,6 +56,13 @@ pub enum Sample {
     },
     Ports(PortSample),
     Site(Box<SiteSample>),
+    /// A site has left the configuration of its server.
+    RemovedSite {
+        /// The sites with a name that this server still has.
+        others: Vec<String>,
+        /// The latest start or reload of the server.
+        loaded: Duration,
+    },
 }
 
 /// A run of a service, as its manager describes it.

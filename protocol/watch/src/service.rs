@@ -8,7 +8,7 @@ use crate::{
     rules::{
         addresses, errors, processes, settings, site,
         state::{Around, Recent, Service},
-        trial, visitors,
+        successor, trial, visitors,
     },
     sample::{Clients, Sample, WorkSample},
 };
@@ -33,6 +33,7 @@ pub(crate) fn judge(
         Sample::Down { clients, is_removed } => {
             return while_down(service, clients.as_ref(), *is_removed, around);
         }
+        Sample::RemovedSite { loaded, .. } => return successor::follow(service, *loaded, around),
         Sample::Work(sample) => follow_work(service, sample, around),
         Sample::Site(sample) => site::follow(service, titles, sample, around),
     };

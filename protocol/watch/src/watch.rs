@@ -10,6 +10,7 @@ use crate::{
         addresses, settings,
         site::{self, NextVisit},
         state::{Around, Service},
+        successor,
     },
     sample::{Input, Loads, Sample},
     service,
@@ -171,9 +172,17 @@ impl Watch {
                 (work.loads, has_clients && self.has_failing_site(key, now.mono), false)
             }
             Sample::Site(site) => (site.loads, false, self.has_visitors(&site.server, now.mono)),
-            Sample::Down { .. } | Sample::Ports(_) => (Loads::default(), false, false),
+            Sample::Down { .. } | Sample::Ports(_) | Sample::RemovedSite { .. } => {
+                (Loads::default(), false, false)
+            }
         };
-        let around = Around { now, check, results: &self.checks, loads, has_failing_site };
+        let successor = if let Sample::RemovedSite { others, .. } = sample {
+            successor::find(key, others, &self.services, now.mono)
+        } else {
+            None
+        };
+        let around =
+            Around { now, check, results: &self.checks, loads, has_failing_site, successor };
         forget_oldest(&mut self.services, |it| it.seen_at);
         let service = self.services.entry(key.to_owned()).or_default();
         let essence = |it: &Service| {

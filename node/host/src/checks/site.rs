@@ -42,11 +42,14 @@ pub(super) async fn probe(
     let (facts, all) = (&tools.facts, sites::all(&tools.facts).await);
     let (all, mut cache) =
         (&all.as_ref().as_ref()?.sites, facts.run_memory().lock::<Cache>(check).await);
-    let Some(site) = all.iter().find(|site| site.url == url) else {
-        let gone = || Judged::absent(format!("{url} is no longer in the configuration"), "");
-        return Ok(without_server(facts, check, url).await?.unwrap_or_else(gone));
-    };
     service::accept(facts, url, environment);
+    let Some(site) = all.iter().find(|site| site.url == url) else {
+        return match without_server(facts, check, url).await? {
+            Some(judged) => Ok(judged),
+            None => removed(facts, check, url, all).await,
+        };
+    };
+
     let loaded = facts.active_unit(&site.unit).await?.map_or_else(uptime, |it| it.state_change);
     let (times, count) =
         ([check.every, loaded, facts.changed_at()], all.len().try_into().unwrap_or(u32::MAX));
@@ -112,6 +115,21 @@ async fn ask(
         page.is_placeholder = cache.placeholder.has_title(&site.unit, &page.title).await?;
     }
     Ok(Some((visit, took)))
+}
+
+async fn removed(
+    facts: &Facts,
+    check: &CheckSpec,
+    url: &str,
+    all: &[Site],
+) -> Result<Judged, String> {
+    let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
+    let named = all.iter().filter(|it| it.unit == server && it.name.is_some());
+    let others = Vec::from_iter(named.map(|it| it.url.clone()));
+    let unit = if others.is_empty() { None } else { facts.active_unit(&server).await? };
+    let loaded = unit.map(|it| it.state_change).unwrap_or_default();
+    let health = facts.services().judge(&check.name, url, Sample::RemovedSite { others, loaded });
+    Ok(Judged::of_health(&health, url, if let Health::Absent(_) = health { "" } else { &server }))
 }
 
 /// `None` if its server runs, or was never seen.

@@ -5,7 +5,7 @@
 //! - `processes` follows roles, ports and queues, and `addresses` the clients of a lost address.
 //! - `visitors` follows requests, and the backends of a proxy.
 //! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
-//! - `site` judges our own visits.
+//! - `site` judges our own visits, and `successor` a site that another one has replaced.
 
 pub(crate) mod addresses;
 pub(crate) mod errors;
@@ -13,5 +13,6 @@ pub(crate) mod processes;
 pub(crate) mod settings;
 pub(crate) mod site;
 pub(crate) mod state;
+pub(crate) mod successor;
 pub(crate) mod trial;
 pub(crate) mod visitors;

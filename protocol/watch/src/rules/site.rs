@@ -80,6 +80,8 @@ pub(crate) fn follow(
 ) -> Health {
     let now = around.now;
     site.good.server.clone_from(&sample.server);
+    site.recent.watched_since.get_or_insert(now.mono);
+    site.deviations.end(&Signal::Successor);
     if let Some(visit) = &sample.visit {
         site.recent.visit = Some((now.mono, visit.clone()));
     }

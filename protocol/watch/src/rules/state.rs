@@ -88,6 +88,7 @@ pub(crate) struct Around<'a> {
     pub(crate) loads: Loads,
     /// A site has just failed, and speaks for the visitors.
     pub(crate) has_failing_site: bool,
+    pub(crate) successor: Option<super::successor::Successor<'a>>,
 }
 
 impl Around<'_> {

@@ -55,7 +55,7 @@ fn failure_of_yesterday_does_not_cover_a_new_one() {
 
 #[test]
 fn site_waits_until_its_backend_has_a_verdict() {
-    for results in [&[Serving][..], &[Frozen, Frozen], &[Crashed]] {
+    for results in [&[Serving][..], &[Frozen, Frozen], &[Crashed], &[Starting, Starting, Crashed]] {
         let mut host = Host::new();
         host.check(APP, Serving);
         host.pass(20);

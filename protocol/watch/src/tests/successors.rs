@@ -1,0 +1,57 @@
+//! A working site leaves its configuration.
+
+use super::host::{Host, fails, name};
+use crate::internal::*;
+use protocol::service::SiteAnswer;
+
+const SHOP: &str = "http://shop";
+
+fn tell(host: &mut Host, url: &str, sample: Sample) -> Health {
+    host.tell(&Input::Sampled { check: name(&format!("sites:{url}")), key: url.to_owned(), sample })
+        .unwrap()
+}
+
+/// No site with TLS gets its certificate.
+fn visit(host: &mut Host, url: &str) -> Health {
+    let answer = if url.starts_with("https") { SiteAnswer::None } else { SiteAnswer::Status(200) };
+    let visit = Some(Visit { answer, ..Visit::default() });
+    tell(host, url, Sample::Site(Box::new(SiteSample { visit, ..SiteSample::default() })))
+}
+
+fn without_shop(host: &mut Host, others: &str) -> Health {
+    let others = Vec::from_iter(others.split_whitespace().map(str::to_owned));
+    let sample = Sample::RemovedSite { others: others.clone(), loaded: host.sample.run.loaded };
+    let health = tell(host, SHOP, sample);
+    others.iter().for_each(|url| drop(visit(host, url)));
+    host.pass(70);
+    health
+}
+
+#[test]
+fn only_a_loaded_and_silent_successor_is_an_outage() {
+    for (others, is_loaded, is_outage) in [
+        ("https://shop:1 http://wiki", true, true),
+        ("https://gzip", true, true),
+        ("https://gzip", false, false),
+        ("", true, false),
+        ("http://store", true, false),
+        ("https://staff", true, false),
+        ("https://planned http://wiki", true, false),
+    ] {
+        let mut host = Host::new();
+        for url in [SHOP, "http://wiki", "https://staff"] {
+            visit(&mut host, url);
+        }
+        host.pass(600);
+        if is_loaded {
+            host.load();
+        }
+        assert!(!fails(&without_shop(&mut host, others)), "{others}");
+        assert_eq!(fails(&without_shop(&mut host, others)), is_outage, "{others}");
+        if is_outage {
+            host.restart(true);
+            assert!(fails(&without_shop(&mut host, others)));
+            assert!(matches!(visit(&mut host, SHOP), Health::Works(_)));
+        }
+    }
+}
