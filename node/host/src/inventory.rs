@@ -132,7 +132,7 @@ pub fn is_plain(value: &str, signs: &str) -> bool {
 }
 
 fn add_listeners(proc: &Path, services: &mut BTreeMap<String, Listeners>) -> Result<(), String> {
-    let listening = sockets::read(proc)?.into_iter().filter(|socket| socket.state == "listen");
+    let listening = sockets::listeners(proc).into_iter().map(|(socket, _)| socket);
     let tcp: BTreeMap<u64, SocketAddr> =
         listening.map(|socket| (socket.inode, socket.local)).collect();
     let unix = sockets::listening_paths(proc);

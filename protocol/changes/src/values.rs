@@ -152,8 +152,9 @@ fn percent_decoded(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
+/// Here, `\w` is also each visible character beyond ASCII. The exact class of Unicode needs large tables in each agent.
 fn regex(pattern: &str) -> Regex {
-    Regex::new(pattern).expect("the tests use it")
+    Regex::new(&pattern.replace(r"\w", r"[[:word:][^\s[:ascii:]]]")).expect("the tests use it")
 }
 
 impl Values {

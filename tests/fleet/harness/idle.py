@@ -16,6 +16,33 @@ WARM_UP = 150
 # A process that has ended counts for the parent that has waited for it.
 TIMES = "cat /proc/[0-9]*/stat 2>/dev/null | sed 's/.*) //' | awk '{ sum += $12 + $13 + $14 + $15 } END { print sum }'"
 MEMORY = "for pid in $(pgrep -x 'monit|hearten|journalctl'); do cat /proc/$pid/status; done | awk '/^%s:/ { sum += $2 } END { print sum }'"
+# Opens so many connections to a port and leaves them open, or accepts them. Each process stays below a usual limit of open files.
+HOLDER = """
+import os, signal, socket, sys, time
+role, count, share = sys.argv[1], int(sys.argv[2]), 1000
+server = socket.create_server(("127.0.0.1", 8004), backlog=4096) if role == "server" else None
+for number in range(count // share):
+    if os.fork() == 0:
+        source = (f"127.0.1.{number + 1}", 0)
+        held = [server.accept() if server else socket.create_connection(("127.0.0.1", 8004), source_address=source) for _ in range(share)]
+        signal.pause()
+while not os.path.exists("/run/connected"):
+    time.sleep(1)
+while server:
+    server.accept()[0].close()
+signal.pause()
+"""
+CONNECTIONS = 50_000
+
+
+def hold_connections(host):
+    """Both ends are services of the host, so it has twice as many sockets."""
+    host.run("cat >/opt/holder.py", input=HOLDER)
+    application(host, "chat", f"exec python3 /opt/holder.py server {CONNECTIONS}")
+    wait_for("the port of the chat", lambda: host.run("ss -Hltn sport 8004"))
+    application(host, "chatters", f"exec python3 /opt/holder.py client {CONNECTIONS}")
+    wait_for("all connections", lambda: int(host.run("ss -Htn state established sport 8004 | wc -l")) == CONNECTIONS, pause=3)
+    host.run("touch /run/connected")
 
 
 def start_services(host):
@@ -51,6 +78,8 @@ def main(fleet_of, order, ready):
     hosts = dict(zip(watchers, fleet.hosts.values()))
     for host in hosts.values():
         start_services(host)
+    if order["connections"]:
+        hold_connections(hosts["hearten"])
     start_monit(hosts["monit"], order["shared"])
     start_hearten(hosts["no checks"], order["binaries"]["hearten"], "true")
     lean = hosts["without work"]

@@ -74,7 +74,10 @@ pub(crate) async fn run(task: Arc<StreamReader>) {
                 // After an error, the store has stopped, and no stream is wanted.
                 drop(group.wait_for(|group| group.is_leader).await);
             }
-            task.clock.tick(LOOK_EVERY).await;
+            // The agent wakes up for its own tick anyway.
+            task.clock
+                .tick(if readers.is_empty() { protocol::agent::TICK } else { LOOK_EVERY })
+                .await;
         };
         if task.stop.run_until_cancelled(waiting).await.is_none() {
             return;

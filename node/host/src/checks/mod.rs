@@ -118,7 +118,7 @@ pub async fn run_with_details(
     secrets: Option<&Secrets>,
 ) -> Judged {
     let (started, facts) = (Instant::now(), &tools.facts);
-    let was_short = shortage::of_descriptors();
+    let was_short = facts.shared::<shortage::LatestLook>().of_descriptors();
     facts.run_memory().expire();
     let may_quote = check.items().is_none() && check.probe.secrets().may_be_quoted;
     let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();

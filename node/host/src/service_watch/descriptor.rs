@@ -7,6 +7,6 @@ use tokio::io::{Interest, unix::AsyncFd};
     deprecated,
     reason = "its successor is unsafe; an owned descriptor stays open and unchanged"
 )]
-pub(super) fn readable(descriptor: OwnedFd) -> io::Result<AsyncFd<OwnedFd>> {
+pub(crate) fn readable(descriptor: OwnedFd) -> io::Result<AsyncFd<OwnedFd>> {
     AsyncFd::with_interest(descriptor, Interest::READABLE)
 }

@@ -6,7 +6,7 @@
 //! - `targets` finds the processes behind a check.
 //! - `exits` waits for a process, and `kill_events` learns whether a signal has killed it.
 
-mod descriptor;
+pub(crate) mod descriptor;
 mod exits;
 mod kill_events;
 pub(crate) mod targets;

@@ -1,6 +1,9 @@
 //! Reads the processes of a service, and the sockets on which they listen.
 
-use super::members;
+use super::{
+    held_sockets::{HeldSockets, KEPT_MAX},
+    members,
+};
 use crate::system::{
     processes::{self, time_of},
     sockets::{self, Queues},
@@ -13,14 +16,11 @@ use std::{
     fs,
     net::SocketAddr,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 /// The open files of so many processes are read. A server opens its sockets and logs before it starts its workers.
 const EXAMINED_MAX: usize = 16;
-
-/// Open files are read again after this time, or when the processes or the sockets of the host have changed.
-const EXAMINED_EVERY: Duration = Duration::from_secs(120);
 
 /// The sockets of another network namespace take milliseconds to read.
 const OWN_NETWORK_EVERY: Duration = Duration::from_secs(28);
@@ -36,8 +36,7 @@ pub(super) struct Census {
     pub(super) queues: Queues,
     /// By the process, its parent, its start and its name.
     origins: BTreeMap<(i32, i32, u64, String), Origin>,
-    /// When the open files were read, of which processes, and which sockets the host had then.
-    examined: Option<(Instant, Vec<i32>, Vec<u64>)>,
+    held: HeldSockets,
     pub(super) has_own_network: bool,
 }
 
@@ -54,13 +53,14 @@ impl Census {
         let oldest = self.members.first().map(|(_, one)| one.age).unwrap_or_default();
         self.members.retain(|(_, one)| !has_guests || one.age + GUESTS_AFTER >= oldest);
         let (leaders, inodes) = (self.leaders(), Vec::from_iter(host.keys().copied()));
-        let every = if self.has_own_network { OWN_NETWORK_EVERY } else { EXAMINED_EVERY };
-        let is_known = self.examined.as_ref().is_some_and(|(at, pids, sockets)| {
-            // A young server may still open its files.
-            at.elapsed() < every.min(oldest / 3) && (pids, sockets) == (&leaders, &inodes)
-        });
         let is_waiting = self.queues.values().any(|(_, waiting)| *waiting > 0);
-        if is_known && !(self.has_own_network && is_waiting) {
+        let every = match (self.has_own_network, is_waiting) {
+            (true, true) => Duration::ZERO,
+            (true, false) => OWN_NETWORK_EVERY,
+            (false, _) => KEPT_MAX,
+        };
+        // A young server may still open its files.
+        if !self.held.update(proc, &leaders, inodes, every.min(oldest / 3)) {
             self.queues
                 .iter_mut()
                 .for_each(|(inode, queue)| *queue = host.get(inode).copied().unwrap_or(*queue));
@@ -71,13 +71,13 @@ impl Census {
         let own = first.filter(|first| {
             network(first).is_some_and(|it| Some(it) != network(&proc.join("self")))
         });
-        let held = BTreeSet::from_iter(leaders.iter().flat_map(|pid| sockets::held_by(proc, *pid)));
+        let held = &self.held.inodes;
         self.has_own_network = own.is_some();
         self.queues = own
             .filter(|_| !held.is_empty())
             .map_or_else(|| host.clone(), |folder| sockets::queues(&folder));
         self.queues.retain(|inode, _| held.contains(inode));
-        self.examined = Some((Instant::now(), leaders, inodes));
+
         true
     }
 

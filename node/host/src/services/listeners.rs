@@ -1,6 +1,9 @@
 //! Finds the sockets on which a unit accepts connections.
 
-use super::members;
+use super::{
+    held_sockets::{HeldSockets, KEPT_MAX},
+    members, uptime,
+};
 use crate::{
     inventory::Listeners,
     managers::systemd::UnitState,
@@ -8,11 +11,13 @@ use crate::{
 };
 use nix::ifaddrs::getifaddrs;
 use node_disk::blocking::run_blocking;
+use parking_lot::Mutex;
 use protocol::document::spec::EachSpec;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     path::Path,
+    time::Duration,
 };
 
 /// A server opens its sockets before it starts its workers.
@@ -34,24 +39,43 @@ impl UnitSockets {
         with_unix: bool,
     ) -> Result<Self, String> {
         let (proc, group) = (facts.places().proc.clone(), unit.control_group.clone());
-        let read = move || Self::of(&proc, &oldest_members(&proc, &group), with_unix);
+        let all = facts.shared::<Mutex<BTreeMap<(String, bool), HeldSockets>>>();
+        // A server that has just started or reloaded may still pass its sockets on.
+        let kept = KEPT_MAX.min(uptime().saturating_sub(unit.state_change) / 3);
+        let read = move || {
+            let (pids, key) = (oldest_members(&proc, &group), (group, with_unix));
+            let mut held = all.lock().remove(&key).unwrap_or_default();
+            let found = Self::among(&mut held, kept, &proc, &pids, with_unix);
+            let mut all = all.lock();
+            all.retain(|_, other| other.is_newer_than(KEPT_MAX));
+            all.insert(key, held);
+            found
+        };
         run_blocking(read).await.map_err(|error| error.to_string())
     }
 
     pub(crate) fn of(proc: &Path, pids: &[i32], with_unix: bool) -> Self {
-        let held: BTreeSet<u64> =
-            pids.iter().flat_map(|pid| sockets::held_by(proc, *pid)).collect();
-        let mut found = Self::default();
-        let listening = if held.is_empty() { Vec::new() } else { sockets::listeners(proc) };
+        Self::among(&mut HeldSockets::default(), Duration::ZERO, proc, pids, with_unix)
+    }
+
+    fn among(
+        held: &mut HeldSockets,
+        kept: Duration,
+        proc: &Path,
+        pids: &[i32],
+        with_unix: bool,
+    ) -> Self {
+        let listening = sockets::listeners(proc);
+        let paths = if with_unix { sockets::bound_paths(proc) } else { BTreeMap::new() };
+        let inodes = listening.iter().map(|(one, _)| one.inode).chain(paths.keys().copied());
+        held.update(proc, pids, inodes.collect(), kept);
+        let (held, mut found) = (&held.inodes, Self::default());
         for (socket, waiting) in listening.into_iter().filter(|(one, _)| held.contains(&one.inode))
         {
             *found.tcp.entry(socket.local).or_default() += waiting;
         }
-        if with_unix {
-            let all = sockets::listening_paths(proc).into_iter();
-            found.unix =
-                all.filter(|(inode, _)| held.contains(inode)).map(|(_, path)| path).collect();
-        }
+        let own = paths.iter().filter(|(inode, _)| held.contains(inode));
+        found.unix = own.filter_map(|(_, path)| sockets::real_path(path)).collect();
         let is_suspended = |pid: &i32| members::text(proc, *pid, "status").contains("State:\tT");
         Self { is_suspended: pids.first().is_some_and(is_suspended), ..found }
     }

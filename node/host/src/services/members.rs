@@ -69,13 +69,17 @@ pub(crate) fn around(proc: &Path, pid: i32) -> Vec<i32> {
 }
 
 fn below(folder: &Path) -> Vec<i32> {
-    let own = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
+    let own = match processes::read_virtual(&folder.join("cgroup.procs")) {
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Vec::new(),
+        read => read.unwrap_or_default(),
+    };
     // A folder has one link for each folder in it, and two of its own.
     let has_groups = folder.metadata().is_ok_and(|it| it.nlink() != 2);
     let entries =
         has_groups.then(|| fs::read_dir(folder)).into_iter().flatten().flatten().flatten();
     let groups = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    own.lines()
+    String::from_utf8_lossy(&own)
+        .lines()
         .filter_map(|pid| pid.parse().ok())
         .chain(groups.flat_map(|group| below(&group.path())))
         .collect()
@@ -83,8 +87,10 @@ fn below(folder: &Path) -> Vec<i32> {
 
 /// A file in the folder of a process. It is empty if the process has ended.
 pub(crate) fn text(proc: &Path, pid: i32, file: &str) -> String {
-    String::from_utf8_lossy(&fs::read(proc.join(format!("{pid}/{file}"))).unwrap_or_default())
-        .into_owned()
+    String::from_utf8_lossy(
+        &processes::read_virtual(&proc.join(format!("{pid}/{file}"))).unwrap_or_default(),
+    )
+    .into_owned()
 }
 
 pub(crate) fn open_files(proc: &Path, pid: i32) -> impl Iterator<Item = PathBuf> {

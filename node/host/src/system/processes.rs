@@ -129,7 +129,15 @@ pub(crate) fn one(proc: &Path, pid: i32) -> Option<Process> {
 }
 
 pub(crate) fn stat(folder: &Path) -> Option<Stat> {
-    Stat::from_read(fs::read(folder.join("stat")).ok()?.as_slice()).ok()
+    Stat::from_read(read_virtual(&folder.join("stat")).ok()?.as_slice()).ok()
+}
+
+/// Reads a file of the kernel. It has no size, so `fs::read` would take it in many small parts.
+pub(crate) fn read_virtual(path: &Path) -> std::io::Result<Vec<u8>> {
+    use std::io::Read;
+    let mut bytes = Vec::with_capacity(2 << 10);
+    fs::File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// The processor time that a process has used so far.

@@ -1,11 +1,16 @@
 //! Finds out whether this process can still open files and start processes.
 
 use rustix::io::Errno;
-use std::{fmt, io, os::fd::AsFd};
+use std::{
+    fmt, io,
+    os::fd::AsFd,
+    time::{Duration, Instant},
+};
 
 /// A check or a notification needs several descriptors at once.
 const DESCRIPTORS_MIN: usize = 8;
 
+const SHARED_FOR: Duration = Duration::from_millis(10);
 const STACK_BYTES: usize = 64 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,6 +47,18 @@ pub fn of_descriptors() -> Option<Shortage> {
     let errno = Errno::from_io_error(&opened.err()?)?;
     // Linux refuses a copy with EINVAL if the limit is below the lowest number that Rust asks for.
     [Errno::MFILE, Errno::NFILE, Errno::INVAL].contains(&errno).then_some(Shortage::Descriptors)
+}
+
+/// Lets the checks that begin together share one look.
+#[derive(Default)]
+pub(crate) struct LatestLook(parking_lot::Mutex<Option<(Instant, Option<Shortage>)>>);
+
+impl LatestLook {
+    pub(crate) fn of_descriptors(&self) -> Option<Shortage> {
+        let mut latest = self.0.lock();
+        latest.take_if(|(at, _)| at.elapsed() > SHARED_FOR);
+        latest.get_or_insert_with(|| (Instant::now(), of_descriptors())).1
+    }
 }
 
 /// Threads count against the same limits as processes, and are cheaper to try.

@@ -150,11 +150,15 @@ pub(crate) fn bound_to(proc: &Path, path: &Path) -> Vec<u64> {
 
 /// The Unix sockets with a path that accept connections, by their inodes.
 pub(crate) fn listening_paths(proc: &Path) -> BTreeMap<u64, String> {
-    let real = |(inode, path): (u64, String)| {
-        // `/var/run` is a link to `/run`.
-        Some((inode, fs::canonicalize(renamed(&path)).ok()?.to_str()?.to_owned()))
-    };
-    bound_paths(proc).into_iter().filter_map(real).collect()
+    bound_paths(proc)
+        .into_iter()
+        .filter_map(|(inode, path)| Some((inode, real_path(&path)?)))
+        .collect()
+}
+
+/// Where the socket that was bound to this path is now. `/var/run` is a link to `/run`.
+pub(crate) fn real_path(path: &str) -> Option<String> {
+    fs::canonicalize(renamed(path)).ok()?.into_os_string().into_string().ok()
 }
 
 /// By the inode of each listening socket: its TCP address, and the connections that it has not accepted yet.

@@ -1,7 +1,11 @@
-//! Follows the journal with one lasting `journalctl`, and keeps the new lines of the services that ask for them.
+//! Follows the journal with one `journalctl`, and keeps the new lines of the services that ask for them.
+//! That process ends while the journal is quiet.
 
+use super::journal_writes::{FOLDERS, JournalWrites};
 use crate::{
-    environment::inherited, process::priority::with_usual_priority, system::service_memory::uptime,
+    environment::inherited,
+    process::priority::with_usual_priority,
+    system::service_memory::{uptime, wall_clock},
 };
 use futures::StreamExt;
 use parking_lot::Mutex;
@@ -23,6 +27,8 @@ const GATHERS_FOR: Duration = Duration::from_millis(500);
 const LINE_BYTES_MAX: usize = 2 << 10;
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 const WANTED_FOR: Duration = Duration::from_secs(90);
+/// Each start of `journalctl` opens all files of the journal, so it stays for so many periods without an entry.
+const QUIET_PERIODS: u32 = 4;
 const AFTER_FAILURE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,6 +67,15 @@ enum Text {
     Bytes(Vec<u8>),
 }
 
+/// Why a `journalctl` was ended.
+enum End {
+    Unwanted,
+    /// With the end of the period that has too many entries.
+    Flooded(Instant),
+    /// No entry has come since this time.
+    Quiet(Duration, JournalWrites),
+}
+
 #[derive(Default)]
 pub(crate) struct JournalStream {
     task: Mutex<Option<JoinHandle<()>>>,
@@ -86,10 +101,15 @@ impl JournalStream {
     }
 
     async fn run(self: Arc<Self>) {
+        let mut quiet = None;
         while self.is_wanted() {
-            let (problem, next) = match self.follow().await {
-                Ok(None) => return,
-                Ok(Some(end)) => {
+            let (problem, next) = match self.follow(quiet.take()).await {
+                Ok(End::Unwanted) => return,
+                Ok(End::Quiet(since, writes)) => {
+                    quiet = Some((since, writes));
+                    continue;
+                }
+                Ok(End::Flooded(end)) => {
                     ("a part of the journal, because it grows too fast".to_owned(), end)
                 }
                 Err(error) => (format!("the journal: {error}"), Instant::now() + AFTER_FAILURE),
@@ -105,11 +125,21 @@ impl JournalStream {
         !unread.is_empty()
     }
 
-    /// Returns the end of the period that has too many entries, or `None` if no one wants any.
-    async fn follow(&self) -> anyhow::Result<Option<Instant>> {
+    /// After a quiet time, it waits for the next entry, and begins with that.
+    async fn follow(&self, quiet: Option<(Duration, JournalWrites)>) -> anyhow::Result<End> {
+        let (mut start, mut read_until) = (vec!["--lines=0".to_owned()], Duration::ZERO);
+        if let Some((since, writes)) = quiet {
+            writes.first().await?;
+            // The wall clock may have jumped, so the other clock sorts out the old entries.
+            let first = wall_clock().millis() / 1_000;
+            let first = first.saturating_sub(uptime().saturating_sub(since).as_secs());
+            start = vec!["--boot".to_owned(), "--no-tail".to_owned(), format!("--since=@{first}")];
+            read_until = since;
+        }
         let mut command = CommandWrap::with_new("journalctl", |command| {
             command
-                .args(["--follow", "--lines=0", "--quiet", "--all", "--output=json"])
+                .args(&start)
+                .args(["--follow", "--quiet", "--all", "--output=json"])
                 .arg("--output-fields=MESSAGE,PRIORITY,CONTAINER_NAME,_SYSTEMD_CGROUP,_UID")
                 .env_clear()
                 .envs(inherited())
@@ -121,20 +151,24 @@ impl JournalStream {
         let has_ended = || anyhow::anyhow!("journalctl has ended");
         let output = child.stdout().take().ok_or_else(has_ended)?;
         let mut entries = FramedRead::new(output, LinesCodec::new_with_max_length(ENTRY_BYTES_MAX));
+        let (mut quiet_since, mut quiet_periods) = (uptime(), 0);
         while self.is_wanted() {
             let (end, mut count) = (Instant::now() + PERIOD, 0);
+            // It watches beside `journalctl` for one period, so that no entry falls between the two.
+            let writes = (quiet_periods >= QUIET_PERIODS).then(|| JournalWrites::below(&FOLDERS));
             while let Ok(entry) = timeout_at(end, entries.next()).await {
                 if let Some(Err(LinesCodecError::MaxLineLengthExceeded)) = entry {
-                    return Ok(Some(end));
+                    return Ok(End::Flooded(end));
                 }
                 if let Some((source, line)) = parse(&entry.ok_or_else(has_ended)??)
+                    && line.at >= read_until
                     && let Some((_, lines)) = self.unread.lock().get_mut(&source)
                 {
                     lines.push(line);
                 }
                 count += 1;
                 if count >= ENTRIES_MAX {
-                    return Ok(Some(end));
+                    return Ok(End::Flooded(end));
                 } else if Instant::now() >= end {
                     break;
                 } else if entries.read_buffer().is_empty() {
@@ -142,8 +176,19 @@ impl JournalStream {
                 }
             }
             *self.problem.lock() = None;
+            quiet_periods += 1;
+            match writes {
+                _ if count > 0 => (quiet_since, quiet_periods) = (uptime(), 0),
+                Some(Ok(writes)) if !writes.has_any() => {
+                    return Ok(End::Quiet(quiet_since, writes));
+                }
+                Some(Err(error)) => {
+                    tracing::debug!(%error, "journalctl stays, because its files can't be watched")
+                }
+                Some(Ok(_)) | None => {}
+            }
         }
-        Ok(None)
+        Ok(End::Unwanted)
     }
 }
 

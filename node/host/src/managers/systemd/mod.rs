@@ -9,6 +9,7 @@
 //! - `one_offs` finds the units that are no services.
 //! - `activation` finds the sockets that start a service.
 //! - `journal` reads what a unit has logged, and `journal_stream` follows the new lines.
+//!   `journal_writes` wakes it.
 
 pub(crate) mod activation;
 mod bus;
@@ -19,6 +20,7 @@ mod error;
 mod facts;
 pub(crate) mod journal;
 pub(crate) mod journal_stream;
+mod journal_writes;
 pub(crate) mod one_offs;
 mod relations;
 pub(crate) mod service;
