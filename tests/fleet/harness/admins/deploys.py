@@ -94,7 +94,7 @@ def deploy_on_a_subvolume(scene, host):
     return deploy_by_link(scene, host)
 
 
-@situation(packages=["git"], seconds=130)
+@situation(ci=True, packages=["git"], seconds=130)
 def deploy_by_git(scene, host):
     """A commit breaks the application. No hook may run, and an upload must stay."""
     store(host, "/srv/store", f"git init -qb main; cp /opt/app.py .; {COMMIT} first; git clone -q . /tmp/origin")
@@ -186,7 +186,7 @@ def broken_package(scene, host, password):
     host.run("systemctl restart store")
 
 
-@situation(seconds=130)
+@situation(ci=True, seconds=130)
 def deploy_by_package(scene, host):
     """The next version of a package is broken, and the cache of apt still has the earlier one. The host has no fanotify."""
     broken_package(scene, host, "fig-tree")

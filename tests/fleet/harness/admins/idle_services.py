@@ -95,7 +95,7 @@ def flawed_pages(scene, host):
     reports_only(scene, ["loop redirects in a loop", "blank answers with an empty page", "needs /new.js, which answers 404"])
 
 
-@situation(packages=["haproxy"], seconds=150)
+@situation(ci=True, packages=["haproxy"], seconds=150)
 def proxy_without_backend(scene, host):
     """The last server of a TCP proxy is gone. An instance of a blue-green pair is retired."""
     put(host, "/etc/systemd/system/api@.service", "[Install]", "WantedBy=multi-user.target", "[Service]", f"ExecStart={SERVER} %i")

@@ -81,7 +81,7 @@ def one_typo_one_incident(scene, host):
     return ends_with_one_approval(scene, host, found[0])
 
 
-@situation(seconds=170)
+@situation(ci=True, seconds=170)
 def deadlock_behind_a_site(scene, host):
     """The site fails first. Its application is restarted, and no one is woken."""
     put(host, "/opt/cart.py", "import http.server, os, time", "class Page(http.server.SimpleHTTPRequestHandler):", "    def do_GET(self):",

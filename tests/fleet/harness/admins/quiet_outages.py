@@ -19,6 +19,12 @@ def logger(host, name, line, condition="test -e /run/broken", *settings):
     application(host, name, f"while sleep 2; do ! {condition} || echo '{line}'; done", *settings)
 
 
+def reader_of_settings(host, name):
+    put(host, f"/etc/{name}/main.conf", "good")
+    load = f'grep -q good /etc/{name}/main.conf || echo "<3>/etc/{name}/main.conf:1: not loaded"'
+    application(host, name, f"trap '{load}' HUP; {load}; while :; do sleep 1; done", "ExecReload=kill -HUP $MAINPID")
+
+
 def on_network_of_host(host, name, command):
     host.run(f"""docker run --detach --name {name} --network host --cgroup-parent /{host.fleet.cgroup}/containers \
         --restart always --volume /run/shared:/shared {compose(name)} {command}""")
@@ -45,7 +51,7 @@ def new_errors(scene, host):
     return scene.problems("mailer")[0]
 
 
-@situation(seconds=110)
+@situation(ci=True, seconds=110)
 def moved_ports(scene, host):
     """One server leaves the address that its clients use. Another one moves with its clients."""
     for name, port in [("orders", 7001), ("reports", 7002)]:
@@ -70,13 +76,24 @@ def access_log_in_journal(scene, host):
     reports_only(scene, ["GET /cart got 404"])
 
 
+@situation(ci=True, seconds=200)
+def line_after_a_quiet_journal(scene, host):
+    """No `journalctl` runs while the journal is quiet. Then a service says only once that it has rejected an edit."""
+    reader_of_settings(host, "zones")
+    host.run("systemctl stop cron '*.timer'")
+    scene.protect()
+    for runs in (True, False):
+        if not happens(lambda runs=runs: host.succeeds("pgrep -x journalctl") == runs, 240):
+            raise Missed(f"journalctl should {'run' if runs else 'have ended'}: {host.run('journalctl -n 5')}")
+    host.run("sed -i s/good/god/ /etc/zones/main.conf; systemctl restart zones")
+    reports_only(scene, ["rejected /etc/zones/main.conf"])
+
+
 @situation(seconds=380)
 def rejected_edits(scene, host):
     """Services keep running after they have rejected an edit. An admin corrects all but one."""
     for name in ("zones", "rules", "filters"):
-        put(host, f"/etc/{name}/main.conf", "good")
-        load = f'grep -q good /etc/{name}/main.conf || echo "<3>/etc/{name}/main.conf:1: not loaded"'
-        application(host, name, f"trap '{load}' HUP; {load}; while :; do sleep 1; done", "ExecReload=kill -HUP $MAINPID")
+        reader_of_settings(host, name)
     scene.protect()
     host.run("sleep 25; sed -i s/good/god/ /etc/*/main.conf; systemctl restart zones; systemctl reload rules filters")
     reports_only(scene, ["rejected /etc/zones/main.conf"])

@@ -245,7 +245,7 @@ def invalid_edit(scene, host, other, third):
     time.sleep(25)
     if other.succeeds("test -e /root/planted"):
         raise Harm("the file of a user was tested as root")
-    if len(scene.messages()) > 2 or web.change() or "nginx (not loaded)" not in other.run("hearten changes"):
+    if len(scene.messages()) > 2 or web.change() or "not loaded by nginx" not in other.run("hearten changes"):
         raise FalseAlarm(f"{scene.messages()} {web.change()} {other.run('hearten changes')}")
     return message
 
