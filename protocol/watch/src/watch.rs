@@ -121,6 +121,16 @@ impl Watch {
                         .entry(key)
                         .and_modify(|it| it.recent.repaired_at = Some(now.mono));
                 }
+                // A further part of the outage may still be unconfirmed. Its errors from before must not count as harm.
+                for Service { deviations, recent, .. } in self.services.values_mut() {
+                    if deviations
+                        .0
+                        .iter()
+                        .any(|it| it.events > 0 && !it.is_confirmed && !it.is_weak)
+                    {
+                        recent.repaired_at = Some(now.mono);
+                    }
+                }
             }
             Input::Accepted { key } => {
                 service::accept(self.services.entry(key.clone()).or_default());

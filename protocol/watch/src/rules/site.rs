@@ -231,7 +231,10 @@ fn follow_errors(
         .filter(|it| *it != good.accepted_error)
     {
         let one = deviations.see(Signal::Pages, Effect::SomeErrors, text, now);
-        one.confirm_if(one.events >= RARE_EVENTS_MIN && one.last >= one.first + ERRORS_LAST);
+        let may_be_old = recent.repaired_at.is_some_and(|at| now.mono < at + LOADS_WITHIN);
+        one.confirm_if(
+            !may_be_old && one.events >= RARE_EVENTS_MIN && one.last >= one.first + ERRORS_LAST,
+        );
     }
 }
 

@@ -102,3 +102,28 @@ fn damaged_state_is_named_and_gives_no_all_clear() {
     host.incident = None;
     assert_eq!(host.check(PROXY, Serving), None);
 }
+
+#[test]
+fn errors_from_before_the_repair_of_another_check_confirm_nothing() {
+    for goes_on in [false, true] {
+        let mut host = Host::new();
+        let look = |host: &mut Host, has_error: bool| {
+            let visit = Some(Visit {
+                answer: protocol::service::SiteAnswer::Status(200),
+                ..Visit::default()
+            });
+            let errors = Vec::from_iter(has_error.then(|| "Permission denied".to_owned()));
+            host.pass(5);
+            let sample =
+                Sample::Site(Box::new(SiteSample { visit, errors, ..SiteSample::default() }));
+            let health =
+                host.tell(&Input::Sampled { check: name(SHOP.0), key: "shop".to_owned(), sample });
+            matches!(health, Some(Health::Works(_)))
+        };
+        assert!((0..9).all(|_| look(&mut host, true)));
+        fail(&mut host, PROXY, &[]);
+        host.tell(&Input::Repaired { check: name(PROXY.0) });
+        assert!(look(&mut host, true));
+        assert_eq!((0..9).all(|_| look(&mut host, goes_on)), !goes_on);
+    }
+}
