@@ -22,11 +22,16 @@ use protocol::{
     },
     types::{
         id::IncidentId,
+        incident_state::IncidentState,
         time::{Timestamp, format_span},
     },
 };
 use std::time::Duration;
 use zeroize::Zeroizing;
+
+/// The start of a recipe and its verification end within this time.
+const TRY_ENDS_WITHIN: Duration = Duration::from_secs(180);
+const ASK_EVERY: Duration = Duration::from_millis(250);
 
 /// A token for the next hosts of a new mesh: with three hosts, one of them can fail.
 pub(super) const NEXT_HOSTS: TokenOptions = TokenOptions {
@@ -229,6 +234,16 @@ fn naming_change(
     }
 }
 
+/// A failed start is repeated while the question about the undo is open. That question returns if it fails again.
+fn is_tried_again(row: &IncidentRow) -> bool {
+    let [first, .., last] = &row.attempts[..] else { return false };
+    let is_asked = row.next.as_ref().is_some_and(|next| next.approve_until.is_some());
+    first.step == last.step
+        && !is_asked
+        && row.closed_at.is_none()
+        && row.state != IncidentState::HandedOver.as_str()
+}
+
 pub(super) fn approve(
     session: &Session,
     id: IncidentId,
@@ -236,8 +251,17 @@ pub(super) fn approve(
     reason: Option<String>,
     key: KeyOption,
 ) -> Result<(), Failure> {
-    let row: IncidentRow = session.ask_for(Query::Incident { id })?;
+    let mut row: IncidentRow = session.ask_for(Query::Incident { id })?;
     let given = session.later.options::<LaterApproveOptions>().change;
+    // Only an approval that names its change may wait, because it can't fit another question.
+    if given.is_some() && is_tried_again(&row) {
+        format::message(&format!("{id} tries the start again; waiting for its result"));
+        let began = std::time::Instant::now();
+        while is_tried_again(&row) && began.elapsed() < TRY_ENDS_WITHIN {
+            std::thread::sleep(ASK_EVERY);
+            row = session.ask_for(Query::Incident { id })?;
+        }
+    }
     let (reason, hosts) = naming_change(session, &row, given, reason.unwrap_or_default())?;
     let (step, action) = approval(&row, reason)?;
     if let Some(other) =

@@ -95,3 +95,21 @@ def deadlock_behind_a_site(scene, host):
     scene.repairs(cart)
     time.sleep(20)
     scene.has_been_quiet()
+
+
+@situation(seconds=170)
+def approval_during_another_try(scene, host):
+    """A service crashes with a bad edit on its disk. The approval arrives while Hearten repeats the slow start."""
+    put(host, "/etc/ledger/main.conf", "workers: 4")
+    application(host, "ledger", "exec sleep infinity",
+                "ExecStartPre=sh -c 'grep -q workers /etc/ledger/main.conf || { sleep 8; echo ERROR in /etc/ledger/main.conf; exit 1; }'")
+    scene.protect()
+    wait_until(host, "grep -q ledger.service /var/lib/hearten/changes/services.json")
+    host.run("sleep 25; sed -i s/workers/wrokers/ /etc/ledger/main.conf; systemctl kill -s KILL ledger")
+    if not (asked := happens(lambda: scene.problems(APPROVAL, "--change"))):
+        raise Missed(f"no question: {scene.messages()}")
+    wait_until(host, "systemctl show -P ActiveState ledger | grep activating")
+    answer = host.attempt(re.search(APPROVAL, asked[0])[1])
+    if answer.returncode or not happens(lambda: host.succeeds("systemctl is-active ledger")):
+        raise Missed(f"it was not restored: {answer.stdout}")
+    return answer.stdout
