@@ -44,6 +44,13 @@ def disk(host):
     return found
 
 
+def disk_at(question, host):
+    """A hold that the question names adds its hook to apt within seconds. That is no part of the undo."""
+    if "hearten hold lift" in question:
+        wait_for("the hook of the hold", lambda: host.succeeds("test -e /etc/apt/apt.conf.d/81hearten-holds"), pause=1)
+    return disk(host)
+
+
 def differences(before, after):
     changed = {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
     # A folder enters the upper layer when a path below it changes.
@@ -67,7 +74,7 @@ def answer_to(host, approval):
 
 def approve(scene, host, question, written=(), right_after=":"):
     """Returns the paths that have changed. The service itself changes those in `written`."""
-    before, count = disk(host), len(scene.messages())
+    before, count = disk_at(question, host), len(scene.messages())
     host.run(f"{right_after}; {re.search(APPROVAL, question)[1]}")
     if not happens(lambda: len(scene.messages()) > count):
         raise Missed(f"no message follows the approval: {scene.messages()}")

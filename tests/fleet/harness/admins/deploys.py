@@ -5,7 +5,7 @@ import re
 
 from ..play import reboot
 from ..system import run
-from .approval import UNDO, approve, differences, disk
+from .approval import UNDO, approve, differences, disk, disk_at
 from .broken_servers import keep_visiting, wait_for_record
 from .databases import AS_POSTGRES, mariadb
 from .scene import happens
@@ -58,7 +58,7 @@ def goes_back(scene, host, cause, may_change):
     message = names(scene, cause)
     if not (question := re.search(UNDO, message)) or "Data and migrations stay" not in message:
         raise Missed(f"no offer: {message}")
-    before = disk(host)
+    before = disk_at(message, host)
     host.run(question[1])
     if not happens(lambda: scene.messages("^ops over: ") and host.succeeds(VISIT)):
         raise Missed(f"not restored: {scene.messages()}")
