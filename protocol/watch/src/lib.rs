@@ -6,12 +6,14 @@
 //! - `good_state` is how a service last worked. `released` takes over what release 0.4.0 has learned.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
+//! - `absence` says whether a unit or a program that doesn't run is missed.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
 #![doc(hidden)]
 
+mod absence;
 mod deviation;
 mod good_state;
 mod health;
@@ -32,6 +34,7 @@ mod watch;
 /// Items for Hearten's own crates.
 pub mod internal {
     pub use crate::{
+        absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
         health::{Effect, Fault, Health},
         logged::Logged,
         released::ReleasedService,

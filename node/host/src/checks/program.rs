@@ -20,7 +20,7 @@ use protocol::{
     service::{ANSWERS_WITHIN, CrashLoop, Sample, ServiceState},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Effect, Health};
+use protocol_watch::internal::{Effect, Health, ProgramFinding, Unlisted};
 use std::time::Duration;
 
 /// Since when its manager has not listed it.
@@ -87,32 +87,24 @@ async fn missing(
     since: Duration,
 ) -> Result<Judged, String> {
     let (expected, summary) = (facts.services().get(name).expected, format!("{name} {error}"));
-    let is_intended = match (error, &expected.manager_unit) {
+    let unlisted = match (error, &expected.manager_unit) {
         (ProgramError::Removed, _) => {
             facts.services().record_removal(name);
-            true
+            Unlisted::Removed
         }
-        (ProgramError::Unknown(_), _) => false,
-        _ if !expected.should_run => true,
-        // The check of that unit knows whether it was stopped.
-        (ProgramError::NoManager, Some(unit)) => facts.active_unit(unit).await?.is_none(),
-        (ProgramError::NoManager, None) => false,
+        (ProgramError::Unknown(_), _) => Unlisted::Unanswered,
+        (ProgramError::NoManager, Some(unit)) if facts.active_unit(unit).await?.is_none() => {
+            Unlisted::UnitIsDown
+        }
+        (ProgramError::NoManager, _) => Unlisted::ManagerIsGone,
     };
-    Ok(if is_intended {
-        Judged::absent(summary, name)
-    } else if uptime() < since + ANSWERS_WITHIN {
-        Judged::new(
-            (CheckRun::new(Verdict::Unknown, summary), Some(Observation::Starting)),
-            name,
-            Some(ServiceStatus::Starting),
-        )
-    } else if let ProgramError::NoManager = error {
-        Judged::new(
-            (CheckRun::new(Verdict::Fail, summary), None),
-            name,
-            Some(ServiceStatus::CannotStart),
-        )
-    } else {
-        Judged::new((CheckRun::new(Verdict::Unknown, summary), None), name, None)
-    })
+    let (verdict, status) =
+        match unlisted.judge(expected.should_run, uptime().saturating_sub(since)) {
+            ProgramFinding::NotMissed => return Ok(Judged::absent(summary, name)),
+            ProgramFinding::Awaited => (Verdict::Unknown, Some(ServiceStatus::Starting)),
+            ProgramFinding::Lost => (Verdict::Fail, Some(ServiceStatus::CannotStart)),
+            ProgramFinding::Unclear => (Verdict::Unknown, None),
+        };
+    let observation = (status == Some(ServiceStatus::Starting)).then_some(Observation::Starting);
+    Ok(Judged::new((CheckRun::new(verdict, summary), observation), name, status))
 }

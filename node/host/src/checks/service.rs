@@ -1,4 +1,4 @@
-//! Adds the state of a service to the result of its check. `protocol::service` has the rules.
+//! Adds the state of a service to the result of its check. `protocol::service` and the watcher have the rules.
 
 use super::{
     bound_probe::{BoundRun, Probed},
@@ -15,10 +15,10 @@ use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
     document::spec::{CheckSpec, ProbeSpec},
     internal::{CheckDetails, ServiceStatus},
-    service::{Ending, Phase, Purpose, Sample, ServiceState},
+    service::{Phase, Purpose, Sample, ServiceState},
     types::{health_report::STARTING, id::IncidentId, verdict::Verdict},
 };
-use protocol_watch::internal::{Effect, Health, Input};
+use protocol_watch::internal::{Effect, Health, Input, UnitFinding, UnitLook};
 use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
@@ -160,56 +160,49 @@ pub(super) async fn of_unit(
     if probed.0.verdict == Verdict::Fail && !is_unit && !lacks_port {
         unit = unit.observe(address, async { false }).await?;
     }
-    let (expected, has_ended) =
-        (&unit.history.expected, matches!(unit.facts.phase, Phase::Ended(_)));
-    let is_gone = unit.state.is_missing()
-        || expected.program.as_ref().is_some_and(|program| !Path::new(program).exists());
-    let state = if is_unit {
-        unit.facts.state(&unit.history, uptime())
-    } else {
-        unit.facts.state_for_probe(!is_written, &unit.history, uptime())
-    };
-    let is_stopped =
-        matches!(state, ServiceState::Stopped | ServiceState::Disabled | ServiceState::Masked);
-    if has_ended && is_stopped && is_gone && !is_written {
-        facts.services().record_removal(name);
-        return Ok(Judged::absent(format!("{name} was uninstalled"), name));
-    }
-    let is_intended = matches!(unit.facts.phase, Phase::Ended(end) if end.is_intended());
-    if is_intended
-        && unit.history.ending != Some(Ending::ByItself)
-        && !is_named
-        && let Some(other) = running_sibling(facts, name).await?
-    {
-        facts.services().expect(name, |expected| expected.forget());
-        tell_watch(facts.services(), &Input::Removed { key: name.to_owned() });
-        return Ok(Judged::absent(format!("{name} was stopped, and {other} runs"), name));
-    }
-    let runs = matches!(unit.facts.phase, Phase::Running(_));
-    if is_suspicion && runs && !matches!(state, ServiceState::Frozen | ServiceState::NeverServed) {
-        probed.0 = CheckRun::new(
-            Verdict::Pass,
-            format!("connections wait for {name}, but it is not frozen"),
-        );
-    }
-    // Another check reports the end of a service that nobody misses.
-    if !is_unit && !is_written && has_ended && is_stopped && !expected.should_run {
-        probed.0.verdict = Verdict::Pass;
-    }
-    let sample = Sample {
+    let program = unit.history.expected.program.as_ref();
+    let is_gone = unit.state.is_missing() || program.is_some_and(|it| !Path::new(it).exists());
+    let mut look = UnitLook {
+        facts: &unit.facts,
+        history: &unit.history,
+        started: unit.state.started(),
+        is_gone,
+        has_sibling: false,
         result: probed.0.verdict,
-        state,
-        should_run: is_written || expected.should_run,
-        uptime: runs.then(|| uptime().saturating_sub(unit.state.started())),
+        is_written,
+        asks_manager: is_unit,
+        is_suspicion,
     };
+    let sibling = if look.may_be_retired() { running_sibling(facts, name).await? } else { None };
+    look.has_sibling = sibling.is_some();
+    let sample = match look.judge(uptime()) {
+        UnitFinding::Uninstalled => {
+            facts.services().record_removal(name);
+            return Ok(Judged::absent(format!("{name} was uninstalled"), name));
+        }
+        UnitFinding::Retired => {
+            facts.services().expect(name, |expected| expected.forget());
+            tell_watch(facts.services(), &Input::Removed { key: name.to_owned() });
+            let other = sibling.unwrap_or_default();
+            return Ok(Judged::absent(format!("{name} was stopped, and {other} runs"), name));
+        }
+        UnitFinding::NotFrozen(sample) => {
+            let summary = format!("connections wait for {name}, but it is not frozen");
+            probed.0 = CheckRun::new(sample.result, summary);
+            sample
+        }
+        UnitFinding::Known(sample) => sample,
+    };
+    probed.0.verdict = sample.result;
     let mut judged = Judged::of(probed, name, sample).in_phase(&unit.facts.phase);
     // A job that has ended well has done its work.
     judged.details.is_absent &= unit.facts.purpose != Purpose::Job || is_gone;
-    judged.details.has_failed_start = state == ServiceState::Crashed && unit.history.awaits_start();
+    judged.details.has_failed_start =
+        sample.state == ServiceState::Crashed && unit.history.awaits_start();
     Ok(judged)
 }
 
-/// Another instance of the same template. A blue-green switch and scaling down both retire an instance.
+/// Another instance of the same template.
 async fn running_sibling(facts: &Facts, name: &str) -> Result<Option<String>, String> {
     let Some(at) = name.find('@') else { return Ok(None) };
     let all = facts.systemd().list().await?;
