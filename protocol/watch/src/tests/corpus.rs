@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-const ROUNDS_MIN: usize = 1;
+const ROUNDS_MIN: usize = 300;
 const RESTARTS_PER_HOST: usize = 3;
 
 #[derive(Deserialize)]
