@@ -259,6 +259,10 @@ def stop_during_cooldown(scene, host):
     """nginx crashes twice. While the second repair waits, the admin stops the failed unit."""
     web = nginx(host)
     scene.protect()
+    # With the default cooldown, the second start comes at once.
+    host.run("""hearten document show runbook/nginx-runs | sed '0,/^name/s//cooldown = "45s"\\nname/' >slow.toml
+        hearten apply slow.toml""")
+    scene.wait_for_checks()
     web.crash()
     scene.repairs(web)
     scene.wait_for_checks()
