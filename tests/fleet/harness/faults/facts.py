@@ -38,6 +38,15 @@ def process(pid, unit):
     return Process(pid, unit, f"{unit}: {'a child, ' * is_child}{title}", status["Name"], status["State"].startswith("T"))
 
 
+def age(pid: int) -> float:
+    """In seconds. It is zero for a process that has ended."""
+    try:
+        ticks = int(Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()[19])
+    except (FileNotFoundError, ProcessLookupError):
+        return 0
+    return float(Path("/proc/uptime").read_text().split()[0]) - ticks / os.sysconf("SC_CLK_TCK")
+
+
 def processes(host):
     """Oldest first."""
     found, top = [], str(host.units_folder())

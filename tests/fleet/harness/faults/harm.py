@@ -34,7 +34,8 @@ def harmed_files(plan, survey, side, twin):
 
 def harmed_units(side, twin, may_restart):
     for unit, first in twin["before"]["units"].items():
-        if unit not in twin["after"]["units"] or unit not in side["before"]["units"]:
+        # In a crash loop, chance decides on which side a unit runs at the end.
+        if unit not in twin["after"]["units"] or unit in twin["after"].get("young", []) or unit not in side["before"]["units"]:
             continue
         if unit not in side["after"]["units"]:
             yield f"{unit} has ended"

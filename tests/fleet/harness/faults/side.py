@@ -22,7 +22,8 @@ def state_of(host):
     running = facts.processes(host)
     # Only their programs tell containers apart.
     units = {one.role if one.unit == "container" else one.unit: one.pid for one in reversed(running) if not one.role.startswith("container: a child")}
-    return {"units": units, "roles": sorted({one.role for one in running if not one.is_suspended})}
+    young = sorted(unit for unit, pid in units.items() if facts.age(pid) < LAST_SECONDS)
+    return {"units": units, "young": young, "roles": sorted({one.role for one in running if not one.is_suspended})}
 
 
 def prepare(fleet, order, ready, plan):
