@@ -14,7 +14,7 @@ use protocol_changes::{Kind, State, Undo};
 use rustix::fs::OFlags;
 use std::{
     fs::{self, File, Permissions},
-    io::{self, Read, Write},
+    io::{self, Read},
     os::fd::AsRawFd,
     os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
     path::Path,
@@ -112,50 +112,51 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
     {
         store.save(WRITING, &Some(undo))?;
         let (file, writer) = check().and_then(|()| open_in_place(undo))?;
-        let written = writer.run(|| write_in_place(&file, &content, state));
+        let written = write_in_place(writer, &file, &content, state);
         if let (Err(_), Some(replaced)) = (&written, &undo.replaced) {
             let content = store.content(Some(replaced)).ok_or(io::ErrorKind::NotFound)?;
-            writer.run(|| write_in_place(&file, &content, replaced))?;
+            write_in_place(writer, &file, &content, replaced)?;
         }
         return written.and(store.remove(WRITING));
     }
-    writer.run(|| {
-        // Servers include no hidden file.
-        let mut temporary = tempfile::Builder::new();
-        let temporary = temporary.prefix(".hearten").suffix("~");
-        match &undo.good {
-            None if undo.reversed().kind() == Some(Kind::Folder) => {
-                check().and_then(|()| fs::remove_dir(path))?
-            }
-            Some(state) if state.kind == Kind::Folder && undo.replaced.is_none() => {
-                fs::DirBuilder::new().mode(0o700).create(path)?;
-                set_access(&access::open(path)?, state)?;
-            }
-            None => check().and_then(|()| fs::remove_file(path))?,
-            Some(link) if link.kind == Kind::Link => {
-                let new = temporary.make_in(folder, |path| symlink(&link.content, path))?;
-                if writer == Writer::Agent {
-                    lchown(new.path(), Some(link.uid), Some(link.gid))?;
-                }
-                check()?;
-                new.persist(path)?;
-            }
-            Some(state) if undo.keeps_content() => {
-                check().and_then(|()| set_access(&access::open(path)?, state))?
-            }
-            Some(state) => {
-                let mut new = temporary.tempfile_in(folder)?;
-                new.write_all(&content)?;
-                // An earlier release has recorded none, and the file must inherit none.
-                let attributes = state.attributes.clone().or_else(|| Some(Default::default()));
-                set_access(new.as_file(), &State { attributes, ..state.clone() })?;
-                new.as_file().sync_all()?;
-                check()?;
-                new.persist(path)?;
-            }
+    // Servers include no hidden file.
+    let mut temporary = tempfile::Builder::new();
+    let temporary = &*temporary.prefix(".hearten").suffix("~");
+    match &undo.good {
+        None if undo.reversed().kind() == Some(Kind::Folder) => {
+            writer.run(|| check().and_then(|()| fs::remove_dir(path)))?
         }
-        File::open(folder)?.sync_all()
-    })
+        Some(state) if state.kind == Kind::Folder && undo.replaced.is_none() => {
+            writer.run(|| fs::DirBuilder::new().mode(0o700).create(path))?;
+            set_access(writer, &writer.run(|| access::open(path))?, state)?;
+        }
+        None => writer.run(|| check().and_then(|()| fs::remove_file(path)))?,
+        Some(link) if link.kind == Kind::Link => writer.run(|| {
+            let new = temporary.make_in(folder, |path| symlink(&link.content, path))?;
+            if writer == Writer::Agent {
+                lchown(new.path(), Some(link.uid), Some(link.gid))?;
+            }
+            check()?;
+            Ok(new.persist(path)?)
+        })?,
+        Some(state) if undo.keeps_content() => {
+            let file = writer.run(|| check().and_then(|()| access::open(path)))?;
+            set_access(writer, &file, state)?
+        }
+        Some(state) => {
+            let new = writer.run(|| temporary.tempfile_in(folder))?;
+            // An earlier release has recorded none, and the file must inherit none.
+            let attributes = state.attributes.clone().or_else(|| Some(Default::default()));
+            let state = State { attributes, ..state.clone() };
+            let written = write_in_place(writer, new.as_file(), &content, &state);
+            // After an error, the same user removes it.
+            writer.run(move || {
+                written.and_then(|()| check())?;
+                Ok(new.persist(path).map(drop)?)
+            })?
+        }
+    }
+    writer.run(|| File::open(folder)?.sync_all())
 }
 
 fn is_in_place(undo: &Undo) -> bool {
@@ -167,10 +168,12 @@ fn is_in_place(undo: &Undo) -> bool {
         && undo.good.as_ref().zip(undo.replaced.as_ref()).is_some_and(is_same_file)
 }
 
-fn write_in_place(file: &File, content: &[u8], state: &State) -> io::Result<()> {
-    file.write_all_at(content, 0)?;
-    file.set_len(u64::try_from(content.len()).map_err(io::Error::other)?)?;
-    set_access(file, state)?;
+fn write_in_place(writer: Writer, file: &File, content: &[u8], state: &State) -> io::Result<()> {
+    writer.run(|| {
+        file.write_all_at(content, 0)?;
+        file.set_len(u64::try_from(content.len()).map_err(io::Error::other)?)
+    })?;
+    set_access(writer, file, state)?;
     file.sync_all()
 }
 
@@ -182,24 +185,29 @@ pub(super) fn finish(store: &Store) -> io::Result<()> {
     let contents = store.content(undo.good.as_ref()).zip(store.content(undo.replaced.as_ref()));
     if let Some((state, (good, replaced))) = undo.good.as_ref().zip(contents) {
         let (mut file, writer) = open_in_place(&undo)?;
-        writer.run(|| {
-            let mut found = Vec::new();
-            file.read_to_end(&mut found)?;
-            // Any other content is that of a later edit.
-            let written = found.iter().zip(&good).take_while(|(a, b)| a == b).count();
-            let is_half_written = found != replaced
-                && (found[written..] == *replaced.get(written..).unwrap_or_default()
-                    || found == good);
-            if is_half_written { write_in_place(&file, &good, state) } else { Ok(()) }
-        })?;
+        let mut found = Vec::new();
+        file.read_to_end(&mut found)?;
+        // Any other content is that of a later edit.
+        let written = found.iter().zip(&good).take_while(|(a, b)| a == b).count();
+        let is_half_written = found != replaced
+            && (found[written..] == *replaced.get(written..).unwrap_or_default() || found == good);
+        if is_half_written {
+            write_in_place(writer, &file, &good, state)?;
+        }
     }
     store.remove(WRITING)
 }
 
-fn set_access(file: &File, state: &State) -> io::Result<()> {
-    fchown(file, Some(state.uid), Some(state.gid))?;
-    if let Some(wanted) = &state.attributes {
-        attributes::set(file, wanted)?;
+fn set_access(writer: Writer, file: &File, state: &State) -> io::Result<()> {
+    // Only root can give a file a group that its owner is not in. The file is open, so no link leads elsewhere.
+    if writer == Writer::User(file.metadata()?.uid()) {
+        fchown(file, None, Some(state.gid))?;
     }
-    file.set_permissions(Permissions::from_mode(without_setuid(state).mode))
+    writer.run(|| {
+        fchown(file, Some(state.uid), Some(state.gid))?;
+        if let Some(wanted) = &state.attributes {
+            attributes::set(file, wanted)?;
+        }
+        file.set_permissions(Permissions::from_mode(without_setuid(state).mode))
+    })
 }

@@ -312,6 +312,22 @@ fn folder_of_a_user_is_read_and_written_as_that_user() {
 }
 
 #[test]
+#[ignore = "needs root"]
+fn file_of_a_user_gets_back_a_group_that_the_user_is_not_in() {
+    const ALL: &str = "stat -c '%n %a %u %g' own/*; ls -A own; cat own/main";
+    for edit in ["sed -i s/1/2/ own/main", "rm own/main", "chgrp 65534 own/main"] {
+        let mut folder = Folder::new(
+            "mkdir own; echo 'port 1' >own/main; chmod 640 own/main; chown -R 4242:33 own",
+        );
+        let good = folder.shell(ALL);
+        let undo = folder.undo_of("own/main", edit);
+        assert!(contract::plan(&folder.store, &undo).is_ok(), "{edit}");
+        assert_eq!(restore::all(&folder.store, &[undo]), (1, None), "{edit}");
+        assert_eq!(folder.shell(ALL), good, "{edit}");
+    }
+}
+
+#[test]
 fn record_of_release_0_3_0_opens_whole_and_gains_no_change() {
     use serde_json::json;
     let mut folder = Folder::new("echo 'port 1' >main; mkdir -p site-packages/flask");
