@@ -188,11 +188,10 @@ impl Investigation {
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
-            // Without a change of its own, a service that has ended may have lost its server.
-            let ended = involved.iter().rfind(|one| one.down_since.is_some());
-            let ended =
-                ended.filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
-            let mentioned = || self.services.get(&ended?.name)?.only_server();
+            // Without a change of its own, a service that fails may have lost its server.
+            let failing = deepest_failure(&involved)
+                .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
+            let mentioned = || self.services.get(&failing?.name)?.only_server();
             Explanation {
                 server: quotes.find_map(server_in).or_else(mentioned),
                 servers: involved
@@ -314,9 +313,36 @@ impl Investigation {
     }
 }
 
+/// A service that has ended, or else a backend that waits or logs an error. The first one may be a server, whose
+/// settings name its clients.
+fn deepest_failure(involved: &[ServiceNow]) -> Option<&ServiceNow> {
+    let ended = involved.iter().rfind(|one| one.down_since.is_some());
+    ended.or_else(|| {
+        involved.iter().skip(1).rfind(|one| one.quote.is_some() || one.waiting.is_some())
+    })
+}
+
 /// The folders of the files that could not be written.
 fn without_space(involved: &[ServiceNow]) -> Vec<PathBuf> {
     let lines = involved.iter().flat_map(|one| &one.lines).filter(|it| it.contains("space left"));
     let paths = lines.take(1).flat_map(|line| Mentions::of(line).paths);
     paths.filter_map(|(path, _)| Path::new(&path).parent()?.canonicalize().ok()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_of_a_running_backend_can_point_to_its_server() {
+        let service = |name: &str, quote: Option<&str>| ServiceNow {
+            name: name.to_owned(),
+            quote: quote.map(str::to_owned),
+            ..ServiceNow::default()
+        };
+        let found = |all: &[ServiceNow]| deepest_failure(all).map(|it| it.name.clone());
+        let (proxy, error) = (service("proxy", Some("bad gateway")), Some("no server available"));
+        assert_eq!(found(&[proxy.clone(), service("shop", error)]).as_deref(), Some("shop"));
+        assert_eq!(found(&[proxy, service("shop", None)]), None);
+    }
 }
