@@ -51,6 +51,7 @@ pub(crate) enum Signal {
     Neighbor,
     Firewall,
     Successor,
+    Content,
 }
 
 impl Signal {

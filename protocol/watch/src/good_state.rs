@@ -26,6 +26,7 @@ pub(crate) struct GoodState {
     pub(crate) server: String,
     pub(crate) accepted_error: String,
     pub(crate) title: String,
+    pub(crate) words: Option<PageWords>,
     pub(crate) routes: BTreeMap<u32, Route>,
     pub(crate) shapes: BTreeMap<Shape, Rhythm>,
 }
@@ -41,6 +42,7 @@ impl GoodState {
             &self.site,
             &self.server,
             &self.accepted_error,
+            self.words.filter(|it| it.is_steady),
         )
     }
 }
@@ -53,6 +55,14 @@ pub(crate) struct UsualErrors {
     pub(crate) harmless: Vec<(u32, u8)>,
     /// These count whenever they return, until an operator accepts them.
     pub(crate) reported: BTreeSet<u32>,
+}
+
+/// The first words of a page.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct PageWords {
+    pub(crate) shape: Shape,
+    /// A further visit has got similar ones.
+    pub(crate) is_steady: bool,
 }
 
 /// The requests of a route while it has worked.

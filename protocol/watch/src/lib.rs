@@ -36,7 +36,7 @@ pub mod internal {
     pub use crate::{
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
         health::{Effect, Fault, Health},
-        logged::Logged,
+        logged::{Logged, Shape},
         released::ReleasedService,
         repair::{Evidence, fit_repair},
         results::Times,

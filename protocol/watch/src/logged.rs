@@ -71,12 +71,12 @@ pub(crate) struct LoggedError {
     pub(crate) severity: Severity,
 }
 
-/// The first plain words of a line, as one bit for each.
+/// The first plain words of a line or a page, as one bit for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Shape(u64);
+pub struct Shape(u64);
 
 impl Shape {
-    fn of(line: &str) -> Option<Self> {
+    pub fn of(line: &str) -> Option<Self> {
         let words = line.split(|c: char| !c.is_alphanumeric());
         let plain = words.filter(|it| it.len() > 3 && it.chars().all(char::is_alphabetic));
         let bits =

@@ -27,13 +27,18 @@ fn has_same_change(one: &Check, other: &Check) -> bool {
     one.cause.change.is_some() && one.cause.change == other.cause.change
 }
 
-/// Each site of a server can fail for its own reason.
+fn name_of_site(check: &Check) -> Option<&str> {
+    Some(check.key.as_deref()?.split_once("://")?.1)
+}
+
+/// Each site of a server can fail for its own reason. With and without TLS, it is the same site.
 fn are_apart(one: &Check, other: &Check) -> bool {
     let has_one_backend = one.cause.service == other.cause.service
         && one.cause.service.as_ref().is_some_and(|it| *it != one.service);
     [one.kind, other.kind] == [CheckKind::Site; 2]
         && !has_same_change(one, other)
         && !has_one_backend
+        && name_of_site(one).is_none_or(|it| name_of_site(other) != Some(it))
 }
 
 fn are_related(one: &Check, other: &Check) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! The corpus has them as JSON, so a new field needs a default.
 
-use crate::logged::Logged;
+use crate::logged::{Logged, Shape};
 use protocol::{
     internal::ServiceStatus,
     service::{Landing, PageFlaw, RoleMember, SiteAnswer},
@@ -187,6 +187,7 @@ pub struct Visit {
     /// It is a page that was examined in time, and has no flaw.
     pub is_whole: bool,
     pub landing: Option<Landing>,
+    pub words: Option<Shape>,
 }
 
 impl Visit {
@@ -199,6 +200,7 @@ impl Visit {
             flaw: None,
             is_whole: false,
             landing: None,
+            words: None,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Applies the rules to a sample, and turns the deviations of a service into its health.
 
 use crate::{
-    deviation::{Deviation, LOADS_WITHIN, Signal},
+    deviation::{Deviation, FREQUENT_GAP, LOADS_WITHIN, Signal},
     good_state::{GoodState, Route},
     health::Health,
     requests::ALL,
@@ -73,6 +73,9 @@ fn follow_work(service: &mut Service, sample: &WorkSample, around: &Around<'_>) 
     let lines_count = recent.had_request_at.is_none_or(|at| now >= at + REQUESTS_DECIDE_FOR);
     let watched_since = *recent.watched_since.get_or_insert(now);
     recent.down_since = None;
+    // The first lines that an agent sees may have come since the boot.
+    let began = if now < watched_since + FREQUENT_GAP { Duration::ZERO } else { now };
+    recent.logs_since = (sample.logged.lines > 0).then(|| recent.logs_since.unwrap_or(began));
     // Each run must last by itself, so a crash loop is never quiet.
     for one in service.deviations.0.iter_mut().filter(|it| it.is_confirmed) {
         one.quiet_since = one.quiet_since.max(watched_since).max(sample.run.started);

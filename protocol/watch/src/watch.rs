@@ -191,8 +191,12 @@ impl Watch {
         } else {
             None
         };
+        let server =
+            if let Sample::Site(it) = sample { self.services.get(&it.server) } else { None };
+        let server_logs_since = server.and_then(|it| it.recent.logs_since);
+        let results = &self.checks;
         let around =
-            Around { now, check, results: &self.checks, loads, has_failing_site, successor };
+            Around { now, check, results, loads, has_failing_site, server_logs_since, successor };
         forget_oldest(&mut self.services, |it| it.seen_at);
         let service = self.services.entry(key.to_owned()).or_default();
         let essence = |it: &Service| {

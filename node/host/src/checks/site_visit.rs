@@ -10,11 +10,11 @@ use protocol::{
     service::{Landing, PageFlaw, SiteAnswer},
     types::time::format_span,
 };
-use protocol_watch::internal::Visit;
+use protocol_watch::internal::{Shape, Visit};
 use regex::bytes::Regex;
 use reqwest::{
     Client, Response, StatusCode, Url,
-    header::{CONTENT_TYPE, LOCATION, RETRY_AFTER, SET_COOKIE},
+    header::{CONTENT_TYPE, LOCATION, RANGE, RETRY_AFTER, SET_COOKIE},
     tls::TlsInfo,
 };
 use std::{
@@ -25,6 +25,7 @@ use tokio::time::timeout;
 
 const REDIRECTS_MAX: usize = 5;
 const PAGE_BYTES_MAX: usize = 32 << 10;
+const DISCARDED_BYTES_MAX: usize = 2 << 20;
 const TITLE_MAX: usize = 200;
 const FILES_MAX: usize = 4;
 const FILES_EVERY: Duration = Duration::from_secs(60);
@@ -99,15 +100,16 @@ pub(super) async fn visit(
             .or(leads_to_loopback(&response).then_some(PageFlaw::LocalRedirect)),
         is_whole: false,
         landing: None,
+        words: None,
     };
     if status == StatusCode::OK {
         (visit.is_whole, visit.flaw) =
-            match timeout(CONTENT_WITHIN, flaw_of(&client, response, files, &mut visit.landing))
-                .await
-            {
+            match timeout(CONTENT_WITHIN, flaw_of(&client, response, files, &mut visit)).await {
                 Ok(Ok(flaw)) => (flaw.is_none(), flaw),
                 Ok(Err(_)) | Err(_) => (false, files.flaw.clone()),
             };
+    } else {
+        discard(response);
     }
     if let Some((now, before)) = visit.landing.as_ref().zip(before)
         && now.is_foreign_to(before)
@@ -119,11 +121,26 @@ pub(super) async fn visit(
     Ok(visit)
 }
 
+/// Reads the rest in the background, and returns the status. A proxy logs an error if its client leaves early, and
+/// that error would look like a failure of the proxy.
+fn discard(mut response: Response) -> StatusCode {
+    let status = response.status();
+    tokio::spawn(timeout(CONTENT_WITHIN, async move {
+        let mut bytes = 0;
+        while bytes < DISCARDED_BYTES_MAX
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            bytes += chunk.len();
+        }
+    }));
+    status
+}
+
 /// A site can lead to its latest article. Then the earlier one is still there.
 async fn still_answers(client: &Client, mut url: Url, path: &str) -> bool {
     url.set_path(path);
     let answer = timeout(CONTENT_WITHIN, client.get(url).send()).await;
-    matches!(answer, Ok(Ok(response)) if response.status().is_success())
+    answer.is_ok_and(|it| it.is_ok_and(|response| discard(response).is_success()))
 }
 
 /// An application does that if its proxy doesn't pass the name of the site on.
@@ -148,7 +165,10 @@ async fn follow(client: &Client, mut url: Url) -> reqwest::Result<(Response, boo
             target.filter(|to| to.origin() == url.origin() && response.status().is_redirection());
         visited.push(url);
         match target {
-            Some(to) if visited.len() <= REDIRECTS_MAX && !visited.contains(&to) => url = to,
+            Some(to) if visited.len() <= REDIRECTS_MAX && !visited.contains(&to) => {
+                discard(response);
+                url = to;
+            }
             last => return Ok((response, last.is_some() && !has_cookie)),
         }
     }
@@ -158,7 +178,7 @@ async fn flaw_of(
     client: &Client,
     mut response: Response,
     known: &mut NeededFiles,
-    landing: &mut Option<Landing>,
+    visit: &mut Visit,
 ) -> reqwest::Result<Option<PageFlaw>> {
     let mut page = Vec::new();
     while page.len() < PAGE_BYTES_MAX
@@ -167,7 +187,8 @@ async fn flaw_of(
         page.extend_from_slice(&chunk);
     }
     let files = needed_by(&page, response.url());
-    *landing = Some(Landing {
+    visit.words = Shape::of(&String::from_utf8_lossy(&page));
+    visit.landing = Some(Landing {
         // A session can follow the path.
         path: response.url().path().chars().take_while(|c| *c != ';').take(TITLE_MAX).collect(),
         title: title_of(&page),
@@ -175,20 +196,20 @@ async fn flaw_of(
         is_login: PASSWORD.find_iter(&page).count() == 1,
         is_placeholder: false,
     });
+    let is_binary =
+        response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind == "application/octet-stream");
+    discard(response);
     if page.trim_ascii().is_empty() {
         return Ok(Some(PageFlaw::Empty));
-    } else if response
-        .headers()
-        .get(CONTENT_TYPE)
-        .is_some_and(|kind| kind == "application/octet-stream")
-    {
+    } else if is_binary {
         // A text of `return` has this type in nginx.
         return Ok(page.trim_ascii().starts_with(b"<").then_some(PageFlaw::Download));
     }
     if files.is_empty() || files != known.urls || uptime() >= known.asked_at + FILES_EVERY {
         let mut flaw = None;
         for file in &files {
-            let status = client.get(file.clone()).send().await?.status().as_u16();
+            let first_byte = client.get(file.clone()).header(RANGE, "bytes=0-0");
+            let status = discard(first_byte.send().await?).as_u16();
             if matches!(status, 403 | 404 | 410 | 500..) {
                 flaw = Some(PageFlaw::MissingFile { path: file.path().to_owned(), status });
             }
@@ -220,6 +241,44 @@ fn needed_by(page: &[u8], url: &Url) -> Vec<Url> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::{
+        io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
+        net::TcpListener,
+    };
+
+    #[tokio::test]
+    async fn visit_leaves_no_answer_unread() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let site = Site {
+            url: format!("http://shop.example:{}", address.port()),
+            name: None,
+            address,
+            unit: String::new(),
+            error_log: None,
+            stands_for_port: false,
+            backends: Vec::new(),
+        };
+        let body = format!("<script src=/a.js></script>{}", " ".repeat(8 * PAGE_BYTES_MAX));
+        let serve = async {
+            for head in ["302 Found\r\nLocation: /start", "200 OK", "404 Not Found"] {
+                let mut client = BufReader::new(listener.accept().await.unwrap().0);
+                while client.read_line(&mut String::new()).await.unwrap() > "\r\n".len() {}
+                let length = body.len();
+                let answer = format!(
+                    "HTTP/1.1 {head}\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+                );
+                client.write_all(answer.as_bytes()).await.expect(head);
+                // The kernel resets a connection that is closed with unread data.
+                assert_eq!(client.read(&mut [0]).await.expect(head), 0);
+            }
+        };
+        let mut files = NeededFiles::default();
+        let (found, ()) =
+            tokio::join!(visit(&site, Duration::from_secs(60), &mut files, None), serve);
+        let flaw = PageFlaw::MissingFile { path: "/a.js".to_owned(), status: 404 };
+        assert_eq!(found.unwrap().flaw, Some(flaw));
+    }
 
     #[test]
     fn only_the_own_scripts_and_styles_are_needed() {

@@ -5,9 +5,10 @@
 //! - `processes` follows roles, ports and queues, and `addresses` the clients of a lost address.
 //! - `visitors` follows requests, and the backends of a proxy.
 //! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
-//! - `site` judges our own visits, and `successor` a site that another one has replaced.
+//! - `site` judges our own visits, `content` the text that they get, and `successor` a site that another one has replaced.
 
 pub(crate) mod addresses;
+mod content;
 pub(crate) mod errors;
 pub(crate) mod processes;
 pub(crate) mod settings;

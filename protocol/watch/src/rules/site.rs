@@ -1,6 +1,9 @@
 //! Judges the answers of a site by how it has answered before, and decides when it is asked.
 
-use super::state::{Around, Service};
+use super::{
+    content,
+    state::{Around, Service},
+};
 use crate::{
     deviation::{LOADS_WITHIN, RARE_EVENTS_MIN, Signal},
     health::{Effect, Health},
@@ -16,6 +19,8 @@ use std::time::Duration;
 const BETWEEN_REQUESTS: Duration = Duration::from_secs(1);
 /// While its server serves all real visitors, a site is asked only this often.
 const WITH_VISITORS_EVERY: Duration = Duration::from_secs(30);
+/// A request that we give up still holds a worker. Frequent ones would take all workers from the pages that work.
+const WHILE_HANGING_EVERY: Duration = Duration::from_secs(60);
 const NEIGHBOR_EVERY: Duration = Duration::from_secs(30);
 /// Errors in the log must go on for this long, and then stay away for this long.
 const ERRORS_LAST: Duration = Duration::from_secs(45);
@@ -45,7 +50,10 @@ pub(crate) fn next_visit(
 ) -> NextVisit {
     let (history, is_failing) = (
         &site.good.site,
-        site.deviations.0.iter().any(|it| it.is_confirmed || it.signal == Signal::Answer),
+        site.deviations
+            .0
+            .iter()
+            .any(|it| it.is_confirmed || matches!(it.signal, Signal::Answer | Signal::Content)),
     );
     let is_proven = has_visitors && loaded + WITH_VISITORS_EVERY < now;
     let pause = BETWEEN_REQUESTS.saturating_mul(sites).max(if is_proven {
@@ -53,8 +61,13 @@ pub(crate) fn next_visit(
     } else {
         Duration::ZERO
     });
-    let rests = site.recent.visit.as_ref().is_some_and(|(at, _)| {
+    let is_reported = site.deviations.get(&Signal::Answer).is_some_and(|it| it.is_confirmed);
+    let rests = site.recent.visit.as_ref().is_some_and(|(at, visit)| {
+        let hangs = is_reported && visit.answer == SiteAnswer::Timeout;
         history.refusal(now, loaded, repaired).is_some()
+            || (hangs
+                && now < *at + WHILE_HANGING_EVERY
+                && now >= loaded.max(repaired) + WHILE_HANGING_EVERY)
             || (!is_failing
                 && history.normal.is_some()
                 && pause > every
@@ -82,6 +95,7 @@ pub(crate) fn follow(
     site.good.server.clone_from(&sample.server);
     site.recent.watched_since.get_or_insert(now.mono);
     site.deviations.end(&Signal::Successor);
+    let visited = site.recent.visit.as_ref().map(|(at, _)| *at);
     if let Some(visit) = &sample.visit {
         site.recent.visit = Some((now.mono, visit.clone()));
     }
@@ -148,6 +162,9 @@ pub(crate) fn follow(
             .confirm_if(true);
     } else {
         site.deviations.end(&Signal::Certificate);
+    }
+    if let Some(words) = sample.visit.as_ref().and_then(|it| it.words) {
+        content::follow(site, words, visited, around);
     }
     follow_errors(site, &sample.errors, now);
     let refusal = site

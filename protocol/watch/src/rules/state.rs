@@ -65,6 +65,8 @@ pub(crate) struct Recent {
     pub(crate) has_tcp_queue: bool,
     pub(crate) sessions: BTreeMap<String, u64>,
     pub(crate) had_request_at: Option<Duration>,
+    /// Since when each sample has had lines that are no requests.
+    pub(crate) logs_since: Option<Duration>,
     /// The time of the latest sample, if all its visitors were served.
     pub(crate) served_at: Option<Duration>,
     pub(crate) visit: Option<(Duration, Visit)>,
@@ -88,6 +90,8 @@ pub(crate) struct Around<'a> {
     pub(crate) loads: Loads,
     /// A site has just failed, and speaks for the visitors.
     pub(crate) has_failing_site: bool,
+    /// For a site: [`Recent::logs_since`] of its server.
+    pub(crate) server_logs_since: Option<Duration>,
     pub(crate) successor: Option<super::successor::Successor<'a>>,
 }
 

@@ -4,4 +4,5 @@ mod corpus;
 mod host;
 mod outages;
 mod services;
+mod sites;
 mod successors;
