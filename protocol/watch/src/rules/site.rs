@@ -61,9 +61,13 @@ pub(crate) fn next_visit(
     } else {
         Duration::ZERO
     });
-    let is_reported = site.deviations.get(&Signal::Answer).is_some_and(|it| it.is_confirmed);
+    // The first requests must queue up, because that shows a deadlock of the backend.
+    let has_lasted = site
+        .deviations
+        .get(&Signal::Answer)
+        .is_some_and(|it| it.is_confirmed && now >= it.first + WHILE_HANGING_EVERY);
     let rests = site.recent.visit.as_ref().is_some_and(|(at, visit)| {
-        let hangs = is_reported && visit.answer == SiteAnswer::Timeout;
+        let hangs = has_lasted && visit.answer == SiteAnswer::Timeout;
         history.refusal(now, loaded, repaired).is_some()
             || (hangs
                 && now < *at + WHILE_HANGING_EVERY

@@ -29,6 +29,9 @@ fn hang(host: &mut Host, url: &str) {
 fn hanging_site_gets_one_request_a_minute_until_a_repair() {
     let mut host = Host::new();
     hang(&mut host, SHOP);
+    for _ in 0..4 {
+        assert!(run(&mut host, SHOP, SiteAnswer::Timeout, Duration::ZERO).0, "the first minute");
+    }
     let runs = [(); 12].map(|()| run(&mut host, SHOP, SiteAnswer::Timeout, Duration::ZERO));
     assert!(runs.iter().all(|(_, health)| fails(health)));
     assert_eq!(runs.iter().filter(|(is_due, _)| *is_due).count(), 2);
