@@ -74,7 +74,7 @@ impl UnitLook<'_> {
         {
             UnitFinding::NotFrozen(sample(Verdict::Pass))
         } else if is_switched_off && !self.asks_manager && !should_run {
-            // Another check reports the end of a service that nobody misses.
+            // This service is not required to run, so only its `unit` check judges its end.
             UnitFinding::Known(sample(Verdict::Pass))
         } else {
             UnitFinding::Known(sample(self.result))

@@ -188,7 +188,7 @@ impl Investigation {
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
-            // Without a change of its own, a service that fails may have lost its server.
+            // If no change explains the failure, the service may have lost its server.
             let failing = deepest_failure(&involved)
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
             let mentioned = || self.services.get(&failing?.name)?.only_server();
