@@ -181,6 +181,16 @@ impl Results {
         failed.filter_map(|it| it.latest.interrupted_at).any(|at| within.contains(&at))
     }
 
+    /// Whether a site gets no answer that uses the service of this check.
+    pub(crate) fn has_hanging_site_before(&self, check: &Name) -> bool {
+        self.0.get(check).is_some_and(|own| {
+            self.0.values().any(|it| {
+                (it.kind, it.latest.status) == (CheckKind::Site, Some(ServiceStatus::Frozen))
+                    && it.cause.backends.contains(&own.service)
+            })
+        })
+    }
+
     pub(crate) fn latest_stop(&self) -> Option<Duration> {
         let stopped = self.0.values().filter(|it| it.latest.status == Some(ServiceStatus::Stopped));
         stopped.filter_map(|it| it.latest.interrupted_at).max()

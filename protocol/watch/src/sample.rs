@@ -188,6 +188,7 @@ pub struct Visit {
     pub is_whole: bool,
     pub landing: Option<Landing>,
     pub words: Option<Shape>,
+    pub took: Duration,
 }
 
 impl Visit {
@@ -201,6 +202,7 @@ impl Visit {
             is_whole: false,
             landing: None,
             words: None,
+            took: Duration::ZERO,
         }
     }
 }

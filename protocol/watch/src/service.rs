@@ -29,7 +29,7 @@ pub(crate) fn judge(
     around: &Around<'_>,
 ) -> Health {
     let otherwise = match sample {
-        Sample::Ports(sample) => return processes::judge_ports(service, sample, around.now),
+        Sample::Ports(sample) => return processes::judge_ports(service, sample, around),
         Sample::Down { clients, is_removed } => {
             return while_down(service, clients.as_ref(), *is_removed, around);
         }

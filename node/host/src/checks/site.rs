@@ -24,7 +24,7 @@ use protocol::{
 use protocol_watch::internal::{
     Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit,
 };
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Answers that are expensive to get again.
 #[derive(Default)]
@@ -54,7 +54,8 @@ pub(super) async fn probe(
     let (times, count) =
         ([check.every, loaded, facts.changed_at()], all.len().try_into().unwrap_or(u32::MAX));
     let next = facts.services().ask(|it| it.next_visit(url, times, count, uptime()));
-    let (visit, took) = ask(site, check, &next, &mut cache).await?.unzip();
+    let visit = ask(site, check, &next, &mut cache).await?;
+    let took = visit.as_ref().map(|it| it.took);
     let mut sample = SiteSample {
         server: site.unit.clone(),
         has_name: site.name.is_some(),
@@ -100,21 +101,19 @@ async fn ask(
     check: &CheckSpec,
     next: &NextVisit,
     cache: &mut Cache,
-) -> Result<Option<(Visit, Duration)>, String> {
+) -> Result<Option<Visit>, String> {
     if !next.is_due {
         return Ok(None);
     } else if next.is_failing {
         cache.files.ask_again();
     }
     let began = Instant::now();
-    let (mut visit, took) = (
-        visit(site, check.timeout, &mut cache.files, next.good_page.as_ref()).await?,
-        began.elapsed(),
-    );
+    let mut visit = visit(site, check.timeout, &mut cache.files, next.good_page.as_ref()).await?;
+    visit.took = began.elapsed();
     if let Some(page) = &mut visit.landing {
         page.is_placeholder = cache.placeholder.has_title(&site.unit, &page.title).await?;
     }
-    Ok(Some((visit, took)))
+    Ok(Some(visit))
 }
 
 async fn removed(

@@ -101,6 +101,7 @@ pub(super) async fn visit(
         is_whole: false,
         landing: None,
         words: None,
+        took: Duration::ZERO,
     };
     if status == StatusCode::OK {
         (visit.is_whole, visit.flaw) =

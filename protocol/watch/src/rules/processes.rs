@@ -1,6 +1,6 @@
 //! A service must keep the processes and ports with which it has worked, and accept its connections.
 
-use super::state::Service;
+use super::state::{Around, Service};
 use crate::{
     deviation::{Deviation, Signal},
     health::{Effect, Fault, Health},
@@ -97,9 +97,10 @@ fn follow_queue(Service { deviations, recent, .. }: &mut Service, sample: &WorkS
 pub(crate) fn judge_ports(
     Service { good, deviations, recent, .. }: &mut Service,
     sample: &PortSample,
-    now: Now,
+    around: &Around<'_>,
 ) -> Health {
     let PortSample { ref open, waiting, loaded, wakeups, .. } = *sample;
+    let now = around.now;
     let missing = if sample.has_guests {
         Vec::new()
     } else {
@@ -124,7 +125,9 @@ pub(crate) fn judge_ports(
     // After a start of the agent, a queue may have been stuck for long.
     let before = recent.waiting_at_port.replace(waiting).unwrap_or(waiting);
     let fails = |effect, text: &str| Health::Fails(Fault { text: text.to_owned(), effect });
-    if sample.is_suspended || (before > 0 && waiting >= before.max(STUCK_MIN)) {
+    // Our own requests are too few to fill a queue.
+    let least = if around.results.has_hanging_site_before(around.check) { 1 } else { STUCK_MIN };
+    if sample.is_suspended || (before > 0 && waiting >= before.max(least)) {
         fails(Effect::Stuck, "accepts no connection")
     } else if !lost.is_empty() {
         let rest = if open.is_empty() { open } else { format!(", but on {open}") };

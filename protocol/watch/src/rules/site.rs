@@ -19,8 +19,12 @@ use std::time::Duration;
 const BETWEEN_REQUESTS: Duration = Duration::from_secs(1);
 /// While its server serves all real visitors, a site is asked only this often.
 const WITH_VISITORS_EVERY: Duration = Duration::from_secs(30);
-/// A request that we give up still holds a worker. Frequent ones would take all workers from the pages that work.
-const WHILE_HANGING_EVERY: Duration = Duration::from_secs(60);
+/// A slow request holds a worker, also after we have given it up. Frequent ones would take all workers from the pages
+/// that work. So a site that fails rests for so many times the length of its request, up to a limit.
+const RESTS_TIMES: u32 = 20;
+const RESTS_MAX: Duration = Duration::from_secs(60);
+/// A service may need this long after a load or a repair, and is asked meanwhile.
+const RETURNS_WITHIN: Duration = Duration::from_secs(60);
 const NEIGHBOR_EVERY: Duration = Duration::from_secs(30);
 /// Errors in the log must go on for this long, and then stay away for this long.
 const ERRORS_LAST: Duration = Duration::from_secs(45);
@@ -61,17 +65,12 @@ pub(crate) fn next_visit(
     } else {
         Duration::ZERO
     });
-    // The first requests must queue up, because that shows a deadlock of the backend.
-    let has_lasted = site
-        .deviations
-        .get(&Signal::Answer)
-        .is_some_and(|it| it.is_confirmed && now >= it.first + WHILE_HANGING_EVERY);
+    let is_down = site.deviations.get(&Signal::Answer).is_some_and(|it| it.is_confirmed)
+        && now >= loaded.max(repaired) + RETURNS_WITHIN;
     let rests = site.recent.visit.as_ref().is_some_and(|(at, visit)| {
-        let hangs = has_lasted && visit.answer == SiteAnswer::Timeout;
+        let took = if visit.answer == SiteAnswer::Timeout { RESTS_MAX } else { visit.took };
         history.refusal(now, loaded, repaired).is_some()
-            || (hangs
-                && now < *at + WHILE_HANGING_EVERY
-                && now >= loaded.max(repaired) + WHILE_HANGING_EVERY)
+            || (is_down && now < *at + RESTS_MAX.min(took * RESTS_TIMES))
             || (!is_failing
                 && history.normal.is_some()
                 && pause > every
@@ -167,8 +166,9 @@ pub(crate) fn follow(
     } else {
         site.deviations.end(&Signal::Certificate);
     }
-    if let Some(words) = sample.visit.as_ref().and_then(|it| it.words) {
-        content::follow(site, words, visited, around);
+    // A page that was not read has no words either, and proves nothing.
+    if sample.visit.is_some() && (visit.words.is_some() || !is_unread) {
+        content::follow(site, visit.words, visited, around);
     }
     follow_errors(site, &sample.errors, now);
     let refusal = site

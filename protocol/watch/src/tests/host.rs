@@ -17,6 +17,8 @@ pub(super) struct Host {
     pub(super) sample: WorkSample,
     /// The opening of the incident that each check has.
     pub(super) incident: Option<Timestamp>,
+    /// The time that a request to a site takes.
+    pub(super) latency: Duration,
     stored: String,
 }
 
@@ -31,7 +33,8 @@ impl Host {
             mono: Duration::from_secs(9_000),
         };
         let sample = WorkSample { has_served: true, ..WorkSample::default() };
-        Self { watch: Watch::default(), now, sample, incident: None, stored: "{}".to_owned() }
+        let (latency, stored) = (Duration::ZERO, "{}".to_owned());
+        Self { watch: Watch::default(), now, sample, incident: None, latency, stored }
     }
 
     pub(super) fn tell(&mut self, input: &Input) -> Option<Health> {

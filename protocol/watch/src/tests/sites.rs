@@ -12,7 +12,7 @@ fn run(host: &mut Host, url: &str, answer: SiteAnswer, repaired: Duration) -> (b
     host.pass(10);
     let times = [Duration::from_secs(10), Duration::ZERO, repaired];
     let is_due = host.watch.next_visit(url, times, 1, host.now.mono).is_due;
-    let visit = is_due.then(|| Visit { answer, ..Visit::default() });
+    let visit = is_due.then(|| Visit { answer, took: host.latency, ..Visit::default() });
     let sample = Sample::Site(Box::new(SiteSample { visit, ..SiteSample::default() }));
     let input =
         Input::Sampled { check: name(&format!("sites:{url}")), key: url.to_owned(), sample };
@@ -29,15 +29,39 @@ fn hang(host: &mut Host, url: &str) {
 fn hanging_site_gets_one_request_a_minute_until_a_repair() {
     let mut host = Host::new();
     hang(&mut host, SHOP);
-    for _ in 0..4 {
-        assert!(run(&mut host, SHOP, SiteAnswer::Timeout, Duration::ZERO).0, "the first minute");
-    }
     let runs = [(); 12].map(|()| run(&mut host, SHOP, SiteAnswer::Timeout, Duration::ZERO));
     assert!(runs.iter().all(|(_, health)| fails(health)));
     assert_eq!(runs.iter().filter(|(is_due, _)| *is_due).count(), 2);
     let repaired = host.now.mono;
     assert!(run(&mut host, SHOP, SiteAnswer::Timeout, repaired).0);
     assert!(matches!(run(&mut host, SHOP, SiteAnswer::Status(200), repaired).1, Health::Works(_)));
+}
+
+#[test]
+fn site_that_fails_slowly_is_asked_less_often_than_one_that_fails_at_once() {
+    for (millis, expected) in [(20, 12), (3_000, 2)] {
+        let mut host = Host::new();
+        host.latency = Duration::from_millis(millis);
+        let mut ask = |status| run(&mut host, SHOP, SiteAnswer::Status(status), Duration::ZERO);
+        ask(200);
+        while !fails(&ask(500).1) {}
+        assert_eq!((0..12).filter(|_| ask(500).0).count(), expected);
+    }
+}
+
+#[test]
+fn one_waiting_connection_is_suspect_only_behind_a_hanging_site() {
+    for hangs in [false, true] {
+        let mut host = Host::new();
+        host.check(("work:app", CheckKind::Listener, "app"), ServiceStatus::Serving);
+        if hangs {
+            host.check(("sites:http://shop", CheckKind::Site, "nginx"), ServiceStatus::Frozen);
+            let cause = Cause { backends: ["app".to_owned()].into(), ..Cause::default() };
+            host.tell(&Input::Explained { check: name("sites:http://shop"), cause });
+        }
+        let health = host.judge(Sample::Ports(PortSample { waiting: 1, ..PortSample::default() }));
+        assert_eq!(fails(&health), hangs);
+    }
 }
 
 #[test]
@@ -53,18 +77,21 @@ fn site_has_one_outage_with_and_without_tls() {
     assert_ne!(plain, other);
 }
 
-/// For two minutes, the server logs this line, and the site shows this text. Returns whether it then fails.
 fn fails_with(host: &mut Host, line: Option<&str>, text: &str) -> bool {
-    let visit =
-        Visit { answer: SiteAnswer::Status(200), words: Shape::of(text), ..Visit::default() };
+    fails(&show(host, line, text)[11])
+}
+
+/// For two minutes, the server logs this line, and the site shows this text.
+fn show(host: &mut Host, line: Option<&str>, text: &str) -> [Health; 12] {
+    let (answer, words) = (SiteAnswer::Status(200), Shape::of(text));
+    let visit = Visit { answer, words, is_whole: true, ..Visit::default() };
     let site = SiteSample { server: "app".to_owned(), visit: Some(visit), ..SiteSample::default() };
     let (key, sample) = (SHOP.to_owned(), Sample::Site(Box::new(site)));
     let input = Input::Sampled { check: name("sites:http://shop"), key, sample };
-    let all = [(); 12].map(|()| {
+    [(); 12].map(|()| {
         host.log(line.unwrap_or("/=200"));
         host.tell(&input).unwrap()
-    });
-    fails(&all[11])
+    })
 }
 
 #[test]
@@ -83,5 +110,17 @@ fn error_page_needs_a_new_text_and_a_log_that_begins_with_it() {
         host.restart(true);
         assert_eq!(fails_with(&mut host, after, text), is_outage);
         assert!(!fails_with(&mut host, None, good));
+    }
+}
+
+#[test]
+fn error_page_whose_log_has_ceased_ends_without_an_all_clear() {
+    for text in ["Sorry, come back later", "1234"] {
+        let mut host = Host::new();
+        assert!(!fails_with(&mut host, None, "Fresh green teas"));
+        assert!(fails_with(&mut host, Some("notice: no file"), "Sorry, come back later"));
+        let later = [show(&mut host, None, text), show(&mut host, None, text)].concat();
+        let end = later.iter().find(|it| !fails(it));
+        assert!(matches!(end, Some(Health::Absent(_))), "{text}: {end:?}");
     }
 }
