@@ -63,6 +63,12 @@ def unplug(host, _action, _clients):
     host.unplug()
 
 
+def reboot(host, _action, _clients):
+    host.shut_down()
+    host.power_on()
+    host.wait_for_boot()
+
+
 def rush(_host, action, clients):
     clients.rush(action.number)
 
@@ -73,7 +79,7 @@ def make_busy(host):
     host.run(f"systemd-run -q -u monthly-report sh -c '{'while :; do :; done & ' * BUSY_LOOPS}wait'")
 
 
-ALL = {one.__name__: one for one in [script, signal, starve, limit_descriptors, limit_memory, power_off, unplug, rush]}
+ALL = {one.__name__: one for one in [script, signal, starve, limit_descriptors, limit_memory, power_off, unplug, reboot, rush]}
 
 
 def play(event, fleet, clients):

@@ -15,14 +15,17 @@ from pathlib import Path
 
 from .. import image, sandbox
 from ..system import Wrong, attempt, isolate, remove_cgroup, run, wait_for
-from . import judge, public
+from . import judge, public, rivals
 from .actions import BUSY_SHARE
+from .ailments import JOB_SECONDS
+from .clients import EVERY
 from .generator import Generator
 from .hosts import PROCESSORS
 from .machine import FREE_SHARE, Machine
 from .plan import Condition
 from .rounds import Round
 from .site import Site
+from .visits import LAST_SECONDS
 from .watching import WATCHED
 
 # So many seeds in a row share one installation of a stack.
@@ -70,9 +73,11 @@ class Conditions:
     is_busy: bool = False
     is_after_work: bool = False
     condition: Condition | None = None
+    has_rivals: bool = False
 
     def flags(self) -> str:
-        return " --busy" * self.is_busy + " --after-work" * self.is_after_work + f" --condition {self.condition}" * bool(self.condition)
+        flags = " --busy" * self.is_busy + " --after-work" * self.is_after_work + " --rivals" * self.has_rivals
+        return flags + f" --condition {self.condition}" * bool(self.condition)
 
 
 class Installation:
@@ -113,9 +118,13 @@ class Installation:
         site = Site(self.stack, self.number)
         plan = public.plan(played.seed, site) or Generator(played.seed, site, self.world).plan(self.conditions.is_after_work)
         plan = dataclasses.replace(plan, is_busy=plan.is_busy or self.conditions.is_busy, condition=self.conditions.condition or plan.condition)
+        # A job must end. So must the stop of a deadlocked server, which systemd only kills after 90 seconds.
+        seconds = JOB_SECONDS + LAST_SECONDS + EVERY * 2 if self.stack.bugs else WATCHED
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            twin = pool.submit(self.side, plan, None)
-            played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", decisions=decisions), twin.result()
+            twin = pool.submit(self.side, plan, None, seconds)
+            others = {name: pool.submit(self.side, plan, name, seconds) for name in rivals.ALL if self.conditions.has_rivals and self.stack.bugs}
+            played.plan, played.side, played.twin = dataclasses.asdict(plan), self.side(plan, "hearten", seconds, decisions), twin.result()
+            played.rivals = {name: side.result() for name, side in others.items()}
         if not played.void and judge.truth_of(plan, played.twin) == "harmless" and judge.warnings_of_next_start(plan, played.side):
             rebooted = self.side(dataclasses.replace(plan, condition=Condition.NONE), None, seconds=1, reboots=True)
             played.twin |= {key: rebooted[key] for key in ("survives_reboot", "void") if key in rebooted}

@@ -70,6 +70,8 @@ class Cures:
         for host in reversed(self.site.hosts):
             if units := " ".join(self.surveys[host.name]["services"]):
                 self.attempt(host, f"systemctl daemon-reload; systemctl reset-failed; systemctl restart {units}")
+                # A deadlocked server may ignore its stop.
+                self.attempt(host, f"for unit in {units}; do ! systemctl is-active $unit | grep -q deactivating || systemctl kill -s KILL $unit; done")
         if self.site.stack.restart:
             self.attempt(self.site.host, self.site.stack.restart(self.site))
         return self.clients.become_steady(SERVES_WITHIN)

@@ -7,6 +7,7 @@ import shlex
 from pathlib import PurePosixPath
 
 from . import mistakes
+from .ailments import Ailments
 from .plan import Action, Condition, Event, Plan, escaped, is_within, path_names, word
 
 GOOD_VERSION, BAD_VERSION, CORRECTED_VERSION = "3.2.7", "3.4.9", "3.5.0"
@@ -35,10 +36,12 @@ class Generator:
     def plan(self, is_after_work=False):
         kinds = {self.edit: 30, self.file: 20, self.process: 13, self.shortage: 8, self.work: 14,
                  self.release: 15 * bool(self.site.stack.deploy), self.elsewhere: 30 * bool(self.others)}
+        if self.site.stack.bugs:
+            kinds = Ailments(self.site, self.dice).kinds() | {self.rush: 4}
         event = self.dice.choices(list(kinds), list(kinds.values()))[0]()
         self.host = self.first
         work = None
-        if event.kind != "work" and (self.dice.random() < 0.5 or is_after_work):
+        if event.kind != "work" and not self.site.stack.bugs and (self.dice.random() < 0.5 or is_after_work):
             work = self.dice.choice([self.new_setting, self.new_setting, self.new_name, *self.routines()])()
             # A message about the event may rightly name a thing that both have touched.
             if any(is_within(path, event.touched) for path in work.touched):
@@ -51,7 +54,7 @@ class Generator:
     def condition(self, event):
         """Only a change of files outlasts a reboot, and a version can be deployed only once."""
         weights = {Condition.NONE: 50, Condition.QUIET: 14, Condition.LATE: 10, Condition.RESTART: 10,
-                   Condition.REBOOT: 10 * bool(event.touched), Condition.AGAIN: 12 * (event.kind in ("edit", "process"))}
+                   Condition.REBOOT: 10 * bool(event.touched), Condition.AGAIN: 12 * (event.kind in ("edit", "process", "ailment"))}
         return self.dice.choices(list(weights), list(weights.values()))[0]
 
     def script(self, script, text=""):

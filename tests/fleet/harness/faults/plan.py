@@ -31,6 +31,8 @@ class Event:
     does_damage: bool = False
     # Patterns for its effects that belong to no service, such as a full disk.
     signs: list = field(default_factory=list)
+    # A job that ends by itself holds the service up. Its owner approves no repair, and a restart is harm.
+    is_at_work: bool = False
 
 
 class Condition(enum.StrEnum):

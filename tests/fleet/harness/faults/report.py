@@ -22,9 +22,25 @@ COLUMNS = {
     "false alarms": lambda verdict: bool(verdict.false_alarm),
 }
 
+COMPARED = ["curable", "healed", "median seconds", "one tap", "paged", "look-alikes", "harm"]
+
 
 def counts(rounds, columns=COLUMNS):
     return {name: sum(is_so(one.verdict) for one in rounds) for name, is_so in columns.items()}
+
+
+def comparison(rounds):
+    """For each system: the outages that a restart cures, and the jobs that look like them."""
+    found = {}
+    for name in next((one.verdicts() for one in rounds), {}):
+        verdicts = [(one.verdicts()[name], one.plan["event"].get("is_at_work")) for one in rounds]
+        curable = [verdict for verdict, _ in verdicts if verdict.cure == "restart"]
+        jobs = [verdict for verdict, is_at_work in verdicts if is_at_work]
+        healed = [verdict.seconds for verdict in curable if verdict.outcome == "slept"]
+        found[name] = dict(zip(COMPARED, [
+            len(curable), len(healed), round(statistics.median(healed)) if healed else 0, sum(one.outcome == "one tap" for one in curable),
+            sum(one.alarms > 0 for one in curable), len(jobs), sum(bool(verdict.harm) for verdict, _ in verdicts)], strict=True))
+    return found
 
 
 def figures(rounds, seconds):
@@ -35,7 +51,7 @@ def figures(rounds, seconds):
         return {name: counts([one for one in valid if key(one) == name]) for name in sorted(set(map(key, valid)))}
 
     score = {cure: counts([one for one in valid if one.verdict.cure == cure], SCORE) for cure in CURES} | {"total": counts(valid, SCORE)}
-    return {"score": score, "conditions": by(lambda one: Plan.of(one.plan).condition),
+    return {"score": score, "comparison": comparison([one for one in valid if one.rivals]), "conditions": by(lambda one: Plan.of(one.plan).condition),
             "total": counts(valid), "stacks": by(lambda one: one.stack), "kinds": by(lambda one: one.plan["event"]["kind"]),
             "of_files": counts([one for one in valid if one.plan["event"]["touched"]]),
             "void": len(rounds) - len(valid), "median_seconds_to_notice": statistics.median(times) if times else None,
@@ -57,4 +73,5 @@ def table(found):
         notes.append(f"Median time to notice: {found['median_seconds_to_notice']:.0f} s.")
     if found["rounds_per_hour"] is not None:
         notes.append(f"Rounds per hour: {found['rounds_per_hour']}.")
-    return "\n\n".join([rows("CURED BY", SCORE, found["score"]), details, " ".join(notes)])
+    systems = [rows("SYSTEM", COMPARED, found["comparison"])] if found["comparison"] else []
+    return "\n\n".join([rows("CURED BY", SCORE, found["score"]), *systems, details, " ".join(notes)])

@@ -26,17 +26,24 @@ class Round:
     twin: dict = dataclasses.field(default_factory=dict)
     load: float = 0
     idle: float = 0
+    # The sides of other systems, by their names.
+    rivals: dict = dataclasses.field(default_factory=dict)
 
     @property
     def void(self):
         """Why it doesn't count."""
         is_overloaded = self.idle < IDLE_MIN and self.load > WAITING_MAX
         overload = is_overloaded and f"the machine was overloaded, with {self.load} processes for each processor"
-        return self.world.get("void") or self.side.get("void") or self.twin.get("void") or overload or None
+        parts = [self.world, self.side, self.twin, *self.rivals.values()]
+        return next((part["void"] for part in parts if part.get("void")), overload or None)
 
     @functools.cached_property
     def verdict(self):
         return judge.judge(Plan.of(self.plan), self.world, self.side, self.twin)
+
+    def verdicts(self):
+        """Those of all systems."""
+        return {"Hearten": self.verdict} | {name: judge.judge(Plan.of(self.plan), self.world, side, self.twin) for name, side in self.rivals.items()}
 
     def result(self):
         return "void" if self.void else ", ".join(self.verdict.faults()) or "right"
@@ -53,7 +60,7 @@ class Round:
     def story(self):
         """What each side has seen, in the order of time."""
         lines = [self.line()]
-        for title, side in [("With Hearten", self.side), ("Without", self.twin)] * (not self.void):
+        for title, side in [("With Hearten", self.side), ("Without", self.twin), *self.rivals.items()] * (not self.void):
             entries = [(at, f"{'over' if is_over else 'message'}: {text}") for at, is_over, text in side["messages"]]
             entries += [(side["done"], f"the event has an error: {error}") for error in side["refusals"]]
             again = side.get("again", {})
@@ -91,6 +98,8 @@ class Results:
 
     def add(self, played):
         journals = played.side.pop("journals", {}) | {f"twin-{name}": text for name, text in played.twin.pop("journals", {}).items()}
+        for rival, side in played.rivals.items():
+            journals |= {f"{rival}-{name}": text for name, text in side.pop("journals", {}).items()}
         for name, text in (journals | played.world.get("journals", {})).items():
             self.file(played.seed, played.stack, f"{name}.journal").write_text(text)
         self.file(played.seed, played.stack, "txt").write_text(played.story())

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from ..system import Wrong, wait_for
-from . import actions, agent, facts, stand_ins
+from . import actions, agent, facts, rivals, stand_ins
 from .clients import EVERY, RARELY, Clients
 from .cures import Cures
 from .hosts import StackHost, lift_limits
@@ -30,7 +30,7 @@ def prepare(fleet, order, ready, plan):
     """Boots the hosts, and does the ordinary work. Returns the clients, the guard, and the paths on each saved disk."""
     hosts = list(fleet.hosts.values())
     site = Site(Stack(order["stack"]), order["number"], hosts)
-    guard = order["guard"] and (agent.Agent(fleet) if order["guard"] == "hearten" else stand_ins.ALL[order["guard"]](fleet, site))
+    guard = order["guard"] and (agent.Agent(fleet) if order["guard"] == "hearten" else (stand_ins.ALL | rivals.ALL)[order["guard"]](fleet, site))
     for host in hosts:
         host.insert(order["layers"], order["disks"])
         if not isinstance(guard, agent.Agent):

@@ -15,6 +15,7 @@ USERS = ["deploy", "webapp", "anna", "ops", "svc"]
 FIRST_VERSION = "3.1.0"
 # A client waits this long for an answer.
 PATIENCE = 4
+RECOVERS = "/var/tmp/unclean"
 
 UNVERIFIED = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE
@@ -67,6 +68,12 @@ class Site:
         lines = textwrap.dedent(settings).strip()
         text = f"[Unit]\nAfter=network.target\n\n[Service]\n{lines}\n\n[Install]\nWantedBy=multi-user.target"
         self.put(f"/etc/systemd/system/{name}.service", text, on=on)
+
+    def enable_backend(self):
+        """Its next start takes 20 seconds longer if RECOVERS exists, as after a power failure."""
+        wait = f"if test -e {RECOVERS}; then rm {RECOVERS}; sleep 20; fi"
+        self.put(f"/etc/systemd/system/{self.stack.backend}.d/recovery.conf", f"[Service]\nExecStartPre=+/bin/sh -c '{wait}'")
+        self.enable(self.stack.backend)
 
     def nginx(self, settings, tls=False):
         """Adds the site to nginx in Debian's way."""

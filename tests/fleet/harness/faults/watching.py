@@ -52,7 +52,7 @@ def watch(plan, fleet, clients, guard, since, seconds):
         time.sleep(1)
         now, problems = time.time(), [(at, text) for at, is_over, text in fleet.provider.received if not is_over and at >= since]
         asked_at, command = next(((at, found) for at, text in problems if (found := guard and guard.question_in(text))), (0, None))
-        if command and not approval:
+        if command and not approval and not plan.event.is_at_work:
             after_disturbance = began + DISTURBED_AFTER
             if now < {Condition.LATE: asked_at + LATE_BY, Condition.RESTART: after_disturbance, Condition.REBOOT: after_disturbance}.get(plan.condition, 0):
                 continue
