@@ -1,13 +1,15 @@
 //! The inputs and outputs of an agent that came after release 0.2.0. Only Hearten's own crates use them.
 
 pub use crate::{
-    document::spec::guard::Guard,
+    document::{internal::StandingApproval, spec::guard::Guard},
     record::{
         internal::{AnyEntry, AnyRecord},
         local_start::LocalStart,
     },
     types::internal::{
         envelope::Envelope,
+        healing::{Cure, EarlierOutages, LeftDown, StandingClaim, StandingRepair},
+        recurrence::Recurrence,
         report::{CheckDetails, OutagePart, Server, SharedCause},
         service_status::ServiceStatus,
         shared_change::{EditId, Packages},
@@ -52,6 +54,7 @@ pub enum NewPendingFact {
 
 /// Further variants of [`Input`]. One with the same name means the same.
 #[derive(Debug, Clone)]
+#[allow(clippy::large_enum_variant, reason = "most inputs are results of checks")]
 pub enum NewInput {
     Committed {
         position: Position,
@@ -132,4 +135,7 @@ pub fn released_part(input: &AnyInput) -> Cow<'_, Input> {
 
 pub use crate::agent::leader::outages::internal::leading_incident;
 pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
+pub use crate::agent::service_steps::internal::{is_free_to_act, may_heal, warn_of_crashes};
+pub use crate::agent::standing_approvals::{approvals_in_place_of_a_person, standing_claim};
 pub use crate::service::ports::KnownPorts;
+pub use crate::service::repair::may_use_standing_approval;

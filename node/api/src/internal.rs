@@ -2,6 +2,8 @@
 //!
 //! Add variants only at the end, each with one struct of numbered fields.
 
+pub use crate::views::standing_approvals::{StandingRow, StandingSubject};
+
 use crate::peer_messages::{PeerRequest, PeerResponse};
 use node_host::{
     changes::{

@@ -43,14 +43,21 @@ pub mod internal {
     pub use crate::{
         changes::{
             contract::{check_undo, record_useless_undo},
-            internal::save_explanations,
+            internal::{save_explanations, unloaded_edit},
+            leftovers::move_aside,
+            restart_findings::{RestartFindings, TargetKind},
         },
-        checks::watched::record_result,
+        checks::watched::{count_crashes, record_result},
         fence::internal::{FenceQuestion, ask_fence_agent},
         http_request::internal::call_patiently,
+        managers::systemd::left_down::left_down,
         name_resolver::NameResolver,
         process::priority::{raise_priority, with_usual_priority},
         secrets::passwords::Redacted,
+        services::{
+            healing::{Running, has_served_since, reload_unit},
+            largest::memory_hog,
+        },
         system::{
             machine::Machine,
             service_memory::{ask_watch, tell_watch, watch_time},

@@ -5,6 +5,7 @@
 //! - `finding` applies their rules to the inventory of a host.
 //! - `mesh_wide` writes them as rules that each host binds, and `mesh_wide_plan` decides which the mesh lacks.
 //! - `plan` writes documents for single hosts instead, and `conversion` decides whether those can be replaced.
+//! - `older_formats` fits them to a mesh that has not been upgraded.
 //! - `watch` writes the documents for one service or site.
 //! - `versions` finds the signed standing recipes that this binary has in another version, by their `version_marks`.
 //! - `replacement` renews the documents of earlier recipes, which are in `released`.
@@ -19,6 +20,7 @@ mod mesh_wide;
 pub mod mesh_wide_plan;
 #[cfg(test)]
 mod mesh_wide_tests;
+mod older_formats;
 mod plan;
 mod recipe;
 #[doc(hidden)]
@@ -35,3 +37,9 @@ pub mod watch;
 pub use finding::{Finding, HostReport, Trial, findings};
 pub use plan::{Existing, Host, Plan, Proposal, plan};
 pub use recipe::{FOLDER, Recipe, RecipeError, load};
+
+/// Items for Hearten's own crates.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::older_formats::{fit_format, has_healing, text_for_format};
+}

@@ -41,10 +41,16 @@ pub fn service(
         return Err(format!("{item:?} is no name of a unit or a container"));
     }
     let (kind, start, restart) = match service {
-        ServiceName::Unit(_) => {
-            ("unit", r#""start", "$HEARTEN_ITEM""#, r#""restart", "$HEARTEN_ITEM""#)
-        }
-        ServiceName::Container(_) => ("container", r#""start-container""#, r#""start-container""#),
+        ServiceName::Unit(_) => (
+            "unit",
+            ("start it unless it was stopped", r#""revive", "$HEARTEN_ITEM""#),
+            ("restart it if it serves no one", r#""heal", "$HEARTEN_ITEM""#),
+        ),
+        ServiceName::Container(_) => (
+            "container",
+            ("start it if it has crashed", r#""start-container""#),
+            ("restart it if it is frozen", r#""start-container""#),
+        ),
     };
     let file = |name: &str, probe: &str, [own, asked]: [&str; 2], action: &str| Source {
         file: format!("watched/{name}.toml"),
@@ -87,19 +93,19 @@ approve = {{ within = "7d" }}
     };
     let mut sources = Vec::new();
     if !existing.checks().any(covers) {
-        let steps = ["start it if it has crashed", "start it anyway"];
+        let steps = [start.0, "start it anyway"];
         sources.push(file(
             &free_name(base, item, existing),
             &format!("{kind:7} = \"*\""),
             steps,
-            start,
+            start.1,
         ));
     }
     if let Some(url) = url {
         parts_of(url)?;
-        let steps = ["restart it if it is frozen", "restart it anyway"];
+        let steps = [restart.0, "restart it anyway"];
         let name = free_name(&format!("{base}-health"), item, existing);
-        sources.push(file(&name, &format!("http    = {}", quoted(url)), steps, restart));
+        sources.push(file(&name, &format!("http    = {}", quoted(url)), steps, restart.1));
     }
     Ok(sources)
 }

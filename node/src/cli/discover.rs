@@ -13,7 +13,7 @@ use super::{
     session::Session,
 };
 use node_api::{
-    Failure, Query, Request,
+    Exit, Failure, Query, Request,
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
         discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
@@ -25,7 +25,9 @@ use node_api::{
     },
 };
 use node_recipes::{
-    Existing, Host, Plan, Proposal, Recipe, mesh_wide_plan,
+    Existing, Host, Plan, Proposal, Recipe,
+    internal::{fit_format, has_healing},
+    mesh_wide_plan,
     replacement::{self, KeptRunbook, Renewal},
     versions::{NewVersion, new_versions},
 };
@@ -48,6 +50,9 @@ const HOSTS_NAMED_MAX: usize = 3;
 const PROBLEMS_MAX: usize = 10;
 const HINT: &str = "`hearten discover --json` lists all";
 
+const HEALING: &str = "Without a question, hosts will start what has crashed, or what a boot or an update has left down. \
+    They will also restart what serves no one. To be asked, see `hearten help healing`.";
+
 /// An older agent sends none.
 #[derive(serde::Deserialize)]
 struct Unwatched {
@@ -65,7 +70,8 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let operator = if applies { documents::author(session, &change)? } else { None };
     let FullMeshView { mesh: MeshView { revision, .. }, has_mesh_wide_recipes, format, .. } =
         session.ask_for(Query::Mesh)?;
-    recipes.retain(|recipe| recipe.fits_format(format));
+    fit_format(&mut recipes, format)
+        .map_err(|error| Failure::new(Exit::Failed, error.to_string()))?;
     // A guard has no runbook that could stay in the shadow.
     recipes.retain(|recipe| !(shadow && recipe.is_guard()));
     if has_mesh_wide_recipes {
@@ -117,6 +123,9 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let versions = new_versions(&recipes, &existing.documents);
     let unedited = versions.iter().filter(|one| !one.is_edited);
     plan.sources.extend(unedited.map(|one| one.proposed.clone()));
+    if !shadow && plan.sources.iter().any(|it| has_healing(&it.text)) {
+        plan.advice.push(HEALING.to_owned());
+    }
     if !applies || plan.sources.is_empty() {
         let mut answer = serde_json::json!(plan);
         answer["schema"] = SCHEMA.into();

@@ -76,16 +76,25 @@ pub(super) fn signed_labels(session: &Session, host: &str) -> Result<Labels, Fai
     Ok(if let Some(Document::Host(host)) = document { host.labels } else { Labels::new() })
 }
 
+/// The document of a host after this edit.
+pub(super) fn with_edit(
+    session: &Session,
+    host: &str,
+    edit: impl FnOnce(&mut Table) -> Result<(), Failure>,
+) -> Result<Source, Failure> {
+    let key = key_of(host)?;
+    let text = described(session, &key)?
+        .map_or_else(|| format!("[[host]]\nname = \"{host}\"\n"), |it| it.text);
+    edited(&key, &text, edit)
+}
+
 /// The document of a host after these changes.
 pub(super) fn with_labels(
     session: &Session,
     host: &PeerRow,
     labels: &[LabelChange],
 ) -> Result<Source, Failure> {
-    let key = key_of(&host.name)?;
-    let text = described(session, &key)?
-        .map_or_else(|| format!("[[host]]\nname = \"{}\"\n", host.name), |it| it.text);
-    edited(&key, &text, |table| {
+    with_edit(session, &host.name, |table| {
         let own = table.entry("labels").or_insert(value(InlineTable::new()));
         for LabelChange { key, value: new } in labels {
             let Some(own) = own.as_table_like_mut() else { break };

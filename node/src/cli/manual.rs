@@ -23,6 +23,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/notifications.md"
     "guides/services.md"
     "guides/applications.md"
+    "guides/healing.md"
     "guides/changes.md"
     "guides/bad-changes.md"
     "guides/lockouts.md"

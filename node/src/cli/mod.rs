@@ -77,6 +77,7 @@ mod session;
 mod settling;
 mod setup;
 mod signing;
+mod standing_approvals;
 mod status;
 mod step_processes;
 mod streams;
@@ -346,7 +347,7 @@ fn carry_out(session: &Session, command: Command) -> Result<u8, Failure> {
         Command::Notifier { command } => notifiers::run(session, command)?,
         Command::Secret { command } => secrets::run(session, command)?,
         Command::Approve { id, step, reason, key } => {
-            operator_commands::approve(session, id, step, reason, key)?
+            standing_approvals::approve(session, id, step, reason, key)?
         }
         Command::Deny { id, reason, key } => {
             let said = format!("{id} is denied and handed over to a person");

@@ -7,7 +7,7 @@ use super::{
     session::Session,
 };
 use node_api::{Exit, Failure, Query, views::full_status::FullStatus};
-use node_recipes::watch;
+use node_recipes::{internal::text_for_format, watch};
 use protocol::document::{
     Document,
     bundle::Source,
@@ -53,7 +53,9 @@ pub(super) fn run(session: &Session, options: WatchOptions) -> Result<(), Failur
             ));
             return Ok(());
         }
-        sources
+        let fitted =
+            |it: Source| Source { text: text_for_format(&it.text, status.mesh.format), ..it };
+        sources.into_iter().map(fitted).collect()
     };
     documents::apply_sources(session, operator, sources, Vec::new(), change)
 }

@@ -77,6 +77,8 @@ pub struct Findings {
     /// The service in which the cause lies.
     pub service: Option<String>,
     pub basis: Basis,
+    /// A change leads, whatever has run out besides.
+    pub has_change: bool,
     /// The part of the cause that says what the services wait for and log.
     pub symptoms: String,
     /// Other hosts with the same change have the same one.
@@ -139,6 +141,7 @@ impl Failure<'_> {
         let by_time = ranked
             .first()
             .filter(|one| one.link > Link::Unproven && !one.has_worked && !self.is_new_data(one));
+        let has_change = is_named || by_time.is_some();
         let basis = if is_named || is_short {
             Basis::Proof
         } else {
@@ -182,7 +185,7 @@ impl Failure<'_> {
             .or_else(|| Some(lead?.edit(&passwords, self.hosts)));
         let (service, packages) =
             (service.map(|one| one.name.clone()), self.bad_packages(lead, &ranked));
-        Findings { diagnosis, undo, service, basis, symptoms, edit, packages }
+        Findings { diagnosis, undo, service, basis, has_change, symptoms, edit, packages }
     }
 
     /// Describes these services for a client on another host, without their logs. Earlier changes than `since`

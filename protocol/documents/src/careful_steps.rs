@@ -40,10 +40,10 @@ impl Step {
         self.repair() == Some(Repair::Undo)
     }
 
-    /// Whether it is `hearten repair restart`.
+    /// Whether it is `hearten repair restart` or `heal`.
     #[doc(hidden)]
     pub fn is_restart(&self) -> bool {
-        self.repair() == Some(Repair::Restart)
+        matches!(self.repair(), Some(Repair::Restart | Repair::Heal))
     }
 
     /// Whether all that it does is to make its host boot.
@@ -55,7 +55,7 @@ impl Step {
         boots && self.verify.is_none() && self.undo.is_none()
     }
 
-    fn repair(&self) -> Option<Repair> {
+    pub(crate) fn repair(&self) -> Option<Repair> {
         RepairCommand::of(self.action.command()?)?.repair()
     }
 
@@ -82,7 +82,8 @@ impl Runbook {
         let is_plain =
             step.approve.is_none() && step.verify.is_none() && step.undo.is_none() && !step.reboot;
         let is_own = step.by == By::Affected && step.selector.0.is_empty() && !step.without_quorum;
-        let is_start = matches!(step.repair(), Some(Repair::Start | Repair::StartContainer));
+        let is_start =
+            matches!(step.repair(), Some(Repair::Start | Repair::Revive | Repair::StartContainer));
         (is_start || step.has_start_program())
             && is_plain
             && is_own

@@ -24,6 +24,8 @@ pub mod host_facts;
 pub mod host_index;
 pub mod host_power;
 pub mod host_probes;
+#[doc(hidden)]
+pub mod internal;
 pub mod ladder;
 pub mod limits;
 pub mod maintenance;

@@ -17,14 +17,20 @@ pub enum Repair {
     /// Runs a program that starts a service without a manager.
     StartWith,
     Undo,
+    /// Like `Start`. It also starts what an update or a boot has left down.
+    Revive,
+    /// Like `Restart`. It also restarts what serves no one. Without a unit, it means the service that its check points to.
+    Heal,
 }
 
-const VERBS: [(&str, Repair); 5] = [
+const VERBS: [(&str, Repair); 7] = [
     ("start", Repair::Start),
     ("restart", Repair::Restart),
     ("start-container", Repair::StartContainer),
     (START_WITH[2], Repair::StartWith),
     ("undo", Repair::Undo),
+    ("revive", Repair::Revive),
+    ("heal", Repair::Heal),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,7 +82,8 @@ impl<'a> RepairCommand<'a> {
         let (verb, arguments) = (self.verb.to_owned(), self.arguments);
         let Some(repair) = self.repair() else { return Err(RepairError::UnknownVerb(verb)) };
         let fits = match repair {
-            Repair::Start | Repair::Restart => {
+            Repair::Heal if arguments.is_empty() => true,
+            Repair::Start | Repair::Restart | Repair::Revive | Repair::Heal => {
                 arguments.split_first().is_some_and(|(unit, paths)| {
                     !unit.contains(['*', '?', '[']) && paths.iter().all(|path| is_path(path))
                 })
@@ -99,7 +106,9 @@ impl RepairError {
             Self::UnknownVerb(verb) => did_you_mean(verb, verbs)
                 .unwrap_or_else(|| format!("write one of {}", verbs.join(", "))),
             Self::Arguments { repair, .. } => match repair {
-                Repair::Start | Repair::Restart => "name one unit, and then only absolute paths",
+                Repair::Start | Repair::Restart | Repair::Revive | Repair::Heal => {
+                    "name one unit, and then only absolute paths"
+                }
                 Repair::StartWith => "name the program that starts the service",
                 Repair::StartContainer | Repair::Undo => "it takes none",
             }

@@ -2,13 +2,19 @@
 
 pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;
+pub use crate::first_restart::{has_restarted_unasked, restarted_in_vain};
 pub use crate::ignored::{IGNORED_LABEL, ignored_in};
 pub use crate::overtaken::{has_later_call, later_failures};
 pub use crate::package_holds::{
     HOLD_LASTS, PackageHold,
     rules::{extension_selector, review_of},
 };
+pub use crate::repair_results::rules::recurrence_of;
 pub use crate::shared_undos::rules::SharedUndo;
+pub use crate::standing_approvals::{
+    STANDING_APPROVER, Suspension, assignable_with, covering_approval, standing_approvals_of,
+    standing_of, used_approval,
+};
 pub use crate::whole::WholeLedger;
 
 pub mod gossip_core {

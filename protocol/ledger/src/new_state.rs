@@ -2,7 +2,13 @@
 //! its format.
 
 use protocol_records::internal::{HoldReview, Trials};
-use protocol_types::{format::Format, id::PeerId, internal::since, numbered, time::Timestamp};
+use protocol_types::{
+    format::Format,
+    id::{Name, PeerId},
+    internal::{recurrence::Recurrence, since},
+    numbered,
+    time::Timestamp,
+};
 use std::collections::BTreeMap;
 
 numbered! {
@@ -20,6 +26,10 @@ numbered! {
         8 => hidden_names: crate::name_labels::HiddenNames, since since::STABLE_SELECTION;
         /// When the latest manual pause of each host began.
         9 => paused_at: BTreeMap<PeerId, Timestamp>, since since::TRUE_MESSAGES;
+        /// Oldest first.
+        10 => standing_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
+        /// The repairs that have helped, by their series and host.
+        11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{Author, Entry, Record, local_start::LocalStart};
 use protocol_types::{
     format::Format,
     id::{IncidentId, PeerId},
+    internal::healing::StandingClaim,
     internal::{
         envelope::Envelope,
         numbered::{Numbered, is_default},
@@ -27,6 +28,8 @@ numbered! {
         1 => is_for_undo: bool, since since::RELEASES;
         /// `Held`: the change that the question is about.
         2 => edit: Option<EditId>, since since::SHARED_CHANGES;
+        /// `Assigned`: a standing approval for this takes the place of a person's.
+        3 => claim: Option<StandingClaim>, since since::HEALING;
     }
 }
 

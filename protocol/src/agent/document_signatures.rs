@@ -11,7 +11,7 @@ use crate::{
         host_index::Index,
         parse::{parse, part::Parsed},
         signatures::Endorsed,
-        spec::{CheckSpec, ClientSpec, NotifierSpec, Spec, StepSpec},
+        spec::{CheckSpec, ClientSpec, NotifierSpec, SettingsSpec, Spec, StepSpec},
     },
     ledger::{Ledger, documents::Revision, incident::Incident},
     record::trust_document::TrustChain,
@@ -59,9 +59,12 @@ impl AgentContext {
     /// The signed proxy and certificates for an [`Output::CheckIn`](super::Output::CheckIn).
     #[doc(hidden)]
     pub fn check_in_client(&self) -> ClientSpec {
-        let signed = self.authorised.get(&self.ledger.revision_for(self.info.id));
-        let mesh = signed.and_then(|signed| signed.specs.values().find_map(Spec::as_mesh));
-        mesh.map(|mesh| mesh.check_in_client.clone()).unwrap_or_default()
+        self.signed_settings().map(|mesh| mesh.check_in_client.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn signed_settings(&self) -> Option<&SettingsSpec> {
+        let signed = self.authorised.get(&self.ledger.revision_for(self.info.id))?;
+        signed.specs.values().find_map(Spec::as_mesh)
     }
 
     /// Verifies the newest revision, and those of open incidents. It uses the operator keys that this
@@ -138,7 +141,7 @@ impl AgentContext {
             == Some(check)
     }
 
-    fn signed_spec(&self, revision: u64, key: &DocumentKey) -> Option<&Spec> {
+    pub(super) fn signed_spec(&self, revision: u64, key: &DocumentKey) -> Option<&Spec> {
         self.authorised.get(&revision)?.specs.get(key)
     }
 

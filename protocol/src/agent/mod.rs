@@ -37,8 +37,10 @@ mod guards;
 mod notes;
 #[doc(hidden)]
 pub mod protection;
+mod restart_rules;
 mod service_rules;
-mod service_steps;
+pub(crate) mod service_steps;
+pub(crate) mod standing_approvals;
 
 mod input;
 mod job_reporters;

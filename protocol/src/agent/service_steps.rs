@@ -31,7 +31,7 @@ impl Agent {
             pause.source != PauseSource::Apt && until.plus(down_for) > self.log_now(now)
         }) || timeline
             .any(|line| matches!(line.fact, Fact::Held(Refusal::Maintenance { .. })));
-        // With `mode = "ask"`, a person has only approved the careful step.
+        // With `mode = "ask"`, a person has only approved the careful step. The caller narrows a standing approval.
         let is_approved = step.is_some_and(|step| step.approve.is_some());
         Circumstances { is_approved, down_for, was_paused, ..Circumstances::default() }
     }
@@ -54,5 +54,37 @@ impl Agent {
             explain,
         };
         self.notes.add(&self.context, now, note, &content);
+    }
+}
+
+pub(crate) mod internal {
+    use super::{Agent, Content, NotificationKind, Now};
+
+    /// Whether the documents let `revive` and `heal` do more than `start` and `restart`.
+    pub fn may_heal(agent: &Agent) -> bool {
+        agent.context.signed_settings().is_none_or(|it| !it.ask_before_healing)
+    }
+
+    /// A step that has waited asks this again before it acts.
+    pub fn is_free_to_act(agent: &Agent, now: Now) -> bool {
+        agent.ledger().frozen().is_none() && agent.pauses_of(agent.info().id, now).is_empty()
+    }
+
+    /// For crashes that no incident has seen, because the manager was faster. `story` follows the name of the service.
+    pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, story: &str) {
+        let host = &agent.context.info.name;
+        let title = format!("{service} crashes again and again on {host}");
+        let content = Content {
+            number: 0,
+            news: NotificationKind::Recurring,
+            about: "recurring-crash",
+            problem: format!("{host}/recurring-crash/{service}"),
+            text: format!(
+                "{title}: it {story}. No further warning follows, so look for the cause."
+            ),
+            title,
+            explain: format!("hearten host show {host}"),
+        };
+        agent.notes.add(&agent.context, now, &content.problem, &content);
     }
 }

@@ -1,9 +1,9 @@
-//! When a question for an undo or a restart is skipped, and which change an approval names.
+//! When a step is skipped as useless, and which change an approval names.
 
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
-    document::spec::ProbeSpec,
-    internal::{Server, ServiceStatus},
+    document::{internal::is_for_backend, spec::ProbeSpec},
+    internal::{Server, standing_claim},
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
@@ -25,10 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const NOTHING_TO_UNDO: &str = "no change was found that could be undone";
 const SEARCHING: &str = "the host is busy, and still looks for a change that could be undone";
-const FAILS_VISITORS: &str = "its processes are well, so nothing speaks for a restart";
-const LOOPS: &str = "it has failed after each restart, so another one can't help";
-const BROKEN_BY_CHANGE: &str = "its start has failed with a change that is still there";
-const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 
 impl AgentContext {
     /// Goes back to an undo that was skipped, if the host has found a change since.
@@ -37,16 +33,19 @@ impl AgentContext {
             self.ledger.skipped_undo(incident).is_some() && self.details_of(incident).can_undo;
         let restart = Record::Restarted { incident: incident.id };
         is_due.then(|| {
-            RecordFields { is_for_undo: true, edit: None }.add_to(restart, self.ledger.format())
+            RecordFields { is_for_undo: true, ..RecordFields::default() }
+                .add_to(restart, self.ledger.format())
         })
     }
 
-    /// Adds its change to a question about an undo.
+    /// Adds its change to a question about an undo, and its claim to a step that no person has approved.
     pub(super) fn with_edit(&self, incident: &Incident, record: Record) -> AnyRecord {
         let asks = matches!(record, Record::Held { refusal: Refusal::AwaitingApproval { .. }, .. })
             && incident.next_step().is_some_and(|it| it.is_undo() && it.approve.is_some());
         let edit = asks.then(|| self.details_of(incident).edit).flatten();
-        RecordFields { is_for_undo: false, edit }.add_to(record, self.ledger.format())
+        let is_assigned = matches!(record, Record::Assigned { .. });
+        let claim = is_assigned.then(|| standing_claim(self, incident)).flatten();
+        RecordFields { is_for_undo: false, edit, claim }.add_to(record, self.ledger.format())
     }
 
     /// Skips a step that the host knows to be useless, so that no one is asked for it.
@@ -60,24 +59,16 @@ impl AgentContext {
             || incident.approved.contains_key(&step);
         let (next, details) =
             (incident.next_step().filter(|_| !was_asked)?, self.details_of(incident));
-        let why = if next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo {
-            if details.is_searching {
-                return Some(Err(Refusal::LocalPolicy { why: SEARCHING.to_owned() }));
-            }
-            NOTHING_TO_UNDO
-        } else if next.is_restart() && next.approve.is_some() && details.is_blocked {
-            BLOCKED
-        } else if next.is_restart() && details.fails_visitors {
-            FAILS_VISITORS
-        } else if self.ledger.may_skip_start(next)
-            && details.status == Some(ServiceStatus::Looping)
-            && !details.is_given_up
+        let lacks_undo =
+            next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo;
+        if details.is_searching
+            && (lacks_undo || (is_for_backend(next) && details.restart_of.is_empty()))
         {
-            LOOPS
-        } else if self.ledger.may_skip_start(next) && details.is_broken_by_change {
-            BROKEN_BY_CHANGE
-        } else {
-            return None;
+            return Some(Err(Refusal::LocalPolicy { why: SEARCHING.to_owned() }));
+        }
+        let why = match lacks_undo {
+            true => NOTHING_TO_UNDO.to_owned(),
+            false => self.why_no_restart(incident, next, &details, at)?,
         };
         // Without a further step, people would be notified now.
         if let Err(refusal @ Refusal::Maintenance { .. }) =
@@ -85,7 +76,7 @@ impl AgentContext {
         {
             return Some(Err(refusal));
         }
-        let refusal = Refusal::LocalPolicy { why: why.to_owned() };
+        let refusal = Refusal::LocalPolicy { why };
         Some(Ok(Record::Skipped { incident: incident.id, step, refusal }))
     }
 }

@@ -84,6 +84,17 @@ impl AgentContext {
         if attempt.part != Part::Act || (rule.is_none() && plan.mode != Mode::Ask) {
             return Ok(());
         }
+        if self.has_personal_approval(incident, attempt)
+            || !self.signed_approvals(incident, attempt.step).is_empty()
+        {
+            return Ok(());
+        }
+        Err(Refusal::Misassigned { why: "no approver has signed this step".to_owned() })
+    }
+
+    pub(super) fn has_personal_approval(&self, incident: &Incident, attempt: &Attempt) -> bool {
+        let Some(plan) = &incident.plan else { return false };
+        let rule = incident.step(attempt.step).and_then(|step| step.approve.as_ref());
         let affected = if incident.peer == self.info.id {
             self.info.name.to_string()
         } else {
@@ -102,14 +113,10 @@ impl AgentContext {
         let none = BTreeMap::new();
         let browsers =
             if rule.is_some_and(|rule| rule.command_line) { &none } else { &self.browsers };
-        if incident
+        incident
             .approved
             .values()
             .filter(|one| is_for_this(one) || self.is_shared_approval(incident, attempt.step, one))
             .any(|one| one.has_approvers(&self.trust, browsers))
-        {
-            return Ok(());
-        }
-        Err(Refusal::Misassigned { why: "no approver has signed this step".to_owned() })
     }
 }

@@ -120,6 +120,9 @@ pub fn line(ledger: &Ledger, incident: &Incident, line: &TimelineEntry) -> Strin
         Fact::Resolved(trigger) => format!("resolved: {trigger}"),
         Fact::HandedOver(reason) => format!("handed over to a person: {reason}"),
         Fact::Closed(reason) => format!("closed by an operator: {reason}"),
+        Fact::Approved(place, by) if by == crate::ledger::internal::STANDING_APPROVER => {
+            format!("step {} is allowed by {by}", step(incident, *place))
+        }
         Fact::Approved(place, operator) => {
             format!("step {} is approved by operator {operator}", step(incident, *place))
         }

@@ -1,7 +1,10 @@
 //! What a host has learned to expect of a service or a site. It lasts across reboots.
 
 use super::{ports::KnownPorts, roles::KnownRoles, site::SiteHistory};
-use crate::{released::service::errors::KnownErrors, types::time::Timestamp};
+use crate::{
+    released::service::errors::KnownErrors,
+    types::{internal::recurrence::Recurrence, time::Timestamp},
+};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -14,6 +17,12 @@ const PROBES_MAX: usize = 16;
 pub struct Expectations {
     /// Whether its stop is worth a warning.
     pub should_run: bool,
+    /// It has run when the agent last saw it, or until the shutdown.
+    pub was_up: bool,
+    /// The latest run of this job has failed. A boot makes systemd forget that.
+    pub has_failed_job: bool,
+    /// The crashes after which its manager has restarted it.
+    pub crashes: Recurrence,
     /// The file that its unit starts. If that is gone, the service was uninstalled.
     pub program: Option<String>,
     /// When it was found to be uninstalled.

@@ -55,6 +55,12 @@ pub struct ServiceHistory {
     pub ending: Option<Ending>,
     /// Whether someone has sent it the signal that ended it.
     pub was_killed: bool,
+    /// Whether a package manager was at work when the latest run was stopped. `None` until that stop is seen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub was_stopped_in_update: Option<bool>,
+    /// The crashes that [`Self::record`] has found. Its caller gives them their date.
+    #[serde(skip)]
+    pub new_crashes: u32,
     /// When the latest run has crashed, if the engine has then removed the container.
     pub vanished: Option<Duration>,
     /// When the end of the latest run was first seen. pm2 doesn't keep that time.
@@ -172,6 +178,8 @@ impl ServiceHistory {
         } else {
             let are_useful = (run.started - last) / count >= USEFUL_RUN;
             let failures = count.saturating_sub(if are_useful { clean_exits } else { 0 });
+            // Starts that fail at once are a loop, or the wait for a backend.
+            self.new_crashes = if are_useful { failures.min(RESTARTS_KEPT) } else { 0 };
             // Only the time of the latest restart is known, so the others are spread evenly.
             let gap = run.started.saturating_sub(seen.max(last)) / failures.max(1);
             let goes_on = self.crash_loop(run.started - gap * failures.saturating_sub(1)).is_some();
@@ -189,7 +197,7 @@ impl ServiceHistory {
             self.restarts.drain(..self.restarts.len().saturating_sub(kept));
         }
         (self.loaded, self.was_stopped, self.was_killed, self.vanished) = (None, None, false, None);
-        self.seen_ended_at = None;
+        (self.seen_ended_at, self.was_stopped_in_update) = (None, None);
         if !self.is_database {
             self.replicas_due = self.replicas_due.min(now + LOOK_FOR_REPLICAS);
         }

@@ -19,7 +19,7 @@ mod history;
 mod landing;
 pub(crate) mod ports;
 mod rejection;
-mod repair;
+pub(crate) mod repair;
 mod roles;
 pub(crate) mod site;
 mod state;

@@ -104,3 +104,26 @@ pub fn may_restart(
         around.pending_edit.clone().map_or(Ok(()), |path| Err(Objection::PendingEdit(path)))
     }
 }
+
+/// A standing approval is for the usual case. `is_stopped` says that a person may have ended the service.
+pub fn may_use_standing_approval(
+    state: ServiceState,
+    is_stopped: bool,
+    history: &ServiceHistory,
+    around: &Circumstances,
+) -> Result<(), Objection> {
+    if is_stopped
+        || matches!(
+            state,
+            ServiceState::FailedJob | ServiceState::NoRestart | ServiceState::UnknownEnd
+        )
+    {
+        Err(Objection::State(state))
+    } else if history.replicas.is_some() {
+        Err(Objection::Replicas)
+    } else if around.was_paused {
+        Err(Objection::WorkedOn)
+    } else {
+        Ok(())
+    }
+}

@@ -13,6 +13,8 @@ use crate::document::{
 pub struct ServiceStep {
     pub action: ServiceAction,
     pub target: StepTarget,
+    /// It is `revive` or `heal`.
+    pub heals: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +29,8 @@ pub enum StepTarget {
     Unit { name: String, configuration: Vec<String> },
     /// The container of the incident's check.
     Container,
+    /// The service behind the site of the incident's check, or the one that has taken the memory.
+    Backend,
 }
 
 impl ServiceStep {
@@ -43,18 +47,19 @@ impl ServiceStep {
     pub fn parse(words: &[String]) -> Result<Self, String> {
         let command = RepairCommand::of_words(words);
         let refusal = |why| format!("{why}; see `hearten help recipes`");
+        let heals = matches!(command.repair(), Some(Repair::Revive | Repair::Heal));
         let action = match command.checked() {
-            Ok(Repair::Start | Repair::StartContainer) => ServiceAction::Start,
-            Ok(Repair::Restart) => ServiceAction::Restart,
+            Ok(Repair::Start | Repair::Revive | Repair::StartContainer) => ServiceAction::Start,
+            Ok(Repair::Restart | Repair::Heal) => ServiceAction::Restart,
             Ok(Repair::StartWith | Repair::Undo) => {
                 return Err(refusal(format!("{words:?} names no unit or container")));
             }
             Err(error) => return Err(refusal(format!("{error} ({})", error.hint()))),
         };
-        let target =
-            command.arguments.split_first().map_or(StepTarget::Container, |(name, paths)| {
-                StepTarget::Unit { name: name.clone(), configuration: paths.to_vec() }
-            });
-        Ok(Self { action, target })
+        let unnamed = if heals { StepTarget::Backend } else { StepTarget::Container };
+        let target = command.arguments.split_first().map_or(unnamed, |(name, paths)| {
+            StepTarget::Unit { name: name.clone(), configuration: paths.to_vec() }
+        });
+        Ok(Self { action, target, heals })
     }
 }

@@ -201,6 +201,16 @@ fn rare_crashes_deploys_and_finished_batches_are_no_loop() {
 }
 
 #[test]
+fn starts_that_fail_at_once_are_not_counted_as_crashes() {
+    let mut history = seen();
+    history.record(run(0, 0), 0, s(0));
+    history.record(run(8, 4), 0, s(8));
+    assert_eq!(history.new_crashes, 0);
+    history.record(run(4_000, 5), 0, s(4_000));
+    assert_eq!(history.new_crashes, 1);
+}
+
+#[test]
 fn restart_ends_a_loop_only_if_it_lasts() {
     let mut history = seen();
     history.record(run(0, 0), 0, s(0));
@@ -233,7 +243,7 @@ fn step_names_one_unit_and_absolute_paths() {
         StepTarget::Unit { name: "a".to_owned(), configuration: vec!["/etc/a".to_owned()] };
     assert_eq!(
         parse("hearten repair restart a /etc/a"),
-        Ok(ServiceStep { action: ServiceAction::Restart, target })
+        Ok(ServiceStep { action: ServiceAction::Restart, target, heals: false })
     );
     for wrong in ["start", "stop a", "start a b", "start a*"] {
         assert!(

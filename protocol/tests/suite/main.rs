@@ -56,6 +56,7 @@ mod evidence_copies;
 mod evidence_documents;
 mod forwarding;
 mod golden_bytes;
+mod healing;
 mod hidden_failures;
 mod host_index;
 mod hostile_documents;

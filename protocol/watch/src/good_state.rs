@@ -26,6 +26,8 @@ pub(crate) struct GoodState {
     pub(crate) server: String,
     pub(crate) accepted_error: String,
     pub(crate) title: String,
+    /// After the latest start, the site has answered with its own errors for long, as a sealed vault does.
+    pub(crate) has_needed_help: bool,
     pub(crate) words: Option<PageWords>,
     pub(crate) routes: BTreeMap<u32, Route>,
     pub(crate) shapes: BTreeMap<Shape, Rhythm>,
@@ -41,7 +43,7 @@ impl GoodState {
             &self.errors,
             &self.site,
             &self.server,
-            &self.accepted_error,
+            (&self.accepted_error, self.has_needed_help),
             self.words.filter(|it| it.is_steady),
         )
     }

@@ -6,9 +6,10 @@
 //! - `good_state` is how a service last worked. `released` takes over what release 0.4.0 has learned.
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
-//! - `absence` says whether a unit or a program that doesn't run is missed.
+//! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
+//! - `healing` says whether a restart needs no question. `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
 #![doc(hidden)]
@@ -16,9 +17,12 @@
 mod absence;
 mod deviation;
 mod good_state;
+mod healing;
 mod health;
+mod left_down;
 mod logged;
 mod outage;
+mod past;
 mod released;
 mod repair;
 mod requests;
@@ -35,7 +39,9 @@ mod watch;
 pub mod internal {
     pub use crate::{
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
+        healing::{Doubt, Progress, Sign, Stall, Suspect},
         health::{Effect, Fault, Health},
+        left_down::{DownLook, awaits_boot},
         logged::{Logged, Shape},
         released::ReleasedService,
         repair::{Evidence, fit_repair},

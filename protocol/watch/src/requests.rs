@@ -65,6 +65,13 @@ impl Requests {
         self.0.get(&ALL).map_or(0, |all| all.served + all.refused + all.failed)
     }
 
+    /// Whether more than one of so many requests was served.
+    pub(crate) fn are_served_above(&self, parts: u32) -> bool {
+        self.0
+            .get(&ALL)
+            .is_some_and(|all| all.served.saturating_mul(parts) > all.served + all.failed)
+    }
+
     /// Whether visitors came, and the server has failed none.
     pub(crate) fn have_succeeded(&self) -> bool {
         self.0.get(&ALL).is_some_and(|all| all.served > all.refused && all.failed == 0)

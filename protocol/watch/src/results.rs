@@ -5,10 +5,11 @@
 
 use crate::{
     health::Health,
+    past::Past,
     sample::{Cause, CheckKind, CheckResult},
 };
 use protocol::{
-    internal::ServiceStatus,
+    internal::{Cure, ServiceStatus},
     types::{
         id::Name,
         time::{Now, Timestamp},
@@ -49,6 +50,7 @@ pub(crate) struct Check {
     pub(crate) failed_at: Option<Timestamp>,
     pub(crate) outage: Option<u64>,
     pub(crate) cause: Cause,
+    pub(crate) past: Past,
     pub(crate) has_booted: bool,
     pub(crate) seen_at: Timestamp,
     #[serde(skip)]
@@ -80,8 +82,8 @@ impl Check {
         loss: Option<&(Timestamp, String)>,
         now: Now,
     ) -> Option<Health> {
-        let (fails, is_stop) =
-            (result.verdict == Verdict::Fail, result.status == Some(ServiceStatus::Stopped));
+        let fails = result.verdict == Verdict::Fail;
+        let is_stop = result.status == Some(ServiceStatus::Stopped) && !fails;
         (self.kind, self.service, self.seen_at) = (result.kind, result.service.clone(), now.wall);
         let latest = &mut self.latest;
         if latest.at.replace(now.mono).is_none() {
@@ -108,8 +110,13 @@ impl Check {
         if is_stop {
             self.outage = None;
         } else {
-            self.well_since =
-                if self.failed_at.take().is_some() { now.wall } else { self.well_since };
+            if let Some(began) = self.failed_at.take() {
+                self.well_since = now.wall;
+                if result.incident.is_some() || now.wall.since(began) >= DOUBTFUL_FOR {
+                    self.past.add(began, now.wall);
+                }
+                self.past.forget_try();
+            }
             self.proven_at = if result.is_absent { self.proven_at } else { Some(evidence_until) };
             (self.has_booted, self.latest.is_forgotten) = (false, false);
         }
@@ -179,6 +186,23 @@ impl Results {
         let failed =
             self.0.values().filter(|it| it.latest.status == Some(ServiceStatus::CannotStart));
         failed.filter_map(|it| it.latest.interrupted_at).any(|at| within.contains(&at))
+    }
+
+    /// Gives the start or reload of a service to the checks that it may have helped.
+    pub(crate) fn record_load(&mut self, service: &str, [started, loaded]: [Timestamp; 2]) {
+        let users = self
+            .0
+            .values_mut()
+            .filter(|it| it.service == service || it.cause.backends.contains(service));
+        for check in users {
+            let name = service.to_owned();
+            let (cure, at) = if check.past.is_within_outage(started, check.failed_at) {
+                (Cure::Restart(name), started)
+            } else {
+                (Cure::Reload(name), loaded)
+            };
+            check.past.record_try(cure, at, check.failed_at);
+        }
     }
 
     /// Whether a site gets no answer that uses the service of this check.

@@ -32,7 +32,7 @@ pub enum Input {
         check: Name,
         cause: Cause,
     },
-    /// An undo for this check has loaded its files.
+    /// An undo for this check has loaded its files, or a step has restarted a service for it.
     Repaired {
         check: Name,
     },

@@ -76,6 +76,9 @@ fn follow_work(service: &mut Service, sample: &WorkSample, around: &Around<'_>) 
     // The first lines that an agent sees may have come since the boot.
     let began = if now < watched_since + FREQUENT_GAP { Duration::ZERO } else { now };
     recent.logs_since = (sample.logged.lines > 0).then(|| recent.logs_since.unwrap_or(began));
+    if sample.logged.lines > 0 && sample.logged.errors.is_empty() {
+        recent.logged_work_at = Some(now);
+    }
     // Each run must last by itself, so a crash loop is never quiet.
     for one in service.deviations.0.iter_mut().filter(|it| it.is_confirmed) {
         one.quiet_since = one.quiet_since.max(watched_since).max(sample.run.started);

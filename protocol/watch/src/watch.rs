@@ -2,6 +2,7 @@
 
 use crate::{
     deviation::{LOADS_WITHIN, Signal},
+    healing::{self, Doubt, Stall, Suspect},
     health::Health,
     outage,
     released::ReleasedService,
@@ -12,19 +13,20 @@ use crate::{
         state::{Around, Service},
         successor,
     },
-    sample::{Input, Loads, Sample},
+    sample::{CheckKind, Input, Loads, Sample},
     service,
     undo::Harm,
 };
 use protocol::{
     codec,
-    internal::OutagePart,
+    internal::{Cure, EarlierOutages, OutagePart, ServiceStatus},
     service::Titles,
     types::{
         id::Name,
         time::{Now, Timestamp},
     },
 };
+use protocol_changes::internal::earlier;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -121,6 +123,12 @@ impl Watch {
                         .entry(key)
                         .and_modify(|it| it.recent.repaired_at = Some(now.mono));
                 }
+                let outage = own.outage.filter(|_| own.cause.change.is_some());
+                for one in
+                    self.checks.0.values_mut().filter(|it| outage.is_some() && it.outage == outage)
+                {
+                    one.past.record_try(Cure::Undo, now.wall, one.failed_at);
+                }
                 // A further part of the outage may still be unconfirmed. Its errors from before must not count as harm.
                 for Service { deviations, recent, .. } in self.services.values_mut() {
                     if deviations
@@ -177,6 +185,16 @@ impl Watch {
         let (loads, has_failing_site, has_visitors) = match sample {
             Sample::Work(work) => {
                 self.loaded_at = self.loaded_at.max(work.run.loaded);
+                let known = self.services.get(key).and_then(|it| it.recent.load.as_ref());
+                if known.is_some_and(|it| *it != work.run.load) {
+                    let name =
+                        self.checks.0.get(check).map(|it| it.service.clone()).unwrap_or_default();
+                    let times = [work.run.started, work.run.loaded];
+                    self.checks.record_load(
+                        &name,
+                        times.map(|at| earlier(now.wall, now.mono.saturating_sub(at))),
+                    );
+                }
                 let has_clients = work.logged.has_requests
                     || work.backends.as_ref().is_some_and(|it| !it.is_empty());
                 (work.loads, has_clients && self.has_failing_site(key, now.mono), false)
@@ -333,6 +351,47 @@ impl Watch {
         let due = awaited.iter().filter(|(_, is_due)| *is_due).map(|(name, _)| *name);
         let due = due.chain(outage::released(&self.checks, own)).cloned();
         Some((OutagePart { number, awaits_backend: !awaited.is_empty() }, due.collect()))
+    }
+
+    /// For a check that fails.
+    pub fn earlier_outages(&self, check: &Name, now: Timestamp) -> Option<EarlierOutages> {
+        self.checks.0.get(check).filter(|it| it.failed_at.is_some())?.past.earlier(now)
+    }
+
+    /// Whether a site fails with 5xx, or gives no answer.
+    pub fn has_server_error(&self, url: &str) -> bool {
+        let failure = self.services.get(url).and_then(|it| it.deviations.get(&Signal::Answer));
+        failure.is_some_and(|it| !(1..500).contains(&it.status))
+    }
+
+    /// Whether a rule follows its state, and finds it running or stopped. A user's own check and an ignored service have
+    /// no such rule. Any other state has an incident of its own.
+    pub fn is_open_to_restart(&self, service: &str, now: Duration) -> bool {
+        use ServiceStatus::{AnswersWrongly, Busy, Frozen, Serving, Stopped};
+        let mut all = self
+            .checks_of(service, now)
+            .filter(|it| matches!(it.kind, CheckKind::State | CheckKind::Program))
+            .peekable();
+        all.peek().is_some()
+            && all.all(|it| match it.latest.status {
+                Some(Stopped) => it.latest.failures_in_row == 0,
+                status => matches!(status, None | Some(Serving | AnswersWrongly | Busy | Frozen)),
+            })
+    }
+
+    /// Whether one of its own checks fails, or finds it stopped or starting.
+    pub fn is_interrupted(&self, service: &str, now: Duration) -> bool {
+        self.checks_of(service, now).any(|it| it.latest.interrupted_at.is_some())
+    }
+
+    fn checks_of(&self, service: &str, now: Duration) -> impl Iterator<Item = &Check> {
+        let all = self.checks.0.values().filter(move |it| it.service == service);
+        all.filter(move |it| it.kind != CheckKind::Site && it.is_current(now))
+    }
+
+    /// Whether it serves no one. Only evidence from after `since` counts.
+    pub fn stall_of(&self, suspect: &Suspect, since: Duration, now: Now) -> Result<Stall, Doubt> {
+        healing::stall_of((&self.services, &self.checks), suspect, since, now)
     }
 
     /// Whether its service runs, and no client has come since its repair.

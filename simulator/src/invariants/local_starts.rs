@@ -31,7 +31,7 @@ impl Invariant for LocalStarts {
             let (host, replica) = (world.name(agent_step.peer), world.replica(agent_step.peer));
             let is_start = matches!(&order.work, Work::Command(command)
                 if matches!(RepairCommand::of(command).and_then(RepairCommand::repair),
-                    Some(Repair::Start | Repair::StartContainer | Repair::StartWith)));
+                    Some(Repair::Start | Repair::Revive | Repair::StartContainer | Repair::StartWith)));
             if !is_start || order.variables.get("HEARTEN_HOST") != Some(&host) {
                 return Err(format!("{host} executes {:?} without a quorum", order.work));
             }

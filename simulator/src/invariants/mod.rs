@@ -35,6 +35,7 @@ mod problem;
 mod quorum;
 mod shared_undos;
 mod stale_terms;
+mod standing_approvals;
 mod stop_not_undone;
 mod storm_brake;
 mod streams;
@@ -92,6 +93,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(shared_undos::SharedUndos),
         Box::new(package_holds::PackageHolds::default()),
         Box::new(lockout_first::LockoutFirst),
+        Box::new(standing_approvals::StandingApprovals::default()),
     ]
 }
 

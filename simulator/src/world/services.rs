@@ -105,6 +105,7 @@ impl World<'_> {
             change.filter(|it| it.is_package).map(|it| (it.name.to_string(), "2".to_owned()));
         CheckDetails {
             can_undo: change.is_some(),
+            is_plain_edit: change.is_some_and(|it| !it.is_package),
             edit: change.map(|it| EditId::of(&it.name)),
             packages: package.into_iter().collect(),
             is_starting: status == ServiceStatus::Starting,

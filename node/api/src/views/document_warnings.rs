@@ -52,7 +52,14 @@ pub(super) fn warnings(
     let hosts: Vec<Labels> = members.chain(agentless).collect();
     for parsed in sources.iter().filter_map(|source| parse(source).ok()).flatten() {
         if let Document::Runbook(runbook) = &parsed.document {
-            let missing = missing_facts(ledger, runbook, after);
+            let mut missing = missing_facts(ledger, runbook, after);
+            let unasked = runbook.steps.iter().filter(|it| it.is_undo() && it.approve.is_none());
+            missing.extend(unasked.map(|step| {
+                format!(
+                    "step \"{}\" never runs, because an undo needs \"approve\"; to end its questions, use `hearten approve ID --always`",
+                    step.name
+                )
+            }));
             let place = format!("{}:{}", parsed.file, parsed.line);
             warnings.extend(missing.into_iter().map(|missing| format!("{place}: {missing}")));
         }

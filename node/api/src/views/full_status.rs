@@ -8,6 +8,7 @@ use super::{
     secrets::MissingSecret,
     service_warnings::{HELD_STARTS, holds_starts},
     services::ServiceRow,
+    standing_approvals::StandingRow,
 };
 use protocol::{
     agent::Agent,
@@ -83,6 +84,9 @@ pub struct FullStatus {
     #[schemars(skip)]
     #[doc(hidden)]
     pub holds: Vec<HoldRow>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(skip)]
+    standing_approvals: Vec<StandingRow>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -130,6 +134,7 @@ impl FullStatus {
             single_points: agent.context().first_host_warnings(),
             key_remark: protocol::internal::key_remark(agent.context()),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
+            standing_approvals: StandingRow::all(agent, at),
             services: ServiceRow::all(agent),
         }
     }

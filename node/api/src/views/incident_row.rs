@@ -85,6 +85,10 @@ pub struct NextStep {
     /// Whether it undoes a change, which its approval has to name.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
+    /// What `hearten approve --always` would sign.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    standing: Option<super::standing_approvals::StandingSubject>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -130,6 +134,7 @@ impl IncidentRow {
                 step: plan.step,
                 does: plan.does,
                 undoes: step.is_undo(),
+                standing: super::standing_approvals::StandingSubject::of(agent, incident),
                 by: plan.by.to_owned(),
                 target,
                 index,

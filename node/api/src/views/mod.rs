@@ -37,6 +37,7 @@ mod service_warnings;
 pub mod services;
 #[doc(hidden)]
 pub mod small_mesh;
+pub(crate) mod standing_approvals;
 mod statistics;
 mod status;
 pub mod streams;

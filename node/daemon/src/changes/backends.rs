@@ -5,11 +5,15 @@ use super::host_names;
 use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
 use node_api::internal::{ClientFailure, DiagnoseRequest};
-use node_host::changes::{Basis, Diagnosis, Explanation, Symptom};
+use node_host::{
+    changes::{Basis, Diagnosis, Explanation, Symptom},
+    internal::RestartFindings,
+};
 use protocol::{
     internal::{Server, SharedCause},
     types::time::Timestamp,
 };
+use protocol_watch::internal::Doubt;
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -56,6 +60,9 @@ pub(super) async fn investigate(
     let members: Vec<((_, String), _)> = members.take(SERVERS_MAX).collect();
     let answers = join_all(members.into_iter().map(ask)).await;
     let Some((cause, server)) = answers.into_iter().flatten().next() else { return Ok(found) };
+    let doubt = Some(Doubt::Backend(server.host.clone()));
+    let found =
+        Explanation { restart: found.restart.map(|it| RestartFindings { doubt, ..it }), ..found };
     // Without the port, it may be about any service there.
     if server.port.is_none() && !found.undo.is_empty() {
         let diagnosis = Diagnosis {
@@ -71,6 +78,7 @@ pub(super) async fn investigate(
         diagnosis,
         undo: Vec::new(),
         edit: None,
+        is_plain_edit: false,
         packages: Default::default(),
         shared_cause: Some(SharedCause::Service(server.host.clone())),
         server: Some(server),

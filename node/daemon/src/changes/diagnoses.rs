@@ -6,7 +6,10 @@ use node_api::{
     Failure,
     internal::{DiagnoseRequest, NewRequest, NewResponse},
 };
-use node_host::changes::{Basis, Diagnosis, Difference, Explanation};
+use node_host::{
+    changes::{Basis, Diagnosis, Difference, Explanation},
+    internal::RestartFindings,
+};
 use protocol::{
     internal::{Envelope, SharedCause},
     ledger::incident::Incident,
@@ -158,16 +161,25 @@ pub(crate) async fn investigate_check(
     daemon: &Daemon,
     name: &Name,
 ) -> Result<Option<Explanation>, String> {
-    let symptom = {
-        let agent = daemon.agent();
-        let known = agent.signed_check(name).ok().zip(agent.view().check(daemon.me, name));
-        known.and_then(|((check, _), state)| {
-            failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
-        })
-    };
-    let Some(mut symptom) = symptom else { return Ok(None) };
+    let Some(mut symptom) = symptom_of(daemon, name) else { return Ok(None) };
     symptom.hosts = super::host_names::of(daemon);
     Box::pin(daemon.host.changes.investigate(&daemon.host.facts, symptom, false)).await.map(Some)
+}
+
+/// Investigates a check now, also on the servers that its service uses. `None` if no restart could help.
+pub(crate) async fn find_restart(
+    daemon: &Daemon,
+    name: &Name,
+) -> Result<Option<RestartFindings>, String> {
+    let Some(symptom) = symptom_of(daemon, name) else { return Ok(None) };
+    Ok(super::backends::investigate(daemon, symptom, false).await?.restart)
+}
+
+fn symptom_of(daemon: &Daemon, name: &Name) -> Option<node_host::changes::Symptom> {
+    let agent = daemon.agent();
+    let ((check, _), state) =
+        agent.signed_check(name).ok().zip(agent.view().check(daemon.me, name))?;
+    failures::symptom(&check, &agent.view().details(daemon.me, name), &state.summary)
 }
 
 /// The findings of the latest run of the check, unless a disk still has to be searched.

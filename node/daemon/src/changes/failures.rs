@@ -8,12 +8,12 @@ use crate::context::Daemon;
 use node_host::{
     changes::{Basis, Symptom},
     checks::Judged,
-    internal::{ask_watch, record_result, tell_watch, watch_time},
+    internal::{ask_watch, count_crashes, record_result, tell_watch, watch_time},
 };
 use protocol::{
     agent::Observation,
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
-    internal::{CheckDetails, Envelope, NewInput, ServiceStatus, SharedCause},
+    internal::{CheckDetails, Envelope, NewInput, ServiceStatus, SharedCause, warn_of_crashes},
     ledger::incident::{Incident, Subject},
     record::Trigger,
     types::verdict::Verdict,
@@ -73,7 +73,14 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
         judged,
         of_incident(daemon, check, opened_at).flatten(),
     );
+    if let Some(story) = count_crashes(&daemon.host.facts, check, judged) {
+        let now = daemon.now();
+        warn_of_crashes(&mut daemon.agent(), now, &judged.details.service, &story);
+    }
     add_cause(daemon, check, symptom, judged).await;
+    judged.details.earlier = ask_watch(daemon.host.facts.services(), |it| {
+        it.earlier_outages(&check.name, watch_time().wall)
+    });
     let (part, due) =
         ask_watch(daemon.host.facts.services(), |it| it.outage_of(&check.name, watch_time()))
             .unzip();
@@ -168,6 +175,11 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
+        let has_only_errors = details.fails_visitors || matches!(check.probe, ProbeSpec::Site(_));
+        let restart = found.restart.as_ref().filter(|it| has_only_errors && it.doubt.is_none());
+        details.restart_of = restart.map(|it| it.suspect.key.clone()).unwrap_or_default();
+        details.leftover = found.leftover.clone().unwrap_or_default();
+        details.is_plain_edit = found.is_plain_edit;
         (details.edit, details.packages) = (found.edit, found.packages.clone());
         let evidence = Evidence {
             basis: found.basis,

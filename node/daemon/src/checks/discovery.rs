@@ -74,7 +74,8 @@ impl Discovery {
         let mut recipes =
             loaded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         let format = self.agent.lock().ledger().format();
-        recipes.retain(|recipe| recipe.fits_format(format.0));
+        node_recipes::internal::fit_format(&mut recipes, format.0)
+            .map_err(|error| error.to_string())?;
         if format >= since::SERVICES {
             recipes.iter_mut().for_each(Recipe::make_mesh_wide);
         }

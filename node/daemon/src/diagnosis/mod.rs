@@ -42,8 +42,11 @@ async fn recipe_versions(daemon: &Daemon) -> Option<Finding> {
         let agent = daemon.agent();
         agent.ledger().documents().written_at(agent.ledger().documents().revision())?
     };
+    let format = daemon.agent().ledger().format();
     let compare = move || {
-        node_recipes::load(None).map(|recipes| old_recipes::note_on_versions(recipes, &signed))
+        let mut recipes = node_recipes::load(None)?;
+        node_recipes::internal::fit_format(&mut recipes, format.0)?;
+        Ok::<_, node_recipes::RecipeError>(old_recipes::note_on_versions(recipes, &signed))
     };
     let failed = |why: String| {
         Area::Versions.warning("the recipes can't be read", "hearten recipe list").because(why)

@@ -1,10 +1,12 @@
 //! Executes the steps of runbooks.
 //!
 //! - `run_step` executes one attempt. `run_plugin` and `service_steps` do so for plugins and recipes.
+//! - `healing` has the parts of `hearten repair` that need no person.
 //! - `supervised_steps` outlive the agent, and `step_output` finds what they have printed.
 //! - `replacement_token` lets a new machine join in place of a host.
 //! - `local_pause` keeps the pauses of this host, and `local_starts` its starts without a quorum.
 
+mod healing;
 pub mod local_pause;
 pub(crate) mod local_starts;
 pub(crate) mod replacement_token;

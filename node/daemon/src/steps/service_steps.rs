@@ -1,10 +1,12 @@
 //! Carries out `hearten repair`, the step of recipes. It collects the facts about a service right before it
 //! acts, because the step may have waited.
 
+use super::healing;
 use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
 use node_host::{
     checks::address_of,
     environment::Environment,
+    internal::{Running, TargetKind, left_down, reload_unit},
     services::{ContainerService, ProgramService, Unfinished, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
@@ -12,13 +14,17 @@ use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::{CheckSpec, ProbeSpec, ServiceName},
     explain::cause::{self, AT_FAILURE, DECLINED},
+    internal::{
+        LeftDown, StandingApproval, approvals_in_place_of_a_person, is_free_to_act, may_heal,
+    },
     record::attempt_report::AttemptReport,
     service::{
-        Circumstances, Objection, Phase, Purpose, ServiceAction, ServiceFacts, ServiceState,
-        ServiceStep, StepTarget, may_restart, may_start,
+        Circumstances, Ending, Objection, Phase, Purpose, ServiceAction, ServiceFacts,
+        ServiceHistory, ServiceRun, ServiceState, ServiceStep, StepTarget, may_restart, may_start,
     },
     types::{outcome::Outcome, verdict::Verdict},
 };
+use protocol_watch::internal::Doubt;
 use std::time::Duration;
 
 /// The outcome and the output of a step that has not succeeded.
@@ -34,6 +40,8 @@ struct Repair<'a> {
     daemon: &'a Daemon,
     order: &'a WorkOrder,
     environment: Environment,
+    /// `Some` if these take the place of a person's approval.
+    standing: Option<Vec<StandingApproval>>,
     deadline: tokio::time::Instant,
 }
 
@@ -44,10 +52,12 @@ pub(crate) async fn run(
     step: StepOrder,
 ) -> Option<AttemptReport> {
     let (environment, started_at) = (Environment::from(order.variables.clone()), step.started_at);
+    let standing = approvals_in_place_of_a_person(&daemon.agent(), order);
     let repair = Repair {
         daemon,
         order,
         environment,
+        standing,
         deadline: tokio::time::Instant::now() + order.timeout,
     };
     let (outcome, output) = match repair.carry_out(step).await {
@@ -84,6 +94,16 @@ fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(CheckSpec, Variables)
     agent.signed_check(check).map_err(|error| error.to_string())
 }
 
+/// Whether only the lack of proof speaks against the restart of a service that runs.
+const fn may_be_useless(objection: &Objection, around: &Circumstances) -> bool {
+    use ServiceState::{AnswersWrongly, Busy, Idle, ListensElsewhere, Serving};
+    !around.is_approved
+        && matches!(
+            objection,
+            Objection::State(AnswersWrongly | Busy | Idle | ListensElsewhere | Serving)
+        )
+}
+
 impl Repair<'_> {
     async fn carry_out(&self, step: StepOrder) -> Result<Option<String>, Failure> {
         let words = self.environment.expand(&step.command)?;
@@ -97,32 +117,68 @@ impl Repair<'_> {
         if ServiceStep::is_undo(&words) {
             return self.undo().await.map(Some);
         }
-        let ServiceStep { action, target } = ServiceStep::parse(&words)?;
-        let StepTarget::Unit { name, configuration } = target else {
-            return self.in_time(Outcome::Unknown, self.start_container(None)).await.map(Some);
+        let ServiceStep { action, target, heals } = ServiceStep::parse(&words)?;
+        let probe = check_of(self.daemon, self.order).map(|(check, _)| check.probe);
+        // The item of some checks needn't be a unit.
+        let (kind, name, configuration) = match target {
+            StepTarget::Container => {
+                return self.in_time(Outcome::Unknown, self.start_container(None)).await.map(Some);
+            }
+            StepTarget::Backend => {
+                let (check, _) = check_of(self.daemon, self.order)?;
+                let target = healing::target(self.daemon, self.order, &check);
+                let (kind, name) = self.in_time(Outcome::Refused, target).await?;
+                (kind, name, Vec::new())
+            }
+            StepTarget::Unit { name, configuration } => match (&probe, ServiceName::parse(&name)) {
+                (Ok(ProbeSpec::Program(item)), _) if item.name == name => {
+                    (TargetKind::Program, name, configuration)
+                }
+                (Ok(ProbeSpec::Work(_)), ServiceName::Container(name)) => {
+                    (TargetKind::Container, name, configuration)
+                }
+                _ => (TargetKind::Unit, name, configuration),
+            },
         };
-        // The item of these checks needn't be a unit.
-        match (
-            check_of(self.daemon, self.order).map(|(check, _)| check.probe),
-            ServiceName::parse(&name),
-        ) {
-            (Ok(ProbeSpec::Program(item)), _) if item.name == name => {
-                return self
-                    .in_time(Outcome::Unknown, self.repair_program(action, &name))
-                    .await
-                    .map(Some);
+        let output = match kind {
+            TargetKind::Unit => {
+                self.repair_unit((action, heals), &name, &configuration, step).await?
             }
-            (Ok(ProbeSpec::Work(_)), ServiceName::Container(name)) => {
+            TargetKind::Program => Some(self.repair_program((action, heals), &name).await?),
+            TargetKind::Container if heals && !self.asks() => {
+                return Err(format!("{DECLINED}{name} {}", Doubt::Container).into());
+            }
+            TargetKind::Container => {
                 confirm_failure(self.daemon, self.order).await?;
-                return self
-                    .in_time(Outcome::Unknown, self.start_container(Some(&name)))
-                    .await
-                    .map(Some);
+                Some(self.in_time(Outcome::Unknown, self.start_container(Some(&name))).await?)
             }
-            _ => {}
+            TargetKind::StaleProxy => {
+                Some(self.in_time(Outcome::Unknown, self.reload_proxy(&name)).await?)
+            }
+        };
+        // These checks can't tell a start from a failure.
+        if output.is_some() && heals && matches!(probe, Ok(ProbeSpec::Site(_) | ProbeSpec::Work(_)))
+        {
+            healing::await_start(self.daemon, &check_of(self.daemon, self.order)?, &name).await;
         }
-        let (unit, around) =
-            self.in_time(Outcome::Refused, self.judge_unit(action, &name, &configuration)).await?;
+        Ok(output)
+    }
+
+    async fn repair_unit(
+        &self,
+        wanted: (ServiceAction, bool),
+        name: &str,
+        configuration: &[String],
+        step: StepOrder,
+    ) -> Result<Option<String>, Failure> {
+        let (unit, action, around) =
+            self.in_time(Outcome::Refused, self.judge_unit(wanted, name, configuration)).await?;
+        let mut moved = String::new();
+        if wanted == (ServiceAction::Start, true) && around.is_approved && self.standing.is_none() {
+            let (check, _) = check_of(self.daemon, self.order)?;
+            let found = self.in_time(Outcome::Unknown, healing::move_leftover(self.daemon, &check));
+            moved.extend(found.await?.map(|it| format!("\n{it}")));
+        }
         unit.record_start();
         let (outcome, output) = match Box::pin(unit.carry_out(action)).await {
             Ok(()) => (Outcome::Succeeded, String::new()),
@@ -138,13 +194,13 @@ impl Repair<'_> {
         };
         match outcome {
             Outcome::Succeeded if unit.stays_up().await? => {
-                Ok(Some(self.announce(&name, &unit.facts, &around)))
+                Ok(Some(self.announce(name, &unit.facts, &around) + &moved))
             }
             Outcome::Succeeded | Outcome::Failed => {
-                let cause = self.excerpt(&name, unit.last_lines().await).await;
-                Err(cause
-                    .unwrap_or_else(|| format!("{name} has failed at its start\n{output}"))
-                    .into())
+                let cause = self.excerpt(name, unit.last_lines().await).await;
+                let cause =
+                    cause.unwrap_or_else(|| format!("{name} has failed at its start\n{output}"));
+                Err((cause + &moved).into())
             }
             Outcome::TimedOut | Outcome::Refused | Outcome::Unknown => {
                 Err(Failure(outcome, output))
@@ -157,6 +213,13 @@ impl Repair<'_> {
         let (check, approved) = (check_of(daemon, order)?, daemon.agent().approved_change(order));
         let verdict = undo::verdict_after_start(daemon, &check, order.timeout);
         self.in_time(Outcome::Refused, async { must_fail(&check.0, verdict.await) }).await?;
+        let approved = match &self.standing {
+            Some(all) => Some(
+                self.in_time(Outcome::Refused, healing::standing_undo(daemon, all, &check.0))
+                    .await?,
+            ),
+            None => approved,
+        };
         self.in_time(Outcome::Unknown, undo::run(daemon, order.incident, approved, &check)).await
     }
 
@@ -176,34 +239,55 @@ impl Repair<'_> {
         }
     }
 
+    fn asks(&self) -> bool {
+        let now = self.daemon.now();
+        self.daemon.agent().circumstances(now, self.order, Duration::ZERO).is_approved
+    }
+
     fn circumstances(&self, facts: &ServiceFacts) -> Circumstances {
         let down_for = if let Phase::Ended(end) = facts.phase { end.age } else { Duration::ZERO };
         let now = self.daemon.now();
         self.daemon.agent().circumstances(now, self.order, down_for)
     }
 
+    /// `heal` also starts the backend of a site, if that is down.
     async fn judge_unit(
         &self,
-        action: ServiceAction,
+        (mut action, heals): (ServiceAction, bool),
         name: &str,
         configuration: &[String],
-    ) -> Result<(UnitService, Circumstances), String> {
-        let check = check_of(self.daemon, self.order);
+    ) -> Result<(UnitService, ServiceAction, Circumstances), String> {
+        let (check, facts) = (check_of(self.daemon, self.order), &self.daemon.host.facts);
         let is_named = self.environment.get("HEARTEN_ITEM") != Some(name)
             || check.as_ref().is_ok_and(|(check, _)| check.is_for_known_services());
-        let mut unit = UnitService::read(&self.daemon.host.facts, name, is_named).await?;
-        if action == ServiceAction::Restart {
-            let (check, variables) = check?;
-            let address = address_of(&self.daemon.host.facts, &check).await?;
-            let passes = async {
-                check_runner::run(self.daemon, &check, variables).await.0.verdict == Verdict::Pass
-            };
-            unit = unit.observe(address, passes).await?;
+        let is_of_site =
+            check.as_ref().is_ok_and(|(check, _)| matches!(check.probe, ProbeSpec::Site(_)));
+        let mut unit = UnitService::read(facts, name, is_named && !is_of_site).await?;
+        let mut around = self.circumstances(&unit.facts);
+        if heals && is_of_site && matches!(unit.facts.phase, Phase::Ended(_)) {
+            action = ServiceAction::Start;
         }
-        let (state, mut around) =
-            (unit.facts.state(&unit.history, uptime()), self.circumstances(&unit.facts));
-        let edit =
-            if around.is_approved { Ok(None) } else { unit.pending_edit(configuration).await };
+        if action == ServiceAction::Restart {
+            let (check, variables) = check.clone()?;
+            // Such a check has no address whose queue could show that the service is frozen.
+            let is_indirect = is_of_site || matches!(check.probe, ProbeSpec::Work(_));
+            if !(heals && is_indirect) || around.is_approved {
+                let address = address_of(facts, &check).await?;
+                let passes = async {
+                    check_runner::run(self.daemon, &check, variables).await.0.verdict
+                        == Verdict::Pass
+                };
+                unit = unit.observe(address, passes).await?;
+                around = self.circumstances(&unit.facts);
+            }
+        }
+        let mut state = unit.facts.state(&unit.history, uptime());
+        let reason = left_down(facts, &unit).await?.map(|(reason, _)| reason);
+        if heals && reason.is_some_and(LeftDown::allows_start) && may_heal(&self.daemon.agent()) {
+            state = ServiceState::Crashed;
+        }
+        let is_seen = around.is_approved && self.standing.is_none();
+        let edit = if is_seen { Ok(None) } else { unit.pending_edit(configuration).await };
         let decision = match action {
             // Someone else was faster.
             ServiceAction::Start if state == ServiceState::Serving => Err(Objection::State(state)),
@@ -225,13 +309,110 @@ impl Repair<'_> {
             }
         };
         match decision {
-            Ok(()) => Ok((unit, around)),
-            Err(objection) => Err(self.decline(name, &objection, unit.last_lines()).await),
+            Ok(()) => {
+                let is_wanted = reason.is_none() && unit.history.ending != Some(Ending::ByItself);
+                self.check_standing(
+                    name,
+                    (state, is_wanted),
+                    (&unit.facts, &unit.history),
+                    &around,
+                )
+                .await?;
+            }
+            Err(objection)
+                if heals
+                    && action == ServiceAction::Restart
+                    && may_be_useless(&objection, &around) =>
+            {
+                let (run, running) = (unit.history.run().cloned(), Running::of_unit(&unit));
+                healing::confirm_uselessness(self.daemon, &check?.0, (name, running), &objection)
+                    .await?;
+                // That has taken a while.
+                unit = UnitService::read(facts, name, unit.facts.is_named).await?;
+                unit.add_related_units(&mut around).await?;
+                if let Some(path) = unit.pending_edit(configuration).await? {
+                    return Err(healing::would_load(name, &path.display().to_string()));
+                } else if let Some(other) = &around.missing_unit {
+                    return Err(format!("{DECLINED}{name} {}", Objection::Requires(other.clone())));
+                }
+                self.check_same_run(name, run.as_ref(), (&unit.facts, &unit.history))?;
+            }
+            Err(objection) => return Err(self.decline(name, &objection, unit.last_lines()).await),
+        }
+        Ok((unit, action, around))
+    }
+
+    /// A person may have taken over while the host has collected its evidence.
+    fn check_same_run(
+        &self,
+        name: &str,
+        run: Option<&ServiceRun>,
+        (facts, history): (&ServiceFacts, &ServiceHistory),
+    ) -> Result<(), String> {
+        let now = self.daemon.now();
+        if !is_free_to_act(&self.daemon.agent(), now) {
+            Err(format!("{DECLINED}someone has stopped the repairs meanwhile"))
+        } else if history.run() != run || !matches!(facts.phase, Phase::Running(_)) {
+            Err(format!("{DECLINED}someone has stopped or restarted {name} meanwhile"))
+        } else {
+            Ok(())
         }
     }
 
+    /// `may_be_wanted` says that nothing explains an end of the service but a person.
+    async fn check_standing(
+        &self,
+        name: &str,
+        (state, may_be_wanted): (ServiceState, bool),
+        (facts, history): (&ServiceFacts, &ServiceHistory),
+        around: &Circumstances,
+    ) -> Result<(), String> {
+        let Some(approvals) = &self.standing else { return Ok(()) };
+        let is_stopped =
+            may_be_wanted && matches!(facts.phase, Phase::Ended(end) if end.is_intended());
+        healing::check_standing_restart(approvals, name, (state, is_stopped), (history, around))?;
+        match &around.pending_edit {
+            Some(path) => Err(healing::would_load(name, path)),
+            None if matches!(facts.phase, Phase::Running(_)) => {
+                healing::refuse_edit(self.daemon, name).await
+            }
+            None => Ok(()),
+        }
+    }
+
+    async fn reload_proxy(&self, name: &str) -> Result<String, String> {
+        let unit = UnitService::read(&self.daemon.host.facts, name, true).await?;
+        let (around, state) =
+            (self.circumstances(&unit.facts), unit.facts.state(&unit.history, uptime()));
+        if state != ServiceState::Serving {
+            return Err(format!("{DECLINED}{name} {state}"));
+        } else if !around.is_approved && !may_heal(&self.daemon.agent()) {
+            return Err(format!("{DECLINED}{name} {}", Doubt::AsksFirst));
+        } else if !around.is_approved {
+            healing::refuse_edit(self.daemon, name).await?;
+        }
+        self.check_standing(name, (state, true), (&unit.facts, &unit.history), &around).await?;
+        reload_unit(&self.daemon.host.facts, name).await?;
+        Ok(format!("reloaded {name}, which had the old address of its backend"))
+    }
+
+    async fn repair_program(
+        &self,
+        wanted: (ServiceAction, bool),
+        name: &str,
+    ) -> Result<String, Failure> {
+        let (program, around) =
+            self.in_time(Outcome::Refused, self.judge_program(wanted, name)).await?;
+        self.in_time(Outcome::Unknown, program.start()).await?;
+        Ok(self.announce(name, &program.facts, &around))
+    }
+
     /// As for a container, the start of a program that runs is a restart. An approved restart also starts one that is down.
-    async fn repair_program(&self, action: ServiceAction, name: &str) -> Result<String, String> {
+    async fn judge_program(
+        &self,
+        (action, heals): (ServiceAction, bool),
+        name: &str,
+    ) -> Result<(ProgramService, Circumstances), String> {
         let mut program = ProgramService::read(&self.daemon.host.facts, name).await?;
         if let Phase::Running(_) = program.facts.phase {
             confirm_failure(self.daemon, self.order).await?;
@@ -242,10 +423,32 @@ impl Repair<'_> {
         let restarts = (action == ServiceAction::Restart && !around.is_approved)
             || matches!(program.facts.phase, Phase::Running(_));
         let decide = if restarts { may_restart } else { may_start };
-        decide(state, &program.history, &around)
-            .map_err(|objection| format!("{DECLINED}{name} {objection}"))?;
-        program.start().await?;
-        Ok(self.announce(name, &program.facts, &around))
+        match decide(state, &program.history, &around) {
+            Ok(()) => {
+                self.check_standing(
+                    name,
+                    (state, true),
+                    (&program.facts, &program.history),
+                    &around,
+                )
+                .await?
+            }
+            Err(objection) if heals && restarts && may_be_useless(&objection, &around) => {
+                let (run, running) =
+                    (program.history.run().cloned(), Running::of_program(&program));
+                let (check, _) = check_of(self.daemon, self.order)?;
+                healing::confirm_uselessness(self.daemon, &check, (name, running), &objection)
+                    .await?;
+                program = ProgramService::read(&self.daemon.host.facts, name).await?;
+                program.add_obstacles(&mut around).await?;
+                if let Some(path) = &around.pending_edit {
+                    return Err(healing::would_load(name, path));
+                }
+                self.check_same_run(name, run.as_ref(), (&program.facts, &program.history))?;
+            }
+            Err(objection) => return Err(format!("{DECLINED}{name} {objection}")),
+        }
+        Ok((program, around))
     }
 
     async fn start_container(&self, name: Option<&str>) -> Result<String, String> {
@@ -257,6 +460,8 @@ impl Repair<'_> {
             let log = async { container.last_lines().await.map_err(|error| error.to_string()) };
             return Err(self.decline(container.name(), &objection, log).await);
         }
+        let state = facts.state(history, uptime());
+        self.check_standing(container.name(), (state, true), (facts, history), &around).await?;
         container.start().await.map_err(|error| error.to_string())?;
         Ok(self.announce(container.name(), facts, &around))
     }
@@ -285,7 +490,7 @@ impl Repair<'_> {
 
     /// Returns the output of a step that has succeeded, and notifies people if it may have had a side effect.
     fn announce(&self, name: &str, facts: &ServiceFacts, around: &Circumstances) -> String {
-        let Phase::Ended(_) = facts.phase else { return format!("restarted {name}") };
+        let Phase::Ended(end) = facts.phase else { return format!("restarted {name}") };
         let job = (facts.purpose == Purpose::Unclear).then(|| {
             " It has no restart policy: if it is a job, it now runs a second time.".to_owned()
         });
@@ -297,8 +502,8 @@ impl Repair<'_> {
         if around.is_approved || effects.is_empty() {
             return format!("started {name}");
         }
-        let (text, now) =
-            (format!("{name} had crashed, and was started.{effects}"), self.daemon.now());
+        let event = if end.is_intended() { "was down" } else { "had crashed" };
+        let (text, now) = (format!("{name} {event}, and was started.{effects}"), self.daemon.now());
         self.daemon.agent().send_repair_note(now, self.order.incident, &text);
         text
     }

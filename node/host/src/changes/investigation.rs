@@ -5,8 +5,10 @@ use super::{
     given::Runs,
     holders, inputs,
     involved::INVOLVED_MAX,
+    leftovers,
     logs::{LogSizes, Logged},
     lookup::Lookup,
+    restart_findings::{Causes, RestartFindings},
     store::Store,
     waits,
 };
@@ -19,7 +21,7 @@ use protocol::{
 };
 use protocol_changes::internal::HostNames;
 use protocol_changes::{
-    Diagnosis, Failure, History, Mentions, ServiceNow, Services, Undo,
+    Diagnosis, Failure, History, Kind, Mentions, Role, ServiceNow, Services, Undo,
     internal::{Basis, findings_with_plans, other_edit},
     log_lines::{ports_in, server_in},
 };
@@ -72,6 +74,14 @@ pub struct Explanation {
     /// The part of the cause that says what the services wait for and log.
     #[serde(skip)]
     pub symptoms: String,
+    #[serde(skip)]
+    pub restart: Option<RestartFindings>,
+    /// The file from before the boot over which the start stumbles.
+    #[serde(skip)]
+    pub leftover: Option<String>,
+    /// Whether `undo` only restores the text of settings.
+    #[serde(skip)]
+    pub is_plain_edit: bool,
     /// When the check has last passed, and when it has first failed.
     #[serde(skip)]
     pub times: (Timestamp, Timestamp),
@@ -119,6 +129,27 @@ impl Investigation {
         run_blocking(find).await.map_err(|error| error.to_string())
     }
 
+    /// A file that a restart of this service would load, and that has changed since it was last loaded.
+    pub(super) async fn unloaded_edit(
+        self,
+        facts: &Facts,
+        name: &str,
+    ) -> Result<Option<String>, String> {
+        let found =
+            self.look_at(facts, name).await.ok_or(format!("the state of {name} is unknown"))?;
+        // With its new address in the list of hosts, it only finds its backend again.
+        let hosts = Undo { path: "/etc/hosts".to_owned(), good: None, replaced: None };
+        let as_if_down = ServiceNow { down_since: Some(found.loaded_at), ..found };
+        let find = move || {
+            other_edit(
+                (&self.history, &self.services, &Lookup(&self.store, &self.services)),
+                &[as_if_down],
+                &[hosts],
+            )
+        };
+        run_blocking(find).await.map_err(|error| error.to_string())
+    }
+
     pub(super) async fn explain(
         self,
         facts: &Facts,
@@ -126,16 +157,15 @@ impl Investigation {
         runs: &Runs,
     ) -> Result<Explanation, String> {
         involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
-        let sites = crate::sites::all(facts).await;
-        let sites =
-            sites.as_ref().iter().flat_map(|all| &all.sites).filter_map(|site| site.name.clone());
-        let sites = BTreeSet::from_iter(sites);
+        let (all_sites, host) = (crate::sites::all(facts).await, facts.clone());
         let (filesystems, proc) = (facts.filesystems().await, facts.places().proc.clone());
         let is_killed =
             |line: &String| ["oom", "OOM", "out of memory"].iter().any(|it| line.contains(it));
         let lacks_memory = involved.iter().flat_map(|one| &one.lines).any(is_killed);
         let memory = if lacks_memory { holders::of_memory(facts).await } else { None };
         let rank = move || {
+            let all_sites = all_sites.as_ref().as_ref().map_or(&[][..], |it| &it.sites);
+            let sites = BTreeSet::from_iter(all_sites.iter().filter_map(|site| site.name.clone()));
             let filesystems = filesystems.as_ref().as_deref().unwrap_or_default();
             let full = self.full_disk(filesystems, &involved);
             let space = full.and_then(|full| {
@@ -167,7 +197,23 @@ impl Investigation {
                     in_use.flat_map(|line| ports_in(line)).chain(service.ports.clone()).collect();
                 holders::of_port(&proc, &one.name, &ports)
             });
-            let stuck = self.examine_processes(&proc, &mut involved);
+            let failed = involved.first().filter(|it| {
+                // The lock of a database may be that of a server on another host.
+                it.down_since.is_some()
+                    && self.services.get(&it.name).is_none_or(|it| !it.is_container)
+                    && !host.services().get(&it.name).is_database
+            });
+            let leftover = failed.and_then(|it| leftovers::named_in(&proc, &it.lines));
+            let left = leftover
+                .iter()
+                .map(|it| format!("{it} is from before the boot, and no process holds it"));
+            let (stuck, spent) = self.examine_processes(&proc, &mut involved).unzip();
+            let (spent, closed_ports) = (spent.flatten(), self.closed_ports(&proc, &involved));
+            let has_shortage = space.is_some()
+                || port.is_some()
+                || memory.is_some()
+                || (stuck.is_some() && spent.is_none())
+                || !closed_ports.is_empty();
             let failure = Failure {
                 history: &self.history,
                 services: &self.services,
@@ -177,9 +223,9 @@ impl Investigation {
                 failed_at: self.failed_at,
                 involved: &involved,
                 shortages: &Vec::from_iter(
-                    space.into_iter().chain(port).chain(memory).chain(stuck),
+                    space.into_iter().chain(port).chain(memory).chain(stuck).chain(left),
                 ),
-                closed_ports: &self.closed_ports(&proc, &involved),
+                closed_ports: &closed_ports,
                 sites: &sites,
                 hosts: &self.symptom.hosts,
             };
@@ -192,8 +238,19 @@ impl Investigation {
             let failing = deepest_failure(&involved)
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
             let mentioned = || self.services.get(&failing?.name)?.only_server();
+            let named = quotes.find_map(server_in);
+            let causes = Causes {
+                has_change: findings.has_change,
+                has_shortage,
+                spent: spent.as_deref(),
+                server: named.as_ref(),
+            };
             Explanation {
-                server: quotes.find_map(server_in).or_else(mentioned),
+                restart: self.restart_findings(&host, all_sites, &involved, &causes),
+                leftover: leftover.filter(|_| !findings.has_change),
+                is_plain_edit: !findings.undo.is_empty()
+                    && findings.undo.iter().all(|it| self.is_plain_edit(it)),
+                server: named.or_else(mentioned),
                 servers: involved
                     .iter()
                     .filter_map(|it| self.services.get(&it.name))
@@ -231,7 +288,8 @@ impl Investigation {
             involved.extend(found.map(|one| ServiceNow { given: runs.of(name).to_vec(), ..one }));
         }
         let rank = run_blocking(move || {
-            let shortages = Vec::from_iter(self.examine_processes(&proc, &mut involved));
+            let shortages =
+                Vec::from_iter(self.examine_processes(&proc, &mut involved).map(|it| it.0));
             let failure = Failure {
                 history: &self.history,
                 services: &self.services,
@@ -250,8 +308,25 @@ impl Investigation {
         rank.await.map_err(|error| error.to_string())
     }
 
-    /// Returns what keeps the processes from working, and notes what they wait for. This call blocks.
-    fn examine_processes(&self, proc: &Path, involved: &mut [ServiceNow]) -> Option<String> {
+    /// Whether it changes neither access nor code, and is no release.
+    fn is_plain_edit(&self, undo: &Undo) -> bool {
+        let is_setting = undo.path.starts_with("/etc/")
+            || self.services.values().any(|it| it.role_of(&undo.path) == Some(Role::Environment));
+        let mut states = undo.good.iter().chain(&undo.replaced);
+        let has_same_access =
+            undo.good.as_ref().zip(undo.replaced.as_ref()).is_none_or(|(a, b)| {
+                (a.uid, a.gid, a.mode, &a.attributes) == (b.uid, b.gid, b.mode, &b.attributes)
+            });
+        is_setting && has_same_access && states.all(|it| matches!(it.kind, Kind::File | Kind::Link))
+    }
+
+    /// Returns what keeps the processes from working, with their service if that lies in them alone. Also notes what
+    /// they wait for. This call blocks.
+    fn examine_processes(
+        &self,
+        proc: &Path,
+        involved: &mut [ServiceNow],
+    ) -> Option<(String, Option<String>)> {
         let (pids, all) = (self.pids.lock(), sockets::read(proc).unwrap_or_default());
         let serves = |name: &String| {
             self.services.get(name).is_some_and(|it| !it.ports.is_empty() || !it.sockets.is_empty())
@@ -261,16 +336,16 @@ impl Investigation {
             exhaustion::of_connections(proc, &all, (name, self.services.get(name)?), &victims)
         });
         let mut running = involved.iter_mut().rev().filter(|one| one.down_since.is_none());
-        flood.or_else(|| {
+        flood.map(|it| (it, None)).or_else(|| {
             running.find_map(|ServiceNow { name, waiting, .. }| {
                 let own = pids.get(name)?.iter().take(WORKERS_MAX);
                 let workers = Vec::from_iter(own.filter_map(|pid| processes::one(proc, *pid)));
                 let stuck = workers.iter().find_map(|one| exhaustion::of_process(proc, name, one));
                 if stuck.is_some() || !self.symptom.hangs {
-                    return stuck;
+                    return stuck.map(|it| (it, Some(name.clone())));
                 }
                 *waiting = waits::of_workers(proc, name, &workers, &self.services);
-                waits::of_lock(proc, name, &workers, &all)
+                waits::of_lock(proc, name, &workers, &all).map(|it| (it, None))
             })
         })
     }

@@ -266,7 +266,7 @@ impl Investigation {
     }
 }
 
-fn is_at(service: &Service, target: &Target) -> bool {
+pub(super) fn is_at(service: &Service, target: &Target) -> bool {
     match target {
         Target::Tcp { port, .. } => {
             service.ports.contains(port) || service.former_ports.contains(port)

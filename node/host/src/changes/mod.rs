@@ -7,6 +7,7 @@
 //! - `watcher` hears through `fanotify` which `actor` writes and opens them, and `touches` sorts that.
 //! - `investigation` explains a failure of the `involved` services, with `logs`, `holders`, `exhaustion` and `waits`.
 //!   `incidents` remembers the result, and `inputs` records what it has read.
+//!   `restart_findings` says which restart could help, and `leftovers` which file from before the boot is in the way.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
@@ -38,6 +39,7 @@ mod incidents;
 pub(crate) mod inputs;
 mod investigation;
 mod involved;
+pub(crate) mod leftovers;
 pub mod listing;
 mod loaded_code;
 mod loads;
@@ -47,6 +49,7 @@ pub(crate) mod packages;
 mod recorder;
 mod release_link;
 pub(crate) mod reload;
+pub(crate) mod restart_findings;
 mod restore;
 mod roots;
 mod scan;
@@ -115,6 +118,17 @@ pub(crate) mod internal {
     /// Call it before people are asked, so that their answer also works after a restart.
     pub async fn save_explanations(changes: &crate::changes::Changes) -> Result<(), String> {
         changes.save_incidents().await
+    }
+
+    /// A file that a restart of this service would load, and that has changed since it was last loaded.
+    pub async fn unloaded_edit(
+        changes: &crate::changes::Changes,
+        facts: &super::Facts,
+        service: &str,
+    ) -> Result<Option<String>, String> {
+        let now = super::wall_clock();
+        let times = super::Times { passed_at: now, failed_at: now, ..super::Times::default() };
+        changes.investigation(facts, times).await?.unloaded_edit(facts, service).await
     }
 }
 

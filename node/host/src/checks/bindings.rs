@@ -44,12 +44,10 @@ pub(super) async fn candidates(facts: &Facts, each: &EachSpec) -> Result<Vec<Str
             all.filter(|unit| unit.active != "inactive" && inventory::is_own_timer(&unit.name));
         (own.map(|unit| unit.name.clone()).collect(), ".timer")
     };
-    // It may have been stopped while the agent was down. The keys of containers begin with a path.
+    // It may have been stopped while the agent was down.
     let known: BTreeSet<String> = names.iter().cloned().collect();
-    let stopped = facts.services().that_should_run("").into_iter();
-    names.extend(
-        stopped.filter(|name| name.ends_with(kind) && !name.contains('/') && !known.contains(name)),
-    );
+    let stopped = facts.services().expected_units().into_iter();
+    names.extend(stopped.filter(|name| name.ends_with(kind) && !known.contains(name)));
     Ok(names)
 }
 

@@ -15,7 +15,7 @@ use protocol::{
 use std::fs;
 
 /// A value of `/proc/meminfo`.
-pub(super) fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
+pub(crate) fn kilobytes(meminfo: &str, key: &str) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(':'));
     line?.split_ascii_whitespace().next()?.parse().ok()
 }

@@ -67,6 +67,7 @@ use crate::{
     process::bounded_output::beginning,
     secrets::{Mask, Secrets},
     service_watch::targets,
+    services::largest::memory_hog,
     system::shortage::{self, Shortage},
 };
 use bound_probe::BoundRun;
@@ -164,7 +165,15 @@ pub async fn run_with_details(
 async fn judge(check: &CheckSpec, environment: &Environment, tools: &Tools, mask: &Mask) -> Judged {
     let (facts, watched) = (&tools.facts, check.watched_service());
     if watched.is_none() && !bound_probe::is_bound(check) && !check.probe.is_learned() {
-        return Box::pin(probe(check, environment, tools, mask)).await.into();
+        let mut judged = Judged::from(Box::pin(probe(check, environment, tools, mask)).await);
+        if matches!(check.probe, ProbeSpec::Memory(_))
+            && judged.run.verdict == Verdict::Fail
+            && let Ok(Some((name, mib))) = time::timeout(STATE_WITHIN, memory_hog(facts)).await
+        {
+            judged.run.summary += &format!("; {name} has {mib} MiB");
+            judged.details.restart_of = name;
+        }
+        return judged;
     }
     let ask = |check: CheckSpec, environment: Environment| async move {
         Box::pin(probe(&check, &environment, tools, mask)).await

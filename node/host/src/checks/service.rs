@@ -7,18 +7,24 @@ use super::{
 use crate::{
     containers::{Container, ContainerError},
     environment::Environment,
-    managers::engines::service::age,
+    managers::{
+        engines::service::age,
+        systemd::{
+            left_down::{booting_for, left_down},
+            stopping_job::stopping_job,
+        },
+    },
     services::{ContainerService, UnitService, listeners::UnitSockets, serving, uptime},
     system::{Facts, service_memory::tell_watch},
 };
 use protocol::{
     agent::{Observation, environment::LAST_CLOSED},
     document::spec::{CheckSpec, ProbeSpec},
-    internal::{CheckDetails, ServiceStatus},
+    internal::{CheckDetails, LeftDown, ServiceStatus},
     service::{Phase, Purpose, Sample, ServiceState},
     types::{health_report::STARTING, id::IncidentId, verdict::Verdict},
 };
-use protocol_watch::internal::{Effect, Health, Input, UnitFinding, UnitLook};
+use protocol_watch::internal::{Effect, Health, Input, UnitFinding, UnitLook, awaits_boot};
 use std::{path::Path, time::Duration};
 
 /// The result of a check, with all that it has found.
@@ -117,6 +123,17 @@ impl Judged {
         judged
     }
 
+    /// It counts as stopped, so that only careful runbooks act.
+    fn of_left_down(name: &str, unit: &UnitService, reason: LeftDown, words: &str) -> Self {
+        let has_failed = matches!(unit.facts.phase, Phase::Ended(end) if !end.is_intended());
+        let status = if has_failed { ServiceStatus::CannotStart } else { ServiceStatus::Stopped };
+        let run = CheckRun::new(Verdict::Fail, format!("{name} {words}"));
+        let mut judged = Self::new((run, Some(Observation::Crash)), name, Some(status));
+        (judged.details.left_down, judged.details.has_failed_start) =
+            (Some(reason), reason == LeftDown::Boot);
+        judged
+    }
+
     fn in_phase(mut self, phase: &Phase) -> Self {
         let loops = self.details.status == Some(ServiceStatus::Looping);
         self.awaits_restart = self.details.status == Some(ServiceStatus::Starting)
@@ -162,6 +179,22 @@ pub(super) async fn of_unit(
     }
     let program = unit.history.expected.program.as_ref();
     let is_gone = unit.state.is_missing() || program.is_some_and(|it| !Path::new(it).exists());
+    let is_of_rule = is_unit && check.each.is_some() && !is_gone;
+    if is_of_rule && unit.history.expected.has_failed_job && unit.state.run_id().is_empty() {
+        let run = CheckRun::new(
+            Verdict::Fail,
+            format!("{name} has failed before the boot, and has not run since"),
+        );
+        return Ok(Judged::new((run, None), name, Some(ServiceStatus::NotOurs)));
+    } else if is_of_rule
+        && probed.0.verdict == Verdict::Fail
+        && awaits_boot(&unit.history, booting_for(facts).await?)
+    {
+        let health = Health::Waits("has failed to start, and the boot is not complete".to_owned());
+        return Ok(Judged::of_health(&health, name, name));
+    } else if is_of_rule && let Some((reason, words)) = left_down(facts, &unit).await? {
+        return Ok(Judged::of_left_down(name, &unit, reason, &words));
+    }
     let mut look = UnitLook {
         facts: &unit.facts,
         history: &unit.history,
@@ -195,6 +228,12 @@ pub(super) async fn of_unit(
     };
     probed.0.verdict = sample.result;
     let mut judged = Judged::of(probed, name, sample).in_phase(&unit.facts.phase);
+    if sample.state == ServiceState::Stopped
+        && judged.run.verdict == Verdict::Warn
+        && let Some(job) = stopping_job(facts, &unit.state).await
+    {
+        judged.run.summary = format!("{name} was stopped, {job}");
+    }
     // A job that has ended well has done its work.
     judged.details.is_absent &= unit.facts.purpose != Purpose::Job || is_gone;
     judged.details.has_failed_start =
@@ -244,8 +283,12 @@ async fn is_active(
     let Some(state) = facts.active_unit(name).await? else { return Ok(false) };
     // Its sockets are only read once for each run.
     let expected = facts.services().get(name).expected;
-    let now = (state.run_id(), facts.services().ask(|it| it.had_ports(name)), expected.should_run);
-    let mut examined = facts.run_memory().lock::<(String, bool, bool)>(check).await;
+    let now = (
+        state.run_id(),
+        facts.services().ask(|it| it.had_ports(name)),
+        [expected.should_run, expected.was_up],
+    );
+    let mut examined = facts.run_memory().lock::<(String, bool, [bool; 2])>(check).await;
     if *examined != now {
         let unit = UnitService::of(facts, state.clone(), check.is_for_known_services()).await?;
         let has_port = !UnitSockets::read(facts, &state, false).await?.tcp.is_empty();
@@ -253,11 +296,13 @@ async fn is_active(
         let is_on_demand = !unit.state.triggered_by.is_empty();
         let should_run =
             !is_on_demand && (check.is_for_known_services() || unit.is_application(has_port));
-        facts.services().expect(name, |expected| {
+        let learned = facts.services().expect(name, |expected| {
             expected.should_run |= should_run;
+            expected.was_up = expected.should_run || unit.is_started_by_hand(has_port);
             expected.program = unit.program();
+            [expected.should_run, expected.was_up]
         });
-        *examined = (now.0, now.1, now.2 || should_run);
+        *examined = (now.0, now.1, learned);
     }
     Ok(true)
 }

@@ -36,11 +36,15 @@ async fn judge(
     let mut has_failed = facts.run_memory().lock::<bool>(check).await;
     let state = facts.systemd().known_unit(name).await?;
     let history = record(facts, &state).await?;
+    *has_failed |= history.expected.has_failed_job;
     let (crash_loop, has_ended) =
         (history.crash_loop(uptime()), state.is_down() && !state.has_job());
     let end = state.final_end_after(history.ending);
     let is_failure = end.is_some_and(End::is_failure) && history.was_stopped != Some(true);
     if let Some(found) = crash_loop.filter(|_| !has_ended) {
+        // Right after a step, the manager may need a further try, as for a backend that is just starting.
+        let is_tried = state.is_active() && history.was_begun_by_step();
+        let found = if is_tried { CrashLoop::OnTrial } else { found };
         *has_failed = true;
         let verdict = if found == CrashLoop::OnTrial { Verdict::Warn } else { Verdict::Fail };
         return Ok((CheckRun::new(verdict, format!("{name} {found}")), false));

@@ -3,12 +3,16 @@
 use super::service::Judged;
 use crate::{
     managers::engines,
-    system::{Facts, service_memory::tell_watch},
+    system::{
+        Facts,
+        service_memory::{tell_watch, wall_clock},
+    },
 };
 use protocol::{
     document::spec::{CheckSpec, ProbeSpec},
-    internal::CheckDetails,
-    types::{health_report::STARTING, time::Timestamp},
+    internal::{CheckDetails, Recurrence, ServiceStatus},
+    text::counted,
+    types::{health_report::STARTING, time::Timestamp, verdict::Verdict},
 };
 use protocol_watch::internal::{CheckKind, CheckResult, Health, Input};
 
@@ -45,6 +49,35 @@ pub fn record_result(
             service,
         );
     }
+}
+
+/// Adds the crashes after which the manager has restarted the service. Once they recur, it returns their story.
+pub fn count_crashes(facts: &Facts, check: &CheckSpec, judged: &mut Judged) -> Option<String> {
+    let (service, memory, now) = (&judged.details.service, facts.services(), wall_clock());
+    if !matches!(kind_of(check), CheckKind::State | CheckKind::Program) {
+        return None;
+    }
+    let mut keys = engines::keys(service, None).into_iter().chain([service.clone()]);
+    let (count, key) = keys.find_map(|key| {
+        Some(memory.get(&key).expected.crashes.count(now)).filter(|it| *it > 0).zip(Some(key))
+    })?;
+    let (times, days) = (counted(count, "time"), Recurrence::WITHIN.as_secs() / 86_400);
+    judged.details.crashes = count.try_into().unwrap_or(u32::MAX);
+    // A crash loop has its incident.
+    let loops = judged.details.status == Some(ServiceStatus::Looping);
+    if judged.run.verdict == Verdict::Pass {
+        judged.run.summary += &format!("; it has crashed {times} in {days} days");
+    } else if !loops {
+        return None;
+    }
+    let crashes = memory.expect(&key, |it| {
+        (!facts.is_paused() && it.crashes.take_report()).then(|| it.crashes.clone())
+    });
+    let crashes = crashes.filter(|_| !loops)?;
+    Some(format!(
+        "has crashed {times}, {}, and its manager has restarted it each time",
+        crashes.pattern()
+    ))
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "all other kinds ask the service")]

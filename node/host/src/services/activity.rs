@@ -1,12 +1,16 @@
 //! Watches the processes of a server while its check runs once more.
 
-use super::members::{open_files, text};
+use super::{
+    members::{open_files, text},
+    progress::wait_in,
+};
 use crate::{
     service_watch::targets,
     system::{processes, sockets},
 };
 use node_disk::blocking::run_blocking;
 use protocol::service::{Activity, Listener};
+use protocol_watch::internal::Sign;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -27,6 +31,8 @@ struct Sample {
     states: BTreeSet<char>,
     connections: usize,
     listener: Listener,
+    /// The workers with one thread that wait for a time.
+    sleepers: BTreeSet<i32>,
 }
 
 pub(crate) async fn observe(
@@ -73,6 +79,7 @@ pub(crate) async fn observe(
         is_suspended: was('T') && is('T'),
         is_traced: was('t') || is('t'),
         waits_for_disk: was('D') || is('D'),
+        waits_for_timer: !before.sleepers.is_disjoint(&after.sleepers),
         connections: before.connections.max(after.connections),
     })
 }
@@ -111,6 +118,7 @@ fn is_blocked(proc: &Path, address: &str) -> bool {
 
 fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, String> {
     let (mut sample, mut held, mut served) = (Sample::default(), BTreeSet::new(), BTreeSet::new());
+    let queues = sockets::queues(proc);
     for &pid in pids {
         sample.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));
         let mut states = BTreeSet::new();
@@ -127,6 +135,12 @@ fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, St
         }
         let own: Vec<u64> =
             open_files(proc, pid).filter_map(|file| sockets::inode_of(&file)).collect();
+        if wait_in(&text(proc, pid, "wchan")) == Some(Sign::WaitsForTimer)
+            && processes::one(proc, pid).is_some_and(|it| it.threads == 1)
+            && own.iter().any(|it| queues.contains_key(it))
+        {
+            sample.sleepers.insert(pid);
+        }
         if !states.contains(&'T') {
             served.extend(own.iter().copied());
         }

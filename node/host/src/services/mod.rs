@@ -3,6 +3,8 @@
 //! - `members` finds the processes of a service. `activity`, `databases`, `listeners` and `serving` examine them.
 //! - `work` samples a running service, with the `census` of its processes, its `backends`, and the `attempts` of
 //!   its clients. It reads the journal and its `open_logs`, and finds the files of `rejections` there.
+//! - `healing` collects the evidence for a restart without a question, and `progress` looks for signs of work.
+//! - `largest` finds the service that has taken most of the memory.
 //! - `held_sockets` keeps the sockets of processes from one look to the next.
 //! - `loads` has the latest start and reload on the host.
 //! - `configuration` finds edits that a service has not loaded yet. `data_space` looks at the disk of a database.
@@ -14,12 +16,14 @@ mod census;
 pub(crate) mod configuration;
 pub(crate) mod data_space;
 pub(crate) mod databases;
+pub(crate) mod healing;
 mod held_sockets;
+pub(crate) mod largest;
 pub(crate) mod listeners;
 pub(crate) mod loads;
 pub(crate) mod members;
 pub(crate) mod open_logs;
-
+pub(crate) mod progress;
 mod rejections;
 pub(crate) mod serving;
 pub(crate) mod work;

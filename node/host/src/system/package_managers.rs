@@ -7,6 +7,7 @@ use crate::{
 use protocol::document::command::Command;
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 use std::{
+    collections::BTreeMap,
     fs::{self, File},
     path::Path,
     time::{Duration, SystemTime},
@@ -16,6 +17,11 @@ use tokio_util::sync::CancellationToken;
 /// The lock of pacman outlasts a crash.
 pub const RUNS_AT_MOST: Duration = Duration::from_secs(1_800);
 
+/// The start of each of the latest runs, and when it was last seen.
+static INSTALLER_RUNS: parking_lot::Mutex<BTreeMap<Duration, Duration>> =
+    parking_lot::Mutex::new(BTreeMap::new());
+const RUNS_KEPT: usize = 16;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PackageManager {
     /// With the folder of its database.
@@ -23,6 +29,7 @@ pub enum PackageManager {
     Pacman,
 }
 
+const DPKG: &str = "/var/lib/dpkg";
 const PACMAN: &str = "/var/lib/pacman";
 
 impl PackageManager {
@@ -47,11 +54,7 @@ impl PackageManager {
     /// Whether it holds its lock. This never takes the lock, which would make an installation fail.
     pub fn is_running(self) -> bool {
         match self {
-            Self::Rpm(folder) => {
-                File::open(Path::new(folder).join(".rpm.lock")).is_ok_and(|file| {
-                    matches!(fcntl_getlk(&file, &Flock::from(FlockType::ReadLock)), Ok(Some(_)))
-                })
-            }
+            Self::Rpm(folder) => lock_on(&Path::new(folder).join(".rpm.lock")).is_some(),
             Self::Pacman => modified(&Path::new(PACMAN).join("db.lck"))
                 .is_some_and(|at| at.elapsed().unwrap_or_default() < RUNS_AT_MOST),
         }
@@ -93,6 +96,43 @@ impl PackageManager {
         lines.sort();
         ran.end.is_success().then(|| lines.concat())
     }
+}
+
+fn lock_on(path: &Path) -> Option<Flock> {
+    fcntl_getlk(&File::open(path).ok()?, &Flock::from(FlockType::ReadLock)).ok()?
+}
+
+/// Remembers the run of dpkg or rpm that goes on now. It may be over when systemd answers the next question.
+pub(crate) fn record_installer(proc: &Path) {
+    if let Some(began) = installing_since(proc) {
+        let mut runs = INSTALLER_RUNS.lock();
+        runs.insert(began, super::service_memory::uptime());
+        if runs.len() > RUNS_KEPT {
+            runs.pop_first();
+        }
+    }
+}
+
+/// Whether a run of dpkg or rpm has begun before this time, and was seen after it.
+pub(crate) fn was_installing_at(proc: &Path, time: Duration) -> bool {
+    record_installer(proc);
+    INSTALLER_RUNS.lock().range(..time).any(|(_, seen)| *seen >= time)
+}
+
+/// When the dpkg or rpm that works now has begun, as a time since the boot.
+fn installing_since(proc: &Path) -> Option<Duration> {
+    let of_rpm = match PackageManager::of_this_host() {
+        Some(PackageManager::Rpm(folder)) => lock_on(&Path::new(folder).join(".rpm.lock")),
+        Some(PackageManager::Pacman) | None => None,
+    };
+    let holder = of_rpm.or_else(|| lock_on(&Path::new(DPKG).join("lock")))?.pid?;
+    super::processes::started_after(proc, holder.as_raw_nonzero().get())
+}
+
+/// apt holds its lock from one run of dpkg to the next.
+pub(crate) fn is_any_running() -> bool {
+    ["lock", "lock-frontend"].iter().any(|name| lock_on(&Path::new(DPKG).join(name)).is_some())
+        || PackageManager::of_this_host().is_some_and(PackageManager::is_running)
 }
 
 fn modified(path: &Path) -> Option<SystemTime> {

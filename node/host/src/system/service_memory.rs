@@ -130,6 +130,8 @@ impl ServiceMemory {
         let history = services.entry(service.to_owned()).or_default();
         let before = protocol::codec::encode(history);
         change(history);
+        (0..std::mem::take(&mut history.new_crashes))
+            .for_each(|_| history.expected.crashes.add(wall_clock()));
         if protocol::codec::encode(history) != before {
             self.changed.notify_one();
         }
@@ -175,6 +177,16 @@ impl ServiceMemory {
         let stored = self.stored.lock();
         let wanted = stored.services.iter().filter(|(_, history)| history.expected.should_run);
         wanted.filter_map(|(key, _)| Some(key.strip_prefix(prefix)?.to_owned())).collect()
+    }
+
+    /// The units that stay items although systemd doesn't list them, as after a boot.
+    pub(crate) fn expected_units(&self) -> Vec<String> {
+        let stored = self.stored.lock();
+        let wanted = stored.services.iter().filter(|(name, ServiceHistory { expected, .. })| {
+            !name.contains('/')
+                && (expected.should_run || expected.was_up || expected.has_failed_job)
+        });
+        wanted.map(|(name, _)| name.clone()).collect()
     }
 
     /// When a service that people would miss has last started, and when one has last started or reloaded.

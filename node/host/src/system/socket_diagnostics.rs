@@ -88,24 +88,39 @@ pub(super) fn unix_listeners() -> io::Result<Vec<(u64, u32)>> {
     })
 }
 
-/// The TCP connections that still connect, or that were the last to send, at least so many milliseconds ago.
-pub(crate) fn unanswered(millis_min: u32) -> io::Result<Vec<Socket>> {
+/// The latest data on a TCP connection. The times are milliseconds, and begin with the connection.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Traffic {
+    pub(crate) since_sent: u32,
+    pub(crate) since_received: u32,
+    /// It still connects, or was the last to send.
+    pub(crate) is_unanswered: bool,
+}
+
+/// The TCP connections that are open, or still connect.
+pub(crate) fn traffic() -> io::Result<Vec<(Socket, Traffic)>> {
     let states = 1 << TCP_ESTABLISHED | 1 << TCP_SYN_SENT;
     let ask = |family| request([family, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1)], states, &[0; 48]);
     let all = dump(&[AF_INET, AF_INET6].map(ask), |body| {
-        Some(socket_in(body).zip(unanswered_for(body)))
+        Some(socket_in(body).map(|(socket, _)| socket).zip(traffic_in(body)))
     })?;
-    Ok(all
-        .into_iter()
-        .flatten()
-        .filter(|(_, millis)| *millis >= millis_min)
-        .map(|((socket, _), _)| socket)
-        .collect())
+    Ok(all.into_iter().flatten().collect())
 }
 
-fn unanswered_for(body: &[u8]) -> Option<u32> {
+/// The TCP connections that still connect, or that were the last to send, at least so many milliseconds ago.
+pub(crate) fn unanswered(millis_min: u32) -> io::Result<Vec<Socket>> {
+    let all =
+        traffic()?.into_iter().filter(|(_, it)| it.is_unanswered && it.since_sent >= millis_min);
+    Ok(all.map(|(socket, _)| socket).collect())
+}
+
+fn traffic_in(body: &[u8]) -> Option<Traffic> {
     if *body.get(1)? == TCP_SYN_SENT {
-        return Some(u32::MAX);
+        return Some(Traffic {
+            since_sent: u32::MAX,
+            since_received: u32::MAX,
+            is_unanswered: true,
+        });
     }
     let mut rest = body.get(ATTRIBUTES_AT..)?;
     while u16::from_ne_bytes(bytes_at(rest, 2)?) != INET_DIAG_INFO {
@@ -119,7 +134,8 @@ fn unanswered_for(body: &[u8]) -> Option<u32> {
     let [acked, got] =
         [BYTES_ACKED_AT, BYTES_RECEIVED_AT].map(|at| bytes_at(info, at).map(u64::from_ne_bytes));
     // Both times begin with the connection, whose SYN counts as a byte.
-    sent.filter(|_| sent < received || (got == Some(0) && acked > Some(1)))
+    let is_unanswered = sent < received || (got == Some(0) && acked > Some(1));
+    Some(Traffic { since_sent: sent?, since_received: received?, is_unanswered })
 }
 
 fn dump<T>(requests: &[Vec<u8>], read: fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {

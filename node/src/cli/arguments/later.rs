@@ -3,7 +3,7 @@
 //! Programs can build the released types of options field by field, so these get no new fields.
 
 use super::{
-    common::KeyOption,
+    common::{KeyOption, Shown},
     values::{parse_one_label, parse_some_time},
 };
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
@@ -35,7 +35,38 @@ pub(crate) struct LaterApproveOptions {
     /// The change to undo, as the message or `hearten incident explain` names it.
     #[arg(long, value_name = "DIGEST")]
     pub(crate) change: Option<String>,
+    /// Also approve this restart or undo for good. That changes the document of the host.
+    #[arg(long, help_heading = STANDING)]
+    pub(crate) always: bool,
+    /// In place of an incident: the service to approve a repair for in advance, or to withdraw.
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "change", "step"], help_heading = STANDING)]
+    pub(crate) service: Option<String>,
+    /// Its repair. Default: a restart, or both for --withdraw.
+    #[arg(long, value_parser = ["restart", "undo"], requires = "service", help_heading = STANDING)]
+    pub(crate) repair: Option<String>,
+    /// Its host. Default: this one.
+    #[arg(long, requires = "service", help_heading = STANDING)]
+    pub(crate) host: Option<String>,
+    /// How often it may be used in a day. Default: 10.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100), requires = "always", help_heading = STANDING)]
+    pub(crate) times: Option<u32>,
+    /// Still ask, and only go ahead if no one has answered for this long, such as 10m.
+    #[arg(long, value_name = "DURATION", value_parser = parse_some_time, requires = "always", help_heading = STANDING)]
+    pub(crate) if_unanswered: Option<Duration>,
+    /// End the standing approvals of --service.
+    #[arg(long, requires = "service", conflicts_with = "always", help_heading = STANDING)]
+    pub(crate) withdraw: bool,
+    /// Change nothing until another author approves it with `hearten review`.
+    #[arg(long, help_heading = STANDING)]
+    pub(crate) propose: bool,
+    /// List the standing approvals.
+    #[arg(long, conflicts_with_all = ["id", "service", "always"], help_heading = STANDING)]
+    pub(crate) list: bool,
+    #[command(flatten)]
+    pub(crate) shown: Shown,
 }
+
+const STANDING: &str = "Standing approvals";
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterStatusOptions {

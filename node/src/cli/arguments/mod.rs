@@ -206,7 +206,8 @@ pub enum Command {
     /// Approve the step that an incident is waiting for.
     #[command(args = later::declared::<later::LaterApproveOptions>())]
     Approve {
-        #[arg(value_parser = parse_incident)]
+        // The released type has no room for a missing id. Its default is never read.
+        #[arg(value_parser = parse_incident, required_unless_present_any = ["service", "list"], default_value = "INC-1", hide_default_value = true)]
         id: IncidentId,
         /// Approve only if the waiting step has this name.
         #[arg(long, value_name = "NAME")]

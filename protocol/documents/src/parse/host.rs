@@ -3,6 +3,7 @@
 use super::{
     forms::{IP, NAME, TEXT},
     reader::Reader,
+    standing_approval::{APPROVE_ALWAYS, StandingApproval},
 };
 use crate::{
     Host,
@@ -15,6 +16,7 @@ table! {
     /// What you say about a host. Other hosts believe only this, and not what the host reports about itself.
     HOST = "[[host]]" => HostSpec {
         host: Host = host,
+        standing_approvals: Vec<StandingApproval> = |host| host.each("approve_always", |_, one| StandingApproval::from_table(one)).into_iter().collect(),
     };
     /// The name of the host. It may join later.
     name: NAME, required = true, example = "db-1";
@@ -24,6 +26,8 @@ table! {
     address: IP, example = "10.0.0.5";
     /// Anything that helps your colleagues.
     description: TEXT, example = "primary database, rack 7";
+    /// The repairs of its services that need no further approval.
+    approve_always: Value::Tables(&APPROVE_ALWAYS, 64), since = 9, example = "[{ service = \"shop.service\", repair = \"restart\" }]";
 }
 
 extends!(HostSpec.host: Host);

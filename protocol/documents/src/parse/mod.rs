@@ -32,6 +32,7 @@ pub(crate) mod secret;
 mod selector;
 pub(crate) mod service_hours;
 mod smtp;
+pub(crate) mod standing_approval;
 pub(crate) mod step;
 pub(crate) mod stream;
 pub(crate) mod table;

@@ -8,13 +8,17 @@ use super::{
 };
 use crate::{
     Action, Approve, By, Effect, HttpCall, OnUnknown, Retry, Step,
+    repair::{Repair, RepairCommand},
     schema::{DURATION, DURATION_OR_ZERO, Form, Value, table, words},
     spec::{
         connection::{CERTIFICATES, ClientSpec, PROXY},
         field::Octal,
     },
 };
-use protocol_types::format::{Feature, Format};
+use protocol_types::{
+    format::{Feature, Format},
+    internal::since,
+};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Each try of a waiting step is written to the log.
@@ -170,6 +174,10 @@ impl StepSpec {
 
 pub(crate) fn step(reader: &mut Reader<'_, '_>) -> Option<Step> {
     let action = action(reader);
+    let repair = action.as_ref().and_then(Action::command).and_then(RepairCommand::of);
+    if matches!(repair.and_then(RepairCommand::repair), Some(Repair::Revive | Repair::Heal)) {
+        reader.needs_format(since::HEALING.0, "run");
+    }
     let by = worker(reader, action.as_ref());
     let settle = reader.duration("settle");
     let without_quorum = reader.boolean("without_quorum");

@@ -92,6 +92,7 @@ mod tests {
             ("undo nginx", "it takes none"),
             ("start-container shop", "it takes none"),
             ("start-with", "name the program"),
+            ("revive", "name one unit"),
         ] {
             let found = of_repair(words);
             assert!(found.starts_with("f.toml:4:") && found.contains(hint), "{words}: {found}");
@@ -107,6 +108,8 @@ mod tests {
             "start-with shop --daemon",
             "start-container",
             "undo",
+            "heal",
+            "heal nginx /etc/nginx",
         ] {
             assert_eq!(of_repair(words), "", "{words}");
         }

@@ -1,17 +1,19 @@
 //! Assigns a step to a worker, if the rules allow it.
 
 use crate::{
-    Ledger,
+    Ledger, first_restart,
     incident::{Attempt, Fact, Incident, Reboot},
     members::Roster,
     outcome::{Context, Effect, Outcome},
     repair_rules,
+    standing_approvals::{covering_approval, record_use},
 };
 use protocol_documents::{By, Step};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
+    internal::healing::StandingClaim,
     member::MemberStatus,
     outcome::Part,
     refusal::Refusal,
@@ -40,18 +42,18 @@ impl Ledger {
         leader: PeerId,
         at: Timestamp,
     ) -> Result<&Step, Refusal> {
-        may_assign(self, id, worker, leader, at, true)
+        may_assign(self, id, (worker, leader), at, true, None)
     }
 }
 
-fn may_assign(
-    ledger: &Ledger,
+pub(crate) fn may_assign<'a>(
+    ledger: &'a Ledger,
     id: IncidentId,
-    worker: PeerId,
-    leader: PeerId,
+    (worker, leader): (PeerId, PeerId),
     at: Timestamp,
     with_limits: bool,
-) -> Result<&Step, Refusal> {
+    claim: Option<&StandingClaim>,
+) -> Result<&'a Step, Refusal> {
     let incident = ledger.incidents.known(id)?;
     let wrong = |why: &str| Refusal::WrongState { incident: id, why: why.to_owned() };
     if incident.state.is_over() {
@@ -103,8 +105,11 @@ fn may_assign(
     }
     if with_limits {
         repair_rules::check_all(ledger, incident, at)?;
+        first_restart::check_turn(ledger, incident, at)?;
     }
-    if incident.needs_approval().is_some() {
+    if incident.needs_approval().is_some()
+        && claim.is_none_or(|it| covering_approval(ledger, incident, it, at).is_none())
+    {
         let step = incident.next_step_index;
         let until = incident.asked.map_or(at, |asked| asked.until);
         return Err(Refusal::AwaitingApproval { incident: id, step, until });
@@ -118,13 +123,14 @@ pub(crate) fn assign(
     context: &Context,
     id: IncidentId,
     given: &Assignment,
+    claim: Option<&StandingClaim>,
 ) -> Outcome {
     if ledger.incidents.known(id)?.state == IncidentState::HandedOver {
         let why = "it was handed over to a person".to_owned();
         return Err(Refusal::WrongState { incident: id, why });
     }
     let with_limits = !fault_injection::is_active(InjectedBug::LimitsOfTheLeaderAlone);
-    let step = may_assign(ledger, id, given.worker, context.by, context.at, with_limits)?;
+    let step = may_assign(ledger, id, (given.worker, context.by), context.at, with_limits, claim)?;
     let reboots = step.reboot && given.part == Part::Act;
     let reboot = if reboots { Reboot::Awaited } else { Reboot::NotMeant };
     let earliest = given.start_by.plus(step.timeout).plus(ATTEMPT_MARGIN);
@@ -135,12 +141,7 @@ pub(crate) fn assign(
     let target = ledger.incidents.all.get(&id).map(|incident| incident.target_of(step));
     let boot_id = target.and_then(|peer| ledger.roster.current_or_former(peer)?.boot_id.clone());
     let of_agentless_host = ledger.roster.is_agentless(given.worker);
-    let incident = ledger
-        .incidents
-        .all
-        .get_mut(&id)
-        .filter(|incident| !incident.state.is_over())
-        .ok_or(Refusal::IncidentOver { incident: id })?;
+    let incident = ledger.incidents.known(id)?;
     let expected = u32::try_from(incident.attempts.len()).unwrap_or(u32::MAX).saturating_add(1);
     if given.attempt != expected {
         let attempt = given.attempt;
@@ -150,6 +151,11 @@ pub(crate) fn assign(
         let why = format!("step {} is not the next one", given.step.saturating_add(1));
         return Err(Refusal::Misassigned { why });
     }
+    if let Some(claim) = claim.filter(|_| incident.needs_approval().is_some()) {
+        record_use(ledger, context, id, claim);
+    }
+    let incident =
+        ledger.incidents.all.get_mut(&id).ok_or(Refusal::IncidentOver { incident: id })?;
     incident.attempts.push(Attempt {
         number: given.attempt,
         step: given.step,

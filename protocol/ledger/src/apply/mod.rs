@@ -153,7 +153,7 @@ impl Ledger {
         fields: &RecordFields,
     ) -> Outcome {
         // Each field is named, so that a new one can't be forgotten.
-        let RecordFields { is_for_undo, edit } = fields;
+        let RecordFields { is_for_undo, edit, claim } = fields;
         match record {
             Record::Founded(founding) => trust::bootstrap(self, context, founding),
             Record::Ordered { order } => operator_commands::order(self, context, order),
@@ -192,7 +192,7 @@ impl Ledger {
                     start_by: *start_by,
                     until: *until,
                 };
-                assignments::assign(self, context, *incident, &assignment)
+                assignments::assign(self, context, *incident, &assignment, claim.as_ref())
             }
             Record::Reported { incident, attempt, report } => self
                 .incidents

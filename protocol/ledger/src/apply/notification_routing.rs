@@ -120,7 +120,10 @@ pub(crate) fn recipients_of_repair(ledger: &Ledger, incident: &Incident) -> BTre
     };
     let wanted = ledger.documents.notifier_specs().filter(|notifier| notifier.policy.repairs);
     let ways = wanted.flat_map(|notifier| ledger.routed(&notifier.name, incident));
-    ways.filter(|name| takes(name) && !hears(name)).collect()
+    // These people would have been asked.
+    let spared = crate::standing_approvals::used_approval(ledger, incident)
+        .map(|_| recipients_of(ledger, incident));
+    ways.chain(spared.into_iter().flatten()).filter(|name| takes(name) && !hears(name)).collect()
 }
 
 /// Repeats a notification, escalates it to another notifier, or reports that the repair is on

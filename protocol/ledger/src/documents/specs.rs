@@ -93,9 +93,13 @@ impl DocumentStore {
         &self.specs
     }
 
-    /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo alone is no repair.
+    /// Whether a runbook or a ladder acts if this check fails on a host with these labels. An undo, or the restart of a
+    /// backend, is no repair of its own service.
     pub fn has_repair(&self, check: &Name, labels: &Labels) -> bool {
-        !self.steps_for_failure(check, labels).iter().all(Step::is_undo)
+        !self
+            .steps_for_failure(check, labels)
+            .iter()
+            .all(protocol_documents::internal::needs_finding)
             || self.ladder_for(check, labels).is_some()
     }
 

@@ -6,12 +6,13 @@ use crate::{
     incident::{Fact, Incident, NotificationKind},
     recent_repairs::HOUR,
     repair_results::{RECURRING_AT, Series},
+    standing_approvals::used_approval,
 };
 use protocol_records::Trigger;
 use protocol_types::{
     format::Feature,
     id::{IncidentId, Name},
-    internal::since,
+    internal::{recurrence::Recurrence, since},
     refusal::Refusal,
     time::Timestamp,
 };
@@ -76,7 +77,22 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
         return;
     }
     let series = incident.and_then(|one| ledger.series_of(one)).unwrap_or(runbook);
-    if extend(&mut ledger.later.results.recurring, (series, peer), at, HOUR) != RECURRING_AT {
+    let (is_known, is_approved) = (
+        incident.is_some_and(Incident::has_notified),
+        incident.is_some_and(|it| used_approval(ledger, it).is_some()),
+    );
+    let key = (series, peer);
+    let is_hourly =
+        extend(&mut ledger.later.results.recurring, key.clone(), at, HOUR) == RECURRING_AT;
+    let mut is_new = false;
+    if ledger.format >= since::HEALING {
+        ledger.new.recurrences.retain(|_, it| it.count(at) > 0);
+        let own = ledger.new.recurrences.entry(key).or_default();
+        own.add(at);
+        is_new = own.take_report() && !is_known;
+    }
+    // Each use of a standing approval is reported anyway.
+    if is_approved || !(is_hourly || is_new) {
         return;
     }
     let notifiers = notification_routing::recipients(ledger, id);
@@ -84,6 +100,11 @@ pub(crate) fn count_helpful(ledger: &mut Ledger, id: IncidentId, at: Timestamp) 
     for notifier in notifiers {
         incident.give_notice(at, notifier, NotificationKind::Recurring);
     }
+}
+
+/// The recent repairs that are like the one of this incident.
+pub fn recurrence_of<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'a Recurrence> {
+    ledger.new.recurrences.get(&(ledger.series_of(incident)?, incident.peer))
 }
 
 /// Counts an incident that was just handed over, if all its steps were tried.

@@ -480,6 +480,14 @@ impl ScheduledCheck {
                 self.details.is_given_up,
                 self.details.is_broken_by_change,
             ),
+            (
+                self.details.restart_of.clone(),
+                self.details.is_plain_edit,
+                self.details.left_down,
+                self.details.earlier.clone(),
+                self.details.crashes,
+                self.details.leftover.clone(),
+            ),
         ))
     }
 

@@ -42,6 +42,7 @@ impl AgentContext {
             ServiceStatus::AnswersWrongly | ServiceStatus::Crashed | ServiceStatus::CannotStart => {
                 "is down"
             }
+            ServiceStatus::Stopped if details.left_down.is_some() => "is down",
             ServiceStatus::Stopped => "was stopped",
             ServiceStatus::Looping => "keeps crashing",
             ServiceStatus::Frozen => "doesn't answer",

@@ -12,10 +12,12 @@ use crate::{
         failure_detector::storm::HoldReason,
         leader::{Leader, replacing, side_effects, worker_choice},
     },
-    document::Mode,
+    document::{Mode, internal::is_for_backend},
+    internal::standing_claim,
     ledger::{
         agentless_hosts::HANDING_OVER,
         incident::{ATTEMPT_MARGIN, Incident},
+        internal::assignable_with,
         repair_rules,
     },
     record::Record,
@@ -199,6 +201,8 @@ impl Leader {
                 "the sequence has ended half-way".to_owned()
             } else if incident.has_only_skipped_undo() {
                 crate::agent::undo_rules::NOTHING_TO_UNDO.to_owned()
+            } else if incident.attempts.is_empty() && incident.step(0).is_some_and(is_for_backend) {
+                "no step could help".to_owned()
             } else {
                 format!("every step was tried and {what}")
             };
@@ -263,7 +267,9 @@ impl Leader {
             }
             Err(refusal) => return held(refusal),
         };
-        let assignable = context.ledger.assignable(id, worker, context.info.id, at);
+        let claim = standing_claim(context, incident);
+        let assignable =
+            assignable_with(&context.ledger, id, (worker, context.info.id), at, claim.as_ref());
         let would_ask = matches!(assignable, Err(Refusal::AwaitingApproval { .. }))
             && incident.asked.is_none_or(|asked| asked.step != incident.next_step_index);
         if (assignable.is_ok() || would_ask)

@@ -35,6 +35,7 @@ pub(crate) mod outages;
 pub(super) mod proposals;
 mod recovery;
 mod remote_checks;
+mod repeated_outages;
 mod replacing;
 mod shared_causes;
 mod shared_changes;

@@ -9,11 +9,14 @@ use crate::{
         context::AgentContext,
         output::{Notification, OtherNotice},
     },
-    document::Notifier,
+    document::{
+        Notifier,
+        internal::{heals_unasked, is_for_backend},
+    },
     explain::{self, cause},
     ledger::{
         incident::{Fact, Incident, Notice, NotificationKind},
-        repair_results::RECURRING_AT,
+        internal::has_restarted_unasked,
         shared_check::spec_of_others,
     },
     record::{Trigger, Unhandled},
@@ -119,6 +122,7 @@ impl AgentContext {
         if is_problem
             && effect.is_some()
             && others.is_empty()
+            && self.details_of(incident).left_down.is_none()
             && (has_link || self.is_simply_down(incident))
         {
             ".".clone_into(&mut parts.short_details);
@@ -215,13 +219,17 @@ impl AgentContext {
             NotificationKind::Called => {
                 (parts.reach, parts.attempts) =
                     (self.reach_of(incident), self.state_of_repair(incident, quotes, at));
-                parts.closing = format!("{} ({id})", called_before(incident, notice));
+                let earlier = self.earlier_outages_of(incident);
+                parts.closing = format!("{earlier}{} ({id})", called_before(incident, notice));
                 Words { who, what, rest: format!("{details}.") }
             }
             NotificationKind::Asked => {
                 (parts.reach, parts.attempts) =
                     (self.reach_of(incident), self.tried(incident, quotes));
                 parts.attempts.extend(self.useless_undos_of(incident));
+                parts.attempts += &self.earlier_outages_of(incident);
+                parts.attempts.extend(self.target_of_question(incident));
+                parts.closing = self.standing_advice(incident, at);
                 if let Some((edit, text)) = self.shared_question(incident, at) {
                     (parts.shared_change, parts.shared_question) = (edit.to_string(), text);
                 }
@@ -249,13 +257,19 @@ impl AgentContext {
             NotificationKind::Resolved | NotificationKind::Repaired => Words {
                 who,
                 what: ended_because(incident),
-                rest: format!("{}{} ({id})", lasted(incident), self.holds_of(incident)),
+                rest: format!(
+                    "{}{}{} ({id})",
+                    lasted(incident),
+                    self.standing_use_of(incident, at),
+                    self.holds_of(incident)
+                ),
             },
             NotificationKind::Recurring => {
                 let step = incident.repaired_by().and_then(|by| incident.step(by.step));
                 let step = step.map_or("", |step| &step.name);
+                let repairs = self.recurring_repairs_of(incident);
                 let rest = format!(
-                    "{details}. Step \"{step}\" has repaired it again: that is {RECURRING_AT} repairs, each within an hour of the last. The repairs continue without further warnings, so look for the cause. ({id})"
+                    "{details}. Step \"{step}\" has repaired it again: that is {repairs}. The repairs continue without further warnings, so look for the cause. ({id})"
                 );
                 Words { who, what: format!("{what} again and again"), rest }
             }
@@ -376,7 +390,10 @@ impl AgentContext {
                     " The start is tried again for six hours, unless you stop the service."
                         .to_owned()
                 }
-                None => " No step is left.".to_owned(),
+                None => match why_not_offered(incident).filter(|it| !tried.contains(*it)) {
+                    Some(why) => format!(" No restart is offered, because {why}."),
+                    None => " No step is left.".to_owned(),
+                },
             }
         };
         let left =
@@ -425,7 +442,10 @@ impl AgentContext {
                 && !incident.step(*place).is_some_and(|step| {
                     let details = self.details_of(incident);
                     let loops = details.status == Some(crate::internal::ServiceStatus::Looping);
+                    let is_by_host = matches!(refusal, Refusal::LocalPolicy { .. });
                     step.is_undo()
+                        || (is_by_host && (heals_unasked(step) || is_for_backend(step)))
+                        || (step.is_restart() && has_restarted_unasked(incident))
                         || (step.is_restart() && details.fails_visitors)
                         || (self.ledger.may_skip_start(step)
                             && (loops || details.is_broken_by_change))
@@ -512,6 +532,16 @@ impl AgentContext {
         });
         hosts.collect::<Vec<_>>().join(", ")
     }
+}
+
+/// Why the last step, which asks for a start or a restart, was skipped.
+fn why_not_offered(incident: &Incident) -> Option<&str> {
+    let facts = incident.timeline.iter().rev().map(|line| &line.fact);
+    facts.take_while(|it| !matches!(it, Fact::Assigned(_))).find_map(|fact| {
+        let Fact::Skipped(place, Refusal::LocalPolicy { why }) = fact else { return None };
+        let step = incident.step(*place)?;
+        (step.approve.is_some() && !step.is_undo()).then_some(why.as_str())
+    })
 }
 
 /// Ends a sentence, and adds one with the duration of the problem.

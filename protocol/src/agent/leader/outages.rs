@@ -5,11 +5,14 @@
 
 use crate::{
     agent::context::AgentContext,
-    document::Step,
+    document::{
+        Step,
+        internal::{heals_unasked, is_for_backend},
+    },
     internal::{OutagePart, ServiceStatus, SharedCause},
     ledger::{
         incident::{Incident, Notice, NotificationKind, Subject},
-        internal::reaches_people_of,
+        internal::{has_restarted_unasked, reaches_people_of},
     },
     record::Trigger,
     types::{
@@ -24,6 +27,10 @@ use std::time::Duration;
 
 /// No message goes out for this long while an automatic repair is due or under way.
 const REPAIRED_WITHIN: Duration = Duration::from_secs(120);
+/// After the search for signs of work, systemd can take 90 seconds to stop a deadlocked server.
+const HEALED_WITHIN: Duration = Duration::from_secs(200);
+/// The check of a backend finds it frozen within this time.
+const FROZEN_WITHIN: Duration = Duration::from_secs(20);
 /// The rest of an outage has this time to recover after one of its incidents is resolved.
 const FOLLOWS_WITHIN: Duration = Duration::from_secs(60);
 
@@ -110,8 +117,11 @@ impl AgentContext {
     /// Whether the incident for this trigger can wait for the results of a backend.
     pub(crate) fn awaits_backend(&self, peer: PeerId, trigger: &Trigger, at: Timestamp) -> bool {
         trigger.check().is_some_and(|check| {
+            let has_restart = !self.view.details(peer, check).restart_of.is_empty()
+                && self.restarts_backend(peer, check);
             self.outage_of(peer, check).is_some_and(|it| it.awaits_backend)
-                && at.since(trigger.since()) < REPAIRED_WITHIN
+                && at.since(trigger.since())
+                    < if has_restart { FROZEN_WITHIN } else { REPAIRED_WITHIN }
                 && !self.needs_no_approval(peer, check)
         })
     }
@@ -195,6 +205,13 @@ impl AgentContext {
         .unwrap_or_default()
     }
 
+    fn restarts_backend(&self, peer: PeerId, check: &Name) -> bool {
+        let labels = self.ledger.roster().member(peer).map(|it| &it.labels);
+        let runbook = labels
+            .and_then(|it| self.ledger.documents_for(peer).runbook_for(&failure_of(check), it));
+        runbook.is_some_and(|it| it.steps.iter().any(is_for_backend))
+    }
+
     fn needs_no_approval(&self, peer: PeerId, check: &Name) -> bool {
         matches!(
             self.view.details(peer, check).status,
@@ -208,6 +225,10 @@ impl AgentContext {
         let loops = details.status == Some(ServiceStatus::Looping) && !details.is_given_up;
         if has_undo && details.can_undo {
             Offer::Undo
+        } else if !details.restart_of.is_empty()
+            && (has_repair || self.restarts_backend(peer, check))
+        {
+            Offer::RestartOfCause
         } else if !has_repair
             || loops
             || details.fails_visitors
@@ -251,7 +272,7 @@ fn has_call(incident: &Incident) -> bool {
 
 /// Repairs that no one has heard of can follow each other. Together, they have the time of one.
 fn may_speak(speaker: &Incident, trigger: &Trigger, at: Timestamp) -> bool {
-    has_call(speaker) || at.since(trigger.since()) < REPAIRED_WITHIN
+    has_call(speaker) || at.since(trigger.since()) < time_for_repair(speaker)
 }
 
 /// A freeze or a pause must not delay the message.
@@ -260,5 +281,11 @@ fn is_about_to_repair(incident: &Incident, at: Timestamp) -> bool {
         incident.held,
         Some(Refusal::Frozen { .. } | Refusal::Paused { .. } | Refusal::Maintenance { .. })
     );
-    at.since(incident.opened_at) < REPAIRED_WITHIN && !is_stopped
+    at.since(incident.opened_at) < time_for_repair(incident) && !is_stopped
+}
+
+fn time_for_repair(incident: &Incident) -> Duration {
+    let step = incident.in_flight().and_then(|it| incident.step(it.step));
+    let heals = step.is_some_and(heals_unasked) || has_restarted_unasked(incident);
+    if heals { HEALED_WITHIN } else { REPAIRED_WITHIN }
 }

@@ -1,7 +1,9 @@
 //! What only Hearten's own crates share. It can change in any release.
 
 pub mod envelope;
+pub mod healing;
 pub mod numbered;
+pub mod recurrence;
 pub mod report;
 pub mod service_status;
 pub mod shared_change;

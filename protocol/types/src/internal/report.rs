@@ -5,6 +5,7 @@
 //! reads the facts.
 
 use super::{
+    healing::{EarlierOutages, LeftDown},
     service_status::ServiceStatus,
     shared_change::{EditId, Packages},
     since,
@@ -67,6 +68,16 @@ numbered! {
         20 => has_page: bool, since since::DAILY_USE;
         /// A check that passes again keeps this while others of its outage fail.
         21 => outage: Option<OutagePart>, since since::OUTAGES;
+        /// The service whose restart could end these errors. For a site, that is its backend.
+        22 => restart_of: String, since since::HEALING;
+        /// The undo only restores the text of settings, so a standing approval can cover it.
+        23 => is_plain_edit: bool, since since::HEALING;
+        24 => left_down: Option<LeftDown>, since since::HEALING;
+        25 => earlier: Option<EarlierOutages>, since since::HEALING;
+        /// How often its manager has restarted it after a crash lately.
+        26 => crashes: u32, since since::HEALING;
+        /// The pid, lock or socket file from before the boot over which its start stumbles.
+        27 => leftover: String, since since::HEALING;
     }
 }
 

@@ -56,3 +56,6 @@ pub const TRUE_MESSAGES: Format = Format(9);
 
 /// A host says which of its failing checks belong to one outage.
 pub const OUTAGES: Format = Format(9);
+
+/// The repairs `revive` and `heal`, standing approvals, and the memory of failures that return.
+pub const HEALING: Format = Format(9);

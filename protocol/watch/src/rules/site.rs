@@ -25,6 +25,8 @@ const RESTS_TIMES: u32 = 20;
 const RESTS_MAX: Duration = Duration::from_secs(60);
 /// A service may need this long after a load or a repair, and is asked meanwhile.
 const RETURNS_WITHIN: Duration = Duration::from_secs(60);
+/// A service that refuses its visitors for so long after its start may have waited for a person.
+const HELPED_AFTER: Duration = Duration::from_secs(20);
 const NEIGHBOR_EVERY: Duration = Duration::from_secs(30);
 /// Errors in the log must go on for this long, and then stay away for this long.
 const ERRORS_LAST: Duration = Duration::from_secs(45);
@@ -146,6 +148,10 @@ pub(crate) fn follow(
             flaw.is_none() && around.has_start_since(one.first),
         );
         one.status = if let SiteAnswer::Status(status) = visit.answer { status } else { 0 };
+        // Only the second sample of a failure has the loads.
+        if one.events <= 2 {
+            site.recent.has_failed_at_start = around.loads.started + LOADS_WITHIN >= one.first;
+        }
         one.confirm_if(
             !(is_tolerated || (history.normal.is_some() && around.is_short_stop(one.first))),
         );
@@ -153,6 +159,14 @@ pub(crate) fn follow(
     }
     // A page that was not read to its end may still have its flaw.
     let is_unread = visit.answer == SiteAnswer::Status(200) && !visit.is_whole;
+    if let Some(one) =
+        site.deviations.get(&Signal::Answer).filter(|_| site.recent.has_failed_at_start)
+    {
+        let is_same_run = around.loads.changed < one.first + LOADS_WITHIN;
+        let is_own_answer = !matches!(one.status, 0 | 502 | 504);
+        site.good.has_needed_help =
+            is_same_run && is_own_answer && one.last >= one.first + HELPED_AFTER;
+    }
     site.deviations.end_if(|it| it.signal == Signal::Answer && !(is_unread && it.status == 200));
     if visit.has_expired && sample.has_name {
         site.deviations

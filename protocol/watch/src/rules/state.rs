@@ -69,6 +69,13 @@ pub(crate) struct Recent {
     pub(crate) logs_since: Option<Duration>,
     /// The time of the latest sample, if all its visitors were served.
     pub(crate) served_at: Option<Duration>,
+    /// The latest sample in which it has served a tenth of its visitors, and most of them.
+    pub(crate) partly_served_at: Option<Duration>,
+    pub(crate) mostly_served_at: Option<Duration>,
+    /// The latest sample with lines of which none is a request or an error.
+    pub(crate) logged_work_at: Option<Duration>,
+    /// For a site: whether its failure has begun with the start of a service.
+    pub(crate) has_failed_at_start: bool,
     pub(crate) visit: Option<(Duration, Visit)>,
     pub(crate) reach_due: Duration,
     pub(crate) is_accepted: bool,

@@ -48,6 +48,11 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around
         });
     }
     service.recent.served_at = requests.have_succeeded().then_some(now);
+    for (at, parts) in
+        [(&mut service.recent.partly_served_at, 10), (&mut service.recent.mostly_served_at, 2)]
+    {
+        *at = requests.are_served_above(parts).then_some(now).or(*at);
+    }
     requests.0.iter().for_each(|(key, counts)| count(service, *key, counts, around));
 
     let Service { good, deviations, recent, .. } = service;

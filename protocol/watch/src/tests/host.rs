@@ -75,7 +75,7 @@ impl Host {
     /// The lines are separated by `;`. One such as `/cart=500` is a request.
     pub(super) fn log(&mut self, lines: &str) -> Health {
         let mut sample = self.sample.clone();
-        for line in lines.split(';') {
+        for line in lines.split_terminator(';') {
             let request = line
                 .split_once('=')
                 .map(|(path, status)| format!("a - - [] \"GET {path} HTTP/1.1\" {status} 9"));

@@ -1,6 +1,7 @@
 //! `services` and `outages` play invented samples on a `host`. `corpus` replays recorded ones.
 
 mod corpus;
+mod healing;
 mod host;
 mod outages;
 mod services;

@@ -38,14 +38,15 @@ def is_serving(host, name):
     return any(row["name"] == name and "serving" in row["states"] for row in host.api("status").get("services", []))
 
 
-@situation(seconds=60, ci=True)
+@situation(seconds=130, ci=True)
 def site_errors(scene, host):
-    """The application answers with errors, while every process runs."""
+    """The application answers with errors, while every process runs. It gets one restart, which doesn't help."""
     app, web = shop_behind_nginx(host)
     scene.protect()
     host.run("touch /run/broken")
     web.word = "shop.example"
-    scene.reports(web, "^ops problem: ", "500")
+    scene.reports(web, "^ops problem: ", "500", "ran, but the problem remained", "No restart is offered")
+    app.remember()
     scene.leaves_alone(app, web, seconds=1)
 
 
@@ -93,15 +94,15 @@ def failed_start(scene, host):
     scene.repairs(app)
 
 
-@situation(seconds=130)
+@situation(seconds=240)
 def health_address(scene, host):
-    """`hearten watch` adds the address of an application without a web server. Its errors restart nothing."""
+    """`hearten watch` adds the address of an application without a web server. Its errors get one restart, and then a message."""
     app = shop(host)
     scene.protect()
     host.run("hearten watch store http://127.0.0.1:8000/health")
     wait_until(host, "hearten host show web-1 | grep 'store-health:store.service *pass'")
     host.run("touch /run/broken")
-    scene.only_reports(app, "500")
+    scene.reports(app, "500", "ran, but the problem remained", seconds=240)
 
 
 @situation(hosts=["web-1", "web-2"], seconds=120)

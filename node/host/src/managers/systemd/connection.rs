@@ -8,12 +8,12 @@ use super::{
     error::SystemdError,
     unit::{Unit, UnitState},
 };
-use crate::system::{owner::Owner, service_memory::uptime};
+use crate::system::{owner::Owner, package_managers, service_memory::uptime};
 use parking_lot::Mutex;
 use serde::de::IgnoredAny;
 use std::{
     collections::BTreeMap,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -147,6 +147,9 @@ impl Connection {
                 let (interface, state, IgnoredAny): (String, UnitState, _) =
                     received.arguments()?;
                 if interface.strip_prefix(bus::SYSTEMD) == Some(".Unit") {
+                    if state.is_down() {
+                        package_managers::record_installer(Path::new("/proc"));
+                    }
                     for unit in cache.endings.record_state(name, &state) {
                         cache.units.remove(&unit);
                         self.announce(Event::Ended(unit));

@@ -5,6 +5,7 @@
 //! - `endings` learns from the signals who has ended a unit.
 //! - `systemctl` stands in where systemd has no socket.
 //! - `service` is a unit with its history, right before a step. `relations` finds the units around it.
+//! - `left_down` finds the units that a boot or an update has left down.
 //! - `users` reads the services of a lingering user as programs.
 //! - `one_offs` finds the units that are no services.
 //! - `activation` finds the sockets that start a service.
@@ -21,9 +22,11 @@ mod facts;
 pub(crate) mod journal;
 pub(crate) mod journal_stream;
 mod journal_writes;
+pub(crate) mod left_down;
 pub(crate) mod one_offs;
 mod relations;
 pub(crate) mod service;
+pub(crate) mod stopping_job;
 pub(crate) mod systemctl;
 pub(crate) mod unit;
 pub(super) mod users;

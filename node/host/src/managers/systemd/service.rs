@@ -3,7 +3,7 @@
 use super::{
     client::JobKind,
     facts::{EXITED, Surroundings},
-    journal,
+    journal, left_down,
     unit::{ActiveState, UnitState},
 };
 use crate::{
@@ -53,6 +53,7 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
     let run =
         ServiceRun { id: state.run_id(), started: state.started(), restarts: state.restarts() };
     if run.id.is_empty() || !name.ends_with(".service") {
+        left_down::record(facts, state).await?;
         return Ok(memory.get(name));
     }
     let clean_exits = match memory.get(name).restarts_until(&run) {
@@ -82,6 +83,7 @@ pub(crate) async fn record(facts: &Facts, state: &UnitState) -> Result<ServiceHi
             history.loaded = Some(state.state_change);
         }
     });
+    left_down::record(facts, state).await?;
     if state.active_state == ActiveState::Failed {
         data_space::record(facts, name, down_for).await?;
         // The main process of a quadlet passes the exit code of its container on.
@@ -309,6 +311,15 @@ impl UnitService {
         self.facts.purpose != Purpose::Job
             && state.unit_file_state == "enabled"
             && (has_port || is_own)
+    }
+
+    /// Whether it is a lasting service that someone has started by hand.
+    pub(crate) fn is_started_by_hand(&self, has_port: bool) -> bool {
+        let is_own = self.state.is_custom() && self.facts.purpose == Purpose::Permanent;
+        matches!(self.facts.purpose, Purpose::Permanent | Purpose::Unclear)
+            && !self.state.starts_at_boot()
+            && self.state.triggered_by.is_empty()
+            && (is_own || (has_port && self.state.unit_file_state == "disabled"))
     }
 
     /// The file that it starts.

@@ -1,0 +1,73 @@
+//! The repairs that operators have approved for good.
+
+use protocol::{
+    agent::Agent,
+    internal::{StandingClaim, standing_claim},
+    ledger::{
+        incident::Incident,
+        internal::{standing_approvals_of, standing_of},
+    },
+    types::time::{Timestamp, format_span},
+};
+use serde::{Deserialize, Serialize};
+
+/// What a standing approval is for.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandingSubject {
+    pub service: String,
+    /// `restart` or `undo`.
+    pub repair: String,
+    /// The only difference that an undo may take back.
+    pub change: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandingRow {
+    pub host: String,
+    #[serde(flatten)]
+    pub subject: StandingSubject,
+    pub used: u32,
+    pub times: u32,
+    pub within: String,
+    pub if_unanswered: Option<String>,
+    /// Why it doesn't apply now.
+    pub suspension: Option<String>,
+}
+
+impl StandingSubject {
+    /// `None` unless a standing approval could cover the next step.
+    pub(super) fn of(agent: &Agent, incident: &Incident) -> Option<Self> {
+        let StandingClaim { service, repair, edit, .. } =
+            standing_claim(agent.context(), incident)?;
+        Some(Self {
+            service,
+            repair: repair.as_str().to_owned(),
+            change: edit.map(|it| it.to_string()),
+        })
+    }
+}
+
+impl StandingRow {
+    pub(super) fn all(agent: &Agent, at: Timestamp) -> Vec<Self> {
+        let ledger = agent.ledger();
+        let rows = ledger.roster().members().flat_map(|(peer, member)| {
+            standing_approvals_of(ledger, peer).iter().map(move |one| {
+                let (used, suspension) = standing_of(ledger, peer, one, at);
+                Self {
+                    host: member.info().name.to_string(),
+                    subject: StandingSubject {
+                        service: one.service.clone(),
+                        repair: one.repair.as_str().to_owned(),
+                        change: one.change.map(|it| it.to_string()),
+                    },
+                    used,
+                    times: one.times,
+                    within: format_span(one.within),
+                    if_unanswered: one.if_unanswered.map(format_span),
+                    suspension: suspension.map(|it| it.to_string()),
+                }
+            })
+        });
+        rows.collect()
+    }
+}

@@ -1,0 +1,156 @@
+//! The parts of `hearten repair` that need no person: `heal`, and the limits of a standing approval.
+
+use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
+use node_host::{
+    checks::forget_page_errors,
+    internal::{Running, TargetKind, has_served_since, memory_hog, move_aside, unloaded_edit},
+    services::uptime,
+};
+use protocol::{
+    agent::{WorkOrder, output::Variables},
+    document::spec::{CheckSpec, ProbeSpec},
+    explain::cause::DECLINED,
+    internal::{SharedCause, StandingApproval, StandingClaim, StandingRepair, may_heal},
+    record::Trigger,
+    service::{Circumstances, Objection, ServiceHistory, ServiceState},
+    types::verdict::Verdict,
+};
+use protocol_watch::internal::Doubt;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// A restarted service has this time to open its port. No one is told meanwhile.
+const STARTS_WITHIN: Duration = Duration::from_secs(60);
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+
+pub(super) type Check = (CheckSpec, Variables);
+
+/// The service of a step that names none.
+pub(super) async fn target(
+    daemon: &Daemon,
+    order: &WorkOrder,
+    check: &CheckSpec,
+) -> Result<(TargetKind, String), String> {
+    let found = if let ProbeSpec::Memory(_) = check.probe {
+        let hog = memory_hog(&daemon.host.facts).await.map(|(name, _)| name);
+        // Another service may have grown since the question.
+        let was_named = |name: &String| {
+            let agent = daemon.agent();
+            matches!(agent.incident_of_step(order.incident).map(|it| &it.trigger),
+                Some(Trigger::Check { summary, .. }) if summary.split(' ').any(|it| it == name))
+        };
+        hog.filter(was_named).map(|name| (TargetKind::Unit, name))
+    } else {
+        diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.key))
+    };
+    found.ok_or(format!("{DECLINED}nothing points to the processes of a service on this host"))
+}
+
+/// Refuses the restart of a service that may serve someone, or may be at work.
+pub(super) async fn confirm_uselessness(
+    daemon: &Daemon,
+    check: &CheckSpec,
+    (name, running): (&str, Running),
+    otherwise: &Objection,
+) -> Result<(), String> {
+    let declined = |why: &dyn std::fmt::Display| Err(format!("{DECLINED}{name} {why}"));
+    if !may_heal(&daemon.agent()) {
+        return declined(&Doubt::AsksFirst);
+    }
+    let found = diagnoses::find_restart(daemon, &check.name).await?;
+    let Some(found) = found.filter(|it| it.suspect.key == name) else { return declined(otherwise) };
+    let probe = matches!(check.probe, ProbeSpec::Http(_)).then(|| check.name.clone());
+    match running.doubt(&daemon.host.facts, found, probe).await? {
+        Some(doubt) => declined(&doubt),
+        None => refuse_edit(daemon, name).await,
+    }
+}
+
+/// Only for the file that the host has reported, and only if it is still in the way. Returns a sentence about it.
+pub(super) async fn move_leftover(
+    daemon: &Daemon,
+    check: &CheckSpec,
+) -> Result<Option<String>, String> {
+    let reported = daemon.agent().view().details(daemon.me, &check.name).leftover;
+    if reported.is_empty() {
+        return Ok(None);
+    }
+    let found = diagnoses::investigate_check(daemon, &check.name).await?;
+    let Some(path) = found.and_then(|it| it.leftover).filter(|it| *it == reported) else {
+        return Ok(None);
+    };
+    let moved = node_disk::blocking::run_blocking(move || move_aside(path.as_ref())).await;
+    let kept = moved.map_err(|error| error.to_string())??;
+    Ok(Some(format!("moved {reported} to {}", kept.display())))
+}
+
+pub(super) async fn refuse_edit(daemon: &Daemon, name: &str) -> Result<(), String> {
+    match unloaded_edit(&daemon.host.changes, &daemon.host.facts, name).await? {
+        Some(path) => Err(would_load(name, &path)),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn would_load(name: &str, path: &str) -> String {
+    format!("{DECLINED}{name} would then load the change of {path}")
+}
+
+/// Ends when the check passes or the service has a client, so that a slow start wakes no one.
+pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, name: &str) {
+    let (facts, began, deadline) = (&daemon.host.facts, uptime(), Instant::now() + STARTS_WITHIN);
+    forget_page_errors(facts, check).await;
+    facts.forget();
+    let waiting = async {
+        while !has_served_since(facts, name, began)
+            && Box::pin(check_runner::run(daemon, check, variables.clone())).await.0.verdict
+                == Verdict::Fail
+            && Instant::now() < deadline
+        {
+            sleep(CHECK_EVERY).await;
+        }
+    };
+    daemon.shutdown.cancel_commands.run_until_cancelled(Box::pin(waiting)).await;
+}
+
+/// No one has seen this question. So the approval must name the service, and covers nothing that a person may have wanted.
+pub(super) fn check_standing_restart(
+    approvals: &[StandingApproval],
+    name: &str,
+    (state, is_stopped): (ServiceState, bool),
+    (history, around): (&ServiceHistory, &Circumstances),
+) -> Result<(), String> {
+    let claim = StandingClaim {
+        service: name.to_owned(),
+        repair: StandingRepair::Restart,
+        edit: None,
+        prevents_start: false,
+    };
+    if !approvals.iter().any(|it| it.covers(&claim)) {
+        return Err(format!("{DECLINED}no standing approval covers {name}"));
+    }
+    protocol::internal::may_use_standing_approval(state, is_stopped, history, around)
+        .map_err(|objection| format!("{DECLINED}{name} {objection}"))
+}
+
+/// The difference that one of these approvals lets this host take back now.
+pub(super) async fn standing_undo(
+    daemon: &Daemon,
+    approvals: &[StandingApproval],
+    check: &CheckSpec,
+) -> Result<String, String> {
+    let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
+    let details = daemon.agent().view().details(daemon.me, &check.name);
+    let claim = StandingClaim {
+        service: match found.shared_cause {
+            Some(SharedCause::Service(owner)) => owner,
+            Some(SharedCause::Disk(_)) | None => details.service,
+        },
+        repair: StandingRepair::Undo,
+        edit: found.edit,
+        prevents_start: details.is_broken_by_change,
+    };
+    let edit =
+        found.edit.filter(|_| found.is_plain_edit && approvals.iter().any(|it| it.covers(&claim)));
+    edit.map(|it| it.to_string())
+        .ok_or(format!("{DECLINED}no standing approval covers this change"))
+}

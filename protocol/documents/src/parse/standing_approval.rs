@@ -1,0 +1,55 @@
+//! `approve_always` in `[[host]]`: a repair of one service that needs no further approval.
+
+use super::{
+    forms::{SHORT_TEXT, TIME, no_reason},
+    reader::Reader,
+};
+use crate::schema::{DURATION, Form, Value, table, words};
+use protocol_types::internal::{
+    healing::{StandingClaim, StandingRepair},
+    shared_change::EditId,
+};
+use std::time::Duration;
+
+const CHANGE: Value = Value::Text(&Form::new("the 12 digits of a difference", |text| {
+    no_reason(EditId::parse(text).is_some())
+}));
+
+table! {
+    /// A standing approval. `hearten approve --always` writes it.
+    APPROVE_ALWAYS = "approve_always" => StandingApproval {
+        repair: StandingRepair = |table| table.choice("repair", &StandingRepair::WORDS),
+        change: Option<EditId> = change,
+    };
+    /// The unit, container or program, as `hearten status` names it.
+    service -> String: SHORT_TEXT, required = true, example = "shop.service";
+    /// The repair that it allows.
+    repair: Value::Choice(&words(&StandingRepair::WORDS)), required = true, example = "undo";
+    /// The only difference that an undo may take back. Default: an edit after which the service can't start.
+    change: CHANGE, example = "3f2a9c01b7de";
+    /// How often it may be used.
+    times -> u32: Value::Number { min: 1, max: 100 }, default = "10";
+    /// The time within which the uses are counted.
+    within -> Duration: Value::Duration { min: Duration::from_secs(60), max: StandingApproval::WITHIN_MAX }, default = "1d";
+    /// People are asked first. It only applies if no one has answered or acknowledged for this long.
+    if_unanswered -> Option<Duration>: DURATION, example = "10m";
+    /// When it was given. Another value ends its suspension, and renews its budget.
+    given -> Option<String>: TIME, example = "2027-01-03T09:00:00Z";
+}
+
+impl StandingApproval {
+    pub const WITHIN_MAX: Duration = Duration::from_secs(30 * 86_400);
+
+    pub fn covers(&self, claim: &StandingClaim) -> bool {
+        let has_change = self.change.map_or(claim.prevents_start, |it| claim.edit == Some(it));
+        (&self.service, self.repair) == (&claim.service, claim.repair)
+            && (self.repair == StandingRepair::Restart || has_change)
+    }
+}
+
+fn change(table: &mut Reader<'_, '_>) -> Option<Option<EditId>> {
+    if table.has("change") && table.text("repair") == Some("restart") {
+        table.complain("change", "\"change\" has no effect with a restart", Some("remove it"));
+    }
+    Some(table.text("change").and_then(EditId::parse))
+}

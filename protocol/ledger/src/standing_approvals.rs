@@ -1,0 +1,197 @@
+//! Lets a step run without a person if the document of its host approves it for good, and counts each use.
+//!
+//! The ledger can't see which service a step concerns, so the leader claims that. The worker checks it again.
+
+use crate::{
+    Ledger,
+    apply::assignments::may_assign,
+    incident::{Fact, Incident},
+    outcome::Context,
+    recent_repairs::HOUR,
+};
+use protocol_documents::{
+    Step,
+    internal::{StandingApproval, standing_repair},
+};
+use protocol_types::{
+    id::{IncidentId, PeerId},
+    internal::{
+        healing::{StandingClaim, StandingRepair},
+        shared_change::EditId,
+        since,
+    },
+    refusal::Refusal,
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// It stands in the timeline where an operator would. No operator can have this name.
+pub const STANDING_APPROVER: &str = "a standing approval";
+
+/// So many undos, each within an hour of the last, show that something brings the edit back.
+const FIGHT_AFTER: usize = 3;
+
+/// Its service, its repair, its change, and when it was given.
+type Identity = (String, StandingRepair, Option<EditId>, Option<String>);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Use {
+    approval: Identity,
+    incident: IncidentId,
+    step: u32,
+    at: Timestamp,
+    has_helped: bool,
+}
+
+/// Why a standing approval doesn't apply. The text follows its name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Suspension {
+    InUse(IncidentId),
+    HasNotHelped(IncidentId),
+    Fight,
+    UsedUp { until: Timestamp },
+}
+
+impl fmt::Display for Suspension {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::InUse(id) => write!(f, "is in use by {id}"),
+            Self::HasNotHelped(id) => write!(f, "is suspended, because it has not helped in {id}"),
+            Self::Fight => {
+                f.write_str("is suspended, because something keeps bringing the edit back")
+            }
+            Self::UsedUp { until } => write!(f, "is used up until {until}"),
+        }
+    }
+}
+
+fn identity(approval: &StandingApproval) -> Identity {
+    (approval.service.clone(), approval.repair, approval.change, approval.given.clone())
+}
+
+pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApproval] {
+    let host = ledger.roster().member(peer).filter(|_| ledger.format() >= since::HEALING);
+    let spec = host.and_then(|it| ledger.documents().host_spec(&it.info().name));
+    spec.map_or(&[], |it| &it.standing_approvals)
+}
+
+fn uses<'a>(ledger: &'a Ledger, peer: PeerId, approval: &StandingApproval) -> Vec<&'a Use> {
+    let (all, own) = (ledger.new.standing_uses.get(&peer), identity(approval));
+    all.into_iter().flatten().filter(|it| it.approval == own).collect()
+}
+
+/// How much of its budget is spent, and what keeps it from applying.
+pub fn standing_of(
+    ledger: &Ledger,
+    peer: PeerId,
+    approval: &StandingApproval,
+    at: Timestamp,
+) -> (u32, Option<Suspension>) {
+    let all = uses(ledger, peer, approval);
+    let recent = Vec::from_iter(all.iter().filter(|it| at.since(it.at) < approval.within));
+    let spent = u32::try_from(recent.len()).unwrap_or(u32::MAX);
+    let is_fight = |row: &[&Use]| row.windows(2).all(|pair| pair[1].at.since(pair[0].at) < HOUR);
+    let suspension = if let Some(open) = all.iter().find(|it| !it.has_helped) {
+        let incident = ledger.incidents().get(&open.incident);
+        Some(
+            match incident.is_some_and(|it| {
+                !it.state.is_over() && (it.in_flight().is_some() || !it.went_to_a_person())
+            }) {
+                true => Suspension::InUse(open.incident),
+                false => Suspension::HasNotHelped(open.incident),
+            },
+        )
+    } else if approval.repair == StandingRepair::Undo && all.windows(FIGHT_AFTER).any(is_fight) {
+        Some(Suspension::Fight)
+    } else {
+        let oldest = recent.first().filter(|_| spent >= approval.times);
+        oldest.map(|it| Suspension::UsedUp { until: it.at.plus(approval.within) })
+    };
+    (spent, suspension)
+}
+
+/// The standing approval under which the next step may run now.
+pub fn covering_approval<'a>(
+    ledger: &'a Ledger,
+    incident: &Incident,
+    claim: &StandingClaim,
+    at: Timestamp,
+) -> Option<&'a StandingApproval> {
+    let step = incident.next_step().filter(|it| standing_repair(it) == Some(claim.repair))?;
+    let asked = incident.asked.filter(|it| it.step == incident.next_step_index);
+    let (within, peer) = (step.approve.as_ref()?.within, incident.peer);
+    standing_approvals_of(ledger, peer).iter().filter(|it| it.covers(claim)).find(|approval| {
+        // An attempt that has not begun is assigned again.
+        let is_begun = uses(ledger, peer, approval).iter().any(|it| it.is_of_next_step(incident));
+        let is_due = approval.if_unanswered.is_none_or(|wait| {
+            !incident.is_acknowledged()
+                && asked.is_some_and(|it| at.plus(within) >= it.until.plus(wait))
+        });
+        is_begun || (is_due && standing_of(ledger, peer, approval, at).1.is_none())
+    })
+}
+
+/// Like [`Ledger::assignable`], for a step that a standing approval may cover.
+pub fn assignable_with<'a>(
+    ledger: &'a Ledger,
+    id: IncidentId,
+    worker_and_leader: (PeerId, PeerId),
+    at: Timestamp,
+    claim: Option<&StandingClaim>,
+) -> Result<&'a Step, Refusal> {
+    may_assign(ledger, id, worker_and_leader, at, true, claim)
+}
+
+impl Use {
+    /// Whether the step has yet to act under it.
+    fn is_of_next_step(&self, incident: &Incident) -> bool {
+        (self.incident, self.step) == (incident.id, incident.next_step_index)
+            && incident.tried_by(self.step).is_empty()
+    }
+}
+
+/// Call it before the attempt is added.
+pub(crate) fn record_use(
+    ledger: &mut Ledger,
+    context: &Context,
+    id: IncidentId,
+    claim: &StandingClaim,
+) {
+    let Some(incident) = ledger.incidents.all.get(&id) else { return };
+    let Some(approval) = covering_approval(ledger, incident, claim, context.at) else { return };
+    let (peer, step, at) = (incident.peer, incident.next_step_index, context.at);
+    if uses(ledger, peer, approval).iter().any(|it| it.is_of_next_step(incident)) {
+        return;
+    }
+    let new = Use { approval: identity(approval), incident: id, step, at, has_helped: false };
+    let current = Vec::from_iter(standing_approvals_of(ledger, peer).iter().map(identity));
+    ledger.new.standing_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
+    let own = ledger.new.standing_uses.entry(peer).or_default();
+    own.retain(|it| {
+        current.contains(&it.approval)
+            && (!it.has_helped || at.since(it.at) < StandingApproval::WITHIN_MAX)
+    });
+    own.push(new);
+    if let Some(incident) = ledger.incidents.all.get_mut(&id) {
+        incident.asked = None;
+        incident.note(at, context.by, Fact::Approved(step, STANDING_APPROVER.to_owned()));
+    }
+}
+
+/// A use counts as helpful if its incident ends before anyone has to take over.
+pub(crate) fn record_end(ledger: &mut Ledger, id: IncidentId) {
+    let Some(incident) = ledger.incidents.all.get(&id).filter(|it| !it.went_to_a_person()) else {
+        return;
+    };
+    let last = incident.last_attempt().map(|it| it.step);
+    for one in ledger.new.standing_uses.get_mut(&incident.peer).into_iter().flatten() {
+        one.has_helped |= (one.incident, Some(one.step)) == (id, last);
+    }
+}
+
+/// The standing approval that this incident has used, unless it was withdrawn since.
+pub fn used_approval<'a>(ledger: &'a Ledger, incident: &Incident) -> Option<&'a StandingApproval> {
+    let mut all = standing_approvals_of(ledger, incident.peer).iter();
+    all.find(|one| uses(ledger, incident.peer, one).iter().any(|it| it.incident == incident.id))
+}

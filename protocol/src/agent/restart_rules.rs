@@ -1,0 +1,90 @@
+//! When a restart is neither tried nor offered, and why.
+
+use super::context::AgentContext;
+use crate::{
+    document::{
+        Step,
+        internal::{heals_unasked, is_for_backend, moves_leftover},
+        spec::ProbeSpec,
+    },
+    internal::{CheckDetails, ServiceStatus, SharedCause},
+    ledger::{
+        incident::Incident,
+        internal::{has_restarted_unasked, restarted_in_vain},
+    },
+    types::{text::printable, time::Timestamp},
+};
+
+const FAILS_VISITORS: &str = "nothing points to its processes";
+const LOOPS: &str = "it has failed after each restart, so another one can't help";
+const BROKEN_BY_CHANGE: &str = "its start has failed with a change that is still there";
+const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
+const OTHER_CAUSE: &str = "that would not remove the cause";
+const NO_BACKEND: &str = "nothing points to the processes of a service on this host";
+const RESTARTED: &str = "one has just been tried";
+const ASKS_FIRST: &str = "the mesh has ask_before_healing";
+
+impl AgentContext {
+    /// `None` if this start or restart is worth its try or its question.
+    pub(super) fn why_no_restart(
+        &self,
+        incident: &Incident,
+        step: &Step,
+        details: &CheckDetails,
+        at: Timestamp,
+    ) -> Option<String> {
+        let (asks, heals) = (step.approve.is_some(), heals_unasked(step));
+        let (has_target, may_skip) =
+            (!details.restart_of.is_empty(), self.ledger.may_skip_start(step));
+        let has_cause = details.can_undo
+            || details.edit.is_some()
+            || details.server.is_some()
+            || matches!(details.shared_cause, Some(SharedCause::Disk(_)));
+        // Only these steps have no frozen server to look for.
+        let only_heals = heals && (is_for_backend(step) || self.is_about_work(incident));
+        let loops = details.status == Some(ServiceStatus::Looping)
+            && !details.is_given_up
+            && (details.leftover.is_empty() || !moves_leftover(step));
+        let why = if step.is_restart() && asks && details.is_blocked {
+            BLOCKED
+        } else if step.is_restart() && asks && has_restarted_unasked(incident) {
+            RESTARTED
+        } else if is_for_backend(step) && !has_target {
+            if has_cause { OTHER_CAUSE } else { NO_BACKEND }
+        } else if step.is_restart() && details.fails_visitors && !(has_target && (asks || heals)) {
+            if has_cause { OTHER_CAUSE } else { FAILS_VISITORS }
+        } else if only_heals && details.can_undo && !has_target {
+            OTHER_CAUSE
+        } else if only_heals && self.ledger.documents().mesh_spec().ask_before_healing {
+            ASKS_FIRST
+        } else if heals && let Some(other) = restarted_in_vain(&self.ledger, incident, at) {
+            return Some(format!("it has not helped on {}", self.ledger.roster().name(other.peer)));
+        } else if may_skip && loops {
+            LOOPS
+        } else if may_skip && details.is_broken_by_change {
+            BROKEN_BY_CHANGE
+        } else {
+            return None;
+        };
+        Some(why.to_owned())
+    }
+
+    /// What the next step would touch, if its name doesn't say that.
+    pub(super) fn target_of_question(&self, incident: &Incident) -> Option<String> {
+        let (step, details) = (incident.next_step()?, self.details_of(incident));
+        let text = if is_for_backend(step) {
+            format!(" The step is for {}.", details.restart_of)
+        } else if moves_leftover(step) && !details.leftover.is_empty() {
+            format!(" The step first moves {} aside.", details.leftover)
+        } else {
+            return None;
+        };
+        Some(printable(&text).into_owned())
+    }
+
+    fn is_about_work(&self, incident: &Incident) -> bool {
+        let check =
+            incident.trigger.check().and_then(|it| self.ledger.check_spec_for(incident.peer, it));
+        check.is_some_and(|it| matches!(it.probe, ProbeSpec::Work(_)))
+    }
+}

@@ -1,0 +1,64 @@
+//! What the leader claims for a step that a standing approval may cover, and what its worker verifies.
+
+use super::{Agent, WorkOrder, context::AgentContext};
+use crate::{
+    document::{
+        internal::{is_for_backend, standing_repair},
+        spec::Spec,
+    },
+    internal::{SharedCause, StandingApproval, StandingClaim, StandingRepair},
+    ledger::incident::Incident,
+    types::{
+        document_key::{DocumentKey, DocumentKind},
+        internal::since,
+    },
+};
+
+/// `None` if no standing approval could cover the next step of this incident.
+pub fn standing_claim(context: &AgentContext, incident: &Incident) -> Option<StandingClaim> {
+    let is_possible = context.ledger.format() >= since::HEALING && incident.ladder().is_none();
+    incident.needs_approval().filter(|_| is_possible)?;
+    let (step, details) = (incident.next_step()?, context.details_of(incident));
+    let repair = standing_repair(step)?;
+    let (is_wanted, service) = match (repair, &details.shared_cause) {
+        (StandingRepair::Undo, Some(SharedCause::Service(owner))) => (false, owner),
+        (StandingRepair::Undo, _) => (false, &details.service),
+        (StandingRepair::Restart, _) => (
+            details.is_left_to_others() && details.left_down.is_none(),
+            if is_for_backend(step) { &details.restart_of } else { &details.service },
+        ),
+    };
+    let is_undo = repair == StandingRepair::Undo;
+    (!service.is_empty() && !is_wanted && (!is_undo || details.is_plain_edit)).then(|| {
+        StandingClaim {
+            service: service.clone(),
+            repair,
+            edit: details.edit.filter(|_| is_undo),
+            prevents_start: is_undo && details.is_broken_by_change,
+        }
+    })
+}
+
+/// `None` unless this step asks, and no person has approved it. It may then only do what one of these covers.
+pub fn approvals_in_place_of_a_person(
+    agent: &Agent,
+    order: &WorkOrder,
+) -> Option<Vec<StandingApproval>> {
+    let incident = agent.incident_of_step(order.incident)?;
+    let attempt = incident.attempts.iter().find(|it| it.number == order.attempt)?;
+    incident.step(attempt.step)?.approve.as_ref()?;
+    let is_personal = agent.context.has_personal_approval(incident, attempt);
+    (!is_personal).then(|| agent.context.signed_approvals(incident, attempt.step))
+}
+
+impl AgentContext {
+    /// The standing approvals for this kind of step, as this host has verified them in its own document.
+    pub(super) fn signed_approvals(&self, incident: &Incident, step: u32) -> Vec<StandingApproval> {
+        let repair = incident.step(step).and_then(standing_repair);
+        let key = DocumentKey { kind: DocumentKind::Host, name: self.info.name.clone() };
+        let own = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
+        let own = own.and_then(Spec::as_host).filter(|_| incident.peer == self.info.id);
+        let all = own.into_iter().flat_map(|it| &it.standing_approvals);
+        all.filter(|it| Some(it.repair) == repair).cloned().collect()
+    }
+}

@@ -1,0 +1,236 @@
+//! Restarts that ask no one, standing approvals, and failures that return.
+
+use crate::common::{
+    Mesh,
+    calls::{messages, notifier, order},
+    driver::{Driver, Effect},
+    id,
+};
+use protocol::{
+    internal::{CheckDetails, Cure, EarlierOutages, EditId, ServiceStatus},
+    ledger::incident::NotificationKind::{self, *},
+    record::operator_command::Action,
+    types::{format::Format, verdict::Verdict},
+};
+
+const DOCUMENTS: &str = r#"
+check = [{ name = "shop", tcp = "127.0.0.1:80", service = "shop", every = "5s", flapping = false }]
+
+[[runbook]]
+name     = "shop"
+on       = { check = "shop" }
+repeat   = { within = "0s" }
+cooldown = "1s"
+step = [
+    { name = "heal", run = ["hearten", "repair", "heal"] },
+    { name = "undo", run = ["hearten", "repair", "undo"], approve = { within = "7d" } },
+    { name = "anyway", run = ["hearten", "repair", "heal"], approve = { within = "7d" } },
+]
+"#;
+const RESTART: &str = "service = 'app.service', repair = 'restart'";
+
+fn mesh(approval: &str, [heal, asked]: [Effect; 2]) -> Driver {
+    let host = format!("[[host]]\nname = 'web-2'\napprove_always = [{{ {approval} }}]\n");
+    let host = if approval.is_empty() { "" } else { &host };
+    let mut driver = Driver::newest(3, &format!("{DOCUMENTS}{host}{}", notifier("ops", "")));
+    driver.effects.extend(
+        [("heal", heal), ("undo", asked), ("anyway", asked)]
+            .map(|(name, it)| (name.to_owned(), it)),
+    );
+    driver.pass(15_000);
+    driver
+}
+
+/// The site of this host fails, with `app.service` as its backend.
+fn fail(driver: &mut Driver, host: u64) -> &mut CheckDetails {
+    driver.host(host).verdict = Verdict::Fail;
+    let details = driver.host(host).details.entry("shop".to_owned()).or_default();
+    *details = CheckDetails {
+        status: Some(ServiceStatus::AnswersWrongly),
+        service: "app.service".to_owned(),
+        restart_of: "app.service".to_owned(),
+        ..Default::default()
+    };
+    details
+}
+
+fn edit(driver: &mut Driver, difference: &str) {
+    let details = fail(driver, 2);
+    details.restart_of.clear();
+    (details.can_undo, details.is_plain_edit, details.edit) =
+        (true, true, Some(EditId::of(&difference)));
+}
+
+fn news(driver: &Driver) -> Vec<NotificationKind> {
+    messages(driver).iter().map(|it| it.news).collect()
+}
+
+fn assert_last_says(driver: &Driver, words: &str) {
+    let text = messages(driver).pop().map(|it| it.text).unwrap_or_default();
+    assert!(text.contains(words), "{text}");
+}
+
+fn attempts_on(driver: &Driver, host: u64) -> usize {
+    driver
+        .ledger
+        .incidents()
+        .values()
+        .filter(|it| it.peer == id(host))
+        .map(|it| it.attempts.len())
+        .sum()
+}
+
+#[test]
+fn message_offers_a_restart_or_says_why_not() {
+    for (heal, has_backend, expected) in [
+        (Effect::Fails, true, "The step is for app.service. Step \"anyway\" waits for approval"),
+        (Effect::InVain, true, "No restart is offered, because one has just been tried"),
+        (Effect::Heals, false, "No restart is offered, because nothing points to"),
+    ] {
+        let mut driver = mesh("", [heal, Effect::Heals]);
+        let details = fail(&mut driver, 2);
+        details.restart_of.retain(|_| has_backend);
+        driver.pass(120_000);
+        assert_eq!(news(&driver).len(), 1, "{}", driver.history());
+        assert_last_says(&driver, expected);
+    }
+}
+
+#[test]
+fn loop_gets_a_question_only_if_the_start_would_move_a_file_aside() {
+    let documents = DOCUMENTS.replace(r#""heal"]"#, r#""revive", "app"]"#);
+    for (leftover, expected) in
+        [("", "No restart is offered"), ("/srv/app.pid", "first moves /srv/app.pid aside")]
+    {
+        let mut driver = Driver::newest(3, &format!("{documents}{}", notifier("ops", "")));
+        driver.effects.insert("heal".to_owned(), Effect::Fails);
+        driver.pass(15_000);
+        let details = fail(&mut driver, 2);
+        (details.status, details.leftover) = (Some(ServiceStatus::Looping), leftover.to_owned());
+        driver.pass(120_000);
+        assert_last_says(&driver, expected);
+    }
+}
+
+#[test]
+fn others_follow_the_first_host_only_if_its_restart_has_helped() {
+    for (heal, expected) in [(Effect::Heals, 3), (Effect::InVain, 1), (Effect::Hangs, 1)] {
+        let mut driver = Driver::newest(3, &format!("{DOCUMENTS}[limits]\nat_once = 9\n"));
+        driver.effects.insert("heal".to_owned(), heal);
+        driver.pass(15_000);
+        (1..=3).for_each(|host| _ = fail(&mut driver, host));
+        driver.pass(55_000);
+        assert_eq!(
+            (1..=3).map(|it| attempts_on(&driver, it)).sum::<usize>(),
+            expected,
+            "{}",
+            driver.history()
+        );
+    }
+}
+
+#[test]
+fn second_question_names_the_cure_and_the_way_to_end_the_questions() {
+    let mut driver = mesh("", [Effect::Fails, Effect::Heals]);
+    fail(&mut driver, 2).earlier =
+        Some(EarlierOutages { count: 1, cure: Some(Cure::Restart("app.service".to_owned())) });
+    driver.pass(60_000);
+    assert_last_says(
+        &driver,
+        "It has failed 2 times in 30 days, and last time it ended with a restart of app.service.",
+    );
+    assert_last_says(&driver, "Add `--always`");
+}
+
+#[test]
+fn standing_approval_is_reported_and_ends_with_its_budget() {
+    let mut driver = mesh(&format!("{RESTART}, times = 3"), [Effect::Fails, Effect::Heals]);
+    for _ in 0..4 {
+        fail(&mut driver, 2);
+        driver.pass(90_000);
+    }
+    assert_eq!(news(&driver), [Repaired, Repaired, Repaired, Asked], "{}", driver.history());
+    assert!(messages(&driver)[1].text.contains("use 2 of 3 in 1d"));
+    assert_last_says(&driver, "Its standing approval is used up until");
+}
+
+#[test]
+fn standing_approval_covers_no_other_host_service_repair_or_stop() {
+    let changes: [fn(&mut Driver); 4] = [
+        |driver| _ = fail(driver, 3),
+        |driver| fail(driver, 2).restart_of = "db.service".to_owned(),
+        |driver| edit(driver, "typo"),
+        |driver| fail(driver, 2).status = Some(ServiceStatus::NotOurs),
+    ];
+    for change in changes {
+        let mut driver = mesh(RESTART, [Effect::Fails, Effect::Heals]);
+        change(&mut driver);
+        driver.pass(90_000);
+        assert_eq!(news(&driver), [Asked], "{}", driver.history());
+    }
+}
+
+#[test]
+fn repair_that_has_not_helped_suspends_its_approval() {
+    let mut driver = mesh(RESTART, [Effect::Fails, Effect::InVain]);
+    fail(&mut driver, 2);
+    driver.pass(120_000);
+    driver.host(2).verdict = Verdict::Pass;
+    driver.pass(30_000);
+    fail(&mut driver, 2);
+    driver.pass(120_000);
+    assert_eq!(news(&driver), [Called, Resolved, Asked], "{}", driver.history());
+    assert_last_says(&driver, "is suspended, because it has not helped in INC-");
+}
+
+#[test]
+fn undo_is_approved_for_one_difference_until_something_keeps_bringing_it_back() {
+    let approval =
+        format!("service = 'app.service', repair = 'undo', change = '{}'", EditId::of(&"typo"));
+    for (difference, expected) in
+        [("typo", &[Repaired, Repaired, Repaired, Asked][..]), ("other", &[Asked])]
+    {
+        let mut driver = mesh(&approval, [Effect::Fails, Effect::Heals]);
+        for _ in 0..4 {
+            edit(&mut driver, difference);
+            driver.pass(90_000);
+        }
+        assert_eq!(news(&driver), expected, "{}", driver.history());
+    }
+}
+
+#[test]
+fn approval_for_the_case_of_no_answer_waits_and_yields_to_a_person() {
+    for (is_acknowledged, expected) in [(false, 2), (true, 1)] {
+        let mut driver =
+            mesh(&format!("{RESTART}, if_unanswered = '3m'"), [Effect::Fails, Effect::Heals]);
+        fail(&mut driver, 2);
+        driver.pass(150_000);
+        assert_last_says(&driver, "Without an answer, it runs after 3m.");
+        assert_eq!(attempts_on(&driver, 2), 1);
+        if is_acknowledged {
+            let incident = driver.ledger.open_incidents().next().unwrap().id;
+            order(&mut driver, Action::Acknowledge { incident });
+        }
+        driver.pass(120_000);
+        assert_eq!(attempts_on(&driver, 2), expected, "{}", driver.history());
+    }
+}
+
+#[test]
+fn repairs_that_are_hours_apart_are_reported_once_with_their_pattern() {
+    let mut driver = mesh("", [Effect::Heals, Effect::Heals]);
+    for _ in 0..4 {
+        fail(&mut driver, 2);
+        driver.pass(61 * 60_000);
+    }
+    assert_eq!(news(&driver), [Recurring], "{}", driver.history());
+    assert_last_says(&driver, "3 repairs, about every 1h1m");
+}
+
+#[test]
+fn mesh_of_format_8_refuses_the_new_repairs() {
+    let mut mesh = Mesh::of(3);
+    mesh.upgrade_to(Format(8));
+    assert!(mesh.documents(DOCUMENTS).unwrap_err().to_string().contains("format 8"));
+}

@@ -1,0 +1,276 @@
+//! Decides whether a running service may be restarted without a question.
+//!
+//! It must serve no one, make no progress, and have no other cause. Whatever is unclear is a [`Doubt`], and people are asked.
+
+use crate::{
+    deviation::{Deviation, LOADS_WITHIN, Signal},
+    requests::{ALL, GAVE_UP},
+    results::Results,
+    rules::state::Service,
+    sample::CheckKind,
+};
+use protocol::{
+    internal::ServiceStatus,
+    types::{
+        id::Name,
+        time::{Now, Timestamp},
+    },
+};
+use protocol_changes::internal::earlier;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::Duration,
+};
+
+/// A failure so soon after a start is a failure of that start.
+const SERVED_FOR: Duration = Duration::from_secs(30);
+/// A health address must fail for this long.
+const PROBE_FAILS_FOR: Duration = Duration::from_secs(25);
+/// An answer or a line shows work for this long.
+const WORK_COUNTS_FOR: Duration = Duration::from_secs(20);
+/// An older answer of a site may be from before the failure.
+const ANSWER_COUNTS_FOR: Duration = Duration::from_secs(3);
+/// The timers and the error messages of a server use less than this part of a core.
+const IDLE_PARTS: u32 = 50;
+
+/// A running service, as the host knows it right before a restart.
+#[derive(Debug, Clone, Default)]
+pub struct Suspect {
+    pub key: String,
+    pub started: Duration,
+    /// It has taken a connection since its start.
+    pub has_served: bool,
+    /// All sites that it stands behind.
+    pub sites: Vec<String>,
+    /// Their server, if that has no other backend.
+    pub proxy: Option<String>,
+    /// The check of its health address, if that is what has failed.
+    pub probe: Option<Name>,
+    pub keeps_data: bool,
+}
+
+/// How a service fails all its clients.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Stall {
+    Errors,
+    Silence,
+}
+
+/// What its processes have done while the host has watched them.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Progress {
+    pub observed_for: Duration,
+    pub cpu_time: Duration,
+    /// Each is shown by a fact of the kernel.
+    pub signs: BTreeSet<Sign>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sign {
+    Traced,
+    /// It is ready to run, although it may get no processor.
+    Computes,
+    WaitsForServer,
+    TalksToServer,
+    /// It only talks to a server right after one of a few requests.
+    TalksForClient,
+    SendsToClient,
+    WaitsForDisk,
+    WritesFile,
+    WaitsForTimer,
+    RunsPrograms,
+}
+
+/// Why a person has to decide. The text follows the name of the service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Doubt {
+    /// More evidence is on its way.
+    NotYet,
+    MayServe,
+    Serves(String),
+    /// A page for maintenance looks like this.
+    AnswersOnPurpose,
+    NeverServed,
+    NeededHelp,
+    Logs,
+    Works(Sign),
+    Data,
+    Change,
+    Shortage,
+    Backend(String),
+    RunsOthers,
+    Container,
+    StartMayFail,
+    AsksFirst,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NotYet | Self::MayServe => "may still serve some of its clients",
+            Self::Serves(site) => return write!(f, "still serves {site}"),
+            Self::AnswersOnPurpose => "may give that answer on purpose",
+            Self::NeverServed => "has not worked since it was last started or reloaded",
+            Self::NeededHelp => "may need a person after a start, as it seems to have last time",
+            Self::Logs => "still logs its work",
+            Self::Works(Sign::Traced) => "is traced by a debugger",
+            Self::Works(Sign::Computes) => "still computes",
+            Self::Works(Sign::WaitsForServer) => "waits for another server",
+            Self::Works(Sign::TalksToServer | Sign::TalksForClient) => {
+                "still works with another server"
+            }
+            Self::Works(Sign::SendsToClient) => "still sends data to a client",
+            Self::Works(Sign::WaitsForDisk) => "waits for a disk",
+            Self::Works(Sign::WritesFile) => "still writes a file",
+            Self::Works(Sign::WaitsForTimer) => "waits for a timer",
+            Self::Works(Sign::RunsPrograms) => "runs other programs",
+            Self::Data => "may be a database or a queue",
+            Self::Change => "may fail because of a change",
+            Self::Shortage => "lacks something that a restart can't bring back",
+            Self::Backend(name) => return write!(f, "needs {name}, which has a problem too"),
+            Self::RunsOthers => "has other services, sessions or no main process",
+            Self::Container => "is a container, whose restart needs an approval",
+            Self::StartMayFail => "might not start again",
+            Self::AsksFirst => "is not frozen, and the mesh has ask_before_healing",
+        })
+    }
+}
+
+impl Progress {
+    /// A process that `is_spent` has used up its descriptors or its memory. It then often spins.
+    pub fn doubt(&self, stall: Stall, is_spent: bool) -> Option<Doubt> {
+        let computes = (self.cpu_time > self.observed_for / IDLE_PARTS).then_some(Sign::Computes);
+        let mut signs = self.signs.iter().copied().chain(computes);
+        let counts = |sign: &Sign| match sign {
+            Sign::Computes | Sign::WaitsForTimer => !is_spent,
+            // Its errors are data too, and a request can ask the database before it fails.
+            Sign::SendsToClient | Sign::TalksForClient => stall == Stall::Silence,
+            Sign::Traced
+            | Sign::WaitsForServer
+            | Sign::TalksToServer
+            | Sign::WaitsForDisk
+            | Sign::WritesFile
+            | Sign::RunsPrograms => true,
+        };
+        signs.find(counts).map(Doubt::Works)
+    }
+}
+
+/// A stall, and when it has begun.
+type Evidence = Result<(Stall, Duration), Doubt>;
+
+/// Only evidence from after `since` shows that it still fails.
+pub(crate) fn stall_of(
+    (services, results): (&BTreeMap<String, Service>, &Results),
+    suspect: &Suspect,
+    since: Duration,
+    now: Now,
+) -> Result<Stall, Doubt> {
+    let own = services.get(&suspect.key);
+    let sites = suspect.sites.iter().filter_map(|url| Some((url, services.get(url)?)));
+    let sites = sites.filter(|(_, it)| it.good.site.normal.is_some_and(|status| status < 500));
+    let mut found =
+        Vec::from_iter(sites.map(|(url, site)| of_site(url, site, results, suspect, since, now)));
+    // A definite answer of one site counts more than the wait for another.
+    found.sort_by_key(|it| *it == Err(Doubt::NotYet));
+    let found = found.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let (stall, began) = match (found.into_iter().max(), &suspect.probe) {
+        (Some(evidence), _) => evidence,
+        (None, _) if suspect.keeps_data => return Err(Doubt::Data),
+        (None, Some(probe)) => of_probe(probe, results, suspect, since, now)?,
+        (None, None) => of_service(own.ok_or(Doubt::MayServe)?, suspect, since)?,
+    };
+    // The first sample of a failure also has the work from before it.
+    let goes_on = |at: Option<Duration>| {
+        at.is_some_and(|at| at > began + LOADS_WITHIN && now.mono < at + WORK_COUNTS_FOR)
+    };
+    // A proxy also serves files by itself, so only a majority of its answers speaks for its backend.
+    let proxy = suspect.proxy.as_ref().and_then(|it| services.get(it));
+    if own.is_some_and(|it| goes_on(it.recent.partly_served_at))
+        || (stall == Stall::Errors && proxy.is_some_and(|it| goes_on(it.recent.mostly_served_at)))
+    {
+        Err(Doubt::MayServe)
+    } else if stall == Stall::Silence && own.is_some_and(|it| goes_on(it.recent.logged_work_at)) {
+        Err(Doubt::Logs)
+    } else {
+        Ok(stall)
+    }
+}
+
+fn of_site(
+    url: &str,
+    site: &Service,
+    results: &Results,
+    suspect: &Suspect,
+    since: Duration,
+    now: Now,
+) -> Evidence {
+    let asked_at = site.recent.visit.as_ref().map(|(at, visit)| at.saturating_sub(visit.took));
+    let Some(failure) = site.deviations.get(&Signal::Answer) else {
+        // Another check may have been faster than this one.
+        let is_new = asked_at.is_some_and(|at| now.mono < at + ANSWER_COUNTS_FOR);
+        return Err(if is_new { Doubt::Serves(url.to_owned()) } else { Doubt::NotYet });
+    };
+    let stall = match failure.status {
+        0 | 502 | 504 => Stall::Silence,
+        500 => Stall::Errors,
+        _ => return Err(Doubt::AnswersOnPurpose),
+    };
+    let check =
+        results.0.values().find(|it| it.kind == CheckKind::Site && it.key.as_deref() == Some(url));
+    if site.good.has_needed_help {
+        Err(Doubt::NeededHelp)
+    } else if check.and_then(|it| it.proven_at) <= Some(date_of(suspect.started, now)) {
+        Err(Doubt::NeverServed)
+    } else if !failure.is_confirmed || asked_at < Some(since) {
+        Err(Doubt::NotYet)
+    } else {
+        Ok((stall, failure.first))
+    }
+}
+
+fn of_probe(
+    name: &Name,
+    results: &Results,
+    suspect: &Suspect,
+    since: Duration,
+    now: Now,
+) -> Evidence {
+    let check =
+        results.0.get(name).filter(|it| it.latest.failures_in_row > 0).ok_or(Doubt::MayServe)?;
+    let lasted = check.failed_at.map(|at| now.wall.since(at)).unwrap_or_default();
+    let answers = check.latest.status == Some(ServiceStatus::AnswersWrongly);
+    if check.proven_at <= Some(date_of(suspect.started, now)) {
+        Err(Doubt::NeverServed)
+    } else if lasted < PROBE_FAILS_FOR || check.latest.at < Some(since) {
+        Err(Doubt::NotYet)
+    } else {
+        Ok((if answers { Stall::Errors } else { Stall::Silence }, now.mono.saturating_sub(lasted)))
+    }
+}
+
+/// Without a site or a probe, only its own queue and its own log of requests can tell.
+fn of_service(own: &Service, suspect: &Suspect, since: Duration) -> Evidence {
+    let stall_in = |one: &Deviation| match (&one.signal, one.status) {
+        (Signal::Queue, _) | (Signal::Route(ALL), GAVE_UP) => Some(Stall::Silence),
+        (Signal::Route(ALL), 500) => Some(Stall::Errors),
+        _ => None,
+    };
+    let found = own.deviations.0.iter().find_map(|it| Some((it, stall_in(it)?)));
+    let (failure, stall) = found.ok_or(Doubt::MayServe)?;
+    if failure.is_from_earlier_boot
+        || !suspect.has_served
+        || failure.first < suspect.started + SERVED_FOR
+    {
+        Err(Doubt::NeverServed)
+    } else if !failure.is_confirmed || failure.last < since {
+        Err(Doubt::NotYet)
+    } else {
+        Ok((stall, failure.first))
+    }
+}
+
+fn date_of(at: Duration, now: Now) -> Timestamp {
+    earlier(now.wall, now.mono.saturating_sub(at))
+}

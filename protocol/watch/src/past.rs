@@ -1,0 +1,57 @@
+//! Remembers the earlier outages of a check, and what was done before the latest one ended.
+
+use protocol::{
+    internal::{Cure, EarlierOutages},
+    types::time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+const KEPT_FOR: Duration = Duration::from_hours(24).saturating_mul(EarlierOutages::KEPT_DAYS);
+const KEPT_MAX: usize = 99;
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Past {
+    /// The beginning and the end of each, oldest first.
+    outages: Vec<(Timestamp, Timestamp)>,
+    cure: Option<Cure>,
+    /// In the outage that goes on.
+    tried: Option<Cure>,
+}
+
+impl Past {
+    pub(crate) fn add(&mut self, began: Timestamp, now: Timestamp) {
+        self.outages.retain(|(_, end)| now.since(*end) < KEPT_FOR);
+        self.outages.push((began, now));
+        self.outages.drain(..self.outages.len().saturating_sub(KEPT_MAX));
+        self.cure = self.tried.take();
+    }
+
+    /// For a failure that was too short to count.
+    pub(crate) fn forget_try(&mut self) {
+        self.tried = None;
+    }
+
+    /// A sample can show a restart only after the end that it has brought. The loads of an undo are part of it.
+    pub(crate) fn record_try(&mut self, cure: Cure, at: Timestamp, failed_at: Option<Timestamp>) {
+        let counts = self.is_within_outage(at, failed_at);
+        let place = if failed_at.is_some() { &mut self.tried } else { &mut self.cure };
+        if counts && *place != Some(Cure::Undo) {
+            *place = Some(cure);
+        }
+    }
+
+    /// That is the one that goes on, or else the latest.
+    pub(crate) fn is_within_outage(&self, at: Timestamp, failed_at: Option<Timestamp>) -> bool {
+        let latest = self.outages.last().is_some_and(|(began, end)| (*began..=*end).contains(&at));
+        failed_at.map_or(latest, |began| at >= began)
+    }
+
+    pub(crate) fn earlier(&self, now: Timestamp) -> Option<EarlierOutages> {
+        let recent = self.outages.iter().filter(|(_, end)| now.since(*end) < KEPT_FOR);
+        let count = u32::try_from(recent.count()).ok().filter(|it| *it > 0)?;
+        Some(EarlierOutages { count, cure: self.cure.clone() })
+    }
+}

@@ -1,0 +1,154 @@
+//! A service that serves no one is told from its look-alikes, and an outage remembers its cure.
+
+use super::host::{Host, name};
+use crate::internal::*;
+use protocol::{
+    internal::{Cure, ServiceStatus},
+    service::SiteAnswer,
+};
+use std::time::Duration;
+
+const SHOP: &str = "http://shop";
+const WIKI: &str = "http://wiki";
+
+/// For so many seconds, the application logs these lines, and each site gives its answer. 0 is a timeout.
+fn play(host: &mut Host, seconds: u64, lines: &str, answers: &[(&str, u16)]) {
+    for _ in 0..seconds / 10 {
+        host.log(lines);
+        host.check(("work:app", CheckKind::Work, "app"), ServiceStatus::Serving);
+        for (url, status) in answers {
+            let answer =
+                if *status == 0 { SiteAnswer::Timeout } else { SiteAnswer::Status(*status) };
+            let (visit, check) =
+                (Some(Visit { answer, ..Visit::default() }), format!("sites:{url}"));
+            let sample = SiteSample { visit, loads: host.sample.loads, ..SiteSample::default() };
+            let input = Input::Sampled {
+                check: name(&check),
+                key: (*url).to_owned(),
+                sample: Sample::Site(Box::new(sample)),
+            };
+            let status = host.tell(&input).unwrap().status().unwrap();
+            host.check((&check, CheckKind::Site, "nginx"), status);
+            let cause = Cause { backends: ["app".to_owned()].into(), ..Cause::default() };
+            host.tell(&Input::Explained { check: name(&check), cause });
+        }
+    }
+}
+
+fn serving() -> Host {
+    let mut host = Host::new();
+    host.load();
+    play(&mut host, 200, "/=200", &[(SHOP, 200), (WIKI, 200)]);
+    host
+}
+
+fn stall(host: &Host, sites: &[&str]) -> Result<Stall, Doubt> {
+    let suspect = Suspect {
+        key: "app".to_owned(),
+        started: host.sample.run.started,
+        has_served: true,
+        sites: sites.iter().map(|it| (*it).to_owned()).collect(),
+        ..Suspect::default()
+    };
+    host.watch.stall_of(&suspect, Duration::ZERO, host.now)
+}
+
+#[test]
+fn only_a_service_that_fails_all_its_work_serves_no_one() {
+    for (seconds, lines, [shop, wiki], expected) in [
+        (40, "/=500", [500, 500], Ok(Stall::Errors)),
+        (40, "", [0, 0], Ok(Stall::Silence)),
+        (10, "/=500", [500, 500], Err(Doubt::NotYet)),
+        (40, "/=500", [500, 200], Err(Doubt::Serves(WIKI.to_owned()))),
+        (40, "/=500;/cart=200", [500, 500], Err(Doubt::MayServe)),
+        (40, "copied a batch of orders", [0, 0], Err(Doubt::Logs)),
+        (200, "", [503, 503], Err(Doubt::AnswersOnPurpose)),
+    ] {
+        let mut host = serving();
+        play(&mut host, seconds, lines, &[(SHOP, shop), (WIKI, wiki)]);
+        assert_eq!(stall(&host, &[SHOP, WIKI]), expected, "{lines} {shop} {wiki}");
+    }
+}
+
+#[test]
+fn own_log_is_enough_without_a_site() {
+    let mut host = serving();
+    play(&mut host, 60, "/=500;/=500", &[]);
+    assert_eq!(stall(&host, &[]), Ok(Stall::Errors));
+}
+
+#[test]
+fn restart_that_has_not_helped_is_not_repeated_even_by_the_next_agent() {
+    let mut host = serving();
+    play(&mut host, 40, "/=500", &[(SHOP, 500)]);
+    host.load();
+    for _agent in 0..2 {
+        play(&mut host, 200, "/=500", &[(SHOP, 500)]);
+        assert_eq!(
+            [stall(&host, &[SHOP]), stall(&host, &[])],
+            [Err(Doubt::NeverServed), Err(Doubt::NeverServed)]
+        );
+        host.restart(false);
+    }
+}
+
+#[test]
+fn service_that_a_person_had_to_unseal_is_not_restarted() {
+    for (while_starting, expected) in [(503, Err(Doubt::NeededHelp)), (502, Ok(Stall::Silence))] {
+        let mut host = serving();
+        host.load();
+        for (seconds, status) in [(50, while_starting), (200, 200), (40, 0)] {
+            play(&mut host, seconds, "", &[(SHOP, status)]);
+        }
+        assert_eq!(stall(&host, &[SHOP]), expected);
+    }
+}
+
+#[test]
+fn only_a_spent_process_may_compute_and_only_a_failing_one_may_send() {
+    let second = Duration::from_secs(1);
+    let spins = Progress { observed_for: second, cpu_time: second, ..Progress::default() };
+    assert_eq!(
+        [false, true].map(|is_spent| spins.doubt(Stall::Silence, is_spent)),
+        [Some(Doubt::Works(Sign::Computes)), None]
+    );
+    let sends = Progress { signs: [Sign::SendsToClient].into(), ..Progress::default() };
+    assert_eq!(
+        [Stall::Errors, Stall::Silence].map(|it| sends.doubt(it, false).is_some()),
+        [false, true]
+    );
+}
+
+#[test]
+fn second_outage_knows_the_restart_that_has_ended_the_first() {
+    for is_restarted in [true, false] {
+        let (mut host, check) = (serving(), name("sites:http://shop"));
+        play(&mut host, 90, "", &[(SHOP, 500)]);
+        assert_eq!(host.watch.earlier_outages(&check, host.now.wall), None);
+        if is_restarted {
+            host.load();
+        }
+        play(&mut host, 200, "", &[(SHOP, 200)]);
+        host.restart(true);
+        play(&mut host, 200, "", &[(SHOP, 500)]);
+        let earlier = host.watch.earlier_outages(&check, host.now.wall).unwrap();
+        assert_eq!(
+            (earlier.count, earlier.cure),
+            (1, is_restarted.then(|| Cure::Restart("app".to_owned())))
+        );
+    }
+}
+
+#[test]
+fn service_without_a_rule_or_with_its_own_incident_is_left_to_that() {
+    let mut host = serving();
+    assert!(!host.watch.is_open_to_restart("app", host.now.mono));
+    for (status, expected) in [
+        (ServiceStatus::Serving, true),
+        (ServiceStatus::Stopped, true),
+        (ServiceStatus::Looping, false),
+    ] {
+        host.check(("units:app", CheckKind::State, "app"), status);
+        assert_eq!(host.watch.is_open_to_restart("app", host.now.mono), expected);
+    }
+}
