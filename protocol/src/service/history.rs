@@ -130,6 +130,11 @@ impl fmt::Display for CrashLoop {
     }
 }
 
+/// For a service that runs. Starts that have failed during the boot may only have come before its backend.
+pub fn forget_restarts_of_boot(history: &mut ServiceHistory, booted: Duration) {
+    history.restarts.retain(|at| *at > booted);
+}
+
 impl ServiceHistory {
     pub const fn run(&self) -> Option<&ServiceRun> {
         self.run.as_ref()

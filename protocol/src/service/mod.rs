@@ -15,7 +15,7 @@
 mod activity;
 mod backlog;
 mod expectations;
-mod history;
+pub(crate) mod history;
 mod landing;
 pub(crate) mod ports;
 mod rejection;

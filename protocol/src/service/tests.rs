@@ -211,6 +211,18 @@ fn starts_that_fail_at_once_are_not_counted_as_crashes() {
 }
 
 #[test]
+fn loop_that_ends_with_the_boot_is_forgotten_but_one_that_goes_on_is_not() {
+    let mut history = seen();
+    for (at, restarts) in [0, 5, 10, 15, 20, 25, 30].into_iter().zip(0..) {
+        history.record(run(at, restarts), 0, s(at));
+        if at >= 20 {
+            crate::internal::forget_restarts_of_boot(&mut history, s(18));
+            assert_eq!(history.crash_loop(s(at)).is_some(), at == 30, "{at}");
+        }
+    }
+}
+
+#[test]
 fn restart_ends_a_loop_only_if_it_lasts() {
     let mut history = seen();
     history.record(run(0, 0), 0, s(0));

@@ -99,6 +99,8 @@ pub enum Doubt {
     Change,
     Shortage,
     Backend(String),
+    /// The next run of its check may already pass.
+    StartingBackend(String),
     RunsOthers,
     Container,
     StartMayFail,
@@ -129,6 +131,9 @@ impl fmt::Display for Doubt {
             Self::Change => "may fail because of a change",
             Self::Shortage => "lacks something that a restart can't bring back",
             Self::Backend(name) => return write!(f, "needs {name}, which has a problem too"),
+            Self::StartingBackend(name) => {
+                return write!(f, "needs {name}, which is still starting");
+            }
             Self::RunsOthers => "has other services, sessions or no main process",
             Self::Container => "is a container, whose restart needs an approval",
             Self::StartMayFail => "might not start again",

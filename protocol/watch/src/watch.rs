@@ -379,9 +379,15 @@ impl Watch {
             })
     }
 
-    /// Whether one of its own checks fails, or finds it stopped or starting.
+    /// Whether one of its own checks fails, or finds it stopped.
     pub fn is_interrupted(&self, service: &str, now: Duration) -> bool {
-        self.checks_of(service, now).any(|it| it.latest.interrupted_at.is_some())
+        self.checks_of(service, now).any(|it| {
+            it.latest.interrupted_at.is_some() && it.latest.status != Some(ServiceStatus::Starting)
+        })
+    }
+
+    pub fn is_starting(&self, service: &str, now: Duration) -> bool {
+        self.checks_of(service, now).any(|it| it.latest.status == Some(ServiceStatus::Starting))
     }
 
     fn checks_of(&self, service: &str, now: Duration) -> impl Iterator<Item = &Check> {

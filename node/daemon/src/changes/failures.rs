@@ -18,7 +18,7 @@ use protocol::{
     record::Trigger,
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Cause, Evidence, Input, fit_repair};
+use protocol_watch::internal::{Cause, Doubt, Evidence, Input, fit_repair};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -176,7 +176,10 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
         let has_only_errors = details.fails_visitors || matches!(check.probe, ProbeSpec::Site(_));
-        let restart = found.restart.as_ref().filter(|it| has_only_errors && it.doubt.is_none());
+        // The step looks at a starting backend again.
+        let restart = found.restart.as_ref().filter(|it| {
+            has_only_errors && matches!(it.doubt, None | Some(Doubt::StartingBackend(_)))
+        });
         details.restart_of = restart.map(|it| it.suspect.key.clone()).unwrap_or_default();
         details.leftover = found.leftover.clone().unwrap_or_default();
         details.is_plain_edit = found.is_plain_edit;

@@ -127,19 +127,22 @@ impl Investigation {
                 || it.waiting.is_some()
                 || causes.spent == Some(&it.name)
         };
-        let mut others = involved.iter().filter(|it| it.name != *name && !is_server(&it.name));
+        let others = involved.iter().filter(|it| it.name != *name && !is_server(&it.name));
         // Whatever has changed, a colleague would try to start a backend that was stopped.
         let doubt = if causes.has_change && target.down_since.is_none() {
             Some(Doubt::Change)
         } else if causes.has_shortage || causes.spent.is_some_and(|it| is_server(&it.to_owned())) {
             Some(Doubt::Shortage)
         } else if let Some(other) =
-            others.find(has_problem).map(|it| &it.name).or(causes.server.map(|it| &it.host))
+            others.clone().find(has_problem).map(|it| &it.name).or(causes.server.map(|it| &it.host))
         {
             Some(Doubt::Backend(other.clone()))
+        } else if target.down_since.is_none() && target.loaded_at > self.passed_at {
+            Some(Doubt::NeverServed)
         } else {
-            (target.down_since.is_none() && target.loaded_at > self.passed_at)
-                .then_some(Doubt::NeverServed)
+            let starts =
+                |it: &String| facts.services().ask(|watch| watch.is_starting(it, uptime()));
+            others.map(|it| it.name.clone()).find(starts).map(Doubt::StartingBackend)
         };
         let own = Vec::from_iter(sites.iter().filter(|it| self.backends_of(it).contains(name)));
         let is_only_backend = |unit: &String| {

@@ -33,17 +33,17 @@ struct Look {
     /// Since the look before it, a server has sent data, and a client has.
     has_talked: bool,
     was_asked: bool,
+    traffic_at: Option<Instant>,
     /// The connections of its clients, also those that have just ended.
     clients: BTreeSet<(SocketAddr, SocketAddr)>,
 }
 
 pub(crate) async fn observe(proc: &Path, members: &Members) -> Result<Progress, String> {
-    let (began, mut looks) = (Instant::now(), Vec::new());
-    let mut previous = began;
+    let (began, mut looks) = (Instant::now(), Vec::<Look>::new());
     for place in 0..LOOKS {
         tokio::time::sleep(if place == 0 { Duration::ZERO } else { PAUSE }).await;
         let (proc, members) = (proc.to_owned(), members.clone());
-        let since = std::mem::replace(&mut previous, Instant::now());
+        let since = looks.last().and_then(|it| it.traffic_at).unwrap_or(began);
         let taken = run_blocking(move || look(&proc, &members.pids(&proc), since));
         looks.push(taken.await.map_err(|error| error.to_string())??);
     }
@@ -121,9 +121,10 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
         BTreeSet::from_iter(queues.values().filter_map(|(address, _)| Some((*address)?.port())));
     let all = socket_diagnostics::traffic()
         .map_err(|error| format!("the connections are not known: {error}"))?;
+    let passed = look.traffic_at.insert(Instant::now()).duration_since(since);
     let own = Vec::from_iter(all.iter().filter(|(it, _)| held.contains(&it.inode)));
     let ends = BTreeSet::from_iter(own.iter().map(|(it, _)| (it.local, it.remote)));
-    let lately = |millis: u32| u128::from(millis) <= since.elapsed().as_millis();
+    let lately = |millis: u32| u128::from(millis) <= passed.as_millis();
     for (socket, traffic) in
         own.into_iter().filter(|(it, _)| !ends.contains(&(it.remote, it.local)))
     {

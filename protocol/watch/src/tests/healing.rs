@@ -152,3 +152,15 @@ fn service_without_a_rule_or_with_its_own_incident_is_left_to_that() {
         assert_eq!(host.watch.is_open_to_restart("app", host.now.mono), expected);
     }
 }
+
+#[test]
+fn backend_that_was_seen_starting_has_not_failed() {
+    let mut host = serving();
+    for (status, expected) in
+        [(ServiceStatus::Starting, [true, false]), (ServiceStatus::Frozen, [false, true])]
+    {
+        host.check(("redis-answers:redis", CheckKind::Probe, "redis"), status);
+        let (watch, now) = (&host.watch, host.now.mono);
+        assert_eq!([watch.is_starting("redis", now), watch.is_interrupted("redis", now)], expected);
+    }
+}

@@ -9,7 +9,10 @@ use crate::{
     services::configuration::changed_at,
     system::{Facts, package_managers, processes, service_memory::uptime},
 };
-use protocol::{internal::LeftDown, service::Ending};
+use protocol::{
+    internal::{LeftDown, forget_restarts_of_boot},
+    service::Ending,
+};
 use protocol_watch::internal::DownLook;
 use std::{
     fs,
@@ -20,6 +23,12 @@ use std::{
 pub(super) async fn record(facts: &Facts, state: &UnitState) -> Result<(), String> {
     let (memory, name) = (facts.services(), &state.name);
     let (history, has_run) = (memory.get(name), !state.run_id().is_empty());
+    if state.is_active() && history.expected.was_up && state.restarts() > 0 {
+        let boot = facts.systemd().known_unit("multi-user.target").await?;
+        if boot.is_active() {
+            memory.update(name, |history| forget_restarts_of_boot(history, boot.active_enter));
+        }
+    }
     if !state.is_down() || state.has_job() {
         return Ok(());
     }
