@@ -52,14 +52,14 @@ impl DataDir {
     /// [`SetupError::InUse`], [`SetupError::OtherFormat`] or a file error.
     pub fn create(path: &Path) -> Result<Self, SetupError> {
         durable_file::create_private_dir(path).map_err(SetupError::file(path))?;
-        let lock = lock(path)?;
+        let lock = Lock(lock(path)?);
         if config_path(path).exists() {
             Self::repair(path)?;
         }
         if format_of(path)?.is_none() {
             raise_format(path, Format::OLDEST)?;
         }
-        Ok(Self { path: path.to_owned(), _lock: Lock(lock) })
+        Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
     /// Locks the directory of a host that has founded or joined a mesh.
@@ -71,10 +71,10 @@ impl DataDir {
         if !config_path(path).try_exists().map_err(SetupError::file(path))? {
             return Err(not_a_peer());
         }
-        let lock = lock(path)?;
+        let lock = Lock(lock(path)?);
         Self::repair(path)?;
         format_of(path)?.ok_or_else(not_a_peer)?;
-        Ok(Self { path: path.to_owned(), _lock: Lock(lock) })
+        Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
     /// Restores damaged files from their copies. A directory of another format stays unchanged.
