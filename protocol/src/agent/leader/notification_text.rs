@@ -391,6 +391,10 @@ impl AgentContext {
                         .to_owned()
                 }
                 None => match why_not_offered(incident).filter(|it| !tried.contains(*it)) {
+                    // People were told that the start is tried again.
+                    Some(why) if self.details_of(incident).has_failed_start => {
+                        format!(" No step is left. No restart is offered, because {why}.")
+                    }
                     Some(why) => format!(" No restart is offered, because {why}."),
                     None => " No step is left.".to_owned(),
                 },
