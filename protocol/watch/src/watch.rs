@@ -373,9 +373,11 @@ impl Watch {
             .filter(|it| matches!(it.kind, CheckKind::State | CheckKind::Program))
             .peekable();
         all.peek().is_some()
-            && all.all(|it| match it.latest.status {
-                Some(Stopped) => it.latest.failures_in_row == 0,
-                status => matches!(status, None | Some(Serving | AnswersWrongly | Busy | Frozen)),
+            && all.all(|it| {
+                matches!(
+                    it.latest.status,
+                    None | Some(Serving | AnswersWrongly | Busy | Frozen | Stopped)
+                )
             })
     }
 

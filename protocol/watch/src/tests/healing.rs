@@ -5,6 +5,7 @@ use crate::internal::*;
 use protocol::{
     internal::{Cure, ServiceStatus},
     service::SiteAnswer,
+    types::verdict::Verdict,
 };
 use std::time::Duration;
 
@@ -163,4 +164,23 @@ fn backend_that_was_seen_starting_has_not_failed() {
         let (watch, now) = (&host.watch, host.now.mono);
         assert_eq!([watch.is_starting("redis", now), watch.is_interrupted("redis", now)], expected);
     }
+}
+
+#[test]
+fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
+    let mut host = serving();
+    let result = CheckResult {
+        kind: CheckKind::State,
+        service: "app".to_owned(),
+        verdict: Verdict::Fail,
+        status: Some(ServiceStatus::Stopped),
+        is_starting: false,
+        is_absent: false,
+        started: None,
+        incident: None,
+    };
+    host.tell(&Input::Checked { check: name("failed-units:app"), result });
+    assert!(host.watch.is_open_to_restart("app", host.now.mono));
+    host.check(("failed-units:app", CheckKind::State, "app"), ServiceStatus::Looping);
+    assert!(!host.watch.is_open_to_restart("app", host.now.mono));
 }
