@@ -2,7 +2,7 @@
 //!
 //! Add variants only at the end, each with one struct of numbered fields.
 
-pub use crate::views::standing_approvals::{StandingRow, StandingSubject};
+pub use crate::views::standing_approvals::{ApprovalSubject, StandingApprovalRow};
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
 use node_host::{

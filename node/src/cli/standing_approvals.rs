@@ -18,7 +18,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query,
-    internal::{StandingRow, StandingSubject},
+    internal::{ApprovalSubject, StandingApprovalRow},
     views::{PeerRow, SCHEMA, full_status::FullStatus},
 };
 use protocol::{
@@ -39,7 +39,7 @@ struct Status {
     #[serde(flatten)]
     full: FullStatus,
     #[serde(default)]
-    standing_approvals: Vec<StandingRow>,
+    standing_approvals: Vec<StandingApprovalRow>,
 }
 
 #[derive(Deserialize)]
@@ -50,7 +50,7 @@ struct Question {
 
 #[derive(Deserialize)]
 struct Next {
-    standing: Option<StandingSubject>,
+    standing_approval: Option<ApprovalSubject>,
 }
 
 pub(super) fn approve(
@@ -101,7 +101,7 @@ pub(super) fn approve(
         host_changes::with_edit(session, &host, |table| edit(table, &subject, &options, now))?;
     documents::apply_sources(session, operator, vec![source], Vec::new(), change)?;
     if options.always && !options.propose {
-        let StandingSubject { service, repair, .. } = &subject;
+        let ApprovalSubject { service, repair, .. } = &subject;
         let service = shlex::try_quote(service)
             .map_err(|error| Failure::new(Exit::Usage, error.to_string()))?;
         format::message(&format!(
@@ -111,9 +111,9 @@ pub(super) fn approve(
     Ok(())
 }
 
-fn subject_of(session: &Session, id: IncidentId) -> Result<(String, StandingSubject), Failure> {
+fn subject_of(session: &Session, id: IncidentId) -> Result<(String, ApprovalSubject), Failure> {
     let Question { host, next } = session.ask_for(Query::Incident { id })?;
-    let subject = next.and_then(|it| it.standing).ok_or_else(|| {
+    let subject = next.and_then(|it| it.standing_approval).ok_or_else(|| {
         let message = format!(
             "nothing was approved: {id} waits for no step that can be approved for good. That is a restart, or the undo of an edit of settings. Try it without --always"
         );
@@ -127,7 +127,7 @@ fn named_subject(
     status: &Status,
     typed: &str,
     options: &LaterApproveOptions,
-) -> Result<(String, StandingSubject), Failure> {
+) -> Result<(String, ApprovalSubject), Failure> {
     if options.host.is_none() && session.is_remote() {
         return Err(needs_host());
     }
@@ -151,13 +151,13 @@ fn named_subject(
         return Err(Failure::not_found(format!("{what} \"{typed}\"; {hint}")));
     };
     let repair = options.repair.clone().unwrap_or_else(|| "restart".to_owned());
-    Ok((host, StandingSubject { service: (*service).to_owned(), repair, change: None }))
+    Ok((host, ApprovalSubject { service: (*service).to_owned(), repair, change: None }))
 }
 
 /// An approval that is given again takes the place of the earlier one.
 fn edit(
     host: &mut Table,
-    subject: &StandingSubject,
+    subject: &ApprovalSubject,
     options: &LaterApproveOptions,
     now: Timestamp,
 ) -> Result<(), Failure> {
@@ -199,8 +199,8 @@ fn edit(
 
 fn list(session: &Session, shown: Shown) -> Result<(), Failure> {
     let Status { standing_approvals: rows, .. } = session.ask_for(Query::Status)?;
-    let row = |one: &StandingRow| {
-        let StandingSubject { service, repair, change } = &one.subject;
+    let row = |one: &StandingApprovalRow| {
+        let ApprovalSubject { service, repair, change } = &one.subject;
         let repair = match (repair.as_str(), change) {
             (_, Some(change)) => format!("{repair} of {change}"),
             ("undo", None) => "undo if it can't start".to_owned(),
@@ -231,7 +231,7 @@ mod tests {
     fn approval_replaces_its_earlier_form_and_a_withdrawal_leaves_other_services() {
         let text = "[[approve_always]]\nservice = 'shop'\nrepair = 'restart'\ntimes = 2\n[[approve_always]]\nservice = 'blog'\nrepair = 'undo'";
         let mut host: DocumentMut = text.parse().unwrap();
-        let subject = StandingSubject {
+        let subject = ApprovalSubject {
             service: "shop".to_owned(),
             repair: "restart".to_owned(),
             change: None,

@@ -6,7 +6,7 @@ use crate::{
     Step,
     repair::{Repair, RepairCommand},
 };
-use protocol_types::internal::healing::StandingRepair;
+use protocol_types::internal::healing::RepairKind;
 
 /// Whether it is `hearten repair heal`, and asks no one.
 pub fn heals_unasked(step: &Step) -> bool {
@@ -25,9 +25,9 @@ pub fn needs_finding(step: &Step) -> bool {
 }
 
 /// `None` unless it asks for a built-in repair. A question for certain people is always theirs.
-pub fn standing_repair(step: &Step) -> Option<StandingRepair> {
+pub fn repair_kind(step: &Step) -> Option<RepairKind> {
     step.approve.as_ref().filter(|it| it.by.is_empty() && step.is_built_in_repair())?;
-    Some(if step.is_undo() { StandingRepair::Undo } else { StandingRepair::Restart })
+    Some(if step.is_undo() { RepairKind::Undo } else { RepairKind::Restart })
 }
 
 /// Whether it is `hearten repair revive` with a question. That also moves a file aside which a boot has left in its way.

@@ -1,5 +1,6 @@
 //! What only Hearten's own crates share. It can change in any release.
 
+pub use crate::apply::assignments::assignable_with;
 pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;
 pub use crate::first_restart::{has_restarted_unasked, restarted_in_vain};
@@ -11,9 +12,9 @@ pub use crate::package_holds::{
 };
 pub use crate::repair_results::rules::recurrence_of;
 pub use crate::shared_undos::rules::SharedUndo;
-pub use crate::standing_approvals::{
-    STANDING_APPROVER, Suspension, assignable_with, covering_approval, standing_approvals_of,
-    standing_of, used_approval,
+pub use crate::standing_approvals::rules::{
+    STANDING_APPROVER, Suspension, covering_approval, standing_approvals_of, usage_of,
+    used_approval,
 };
 pub use crate::whole::WholeLedger;
 

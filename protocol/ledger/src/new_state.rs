@@ -27,7 +27,7 @@ numbered! {
         /// When the latest manual pause of each host began.
         9 => paused_at: BTreeMap<PeerId, Timestamp>, since since::TRUE_MESSAGES;
         /// Oldest first.
-        10 => standing_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
+        10 => approval_uses: BTreeMap<PeerId, Vec<crate::standing_approvals::Use>>, since since::HEALING;
         /// The repairs that have helped, by their series and host.
         11 => recurrences: BTreeMap<(Name, PeerId), Recurrence>, since since::HEALING;
     }

@@ -8,7 +8,7 @@ use crate::{Author, Entry, Record, local_start::LocalStart};
 use protocol_types::{
     format::Format,
     id::{IncidentId, PeerId},
-    internal::healing::StandingClaim,
+    internal::healing::RepairClaim,
     internal::{
         envelope::Envelope,
         numbered::{Numbered, is_default},
@@ -29,7 +29,7 @@ numbered! {
         /// `Held`: the change that the question is about.
         2 => edit: Option<EditId>, since since::SHARED_CHANGES;
         /// `Assigned`: a standing approval for this takes the place of a person's.
-        3 => claim: Option<StandingClaim>, since since::HEALING;
+        3 => claim: Option<RepairClaim>, since since::HEALING;
     }
 }
 

@@ -70,8 +70,8 @@ pub(crate) mod internal {
         agent.ledger().frozen().is_none() && agent.pauses_of(agent.info().id, now).is_empty()
     }
 
-    /// For crashes that no incident has seen, because the manager was faster. `story` follows the name of the service.
-    pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, story: &str) {
+    /// For crashes that no incident has seen, because the manager was faster. `summary` follows the name of the service.
+    pub fn warn_of_crashes(agent: &mut Agent, now: Now, service: &str, summary: &str) {
         let host = &agent.context.info.name;
         let title = format!("{service} crashes again and again on {host}");
         let content = Content {
@@ -80,7 +80,7 @@ pub(crate) mod internal {
             about: "recurring-crash",
             problem: format!("{host}/recurring-crash/{service}"),
             text: format!(
-                "{title}: it {story}. No further warning follows, so look for the cause."
+                "{title}: it {summary}. No further warning follows, so look for the cause."
             ),
             title,
             explain: format!("hearten host show {host}"),

@@ -3,10 +3,10 @@
 use super::{Agent, WorkOrder, context::AgentContext};
 use crate::{
     document::{
-        internal::{is_for_backend, standing_repair},
+        internal::{is_for_backend, repair_kind},
         spec::Spec,
     },
-    internal::{SharedCause, StandingApproval, StandingClaim, StandingRepair},
+    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval},
     ledger::incident::Incident,
     types::{
         document_key::{DocumentKey, DocumentKind},
@@ -15,22 +15,22 @@ use crate::{
 };
 
 /// `None` if no standing approval could cover the next step of this incident.
-pub fn standing_claim(context: &AgentContext, incident: &Incident) -> Option<StandingClaim> {
+pub fn repair_claim(context: &AgentContext, incident: &Incident) -> Option<RepairClaim> {
     let is_possible = context.ledger.format() >= since::HEALING && incident.ladder().is_none();
     incident.needs_approval().filter(|_| is_possible)?;
     let (step, details) = (incident.next_step()?, context.details_of(incident));
-    let repair = standing_repair(step)?;
+    let repair = repair_kind(step)?;
     let (is_wanted, service) = match (repair, &details.shared_cause) {
-        (StandingRepair::Undo, Some(SharedCause::Service(owner))) => (false, owner),
-        (StandingRepair::Undo, _) => (false, &details.service),
-        (StandingRepair::Restart, _) => (
+        (RepairKind::Undo, Some(SharedCause::Service(owner))) => (false, owner),
+        (RepairKind::Undo, _) => (false, &details.service),
+        (RepairKind::Restart, _) => (
             details.is_left_to_others() && details.left_down.is_none(),
             if is_for_backend(step) { &details.restart_of } else { &details.service },
         ),
     };
-    let is_undo = repair == StandingRepair::Undo;
+    let is_undo = repair == RepairKind::Undo;
     (!service.is_empty() && !is_wanted && (!is_undo || details.is_plain_edit)).then(|| {
-        StandingClaim {
+        RepairClaim {
             service: service.clone(),
             repair,
             edit: details.edit.filter(|_| is_undo),
@@ -54,7 +54,7 @@ pub fn approvals_in_place_of_a_person(
 impl AgentContext {
     /// The standing approvals for this kind of step, as this host has verified them in its own document.
     pub(super) fn signed_approvals(&self, incident: &Incident, step: u32) -> Vec<StandingApproval> {
-        let repair = incident.step(step).and_then(standing_repair);
+        let repair = incident.step(step).and_then(repair_kind);
         let key = DocumentKey { kind: DocumentKind::Host, name: self.info.name.clone() };
         let own = self.signed_spec(self.ledger.revision_for(self.info.id), &key);
         let own = own.and_then(Spec::as_host).filter(|_| incident.peer == self.info.id);

@@ -3,7 +3,7 @@
 use super::{Agent, WorkOrder, context::AgentContext, leader::notification_facts::Content};
 use crate::{
     document::{internal::is_for_backend, spec::ProbeSpec},
-    internal::{Server, standing_claim},
+    internal::{Server, repair_claim},
     ledger::{
         incident::{Incident, NotificationKind},
         repair_rules,
@@ -44,7 +44,7 @@ impl AgentContext {
             && incident.next_step().is_some_and(|it| it.is_undo() && it.approve.is_some());
         let edit = asks.then(|| self.details_of(incident).edit).flatten();
         let is_assigned = matches!(record, Record::Assigned { .. });
-        let claim = is_assigned.then(|| standing_claim(self, incident)).flatten();
+        let claim = is_assigned.then(|| repair_claim(self, incident)).flatten();
         RecordFields { is_for_undo: false, edit, claim }.add_to(record, self.ledger.format())
     }
 

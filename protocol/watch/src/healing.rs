@@ -1,6 +1,6 @@
 //! Decides whether a running service may be restarted without a question.
 //!
-//! It must serve no one, make no progress, and have no other cause. Whatever is unclear is a [`Doubt`], and people are asked.
+//! It must serve no one, make no progress, and have no other cause. Whatever is unclear is a [`ReasonToAsk`], and people are asked.
 
 use crate::{
     deviation::{Deviation, LOADS_WITHIN, Signal},
@@ -84,7 +84,7 @@ pub enum Sign {
 
 /// Why a person has to decide. The text follows the name of the service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Doubt {
+pub enum ReasonToAsk {
     /// More evidence is on its way.
     NotYet,
     MayServe,
@@ -107,7 +107,7 @@ pub enum Doubt {
     AsksFirst,
 }
 
-impl fmt::Display for Doubt {
+impl fmt::Display for ReasonToAsk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::NotYet | Self::MayServe => "may still serve some of its clients",
@@ -144,7 +144,7 @@ impl fmt::Display for Doubt {
 
 impl Progress {
     /// A process that `is_spent` has used up its descriptors or its memory. It then often spins.
-    pub fn doubt(&self, stall: Stall, is_spent: bool) -> Option<Doubt> {
+    pub fn reason_to_ask(&self, stall: Stall, is_spent: bool) -> Option<ReasonToAsk> {
         let computes = (self.cpu_time > self.observed_for / IDLE_PARTS).then_some(Sign::Computes);
         let mut signs = self.signs.iter().copied().chain(computes);
         let counts = |sign: &Sign| match sign {
@@ -158,12 +158,12 @@ impl Progress {
             | Sign::WritesFile
             | Sign::RunsPrograms => true,
         };
-        signs.find(counts).map(Doubt::Works)
+        signs.find(counts).map(ReasonToAsk::Works)
     }
 }
 
 /// A stall, and when it has begun.
-type Evidence = Result<(Stall, Duration), Doubt>;
+type Evidence = Result<(Stall, Duration), ReasonToAsk>;
 
 /// Only evidence from after `since` shows that it still fails.
 pub(crate) fn stall_of(
@@ -171,20 +171,20 @@ pub(crate) fn stall_of(
     suspect: &Suspect,
     since: Duration,
     now: Now,
-) -> Result<Stall, Doubt> {
+) -> Result<Stall, ReasonToAsk> {
     let own = services.get(&suspect.key);
     let sites = suspect.sites.iter().filter_map(|url| Some((url, services.get(url)?)));
     let sites = sites.filter(|(_, it)| it.good.site.normal.is_some_and(|status| status < 500));
     let mut found =
         Vec::from_iter(sites.map(|(url, site)| of_site(url, site, results, suspect, since, now)));
     // A definite answer of one site counts more than the wait for another.
-    found.sort_by_key(|it| *it == Err(Doubt::NotYet));
+    found.sort_by_key(|it| *it == Err(ReasonToAsk::NotYet));
     let found = found.into_iter().collect::<Result<Vec<_>, _>>()?;
     let (stall, began) = match (found.into_iter().max(), &suspect.probe) {
         (Some(evidence), _) => evidence,
-        (None, _) if suspect.keeps_data => return Err(Doubt::Data),
+        (None, _) if suspect.keeps_data => return Err(ReasonToAsk::Data),
         (None, Some(probe)) => of_probe(probe, results, suspect, since, now)?,
-        (None, None) => of_service(own.ok_or(Doubt::MayServe)?, suspect, since)?,
+        (None, None) => of_service(own.ok_or(ReasonToAsk::MayServe)?, suspect, since)?,
     };
     // The first sample of a failure also has the work from before it.
     let goes_on = |at: Option<Duration>| {
@@ -195,9 +195,9 @@ pub(crate) fn stall_of(
     if own.is_some_and(|it| goes_on(it.recent.partly_served_at))
         || (stall == Stall::Errors && proxy.is_some_and(|it| goes_on(it.recent.mostly_served_at)))
     {
-        Err(Doubt::MayServe)
+        Err(ReasonToAsk::MayServe)
     } else if stall == Stall::Silence && own.is_some_and(|it| goes_on(it.recent.logged_work_at)) {
-        Err(Doubt::Logs)
+        Err(ReasonToAsk::Logs)
     } else {
         Ok(stall)
     }
@@ -215,21 +215,21 @@ fn of_site(
     let Some(failure) = site.deviations.get(&Signal::Answer) else {
         // Another check may have been faster than this one.
         let is_new = asked_at.is_some_and(|at| now.mono < at + ANSWER_COUNTS_FOR);
-        return Err(if is_new { Doubt::Serves(url.to_owned()) } else { Doubt::NotYet });
+        return Err(if is_new { ReasonToAsk::Serves(url.to_owned()) } else { ReasonToAsk::NotYet });
     };
     let stall = match failure.status {
         0 | 502 | 504 => Stall::Silence,
         500 => Stall::Errors,
-        _ => return Err(Doubt::AnswersOnPurpose),
+        _ => return Err(ReasonToAsk::AnswersOnPurpose),
     };
     let check =
         results.0.values().find(|it| it.kind == CheckKind::Site && it.key.as_deref() == Some(url));
     if site.good.has_needed_help {
-        Err(Doubt::NeededHelp)
+        Err(ReasonToAsk::NeededHelp)
     } else if check.and_then(|it| it.proven_at) <= Some(date_of(suspect.started, now)) {
-        Err(Doubt::NeverServed)
+        Err(ReasonToAsk::NeverServed)
     } else if !failure.is_confirmed || asked_at < Some(since) {
-        Err(Doubt::NotYet)
+        Err(ReasonToAsk::NotYet)
     } else {
         Ok((stall, failure.first))
     }
@@ -242,14 +242,17 @@ fn of_probe(
     since: Duration,
     now: Now,
 ) -> Evidence {
-    let check =
-        results.0.get(name).filter(|it| it.latest.failures_in_row > 0).ok_or(Doubt::MayServe)?;
+    let check = results
+        .0
+        .get(name)
+        .filter(|it| it.latest.failures_in_row > 0)
+        .ok_or(ReasonToAsk::MayServe)?;
     let lasted = check.failed_at.map(|at| now.wall.since(at)).unwrap_or_default();
     let answers = check.latest.status == Some(ServiceStatus::AnswersWrongly);
     if check.proven_at <= Some(date_of(suspect.started, now)) {
-        Err(Doubt::NeverServed)
+        Err(ReasonToAsk::NeverServed)
     } else if lasted < PROBE_FAILS_FOR || check.latest.at < Some(since) {
-        Err(Doubt::NotYet)
+        Err(ReasonToAsk::NotYet)
     } else {
         Ok((if answers { Stall::Errors } else { Stall::Silence }, now.mono.saturating_sub(lasted)))
     }
@@ -263,14 +266,14 @@ fn of_service(own: &Service, suspect: &Suspect, since: Duration) -> Evidence {
         _ => None,
     };
     let found = own.deviations.0.iter().find_map(|it| Some((it, stall_in(it)?)));
-    let (failure, stall) = found.ok_or(Doubt::MayServe)?;
+    let (failure, stall) = found.ok_or(ReasonToAsk::MayServe)?;
     if failure.is_from_earlier_boot
         || !suspect.has_served
         || failure.first < suspect.started + SERVED_FOR
     {
-        Err(Doubt::NeverServed)
+        Err(ReasonToAsk::NeverServed)
     } else if !failure.is_confirmed || failure.last < since {
-        Err(Doubt::NotYet)
+        Err(ReasonToAsk::NotYet)
     } else {
         Ok((stall, failure.first))
     }

@@ -39,7 +39,7 @@ mod watch;
 pub mod internal {
     pub use crate::{
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
-        healing::{Doubt, Progress, Sign, Stall, Suspect},
+        healing::{Progress, ReasonToAsk, Sign, Stall, Suspect},
         health::{Effect, Fault, Health},
         left_down::{DownLook, awaits_boot},
         logged::{Logged, Shape},

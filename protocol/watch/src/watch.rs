@@ -2,7 +2,7 @@
 
 use crate::{
     deviation::{LOADS_WITHIN, Signal},
-    healing::{self, Doubt, Stall, Suspect},
+    healing::{self, ReasonToAsk, Stall, Suspect},
     health::Health,
     outage,
     released::ReleasedService,
@@ -398,7 +398,12 @@ impl Watch {
     }
 
     /// Whether it serves no one. Only evidence from after `since` counts.
-    pub fn stall_of(&self, suspect: &Suspect, since: Duration, now: Now) -> Result<Stall, Doubt> {
+    pub fn stall_of(
+        &self,
+        suspect: &Suspect,
+        since: Duration,
+        now: Now,
+    ) -> Result<Stall, ReasonToAsk> {
         healing::stall_of((&self.services, &self.checks), suspect, since, now)
     }
 

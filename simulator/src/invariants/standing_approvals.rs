@@ -4,14 +4,14 @@ use super::Observed;
 use crate::invariants::invariant::{AgentStep, Invariant, executions};
 use protocol::{
     document::{parse::parse, spec::Spec},
-    internal::{StandingApproval, StandingRepair},
+    internal::{RepairKind, StandingApproval},
     types::{id::PeerId, outcome::Part, time::Timestamp},
 };
 
 /// Uses the documents of the scenario, not those in the ledger.
 #[derive(Debug, Default)]
 pub(super) struct StandingApprovals {
-    uses: Vec<(PeerId, String, StandingRepair, Timestamp)>,
+    uses: Vec<(PeerId, String, RepairKind, Timestamp)>,
 }
 
 fn signed_for(world: &dyn Observed, host: &str) -> Vec<StandingApproval> {
@@ -40,8 +40,7 @@ impl Invariant for StandingApprovals {
                 .and_then(|it| it.watched_service())
                 .map(|it| it.as_str().to_owned())
                 .unwrap_or_default();
-            let repair =
-                if step.is_undo() { StandingRepair::Undo } else { StandingRepair::Restart };
+            let repair = if step.is_undo() { RepairKind::Undo } else { RepairKind::Restart };
             let mut own = signed_for(world, &world.name(peer));
             own.retain(|it| {
                 (&it.service, it.repair) == (&service, repair) && step.is_built_in_repair()

@@ -8,7 +8,7 @@ use super::{
     secrets::MissingSecret,
     service_warnings::{HELD_STARTS, holds_starts},
     services::ServiceRow,
-    standing_approvals::StandingRow,
+    standing_approvals::StandingApprovalRow,
 };
 use protocol::{
     agent::Agent,
@@ -86,7 +86,7 @@ pub struct FullStatus {
     pub holds: Vec<HoldRow>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(skip)]
-    standing_approvals: Vec<StandingRow>,
+    standing_approvals: Vec<StandingApprovalRow>,
     /// The services and sites, those with problems first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     services: Vec<ServiceRow>,
@@ -134,7 +134,7 @@ impl FullStatus {
             single_points: agent.context().first_host_warnings(),
             key_remark: protocol::internal::key_remark(agent.context()),
             holds: HoldRow::all(agent.ledger().package_holds(at)),
-            standing_approvals: StandingRow::all(agent, at),
+            standing_approvals: StandingApprovalRow::all(agent, at),
             services: ServiceRow::all(agent),
         }
     }

@@ -88,7 +88,7 @@ pub struct NextStep {
     /// What `hearten approve --always` would sign.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(skip)]
-    standing: Option<super::standing_approvals::StandingSubject>,
+    standing_approval: Option<super::standing_approvals::ApprovalSubject>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -134,7 +134,7 @@ impl IncidentRow {
                 step: plan.step,
                 does: plan.does,
                 undoes: step.is_undo(),
-                standing: super::standing_approvals::StandingSubject::of(agent, incident),
+                standing_approval: super::standing_approvals::ApprovalSubject::of(agent, incident),
                 by: plan.by.to_owned(),
                 target,
                 index,

@@ -2,10 +2,10 @@
 
 use protocol::{
     agent::Agent,
-    internal::{StandingClaim, standing_claim},
+    internal::{RepairClaim, repair_claim},
     ledger::{
         incident::Incident,
-        internal::{standing_approvals_of, standing_of},
+        internal::{standing_approvals_of, usage_of},
     },
     types::time::{Timestamp, format_span},
 };
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 /// What a standing approval is for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingSubject {
+pub struct ApprovalSubject {
     pub service: String,
     /// `restart` or `undo`.
     pub repair: String,
@@ -22,10 +22,10 @@ pub struct StandingSubject {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingRow {
+pub struct StandingApprovalRow {
     pub host: String,
     #[serde(flatten)]
-    pub subject: StandingSubject,
+    pub subject: ApprovalSubject,
     pub used: u32,
     pub times: u32,
     pub within: String,
@@ -34,11 +34,10 @@ pub struct StandingRow {
     pub suspension: Option<String>,
 }
 
-impl StandingSubject {
+impl ApprovalSubject {
     /// `None` unless a standing approval could cover the next step.
     pub(super) fn of(agent: &Agent, incident: &Incident) -> Option<Self> {
-        let StandingClaim { service, repair, edit, .. } =
-            standing_claim(agent.context(), incident)?;
+        let RepairClaim { service, repair, edit, .. } = repair_claim(agent.context(), incident)?;
         Some(Self {
             service,
             repair: repair.as_str().to_owned(),
@@ -47,15 +46,15 @@ impl StandingSubject {
     }
 }
 
-impl StandingRow {
+impl StandingApprovalRow {
     pub(super) fn all(agent: &Agent, at: Timestamp) -> Vec<Self> {
         let ledger = agent.ledger();
         let rows = ledger.roster().members().flat_map(|(peer, member)| {
             standing_approvals_of(ledger, peer).iter().map(move |one| {
-                let (used, suspension) = standing_of(ledger, peer, one, at);
+                let (used, suspension) = usage_of(ledger, peer, one, at);
                 Self {
                     host: member.info().name.to_string(),
-                    subject: StandingSubject {
+                    subject: ApprovalSubject {
                         service: one.service.clone(),
                         repair: one.repair.as_str().to_owned(),
                         change: one.change.map(|it| it.to_string()),

@@ -13,7 +13,7 @@ use protocol::{
     internal::{Server, SharedCause},
     types::time::Timestamp,
 };
-use protocol_watch::internal::Doubt;
+use protocol_watch::internal::ReasonToAsk;
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -60,9 +60,11 @@ pub(super) async fn investigate(
     let members: Vec<((_, String), _)> = members.take(SERVERS_MAX).collect();
     let answers = join_all(members.into_iter().map(ask)).await;
     let Some((cause, server)) = answers.into_iter().flatten().next() else { return Ok(found) };
-    let doubt = Some(Doubt::Backend(server.host.clone()));
-    let found =
-        Explanation { restart: found.restart.map(|it| RestartFindings { doubt, ..it }), ..found };
+    let reason_to_ask = Some(ReasonToAsk::Backend(server.host.clone()));
+    let found = Explanation {
+        restart: found.restart.map(|it| RestartFindings { reason_to_ask, ..it }),
+        ..found
+    };
     // Without the port, it may be about any service there.
     if server.port.is_none() && !found.undo.is_empty() {
         let diagnosis = Diagnosis {

@@ -18,7 +18,7 @@ use protocol::{
     record::Trigger,
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Cause, Doubt, Evidence, Input, fit_repair};
+use protocol_watch::internal::{Cause, Evidence, Input, ReasonToAsk, fit_repair};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -73,9 +73,9 @@ pub(crate) async fn annotate(daemon: &Arc<Daemon>, check: &CheckSpec, judged: &m
         judged,
         of_incident(daemon, check, opened_at).flatten(),
     );
-    if let Some(story) = count_crashes(&daemon.host.facts, check, judged) {
+    if let Some(summary) = count_crashes(&daemon.host.facts, check, judged) {
         let now = daemon.now();
-        warn_of_crashes(&mut daemon.agent(), now, &judged.details.service, &story);
+        warn_of_crashes(&mut daemon.agent(), now, &judged.details.service, &summary);
     }
     add_cause(daemon, check, symptom, judged).await;
     judged.details.earlier = ask_watch(daemon.host.facts.services(), |it| {
@@ -178,7 +178,8 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         let has_only_errors = details.fails_visitors || matches!(check.probe, ProbeSpec::Site(_));
         // The step looks at a starting backend again.
         let restart = found.restart.as_ref().filter(|it| {
-            has_only_errors && matches!(it.doubt, None | Some(Doubt::StartingBackend(_)))
+            has_only_errors
+                && matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_)))
         });
         details.restart_of = restart.map(|it| it.suspect.key.clone()).unwrap_or_default();
         details.leftover = found.leftover.clone().unwrap_or_default();

@@ -10,12 +10,12 @@ use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
     explain::cause::DECLINED,
-    internal::{SharedCause, StandingApproval, StandingClaim, StandingRepair, may_heal},
+    internal::{RepairClaim, RepairKind, SharedCause, StandingApproval, may_heal},
     record::Trigger,
     service::{Circumstances, Objection, ServiceHistory, ServiceState},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::Doubt;
+use protocol_watch::internal::ReasonToAsk;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -55,13 +55,13 @@ pub(super) async fn confirm_uselessness(
 ) -> Result<(), String> {
     let declined = |why: &dyn std::fmt::Display| Err(format!("{DECLINED}{name} {why}"));
     if !may_heal(&daemon.agent()) {
-        return declined(&Doubt::AsksFirst);
+        return declined(&ReasonToAsk::AsksFirst);
     }
     let found = diagnoses::find_restart(daemon, &check.name).await?;
     let Some(found) = found.filter(|it| it.suspect.key == name) else { return declined(otherwise) };
     let probe = matches!(check.probe, ProbeSpec::Http(_)).then(|| check.name.clone());
-    match running.doubt(&daemon.host.facts, found, probe).await? {
-        Some(doubt) => declined(&doubt),
+    match running.reason_to_ask(&daemon.host.facts, found, probe).await? {
+        Some(reason_to_ask) => declined(&reason_to_ask),
         None => refuse_edit(daemon, name).await,
     }
 }
@@ -113,15 +113,15 @@ pub(super) async fn await_start(daemon: &Daemon, (check, variables): &Check, nam
 }
 
 /// No one has seen this question. So the approval must name the service, and covers nothing that a person may have wanted.
-pub(super) fn check_standing_restart(
+pub(super) fn check_covered_restart(
     approvals: &[StandingApproval],
     name: &str,
     (state, is_stopped): (ServiceState, bool),
     (history, around): (&ServiceHistory, &Circumstances),
 ) -> Result<(), String> {
-    let claim = StandingClaim {
+    let claim = RepairClaim {
         service: name.to_owned(),
-        repair: StandingRepair::Restart,
+        repair: RepairKind::Restart,
         edit: None,
         prevents_start: false,
     };
@@ -133,19 +133,19 @@ pub(super) fn check_standing_restart(
 }
 
 /// The difference that one of these approvals lets this host take back now.
-pub(super) async fn standing_undo(
+pub(super) async fn covered_undo(
     daemon: &Daemon,
     approvals: &[StandingApproval],
     check: &CheckSpec,
 ) -> Result<String, String> {
     let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
     let details = daemon.agent().view().details(daemon.me, &check.name);
-    let claim = StandingClaim {
+    let claim = RepairClaim {
         service: match found.shared_cause {
             Some(SharedCause::Service(owner)) => owner,
             Some(SharedCause::Disk(_)) | None => details.service,
         },
-        repair: StandingRepair::Undo,
+        repair: RepairKind::Undo,
         edit: found.edit,
         prevents_start: details.is_broken_by_change,
     };

@@ -24,7 +24,7 @@ use protocol::{
     },
     types::{outcome::Outcome, verdict::Verdict},
 };
-use protocol_watch::internal::Doubt;
+use protocol_watch::internal::ReasonToAsk;
 use std::time::Duration;
 
 /// The outcome and the output of a step that has not succeeded.
@@ -41,7 +41,7 @@ struct Repair<'a> {
     order: &'a WorkOrder,
     environment: Environment,
     /// `Some` if these take the place of a person's approval.
-    standing: Option<Vec<StandingApproval>>,
+    standing_approvals: Option<Vec<StandingApproval>>,
     deadline: tokio::time::Instant,
 }
 
@@ -52,12 +52,12 @@ pub(crate) async fn run(
     step: StepOrder,
 ) -> Option<AttemptReport> {
     let (environment, started_at) = (Environment::from(order.variables.clone()), step.started_at);
-    let standing = approvals_in_place_of_a_person(&daemon.agent(), order);
+    let standing_approvals = approvals_in_place_of_a_person(&daemon.agent(), order);
     let repair = Repair {
         daemon,
         order,
         environment,
-        standing,
+        standing_approvals,
         deadline: tokio::time::Instant::now() + order.timeout,
     };
     let (outcome, output) = match repair.carry_out(step).await {
@@ -146,7 +146,7 @@ impl Repair<'_> {
             }
             TargetKind::Program => Some(self.repair_program((action, heals), &name).await?),
             TargetKind::Container if heals && !self.asks() => {
-                return Err(format!("{DECLINED}{name} {}", Doubt::Container).into());
+                return Err(format!("{DECLINED}{name} {}", ReasonToAsk::Container).into());
             }
             TargetKind::Container => {
                 confirm_failure(self.daemon, self.order).await?;
@@ -174,7 +174,10 @@ impl Repair<'_> {
         let (unit, action, around) =
             self.in_time(Outcome::Refused, self.judge_unit(wanted, name, configuration)).await?;
         let mut moved = String::new();
-        if wanted == (ServiceAction::Start, true) && around.is_approved && self.standing.is_none() {
+        if wanted == (ServiceAction::Start, true)
+            && around.is_approved
+            && self.standing_approvals.is_none()
+        {
             let (check, _) = check_of(self.daemon, self.order)?;
             let found = self.in_time(Outcome::Unknown, healing::move_leftover(self.daemon, &check));
             moved.extend(found.await?.map(|it| format!("\n{it}")));
@@ -213,9 +216,9 @@ impl Repair<'_> {
         let (check, approved) = (check_of(daemon, order)?, daemon.agent().approved_change(order));
         let verdict = undo::verdict_after_start(daemon, &check, order.timeout);
         self.in_time(Outcome::Refused, async { must_fail(&check.0, verdict.await) }).await?;
-        let approved = match &self.standing {
+        let approved = match &self.standing_approvals {
             Some(all) => Some(
-                self.in_time(Outcome::Refused, healing::standing_undo(daemon, all, &check.0))
+                self.in_time(Outcome::Refused, healing::covered_undo(daemon, all, &check.0))
                     .await?,
             ),
             None => approved,
@@ -286,7 +289,7 @@ impl Repair<'_> {
         if heals && reason.is_some_and(LeftDown::allows_start) && may_heal(&self.daemon.agent()) {
             state = ServiceState::Crashed;
         }
-        let is_seen = around.is_approved && self.standing.is_none();
+        let is_seen = around.is_approved && self.standing_approvals.is_none();
         let edit = if is_seen { Ok(None) } else { unit.pending_edit(configuration).await };
         let decision = match action {
             // Someone else was faster.
@@ -311,7 +314,7 @@ impl Repair<'_> {
         match decision {
             Ok(()) => {
                 let is_wanted = reason.is_none() && unit.history.ending != Some(Ending::ByItself);
-                self.check_standing(
+                self.check_standing_approval(
                     name,
                     (state, is_wanted),
                     (&unit.facts, &unit.history),
@@ -360,17 +363,17 @@ impl Repair<'_> {
     }
 
     /// `may_be_wanted` says that nothing explains an end of the service but a person.
-    async fn check_standing(
+    async fn check_standing_approval(
         &self,
         name: &str,
         (state, may_be_wanted): (ServiceState, bool),
         (facts, history): (&ServiceFacts, &ServiceHistory),
         around: &Circumstances,
     ) -> Result<(), String> {
-        let Some(approvals) = &self.standing else { return Ok(()) };
+        let Some(approvals) = &self.standing_approvals else { return Ok(()) };
         let is_stopped =
             may_be_wanted && matches!(facts.phase, Phase::Ended(end) if end.is_intended());
-        healing::check_standing_restart(approvals, name, (state, is_stopped), (history, around))?;
+        healing::check_covered_restart(approvals, name, (state, is_stopped), (history, around))?;
         match &around.pending_edit {
             Some(path) => Err(healing::would_load(name, path)),
             None if matches!(facts.phase, Phase::Running(_)) => {
@@ -387,11 +390,12 @@ impl Repair<'_> {
         if state != ServiceState::Serving {
             return Err(format!("{DECLINED}{name} {state}"));
         } else if !around.is_approved && !may_heal(&self.daemon.agent()) {
-            return Err(format!("{DECLINED}{name} {}", Doubt::AsksFirst));
+            return Err(format!("{DECLINED}{name} {}", ReasonToAsk::AsksFirst));
         } else if !around.is_approved {
             healing::refuse_edit(self.daemon, name).await?;
         }
-        self.check_standing(name, (state, true), (&unit.facts, &unit.history), &around).await?;
+        self.check_standing_approval(name, (state, true), (&unit.facts, &unit.history), &around)
+            .await?;
         reload_unit(&self.daemon.host.facts, name).await?;
         Ok(format!("reloaded {name}, which had the old address of its backend"))
     }
@@ -425,7 +429,7 @@ impl Repair<'_> {
         let decide = if restarts { may_restart } else { may_start };
         match decide(state, &program.history, &around) {
             Ok(()) => {
-                self.check_standing(
+                self.check_standing_approval(
                     name,
                     (state, true),
                     (&program.facts, &program.history),
@@ -461,7 +465,8 @@ impl Repair<'_> {
             return Err(self.decline(container.name(), &objection, log).await);
         }
         let state = facts.state(history, uptime());
-        self.check_standing(container.name(), (state, true), (facts, history), &around).await?;
+        self.check_standing_approval(container.name(), (state, true), (facts, history), &around)
+            .await?;
         container.start().await.map_err(|error| error.to_string())?;
         Ok(self.announce(container.name(), facts, &around))
     }

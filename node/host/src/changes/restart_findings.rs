@@ -9,7 +9,7 @@ use crate::{
 };
 use protocol::internal::Server;
 use protocol_changes::ServiceNow;
-use protocol_watch::internal::{Doubt, Suspect};
+use protocol_watch::internal::{ReasonToAsk, Suspect};
 use std::{collections::BTreeSet, net::UdpSocket};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct RestartFindings {
     /// One of its processes has used up its descriptors or its memory.
     pub is_spent: bool,
     /// Why the cause lies elsewhere.
-    pub doubt: Option<Doubt>,
+    pub reason_to_ask: Option<ReasonToAsk>,
 }
 
 /// What the search for the cause has found.
@@ -99,7 +99,7 @@ impl Investigation {
                     kind: TargetKind::StaleProxy,
                     suspect,
                     is_spent: false,
-                    doubt: None,
+                    reason_to_ask: None,
                 });
             }
             Some(site) => {
@@ -129,20 +129,20 @@ impl Investigation {
         };
         let others = involved.iter().filter(|it| it.name != *name && !is_server(&it.name));
         // Whatever has changed, a colleague would try to start a backend that was stopped.
-        let doubt = if causes.has_change && target.down_since.is_none() {
-            Some(Doubt::Change)
+        let reason_to_ask = if causes.has_change && target.down_since.is_none() {
+            Some(ReasonToAsk::Change)
         } else if causes.has_shortage || causes.spent.is_some_and(|it| is_server(&it.to_owned())) {
-            Some(Doubt::Shortage)
+            Some(ReasonToAsk::Shortage)
         } else if let Some(other) =
             others.clone().find(has_problem).map(|it| &it.name).or(causes.server.map(|it| &it.host))
         {
-            Some(Doubt::Backend(other.clone()))
+            Some(ReasonToAsk::Backend(other.clone()))
         } else if target.down_since.is_none() && target.loaded_at > self.passed_at {
-            Some(Doubt::NeverServed)
+            Some(ReasonToAsk::NeverServed)
         } else {
             let starts =
                 |it: &String| facts.services().ask(|watch| watch.is_starting(it, uptime()));
-            others.map(|it| it.name.clone()).find(starts).map(Doubt::StartingBackend)
+            others.map(|it| it.name.clone()).find(starts).map(ReasonToAsk::StartingBackend)
         };
         let own = Vec::from_iter(sites.iter().filter(|it| self.backends_of(it).contains(name)));
         let is_only_backend = |unit: &String| {
@@ -161,6 +161,6 @@ impl Investigation {
             (false, true) => TargetKind::Program,
             (false, false) => TargetKind::Unit,
         };
-        Some(RestartFindings { kind, suspect, is_spent: causes.spent == Some(name), doubt })
+        Some(RestartFindings { kind, suspect, is_spent: causes.spent == Some(name), reason_to_ask })
     }
 }

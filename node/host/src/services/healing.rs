@@ -7,7 +7,7 @@ use crate::{
     system::{Facts, service_memory::watch_time},
 };
 use protocol::types::id::Name;
-use protocol_watch::internal::{Doubt, Stall, Suspect};
+use protocol_watch::internal::{ReasonToAsk, Stall, Suspect};
 use std::{path::Path, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -20,58 +20,58 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 pub struct Running {
     members: Members,
     started: Duration,
-    doubt: Option<Doubt>,
+    reason_to_ask: Option<ReasonToAsk>,
 }
 
 impl Running {
     pub fn of_unit(unit: &UnitService) -> Self {
         let state = &unit.state;
         // Without a main process, an admin may have ended it with its own script.
-        let doubt = if unit.history.is_database {
-            Some(Doubt::Data)
+        let reason_to_ask = if unit.history.is_database {
+            Some(ReasonToAsk::Data)
         } else if state.spares_children() || state.delegate || state.main_pid == 0 {
-            Some(Doubt::RunsOthers)
+            Some(ReasonToAsk::RunsOthers)
         } else {
             let lacks_program = unit.program().is_some_and(|it| !Path::new(&it).exists());
-            (state.is_missing() || lacks_program).then_some(Doubt::StartMayFail)
+            (state.is_missing() || lacks_program).then_some(ReasonToAsk::StartMayFail)
         };
         Self {
             members: Members::Cgroup(state.control_group.clone()),
             started: state.started(),
-            doubt,
+            reason_to_ask,
         }
     }
 
     pub fn of_program(program: &ProgramService) -> Self {
-        let doubt = program.history.is_database.then_some(Doubt::Data);
-        Self { members: program.members(), started: program.program.run.started, doubt }
+        let reason_to_ask = program.history.is_database.then_some(ReasonToAsk::Data);
+        Self { members: program.members(), started: program.program.run.started, reason_to_ask }
     }
 
     /// `None` if it serves no one and makes no progress. `probe` is the check of its health address.
-    pub async fn doubt(
+    pub async fn reason_to_ask(
         &self,
         facts: &Facts,
         findings: RestartFindings,
         probe: Option<Name>,
-    ) -> Result<Option<Doubt>, String> {
-        let RestartFindings { suspect, is_spent, doubt, .. } = findings;
-        if let Some(doubt) = self.doubt.clone().or(doubt) {
-            return Ok(Some(doubt));
+    ) -> Result<Option<ReasonToAsk>, String> {
+        let RestartFindings { suspect, is_spent, reason_to_ask, .. } = findings;
+        if let Some(reason_to_ask) = self.reason_to_ask.clone().or(reason_to_ask) {
+            return Ok(Some(reason_to_ask));
         } else if crate::managers::programs::manager_in(facts, &suspect.key)
             .await
             .is_ok_and(|it| it.is_some())
         {
-            return Ok(Some(Doubt::RunsOthers));
+            return Ok(Some(ReasonToAsk::RunsOthers));
         }
         let has_served = facts.services().get(&suspect.key).has_served_since(self.started);
         let suspect = Suspect { started: self.started, has_served, probe, ..suspect };
         let stall = match stall_since(facts, &suspect, Duration::ZERO).await {
             Ok(stall) => stall,
-            Err(doubt) => return Ok(Some(doubt)),
+            Err(reason_to_ask) => return Ok(Some(reason_to_ask)),
         };
         let progress = progress::observe(&facts.places().proc, &self.members).await?;
-        if let Some(doubt) = progress.doubt(stall, is_spent) {
-            return Ok(Some(doubt));
+        if let Some(reason_to_ask) = progress.reason_to_ask(stall, is_spent) {
+            return Ok(Some(reason_to_ask));
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.
         facts.forget();
@@ -79,11 +79,15 @@ impl Running {
     }
 }
 
-async fn stall_since(facts: &Facts, suspect: &Suspect, since: Duration) -> Result<Stall, Doubt> {
+async fn stall_since(
+    facts: &Facts,
+    suspect: &Suspect,
+    since: Duration,
+) -> Result<Stall, ReasonToAsk> {
     let deadline = Instant::now() + CONFIRMED_WITHIN;
     loop {
         let found = facts.services().ask(|it| it.stall_of(suspect, since, watch_time()));
-        if found != Err(Doubt::NotYet) || Instant::now() >= deadline {
+        if found != Err(ReasonToAsk::NotYet) || Instant::now() >= deadline {
             return found;
         }
         sleep(LOOK_EVERY).await;

@@ -124,18 +124,18 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
     let passed = look.traffic_at.insert(Instant::now()).duration_since(since);
     let own = Vec::from_iter(all.iter().filter(|(it, _)| held.contains(&it.inode)));
     let ends = BTreeSet::from_iter(own.iter().map(|(it, _)| (it.local, it.remote)));
-    let lately = |millis: u32| u128::from(millis) <= passed.as_millis();
+    let is_new = |millis: u32| u128::from(millis) <= passed.as_millis();
     for (socket, traffic) in
         own.into_iter().filter(|(it, _)| !ends.contains(&(it.remote, it.local)))
     {
         if ports.contains(&socket.local.port()) {
-            let sends = traffic.is_unanswered && lately(traffic.since_sent);
+            let sends = traffic.is_unanswered && is_new(traffic.since_sent);
             look.signs.extend(sends.then_some(Sign::SendsToClient));
-            look.was_asked |= lately(traffic.since_received);
+            look.was_asked |= is_new(traffic.since_received);
         } else if traffic.is_unanswered && traffic.since_sent >= UNANSWERED_MILLIS {
             look.signs.insert(Sign::WaitsForServer);
         } else {
-            look.has_talked |= lately(traffic.since_received);
+            look.has_talked |= is_new(traffic.since_received);
         }
     }
     // Only the side that has closed first keeps an ended connection.
@@ -209,13 +209,13 @@ time.sleep(0.05); print(flush=True)";
     #[test]
     fn talk_with_a_server_is_work_unless_a_few_requests_explain_it() {
         // Each letter is a look: `a` was asked, `t` has talked, and `b` is both.
-        let signs = |story: &str| {
+        let signs = |letters: &str| {
             let look = |it| Look {
                 was_asked: "ab".contains(it),
                 has_talked: "tb".contains(it),
                 ..Look::default()
             };
-            Vec::from_iter(compare(&Vec::from_iter(story.chars().map(look)), PAUSE).signs)
+            Vec::from_iter(compare(&Vec::from_iter(letters.chars().map(look)), PAUSE).signs)
         };
         assert_eq!(signs(".b..a.b."), [Sign::TalksForClient]);
         for job in [".b..t.b.", ".bbab.bb"] {

@@ -36,37 +36,37 @@ pub(crate) struct LaterApproveOptions {
     #[arg(long, value_name = "DIGEST")]
     pub(crate) change: Option<String>,
     /// Also approve this restart or undo for good. That changes the document of the host.
-    #[arg(long, help_heading = STANDING)]
+    #[arg(long, help_heading = STANDING_APPROVALS)]
     pub(crate) always: bool,
     /// In place of an incident: the service to approve a repair for in advance, or to withdraw.
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "change", "step"], help_heading = STANDING)]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "change", "step"], help_heading = STANDING_APPROVALS)]
     pub(crate) service: Option<String>,
     /// Its repair. Default: a restart, or both for --withdraw.
-    #[arg(long, value_parser = ["restart", "undo"], requires = "service", help_heading = STANDING)]
+    #[arg(long, value_parser = ["restart", "undo"], requires = "service", help_heading = STANDING_APPROVALS)]
     pub(crate) repair: Option<String>,
     /// Its host. Default: this one.
-    #[arg(long, requires = "service", help_heading = STANDING)]
+    #[arg(long, requires = "service", help_heading = STANDING_APPROVALS)]
     pub(crate) host: Option<String>,
     /// How often it may be used in a day. Default: 10.
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100), requires = "always", help_heading = STANDING)]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=100), requires = "always", help_heading = STANDING_APPROVALS)]
     pub(crate) times: Option<u32>,
     /// Still ask, and only go ahead if no one has answered for this long, such as 10m.
-    #[arg(long, value_name = "DURATION", value_parser = parse_some_time, requires = "always", help_heading = STANDING)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_some_time, requires = "always", help_heading = STANDING_APPROVALS)]
     pub(crate) if_unanswered: Option<Duration>,
     /// End the standing approvals of --service.
-    #[arg(long, requires = "service", conflicts_with = "always", help_heading = STANDING)]
+    #[arg(long, requires = "service", conflicts_with = "always", help_heading = STANDING_APPROVALS)]
     pub(crate) withdraw: bool,
     /// Change nothing until another author approves it with `hearten review`.
-    #[arg(long, help_heading = STANDING)]
+    #[arg(long, help_heading = STANDING_APPROVALS)]
     pub(crate) propose: bool,
     /// List the standing approvals.
-    #[arg(long, conflicts_with_all = ["id", "service", "always"], help_heading = STANDING)]
+    #[arg(long, conflicts_with_all = ["id", "service", "always"], help_heading = STANDING_APPROVALS)]
     pub(crate) list: bool,
     #[command(flatten)]
     pub(crate) shown: Shown,
 }
 
-const STANDING: &str = "Standing approvals";
+const STANDING_APPROVALS: &str = "Standing approvals";
 
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct LaterStatusOptions {

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::schema::{DURATION, Form, Value, table, words};
 use protocol_types::internal::{
-    healing::{StandingClaim, StandingRepair},
+    healing::{RepairClaim, RepairKind},
     shared_change::EditId,
 };
 use std::time::Duration;
@@ -18,13 +18,13 @@ const CHANGE: Value = Value::Text(&Form::new("the 12 digits of a difference", |t
 table! {
     /// A standing approval. `hearten approve --always` writes it.
     APPROVE_ALWAYS = "approve_always" => StandingApproval {
-        repair: StandingRepair = |table| table.choice("repair", &StandingRepair::WORDS),
+        repair: RepairKind = |table| table.choice("repair", &RepairKind::WORDS),
         change: Option<EditId> = change,
     };
     /// The unit, container or program, as `hearten status` names it.
     service -> String: SHORT_TEXT, required = true, example = "shop.service";
     /// The repair that it allows.
-    repair: Value::Choice(&words(&StandingRepair::WORDS)), required = true, example = "undo";
+    repair: Value::Choice(&words(&RepairKind::WORDS)), required = true, example = "undo";
     /// The only difference that an undo may take back. Default: an edit after which the service can't start.
     change: CHANGE, example = "3f2a9c01b7de";
     /// How often it may be used.
@@ -40,10 +40,10 @@ table! {
 impl StandingApproval {
     pub const WITHIN_MAX: Duration = Duration::from_secs(30 * 86_400);
 
-    pub fn covers(&self, claim: &StandingClaim) -> bool {
+    pub fn covers(&self, claim: &RepairClaim) -> bool {
         let has_change = self.change.map_or(claim.prevents_start, |it| claim.edit == Some(it));
         (&self.service, self.repair) == (&claim.service, claim.repair)
-            && (self.repair == StandingRepair::Restart || has_change)
+            && (self.repair == RepairKind::Restart || has_change)
     }
 }
 

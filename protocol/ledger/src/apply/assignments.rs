@@ -6,14 +6,14 @@ use crate::{
     members::Roster,
     outcome::{Context, Effect, Outcome},
     repair_rules,
-    standing_approvals::{covering_approval, record_use},
+    standing_approvals::rules::{covering_approval, record_use},
 };
 use protocol_documents::{By, Step};
 use protocol_types::{
     fault_injection::{self, InjectedBug},
     id::{IncidentId, PeerId},
     incident_state::IncidentState,
-    internal::healing::StandingClaim,
+    internal::healing::RepairClaim,
     member::MemberStatus,
     outcome::Part,
     refusal::Refusal,
@@ -46,13 +46,24 @@ impl Ledger {
     }
 }
 
-pub(crate) fn may_assign<'a>(
+/// Like [`Ledger::assignable`], for a step that a standing approval may cover.
+pub fn assignable_with<'a>(
+    ledger: &'a Ledger,
+    id: IncidentId,
+    worker_and_leader: (PeerId, PeerId),
+    at: Timestamp,
+    claim: Option<&RepairClaim>,
+) -> Result<&'a Step, Refusal> {
+    may_assign(ledger, id, worker_and_leader, at, true, claim)
+}
+
+fn may_assign<'a>(
     ledger: &'a Ledger,
     id: IncidentId,
     (worker, leader): (PeerId, PeerId),
     at: Timestamp,
     with_limits: bool,
-    claim: Option<&StandingClaim>,
+    claim: Option<&RepairClaim>,
 ) -> Result<&'a Step, Refusal> {
     let incident = ledger.incidents.known(id)?;
     let wrong = |why: &str| Refusal::WrongState { incident: id, why: why.to_owned() };
@@ -123,7 +134,7 @@ pub(crate) fn assign(
     context: &Context,
     id: IncidentId,
     given: &Assignment,
-    claim: Option<&StandingClaim>,
+    claim: Option<&RepairClaim>,
 ) -> Outcome {
     if ledger.incidents.known(id)?.state == IncidentState::HandedOver {
         let why = "it was handed over to a person".to_owned();

@@ -55,7 +55,7 @@ pub(crate) fn resolve(
         && incident.last_attempt().is_some_and(|last| matches!(last.reboot, Reboot::Seen(_)));
     let peer = incident.peer;
     let repaired = helped.is_some() && in_time && incident.repaired_by().is_some();
-    crate::standing_approvals::record_end(ledger, id);
+    crate::standing_approvals::rules::record_end(ledger, id);
     let reported = ledger.incidents.all.get(&id).filter(|_| repaired);
     let reported = reported
         .map(|incident| notification_routing::recipients_of_repair(ledger, incident))

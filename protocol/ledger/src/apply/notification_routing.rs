@@ -121,7 +121,7 @@ pub(crate) fn recipients_of_repair(ledger: &Ledger, incident: &Incident) -> BTre
     let wanted = ledger.documents.notifier_specs().filter(|notifier| notifier.policy.repairs);
     let ways = wanted.flat_map(|notifier| ledger.routed(&notifier.name, incident));
     // These people would have been asked.
-    let spared = crate::standing_approvals::used_approval(ledger, incident)
+    let spared = crate::standing_approvals::rules::used_approval(ledger, incident)
         .map(|_| recipients_of(ledger, incident));
     ways.chain(spared.into_iter().flatten()).filter(|name| takes(name) && !hears(name)).collect()
 }

@@ -6,7 +6,7 @@ use crate::{
     incident::{Fact, Incident, NotificationKind},
     recent_repairs::HOUR,
     repair_results::{RECURRING_AT, Series},
-    standing_approvals::used_approval,
+    standing_approvals::rules::used_approval,
 };
 use protocol_records::Trigger;
 use protocol_types::{

@@ -143,8 +143,8 @@ impl AgentContext {
                 // No runbook handles `unknown`.
                 let verdict = if is_careless { Verdict::Unknown } else { state.verdict };
                 let trigger = failure(name, &CheckState { verdict, ..state.clone() });
-                let is_in_doubt = details.left_down.is_some() && !is_careless;
-                (lasts || is_in_doubt || !details.is_stopped()).then_some(trigger)
+                let is_unclear = details.left_down.is_some() && !is_careless;
+                (lasts || is_unclear || !details.is_stopped()).then_some(trigger)
             }
             Verdict::Fail if self.is_left_to_ladder(member.info().id, name, state.since, at) => {
                 None

@@ -13,7 +13,7 @@ use crate::{
         leader::{Leader, replacing, side_effects, worker_choice},
     },
     document::{Mode, internal::is_for_backend},
-    internal::standing_claim,
+    internal::repair_claim,
     ledger::{
         agentless_hosts::HANDING_OVER,
         incident::{ATTEMPT_MARGIN, Incident},
@@ -267,7 +267,7 @@ impl Leader {
             }
             Err(refusal) => return held(refusal),
         };
-        let claim = standing_claim(context, incident);
+        let claim = repair_claim(context, incident);
         let assignable =
             assignable_with(&context.ledger, id, (worker, context.info.id), at, claim.as_ref());
         let would_ask = matches!(assignable, Err(Refusal::AwaitingApproval { .. }))

@@ -229,7 +229,7 @@ impl AgentContext {
                 parts.attempts.extend(self.useless_undos_of(incident));
                 parts.attempts += &self.earlier_outages_of(incident);
                 parts.attempts.extend(self.target_of_question(incident));
-                parts.closing = self.standing_advice(incident, at);
+                parts.closing = self.approval_advice(incident, at);
                 if let Some((edit, text)) = self.shared_question(incident, at) {
                     (parts.shared_change, parts.shared_question) = (edit.to_string(), text);
                 }
@@ -260,7 +260,7 @@ impl AgentContext {
                 rest: format!(
                     "{}{}{} ({id})",
                     lasted(incident),
-                    self.standing_use_of(incident, at),
+                    self.approval_use_of(incident, at),
                     self.holds_of(incident)
                 ),
             },

@@ -4,10 +4,10 @@
 
 use crate::{
     agent::context::AgentContext,
-    internal::{Cure, EarlierOutages, Recurrence, StandingRepair, standing_claim},
+    internal::{Cure, EarlierOutages, Recurrence, RepairKind, repair_claim},
     ledger::{
         incident::Incident,
-        internal::{recurrence_of, standing_approvals_of, standing_of, used_approval},
+        internal::{recurrence_of, standing_approvals_of, usage_of, used_approval},
         repair_results::RECURRING_AT,
     },
     text::counted,
@@ -35,12 +35,12 @@ impl AgentContext {
     }
 
     /// For a question: why a standing approval has not spared it, or that one could.
-    pub(super) fn standing_advice(&self, incident: &Incident, at: Timestamp) -> String {
-        let Some(claim) = standing_claim(self, incident) else { return String::new() };
+    pub(super) fn approval_advice(&self, incident: &Incident, at: Timestamp) -> String {
+        let Some(claim) = repair_claim(self, incident) else { return String::new() };
         let mut all = standing_approvals_of(&self.ledger, incident.peer).iter();
         if let Some(approval) = all.find(|it| it.covers(&claim)) {
             return match (
-                standing_of(&self.ledger, incident.peer, approval, at).1,
+                usage_of(&self.ledger, incident.peer, approval, at).1,
                 approval.if_unanswered,
             ) {
                 (Some(suspension), _) => format!(" Its standing approval {suspension}."),
@@ -51,9 +51,9 @@ impl AgentContext {
             };
         }
         let has_cured = match self.details_of(incident).earlier.and_then(|it| it.cure) {
-            Some(Cure::Undo) => claim.repair == StandingRepair::Undo,
+            Some(Cure::Undo) => claim.repair == RepairKind::Undo,
             Some(Cure::Restart(service) | Cure::Reload(service)) => {
-                claim.repair == StandingRepair::Restart && service == claim.service
+                claim.repair == RepairKind::Restart && service == claim.service
             }
             None => false,
         };
@@ -61,9 +61,9 @@ impl AgentContext {
     }
 
     /// For the end of an incident.
-    pub(super) fn standing_use_of(&self, incident: &Incident, at: Timestamp) -> String {
+    pub(super) fn approval_use_of(&self, incident: &Incident, at: Timestamp) -> String {
         let Some(approval) = used_approval(&self.ledger, incident) else { return String::new() };
-        let (spent, suspension) = standing_of(&self.ledger, incident.peer, approval, at);
+        let (spent, suspension) = usage_of(&self.ledger, incident.peer, approval, at);
         let end = suspension.map(|it| format!(" It {it}.")).unwrap_or_default();
         let (times, within) = (approval.times, format_span(approval.within));
         format!(" A standing approval allowed that: use {spent} of {times} in {within}.{end}")

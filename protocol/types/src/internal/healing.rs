@@ -46,7 +46,7 @@ impl EarlierOutages {
 
 word_enum! {
     /// The repairs that an operator can approve for good.
-    pub enum StandingRepair {
+    pub enum RepairKind {
         /// It also starts a service that no one has stopped.
         Restart = "restart",
         Undo = "undo",
@@ -55,9 +55,9 @@ word_enum! {
 
 /// What a step would do, in the terms of a standing approval. The worker compares that with its own findings again.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StandingClaim {
+pub struct RepairClaim {
     pub service: String,
-    pub repair: StandingRepair,
+    pub repair: RepairKind,
     /// For an undo: its difference, and whether the service can't start with it.
     pub edit: Option<EditId>,
     pub prevents_start: bool,

@@ -43,7 +43,7 @@ fn serving() -> Host {
     host
 }
 
-fn stall(host: &Host, sites: &[&str]) -> Result<Stall, Doubt> {
+fn stall(host: &Host, sites: &[&str]) -> Result<Stall, ReasonToAsk> {
     let suspect = Suspect {
         key: "app".to_owned(),
         started: host.sample.run.started,
@@ -59,11 +59,11 @@ fn only_a_service_that_fails_all_its_work_serves_no_one() {
     for (seconds, lines, [shop, wiki], expected) in [
         (40, "/=500", [500, 500], Ok(Stall::Errors)),
         (40, "", [0, 0], Ok(Stall::Silence)),
-        (10, "/=500", [500, 500], Err(Doubt::NotYet)),
-        (40, "/=500", [500, 200], Err(Doubt::Serves(WIKI.to_owned()))),
-        (40, "/=500;/cart=200", [500, 500], Err(Doubt::MayServe)),
-        (40, "copied a batch of orders", [0, 0], Err(Doubt::Logs)),
-        (200, "", [503, 503], Err(Doubt::AnswersOnPurpose)),
+        (10, "/=500", [500, 500], Err(ReasonToAsk::NotYet)),
+        (40, "/=500", [500, 200], Err(ReasonToAsk::Serves(WIKI.to_owned()))),
+        (40, "/=500;/cart=200", [500, 500], Err(ReasonToAsk::MayServe)),
+        (40, "copied a batch of orders", [0, 0], Err(ReasonToAsk::Logs)),
+        (200, "", [503, 503], Err(ReasonToAsk::AnswersOnPurpose)),
     ] {
         let mut host = serving();
         play(&mut host, seconds, lines, &[(SHOP, shop), (WIKI, wiki)]);
@@ -87,7 +87,7 @@ fn restart_that_has_not_helped_is_not_repeated_even_by_the_next_agent() {
         play(&mut host, 200, "/=500", &[(SHOP, 500)]);
         assert_eq!(
             [stall(&host, &[SHOP]), stall(&host, &[])],
-            [Err(Doubt::NeverServed), Err(Doubt::NeverServed)]
+            [Err(ReasonToAsk::NeverServed), Err(ReasonToAsk::NeverServed)]
         );
         host.restart(false);
     }
@@ -95,7 +95,9 @@ fn restart_that_has_not_helped_is_not_repeated_even_by_the_next_agent() {
 
 #[test]
 fn service_that_a_person_had_to_unseal_is_not_restarted() {
-    for (while_starting, expected) in [(503, Err(Doubt::NeededHelp)), (502, Ok(Stall::Silence))] {
+    for (while_starting, expected) in
+        [(503, Err(ReasonToAsk::NeededHelp)), (502, Ok(Stall::Silence))]
+    {
         let mut host = serving();
         host.load();
         for (seconds, status) in [(50, while_starting), (200, 200), (40, 0)] {
@@ -110,12 +112,12 @@ fn only_a_spent_process_may_compute_and_only_a_failing_one_may_send() {
     let second = Duration::from_secs(1);
     let spins = Progress { observed_for: second, cpu_time: second, ..Progress::default() };
     assert_eq!(
-        [false, true].map(|is_spent| spins.doubt(Stall::Silence, is_spent)),
-        [Some(Doubt::Works(Sign::Computes)), None]
+        [false, true].map(|is_spent| spins.reason_to_ask(Stall::Silence, is_spent)),
+        [Some(ReasonToAsk::Works(Sign::Computes)), None]
     );
     let sends = Progress { signs: [Sign::SendsToClient].into(), ..Progress::default() };
     assert_eq!(
-        [Stall::Errors, Stall::Silence].map(|it| sends.doubt(it, false).is_some()),
+        [Stall::Errors, Stall::Silence].map(|it| sends.reason_to_ask(it, false).is_some()),
         [false, true]
     );
 }

@@ -204,7 +204,7 @@ fn approval(
             summary { strong { "Approve" } " " span { "“" (step.name) "” for " (host) } }
             (form("approve", &[("incident", &id), ("step", &number), ("until", &until), ("change", change)], &effect,
                 &format!("Approve for {host}")))
-            @if protocol::internal::standing_claim(view.agent.context(), incident).is_some() {
+            @if protocol::internal::repair_claim(view.agent.context(), incident).is_some() {
                 p.soft { "If you may sign documents, you can approve it for good: " code { (approve_command(&id, change)) " --always" } }
             }
             @if !step.is_undo() { (describe_step(step)) }

@@ -1,29 +1,21 @@
-//! Lets a step run without a person if the document of its host approves it for good, and counts each use.
-//!
-//! The ledger can't see which service a step concerns, so the leader claims that. The worker checks it again.
+//! Which standing approval applies to a step, and what its use changes.
 
+use super::{Identity, Use};
 use crate::{
     Ledger,
-    apply::assignments::may_assign,
     incident::{Fact, Incident},
     outcome::Context,
     recent_repairs::HOUR,
 };
-use protocol_documents::{
-    Step,
-    internal::{StandingApproval, standing_repair},
-};
+use protocol_documents::internal::{StandingApproval, repair_kind};
 use protocol_types::{
     id::{IncidentId, PeerId},
     internal::{
-        healing::{StandingClaim, StandingRepair},
-        shared_change::EditId,
+        healing::{RepairClaim, RepairKind},
         since,
     },
-    refusal::Refusal,
     time::Timestamp,
 };
-use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// It stands in the timeline where an operator would. No operator can have this name.
@@ -31,18 +23,6 @@ pub const STANDING_APPROVER: &str = "a standing approval";
 
 /// So many undos, each within an hour of the last, show that something brings the edit back.
 const FIGHT_AFTER: usize = 3;
-
-/// Its service, its repair, its change, and when it was given.
-type Identity = (String, StandingRepair, Option<EditId>, Option<String>);
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Use {
-    approval: Identity,
-    incident: IncidentId,
-    step: u32,
-    at: Timestamp,
-    has_helped: bool,
-}
 
 /// Why a standing approval doesn't apply. The text follows its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,12 +57,12 @@ pub fn standing_approvals_of(ledger: &Ledger, peer: PeerId) -> &[StandingApprova
 }
 
 fn uses<'a>(ledger: &'a Ledger, peer: PeerId, approval: &StandingApproval) -> Vec<&'a Use> {
-    let (all, own) = (ledger.new.standing_uses.get(&peer), identity(approval));
+    let (all, own) = (ledger.new.approval_uses.get(&peer), identity(approval));
     all.into_iter().flatten().filter(|it| it.approval == own).collect()
 }
 
 /// How much of its budget is spent, and what keeps it from applying.
-pub fn standing_of(
+pub fn usage_of(
     ledger: &Ledger,
     peer: PeerId,
     approval: &StandingApproval,
@@ -102,7 +82,7 @@ pub fn standing_of(
                 false => Suspension::HasNotHelped(open.incident),
             },
         )
-    } else if approval.repair == StandingRepair::Undo && all.windows(FIGHT_AFTER).any(is_fight) {
+    } else if approval.repair == RepairKind::Undo && all.windows(FIGHT_AFTER).any(is_fight) {
         Some(Suspension::Fight)
     } else {
         let oldest = recent.first().filter(|_| spent >= approval.times);
@@ -115,40 +95,27 @@ pub fn standing_of(
 pub fn covering_approval<'a>(
     ledger: &'a Ledger,
     incident: &Incident,
-    claim: &StandingClaim,
+    claim: &RepairClaim,
     at: Timestamp,
 ) -> Option<&'a StandingApproval> {
-    let step = incident.next_step().filter(|it| standing_repair(it) == Some(claim.repair))?;
+    let step = incident.next_step().filter(|it| repair_kind(it) == Some(claim.repair))?;
     let asked = incident.asked.filter(|it| it.step == incident.next_step_index);
     let (within, peer) = (step.approve.as_ref()?.within, incident.peer);
     standing_approvals_of(ledger, peer).iter().filter(|it| it.covers(claim)).find(|approval| {
         // An attempt that has not begun is assigned again.
-        let is_begun = uses(ledger, peer, approval).iter().any(|it| it.is_of_next_step(incident));
+        let is_begun = uses(ledger, peer, approval).iter().any(|it| is_of_next_step(it, incident));
         let is_due = approval.if_unanswered.is_none_or(|wait| {
             !incident.is_acknowledged()
                 && asked.is_some_and(|it| at.plus(within) >= it.until.plus(wait))
         });
-        is_begun || (is_due && standing_of(ledger, peer, approval, at).1.is_none())
+        is_begun || (is_due && usage_of(ledger, peer, approval, at).1.is_none())
     })
 }
 
-/// Like [`Ledger::assignable`], for a step that a standing approval may cover.
-pub fn assignable_with<'a>(
-    ledger: &'a Ledger,
-    id: IncidentId,
-    worker_and_leader: (PeerId, PeerId),
-    at: Timestamp,
-    claim: Option<&StandingClaim>,
-) -> Result<&'a Step, Refusal> {
-    may_assign(ledger, id, worker_and_leader, at, true, claim)
-}
-
-impl Use {
-    /// Whether the step has yet to act under it.
-    fn is_of_next_step(&self, incident: &Incident) -> bool {
-        (self.incident, self.step) == (incident.id, incident.next_step_index)
-            && incident.tried_by(self.step).is_empty()
-    }
+/// Whether the step has yet to act under this use.
+fn is_of_next_step(one: &Use, incident: &Incident) -> bool {
+    (one.incident, one.step) == (incident.id, incident.next_step_index)
+        && incident.tried_by(one.step).is_empty()
 }
 
 /// Call it before the attempt is added.
@@ -156,18 +123,18 @@ pub(crate) fn record_use(
     ledger: &mut Ledger,
     context: &Context,
     id: IncidentId,
-    claim: &StandingClaim,
+    claim: &RepairClaim,
 ) {
     let Some(incident) = ledger.incidents.all.get(&id) else { return };
     let Some(approval) = covering_approval(ledger, incident, claim, context.at) else { return };
     let (peer, step, at) = (incident.peer, incident.next_step_index, context.at);
-    if uses(ledger, peer, approval).iter().any(|it| it.is_of_next_step(incident)) {
+    if uses(ledger, peer, approval).iter().any(|it| is_of_next_step(it, incident)) {
         return;
     }
     let new = Use { approval: identity(approval), incident: id, step, at, has_helped: false };
     let current = Vec::from_iter(standing_approvals_of(ledger, peer).iter().map(identity));
-    ledger.new.standing_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
-    let own = ledger.new.standing_uses.entry(peer).or_default();
+    ledger.new.approval_uses.retain(|peer, _| ledger.roster.member(*peer).is_some());
+    let own = ledger.new.approval_uses.entry(peer).or_default();
     own.retain(|it| {
         current.contains(&it.approval)
             && (!it.has_helped || at.since(it.at) < StandingApproval::WITHIN_MAX)
@@ -185,7 +152,7 @@ pub(crate) fn record_end(ledger: &mut Ledger, id: IncidentId) {
         return;
     };
     let last = incident.last_attempt().map(|it| it.step);
-    for one in ledger.new.standing_uses.get_mut(&incident.peer).into_iter().flatten() {
+    for one in ledger.new.approval_uses.get_mut(&incident.peer).into_iter().flatten() {
         one.has_helped |= (one.incident, Some(one.step)) == (id, last);
     }
 }
