@@ -94,13 +94,14 @@ fn check_of(daemon: &Daemon, order: &WorkOrder) -> Result<(CheckSpec, Variables)
     agent.signed_check(check).map_err(|error| error.to_string())
 }
 
-/// Whether only the lack of proof speaks against the restart of a service that runs.
-const fn may_be_useless(objection: &Objection, around: &Circumstances) -> bool {
+/// Whether it is frozen, or only the lack of proof speaks against the restart of a service that runs.
+const fn may_be_useless(decision: &Result<(), Objection>, around: &Circumstances) -> bool {
     use ServiceState::{AnswersWrongly, Busy, Idle, ListensElsewhere, Serving};
     !around.is_approved
         && matches!(
-            objection,
-            Objection::State(AnswersWrongly | Busy | Idle | ListensElsewhere | Serving)
+            decision,
+            Ok(())
+                | Err(Objection::State(AnswersWrongly | Busy | Idle | ListensElsewhere | Serving))
         )
 }
 
@@ -271,7 +272,7 @@ impl Repair<'_> {
             action = ServiceAction::Start;
         }
         if action == ServiceAction::Restart {
-            let (check, variables) = check.clone()?;
+            let (check, variables) = check?;
             // Such a check has no address whose queue could show that the service is frozen.
             let is_indirect = is_of_site || matches!(check.probe, ProbeSpec::Work(_));
             if !(heals && is_indirect) || around.is_approved {
@@ -312,24 +313,13 @@ impl Repair<'_> {
             }
         };
         match decision {
-            Ok(()) => {
-                let is_wanted = reason.is_none() && unit.history.ending != Some(Ending::ByItself);
-                self.check_standing_approval(
-                    name,
-                    (state, is_wanted),
-                    (&unit.facts, &unit.history),
-                    &around,
-                )
-                .await?;
-            }
-            Err(objection)
+            decision
                 if heals
                     && action == ServiceAction::Restart
-                    && may_be_useless(&objection, &around) =>
+                    && may_be_useless(&decision, &around) =>
             {
                 let (run, running) = (unit.history.run().cloned(), Running::of_unit(&unit));
-                healing::confirm_uselessness(self.daemon, &check?.0, (name, running), &objection)
-                    .await?;
+                self.confirm_uselessness(name, running, decision).await?;
                 // That has taken a while.
                 unit = UnitService::read(facts, name, unit.facts.is_named).await?;
                 unit.add_related_units(&mut around).await?;
@@ -340,9 +330,39 @@ impl Repair<'_> {
                 }
                 self.check_same_run(name, run.as_ref(), (&unit.facts, &unit.history))?;
             }
+            Ok(()) => {
+                let is_wanted = reason.is_none() && unit.history.ending != Some(Ending::ByItself);
+                self.check_standing_approval(
+                    name,
+                    (state, is_wanted),
+                    (&unit.facts, &unit.history),
+                    &around,
+                )
+                .await?;
+            }
             Err(objection) => return Err(self.decline(name, &objection, unit.last_lines()).await),
         }
         Ok((unit, action, around))
+    }
+
+    /// `decision` is `Ok` for a server that looks frozen. All its workers may still wait for something that ends.
+    async fn confirm_uselessness(
+        &self,
+        name: &str,
+        running: Running,
+        decision: Result<(), Objection>,
+    ) -> Result<(), String> {
+        let (facts, (check, _)) = (&self.daemon.host.facts, check_of(self.daemon, self.order)?);
+        match decision {
+            Err(objection) => {
+                healing::confirm_uselessness(self.daemon, &check, (name, running), &objection).await
+            }
+            Ok(()) if running.is_suspended(facts).await? => Ok(()),
+            Ok(()) => match running.sign_of_work(facts).await? {
+                Some(reason) => Err(format!("{DECLINED}{name} {reason}")),
+                None => confirm_failure(self.daemon, self.order).await,
+            },
+        }
     }
 
     /// A person may have taken over while the host has collected its evidence.
@@ -428,6 +448,17 @@ impl Repair<'_> {
             || matches!(program.facts.phase, Phase::Running(_));
         let decide = if restarts { may_restart } else { may_start };
         match decide(state, &program.history, &around) {
+            decision if heals && restarts && may_be_useless(&decision, &around) => {
+                let (run, running) =
+                    (program.history.run().cloned(), Running::of_program(&program));
+                self.confirm_uselessness(name, running, decision).await?;
+                program = ProgramService::read(&self.daemon.host.facts, name).await?;
+                program.add_obstacles(&mut around).await?;
+                if let Some(path) = &around.pending_edit {
+                    return Err(healing::would_load(name, path));
+                }
+                self.check_same_run(name, run.as_ref(), (&program.facts, &program.history))?;
+            }
             Ok(()) => {
                 self.check_standing_approval(
                     name,
@@ -436,19 +467,6 @@ impl Repair<'_> {
                     &around,
                 )
                 .await?
-            }
-            Err(objection) if heals && restarts && may_be_useless(&objection, &around) => {
-                let (run, running) =
-                    (program.history.run().cloned(), Running::of_program(&program));
-                let (check, _) = check_of(self.daemon, self.order)?;
-                healing::confirm_uselessness(self.daemon, &check, (name, running), &objection)
-                    .await?;
-                program = ProgramService::read(&self.daemon.host.facts, name).await?;
-                program.add_obstacles(&mut around).await?;
-                if let Some(path) = &around.pending_edit {
-                    return Err(healing::would_load(name, path));
-                }
-                self.check_same_run(name, run.as_ref(), (&program.facts, &program.history))?;
             }
             Err(objection) => return Err(format!("{DECLINED}{name} {objection}")),
         }

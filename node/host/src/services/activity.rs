@@ -2,7 +2,7 @@
 
 use super::{
     members::{open_files, text},
-    progress::wait_in,
+    threads::{self, Wait},
 };
 use crate::{
     service_watch::targets,
@@ -10,7 +10,6 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::service::{Activity, Listener};
-use protocol_watch::internal::Sign;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -135,8 +134,7 @@ fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, St
         }
         let own: Vec<u64> =
             open_files(proc, pid).filter_map(|file| sockets::inode_of(&file)).collect();
-        if wait_in(&text(proc, pid, "wchan")) == Some(Sign::WaitsForTimer)
-            && processes::one(proc, pid).is_some_and(|it| it.threads == 1)
+        if threads::of(proc, pid).map(|it| it.wait).eq([Wait::Sleep])
             && own.iter().any(|it| queues.contains_key(it))
         {
             sample.sleepers.insert(pid);

@@ -1,11 +1,12 @@
 //! Collects the evidence for a restart without a question. The watcher has the rules.
 
-use super::{ProgramService, UnitService, members::Members, progress, uptime};
+use super::{ProgramService, UnitService, members::Members, progress, threads, uptime};
 use crate::{
     changes::restart_findings::RestartFindings,
     managers::systemd::JobKind,
     system::{Facts, service_memory::watch_time},
 };
+use node_disk::blocking::run_blocking;
 use protocol::types::id::Name;
 use protocol_watch::internal::{ReasonToAsk, Stall, Suspect};
 use std::{path::Path, time::Duration};
@@ -47,6 +48,23 @@ impl Running {
         Self { members: program.members(), started: program.program.run.started, reason_to_ask }
     }
 
+    /// Whether a signal has suspended one of its processes.
+    pub async fn is_suspended(&self, facts: &Facts) -> Result<bool, String> {
+        let (proc, members) = (facts.places().proc.clone(), self.members.clone());
+        let look = move || {
+            members
+                .pids(&proc)
+                .into_iter()
+                .any(|pid| threads::of(&proc, pid).any(|it| it.state == 'T'))
+        };
+        run_blocking(look).await.map_err(|error| error.to_string())
+    }
+
+    /// For a server that accepts no connection. `None` if it shows no sign of work.
+    pub async fn sign_of_work(&self, facts: &Facts) -> Result<Option<ReasonToAsk>, String> {
+        progress::observe(&facts.places().proc, &self.members, Stall::Silence, false).await
+    }
+
     /// `None` if it serves no one and makes no progress. `probe` is the check of its health address.
     pub async fn reason_to_ask(
         &self,
@@ -69,9 +87,10 @@ impl Running {
             Ok(stall) => stall,
             Err(reason_to_ask) => return Ok(Some(reason_to_ask)),
         };
-        let progress = progress::observe(&facts.places().proc, &self.members).await?;
-        if let Some(reason_to_ask) = progress.reason_to_ask(stall, is_spent) {
-            return Ok(Some(reason_to_ask));
+        if let Some(reason) =
+            progress::observe(&facts.places().proc, &self.members, stall, is_spent).await?
+        {
+            return Ok(Some(reason));
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.
         facts.forget();

@@ -1,9 +1,13 @@
 //! Watches the processes of a service for signs of work that a restart would lose.
 
-use super::members::{Members, text};
+use super::{
+    hanging_requests::{self, Waits, Workers},
+    members::{Members, text},
+    threads::{self, Wait},
+};
 use crate::system::{processes, socket_diagnostics, sockets};
 use node_disk::blocking::run_blocking;
-use protocol_watch::internal::{Progress, Sign};
+use protocol_watch::internal::{Progress, ReasonToAsk, Sign, Stall};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -26,7 +30,8 @@ struct Look {
     /// The states of all threads, as in `ps`.
     states: BTreeSet<char>,
     /// The threads of workers that wait for a time or for a child, each with the number of its wakeups.
-    waiting: BTreeSet<(String, Sign, String)>,
+    waiting: BTreeSet<(i32, Sign, u64)>,
+    waits: Waits,
     /// The open files that are no logs, by their inodes.
     written: BTreeMap<u64, SystemTime>,
     signs: BTreeSet<Sign>,
@@ -38,16 +43,25 @@ struct Look {
     clients: BTreeSet<(SocketAddr, SocketAddr)>,
 }
 
-pub(crate) async fn observe(proc: &Path, members: &Members) -> Result<Progress, String> {
+/// `None` if it shows no sign of work.
+pub(crate) async fn observe(
+    proc: &Path,
+    members: &Members,
+    stall: Stall,
+    is_spent: bool,
+) -> Result<Option<ReasonToAsk>, String> {
     let (began, mut looks) = (Instant::now(), Vec::<Look>::new());
-    for place in 0..LOOKS {
-        tokio::time::sleep(if place == 0 { Duration::ZERO } else { PAUSE }).await;
+    loop {
         let (proc, members) = (proc.to_owned(), members.clone());
         let since = looks.last().and_then(|it| it.traffic_at).unwrap_or(began);
         let taken = run_blocking(move || look(&proc, &members.pids(&proc), since));
         looks.push(taken.await.map_err(|error| error.to_string())??);
+        let progress = (looks.len() >= LOOKS).then(|| compare(&looks, began.elapsed()));
+        match progress.filter(|it| it.is_decided(stall, is_spent)) {
+            Some(progress) => return Ok(progress.reason_to_ask(stall, is_spent)),
+            None => tokio::time::sleep(PAUSE).await,
+        }
     }
-    Ok(compare(&looks, began.elapsed()))
 }
 
 fn compare(looks: &[Look], observed_for: Duration) -> Progress {
@@ -83,40 +97,32 @@ fn compare(looks: &[Look], observed_for: Duration) -> Progress {
     let used = last.cpu_times.iter().map(|(pid, time)| {
         time.saturating_sub(first.cpu_times.get(pid).copied().unwrap_or_default())
     });
-    Progress { observed_for, cpu_time: used.sum(), signs }
-}
-
-/// What a thread waits for, if that ends by itself.
-pub(super) fn wait_in(function: &str) -> Option<Sign> {
-    if function.contains("nanosleep") {
-        Some(Sign::WaitsForTimer)
-    } else {
-        (function == "do_wait").then_some(Sign::RunsPrograms)
-    }
+    let waits = hanging_requests::explain(&Vec::from_iter(looks.iter().map(|it| &it.waits)));
+    Progress { observed_for, cpu_time: used.sum(), signs, waits }
 }
 
 /// This call blocks.
 fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
     let (mut look, mut held, queues) = (Look::default(), BTreeSet::new(), sockets::queues(proc));
+    let mut workers = Workers::new();
     for &pid in pids {
         look.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));
         let own = Vec::from_iter(sockets::held_by(proc, pid));
+        let threads = Vec::from_iter(threads::of(proc, pid));
+        look.states.extend(threads.iter().map(|it| it.state));
         // A script that has started the server waits too.
-        let is_worker = own.iter().any(|it| queues.contains_key(it));
-        for thread in fs::read_dir(proc.join(format!("{pid}/task"))).into_iter().flatten().flatten()
-        {
-            let folder = format!("task/{}", thread.file_name().display());
-            let status = text(proc, pid, &format!("{folder}/status"));
-            let value =
-                |key| status.lines().find_map(|it| it.strip_prefix(key)).unwrap_or_default();
-            look.states.extend(value("State:\t").chars().next());
-            let sign = wait_in(&text(proc, pid, &format!("{folder}/wchan"))).filter(|_| is_worker);
-            look.waiting
-                .extend(sign.map(|it| (folder, it, value("voluntary_ctxt_switches:").to_owned())));
+        if own.iter().any(|it| queues.contains_key(it)) {
+            workers.insert(pid, threads);
         }
         look.written.extend(data_files(proc, pid));
         held.extend(own);
     }
+    for (wait, sign) in [(Wait::Sleep, Sign::WaitsForTimer), (Wait::Child, Sign::RunsPrograms)] {
+        let found = workers.values().flatten().filter(|it| it.wait == wait);
+        look.waiting.extend(found.map(|it| (it.id, sign, it.wakeups)));
+    }
+    let sockets = sockets::read(proc)?;
+    look.waits = Waits::read(proc, &workers, &held, &queues, &sockets);
     let ports =
         BTreeSet::from_iter(queues.values().filter_map(|(address, _)| Some((*address)?.port())));
     let all = socket_diagnostics::traffic()
@@ -139,7 +145,7 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
         }
     }
     // Only the side that has closed first keeps an ended connection.
-    for it in sockets::read(proc)?.into_iter().filter(|it| it.state != "listen") {
+    for it in sockets.into_iter().filter(|it| it.state != "listen") {
         if ports.contains(&it.local.port()) {
             look.clients.insert((it.local, it.remote));
         } else if ports.contains(&it.remote.port()) && it.remote.ip() == it.local.ip() {
@@ -173,8 +179,9 @@ mod tests {
         process::{Command, Stdio},
     };
 
-    const PRELUDE: &str = "import os, socket, sys, threading, time
+    const PRELUDE: &str = "import fcntl, os, select, socket, subprocess, sys, threading, time
 own = socket.create_server(('127.0.0.1', 0)); pool = socket.create_connection(('127.0.0.1', int(sys.argv[1])))
+client = socket.create_connection(own.getsockname()); request, _ = own.accept(); loop = select.epoll()
 time.sleep(0.05); print(flush=True)";
 
     /// Waits until a server with an idle connection shows this sign, and returns all that it shows then.
@@ -198,7 +205,8 @@ time.sleep(0.05); print(flush=True)";
                 std::thread::sleep(Duration::from_millis(30));
                 look(Path::new("/proc"), &[child.id().cast_signed()], began).unwrap()
             });
-            Vec::from_iter(compare(&looks, began.elapsed()).signs)
+            let Progress { signs, waits, .. } = compare(&looks, began.elapsed());
+            Vec::from_iter(&signs | &waits)
         });
         let found = tries.find(|signs| awaited.map_or(signs.is_empty(), |it| signs.contains(&it)));
         child.kill().unwrap();
@@ -225,10 +233,34 @@ time.sleep(0.05); print(flush=True)";
 
     #[test]
     fn deadlock_with_an_idle_pool_is_told_from_each_kind_of_work() {
-        assert_eq!(signs_of("threading.Event().wait()", None), []);
+        for deadlock in [
+            "threading.Event().wait()",
+            // A loop with a timer has passed the request on, and wakes another thread.
+            "event = os.eventfd(0)\nwhile not loop.poll(0.01): os.eventfd_write(event, 1)",
+            "loop.register(request, select.EPOLLIN); loop.poll()",
+        ] {
+            assert_eq!(signs_of(deadlock, None), []);
+        }
         for (script, sign) in [
             ("while True: pass", Sign::Computes),
             ("time.sleep(999)", Sign::WaitsForTimer),
+            ("while True: time.sleep(0.01)", Sign::WaitsForTimer),
+            ("threading.Event().wait(999)", Sign::HasTimeout),
+            ("loop.register(request, select.EPOLLIN); loop.poll(30)", Sign::HasHiddenWait),
+            ("a, b = socket.socketpair(); a.recv(1)", Sign::WaitsForServer),
+            ("a, b = socket.socketpair(); a.settimeout(999); a.recv(1)", Sign::WaitsForServer),
+            (
+                "for it in open('a', 'w'), open('a'): fcntl.flock(it, fcntl.LOCK_EX)",
+                Sign::WaitsForFileLock,
+            ),
+            (
+                "it = subprocess.Popen('cat', stdin=-1, stdout=-1); it.stdout.read()",
+                Sign::RunsPrograms,
+            ),
+            (
+                "while not threading.Event().wait(0.02): open('export', 'a').write('row')",
+                Sign::WritesData,
+            ),
             ("pool.send(b'?'); pool.recv(1)", Sign::WaitsForServer),
             (
                 "out = open('export', 'w')\nwhile not threading.Event().wait(0.02): print(file=out, flush=True)",

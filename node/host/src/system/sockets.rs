@@ -188,14 +188,19 @@ pub(crate) fn bound_paths(proc: &Path) -> BTreeMap<u64, String> {
     String::from_utf8_lossy(&table).lines().filter_map(listening).collect()
 }
 
-/// Whether a process has a socket that is bound to an address or a path.
-pub(crate) fn has_address(proc: &Path, pid: i32) -> bool {
+/// The inodes of the Unix sockets that have a path.
+pub(crate) fn with_path(proc: &Path) -> Vec<u64> {
     let table = fs::read(proc.join("net/unix")).unwrap_or_default();
     let bound = |line: &str| {
         let mut fields = line.split_ascii_whitespace().skip(6);
         fields.next()?.parse().ok().filter(|_| fields.next().is_some())
     };
-    let mut inodes = Vec::from_iter(String::from_utf8_lossy(&table).lines().filter_map(bound));
+    String::from_utf8_lossy(&table).lines().filter_map(bound).collect()
+}
+
+/// Whether a process has a socket that is bound to an address or a path.
+pub(crate) fn has_address(proc: &Path, pid: i32) -> bool {
+    let mut inodes = with_path(proc);
     inodes.extend(read(proc).unwrap_or_default().iter().map(|one| one.inode));
     is_held_by(proc, pid, &inodes)
 }

@@ -186,3 +186,21 @@ fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
     host.check(("failed-units:app", CheckKind::State, "app"), ServiceStatus::Looping);
     assert!(!host.watch.is_open_to_restart("app", host.now.mono));
 }
+
+#[test]
+fn timeout_is_awaited_for_a_minute_if_nothing_else_explains_a_hang() {
+    for (seconds, waits, stall, expected) in [
+        (8, &[Sign::HasTimeout][..], Stall::Silence, (false, true)),
+        (62, &[Sign::HasTimeout], Stall::Silence, (true, true)),
+        (8, &[Sign::HasTimeout, Sign::WritesData], Stall::Silence, (true, true)),
+        (8, &[Sign::HasTimeout, Sign::WritesData], Stall::Errors, (true, false)),
+    ] {
+        let (observed_for, waits) = (Duration::from_secs(seconds), waits.iter().copied().collect());
+        let it = Progress { observed_for, waits, ..Progress::default() };
+        assert_eq!(
+            (it.is_decided(stall, false), it.reason_to_ask(stall, false).is_some()),
+            expected,
+            "{it:?}"
+        );
+    }
+}

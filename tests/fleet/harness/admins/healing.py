@@ -21,7 +21,7 @@ class Shop(http.server.BaseHTTPRequestHandler):
         if os.path.exists(path := f"/run/{name}"):
             state = open(path).read().strip(); os.remove(path)
         end = time.time() + 90
-        if state == "timer": time.sleep(90)
+        if state == "timer": threading.Event().wait(90)
         while state == "job" and time.time() < end: sum(range(100_000)); threading.Event().wait(0.02)
         if state == "deadlock": threading.Event().wait()
         if state in ("timer", "job"): state = ""

@@ -5,7 +5,8 @@ from .site import RECOVERS
 
 # A job holds the application up for this long. It outlasts the time that a restart takes to come.
 JOB_SECONDS = 90
-PARTNER = f"""use IO::Socket::INET; my $server = IO::Socket::INET->new(LocalAddr => "127.0.0.1:$ARGV[0]", Listen => 9, ReuseAddr => 1);
+PARTNER = f"""use IO::Socket; umask 0; my $server = $ARGV[0] =~ m(/) ? IO::Socket::UNIX->new(Local => $ARGV[0], Listen => 9)
+        : IO::Socket::INET->new(LocalAddr => "127.0.0.1:$ARGV[0]", Listen => 9, ReuseAddr => 1);
     my $client = $server->accept; <$client>; sleep {JOB_SECONDS}; print $client "paid\\n";"""
 
 
@@ -44,9 +45,10 @@ class Ailments:
 
     def job(self):
         name = self.dice.choice(self.stack.jobs)
-        partner = f"cat >/var/tmp/partner <<'END'\n{PARTNER}\nEND\nsystemd-run -q perl /var/tmp/partner {self.site.port + 1}; sleep 1\n"
+        address = {"partner": self.site.port + 1, "query": "/run/partner.sock"}.get(name)
+        partner = f"cat >/var/tmp/partner <<'END'\n{PARTNER}\nEND\nsystemd-run -q perl /var/tmp/partner {address}; sleep 1\n"
         return self.event("look-alike", f"the job `{name}` holds the application up for {JOB_SECONDS} s",
-                          partner * (name == "partner") + self.request(name), is_at_work=True)
+                          partner * bool(address) + self.request(name), is_at_work=True)
 
     def backup(self):
         script = f"systemd-run -q -u backup sh -c 'systemctl freeze {self.unit}; sleep {JOB_SECONDS}; systemctl thaw {self.unit}'"

@@ -3,12 +3,12 @@
 DEBIAN = "monit nginx redis-server gunicorn python3-flask"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
 
 
 def set_up(site):
     site.put(f"{site.folder}/app.py", r"""
-        import os, signal, socket, threading, time
+        import os, signal, socket, subprocess, threading, time
         from flask import Flask, request
         app, lock, leaked, prices = Flask(__name__), threading.Lock(), [], {"tea": 3}
         store = socket.create_connection(("127.0.0.1", 6379)).makefile("rwb", 0)
@@ -38,6 +38,17 @@ def set_up(site):
                     partner = socket.create_connection(("127.0.0.1", int(request.args["port"])))
                     partner.send(b"charge\n")
                     partner.recv(9)
+                elif name == "query":
+                    database = socket.socket(socket.AF_UNIX)
+                    database.connect("/run/partner.sock")
+                    database.send(b"alter\n")
+                    database.recv(9)
+                elif name == "backoff":
+                    pause(end - time.time())
+                elif name == "convert":
+                    subprocess.run(["sleep", request.args["seconds"]], capture_output=True)
+                while name == "append" and not pause(2) and time.time() < end:
+                    open(f"{out.name}.rows", "a").write("row")
                 while name in ("report", "migration", "export") and time.time() < end:
                     {"report": lambda: sum(range(300_000)), "migration": lambda: count("rows"), "export": lambda: print(end, file=out, flush=True)}[name]()
                     pause(0.05 if name == "report" else 2)

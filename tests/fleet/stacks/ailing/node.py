@@ -3,7 +3,7 @@
 DEBIAN = "monit nginx redis-server nodejs"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
 
 
 def set_up(site):
@@ -32,6 +32,10 @@ def set_up(site):
           '/admin/migration': repeat(() => count('rows'), 2000),
           '/admin/export': repeat((out) => fs.writeSync(out, 'row'), 2000),
           '/admin/partner': (query) => locked(async () => { const partner = net.connect(query.get('port'), '127.0.0.1'); partner.write('charge\n'); await once(partner, 'data'); }),
+          '/admin/query': () => locked(async () => { const database = net.connect('/run/partner.sock'); database.write('alter\n'); await once(database, 'data'); }),
+          '/admin/backoff': (query) => locked(() => pause(1000 * query.get('seconds'))),
+          '/admin/append': repeat(() => fs.appendFileSync(`${process.env.STATE_DIRECTORY}/rows`, 'row'), 2000),
+          '/admin/convert': (query) => require('child_process').execFileSync('sleep', [query.get('seconds')]),
         };
         const server = require('http').createServer(async (request, response) => {
           const url = new URL(request.url, 'http://localhost');

@@ -3,7 +3,7 @@
 DEBIAN = "monit nginx redis-server puma ruby-sinatra"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
 
 
 def set_up(site):
@@ -27,6 +27,10 @@ def set_up(site):
         get('/admin/migration') { repeat(2) { count('rows') } }
         get('/admin/export') { repeat(2) { |out| out.syswrite('row') } }
         get('/admin/partner') { LOCK.synchronize { TCPSocket.open('127.0.0.1', params[:port]) { |partner| partner.puts('charge'); partner.gets } } }
+        get('/admin/query') { LOCK.synchronize { UNIXSocket.open('/run/partner.sock') { |database| database.puts('alter'); database.gets } } }
+        get('/admin/backoff') { LOCK.synchronize { sleep Integer(params[:seconds]) }; 'done' }
+        get('/admin/append') { repeat(2) { |out| File.write("#{out.path}.rows", 'row', mode: 'a') } }
+        get('/admin/convert') { LOCK.synchronize { `sleep #{Integer(params[:seconds])}` } }
         run Sinatra::Application""")
     site.enable_backend()
     site.unit(site.name, f"""
