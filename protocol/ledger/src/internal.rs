@@ -1,6 +1,6 @@
 //! What only Hearten's own crates share. It can change in any release.
 
-pub use crate::apply::assignments::assignable_with;
+pub use crate::apply::claims::assignable_with;
 pub use crate::apply::failed_starts::wait_after_failed_starts;
 pub use crate::documents::specs::Draft;
 pub use crate::first_restart::{has_restarted_unasked, restarted_in_vain};

@@ -42,8 +42,6 @@ pub struct Activity {
     pub is_suspended: bool,
     pub is_traced: bool,
     pub waits_for_disk: bool,
-    /// A worker with one thread sleeps for a set time, and will go on after it.
-    pub waits_for_timer: bool,
     /// The connections to clients and backends, of those that are not suspended.
     pub connections: usize,
 }
@@ -52,7 +50,6 @@ impl Activity {
     pub(super) fn state(&self) -> ServiceState {
         let works = self.connections > 0
             || self.waits_for_disk
-            || self.waits_for_timer
             || self.cpu_time > self.observed_for / IDLE_PARTS;
         match self.listener {
             _ if self.has_answered => ServiceState::Serving,

@@ -1,9 +1,6 @@
 //! Watches the processes of a server while its check runs once more.
 
-use super::{
-    members::{open_files, text},
-    threads::{self, Wait},
-};
+use super::members::{open_files, text};
 use crate::{
     service_watch::targets,
     system::{processes, sockets},
@@ -30,8 +27,6 @@ struct Sample {
     states: BTreeSet<char>,
     connections: usize,
     listener: Listener,
-    /// The workers with one thread that wait for a time.
-    sleepers: BTreeSet<i32>,
 }
 
 pub(crate) async fn observe(
@@ -78,7 +73,6 @@ pub(crate) async fn observe(
         is_suspended: was('T') && is('T'),
         is_traced: was('t') || is('t'),
         waits_for_disk: was('D') || is('D'),
-        waits_for_timer: !before.sleepers.is_disjoint(&after.sleepers),
         connections: before.connections.max(after.connections),
     })
 }
@@ -117,7 +111,6 @@ fn is_blocked(proc: &Path, address: &str) -> bool {
 
 fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, String> {
     let (mut sample, mut held, mut served) = (Sample::default(), BTreeSet::new(), BTreeSet::new());
-    let queues = sockets::queues(proc);
     for &pid in pids {
         sample.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));
         let mut states = BTreeSet::new();
@@ -134,11 +127,6 @@ fn sample(proc: &Path, pids: &[i32], address: Option<&str>) -> Result<Sample, St
         }
         let own: Vec<u64> =
             open_files(proc, pid).filter_map(|file| sockets::inode_of(&file)).collect();
-        if threads::of(proc, pid).map(|it| it.wait).eq([Wait::Sleep])
-            && own.iter().any(|it| queues.contains_key(it))
-        {
-            sample.sleepers.insert(pid);
-        }
         if !states.contains(&'T') {
             served.extend(own.iter().copied());
         }

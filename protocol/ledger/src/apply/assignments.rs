@@ -46,18 +46,7 @@ impl Ledger {
     }
 }
 
-/// Like [`Ledger::assignable`], for a step that a standing approval may cover.
-pub fn assignable_with<'a>(
-    ledger: &'a Ledger,
-    id: IncidentId,
-    worker_and_leader: (PeerId, PeerId),
-    at: Timestamp,
-    claim: Option<&RepairClaim>,
-) -> Result<&'a Step, Refusal> {
-    may_assign(ledger, id, worker_and_leader, at, true, claim)
-}
-
-fn may_assign<'a>(
+pub(crate) fn may_assign<'a>(
     ledger: &'a Ledger,
     id: IncidentId,
     (worker, leader): (PeerId, PeerId),

@@ -4,6 +4,7 @@ pub(crate) mod after_attempt;
 pub mod approvals;
 pub mod assignments;
 pub mod attempts;
+pub(crate) mod claims;
 pub(crate) mod failed_starts;
 pub(crate) mod formats;
 pub(crate) mod hold_notifications;
