@@ -1,5 +1,6 @@
 //! Detects runs of rpm and pacman. dnf, yum and zypper install with rpm. apt reports itself, through a hook.
 
+use super::processes::{started_after, time_of};
 use crate::{
     environment::Environment,
     process::{self, RunOptions},
@@ -119,14 +120,15 @@ pub(crate) fn was_installing_at(proc: &Path, time: Duration) -> bool {
     INSTALLER_RUNS.lock().range(..time).any(|(_, seen)| *seen >= time)
 }
 
-/// When the dpkg or rpm that works now has begun, as a time since the boot.
+/// When the dpkg or rpm that works now has begun at the latest, as a time since the boot.
 fn installing_since(proc: &Path) -> Option<Duration> {
     let of_rpm = match PackageManager::of_this_host() {
         Some(PackageManager::Rpm(folder)) => lock_on(&Path::new(folder).join(".rpm.lock")),
         Some(PackageManager::Pacman) | None => None,
     };
     let holder = of_rpm.or_else(|| lock_on(&Path::new(DPKG).join("lock")))?.pid?;
-    super::processes::started_after(proc, holder.as_raw_nonzero().get())
+    // The kernel rounds down to a tick, and a script can stop a service and start dpkg within one.
+    Some(started_after(proc, holder.as_raw_nonzero().get())? + time_of(1))
 }
 
 /// apt holds its lock from one run of dpkg to the next.
