@@ -45,17 +45,20 @@ pub(super) fn of(proc: &Path, pid: i32) -> impl Iterator<Item = Thread> {
     entries.filter_map(move |entry| {
         let id = entry.file_name().to_str()?.parse().ok()?;
         let file = |name| text(proc, pid, &format!("task/{id}/{name}"));
-        let (wait, has_timeout) = match file("syscall").as_str() {
+        let (status, call) = (file("status"), file("syscall"));
+        let value = |key| status.lines().find_map(|it| it.strip_prefix(key)).map(str::trim);
+        let state = value("State:")?.chars().next()?;
+        let (wait, has_timeout) = match call.as_str() {
+            // A suspended thread still shows its last call.
+            _ if state != 'S' => (Wait::Other, false),
             // The name of the kernel's function needs fewer rights.
             _ if file("wchan").contains("nanosleep") => (Wait::Sleep, true),
             "" => (Wait::Hidden, false),
             call => wait_in(proc, pid, call).unwrap_or((Wait::Other, false)),
         };
-        let status = file("status");
-        let value = |key| status.lines().find_map(|it| it.strip_prefix(key)).map(str::trim);
         Some(Thread {
             id,
-            state: value("State:")?.chars().next()?,
+            state,
             wakeups: value("voluntary_ctxt_switches:")?.parse().ok()?,
             wait,
             has_timeout,
