@@ -61,8 +61,15 @@ impl AgentContext {
             (incident.next_step().filter(|_| !was_asked)?, self.details_of(incident));
         let lacks_undo =
             next.is_undo() && self.ledger.format() >= since::CHANGES && !details.can_undo;
-        if details.is_searching
-            && (lacks_undo || (is_for_backend(next) && details.restart_of.is_empty()))
+        let needs_target = is_for_backend(next) || (next.is_restart() && details.fails_visitors);
+        // A new agent can report its lost step before the first result of the check.
+        let lacks_result = is_for_backend(next)
+            && incident
+                .trigger
+                .check()
+                .is_some_and(|it| self.view.check(incident.peer, it).is_none());
+        if (details.is_searching || lacks_result)
+            && (lacks_undo || (needs_target && details.restart_of.is_empty()))
         {
             return Some(Err(Refusal::LocalPolicy { why: SEARCHING.to_owned() }));
         }

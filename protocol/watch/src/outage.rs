@@ -3,14 +3,17 @@
 //! A service that only passes errors on waits for the checks of its backends. So the deepest failure gets the incident.
 
 use crate::{
+    deviation::{Deviation, SAMPLE_EVERY, Signal},
     results::{Check, Results},
+    rules::state::Service,
     sample::CheckKind,
 };
 use protocol::{
     internal::ServiceStatus,
+    service::SiteAnswer,
     types::{id::Name, time::Now},
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// Later failures only belong together if one change has caused them.
 const TOGETHER_WITHIN: Duration = Duration::from_secs(300);
@@ -123,6 +126,30 @@ pub(crate) fn awaited<'a>(
     });
     all.map(|(name, it)| (name, it.latest.at.is_some_and(|at| now.mono >= at + RECHECK_EVERY)))
         .collect()
+}
+
+/// The log of a proxy can show an outage before the check of the site does. Only that check leads to the backend.
+pub(crate) fn awaits_site(services: &BTreeMap<String, Service>, own: &Check, now: Now) -> bool {
+    let is_new = own.kind == CheckKind::Work
+        && own.failed_at.is_some_and(|at| now.wall.since(at) < BACKENDS_KNOWN_WITHIN);
+    let deviations = services.get(&own.service).into_iter().flat_map(|it| &it.deviations.0);
+    let errors = deviations.filter(|it| matches!(it.signal, Signal::Route(_)) && it.is_confirmed);
+    let began = errors.map(Deviation::since).min();
+    let is_open = |site: &Service| match site.deviations.get(&Signal::Answer) {
+        Some(failure) => !failure.is_confirmed,
+        // A host with many sites asks each of them rarely.
+        None => site.recent.visit.as_ref().is_some_and(|(at, visit)| {
+            matches!(visit.answer, SiteAnswer::Status(200..400))
+                && began.is_some_and(|it| *at < it + SAMPLE_EVERY)
+        }),
+    };
+    is_new
+        && services
+            .values()
+            .filter(|it| {
+                it.good.server == own.service && now.wall.since(it.seen_at) < BACKENDS_KNOWN_WITHIN
+            })
+            .any(is_open)
 }
 
 /// The slow checks that have waited for the verdict which this one has just reached.

@@ -350,7 +350,8 @@ impl Watch {
         let (number, awaited) = (own.outage?, outage::awaited(&self.checks, own, has_queue, now));
         let due = awaited.iter().filter(|(_, is_due)| *is_due).map(|(name, _)| *name);
         let due = due.chain(outage::released(&self.checks, own)).cloned();
-        Some((OutagePart { number, awaits_backend: !awaited.is_empty() }, due.collect()))
+        let awaits_backend = !awaited.is_empty() || outage::awaits_site(&self.services, own, now);
+        Some((OutagePart { number, awaits_backend }, due.collect()))
     }
 
     /// For a check that fails.
@@ -379,6 +380,14 @@ impl Watch {
                     None | Some(Serving | AnswersWrongly | Busy | Frozen | Stopped)
                 )
             })
+    }
+
+    /// Whether a rule has followed its state for an earlier agent, and none has a result for this one yet.
+    pub fn awaits_state_of(&self, service: &str) -> bool {
+        let is_own = |it: &&Check| {
+            it.service == service && matches!(it.kind, CheckKind::State | CheckKind::Program)
+        };
+        self.checks.0.values().filter(is_own).map(|it| it.latest.at).max() == Some(None)
     }
 
     /// Whether one of its own checks fails, or finds it stopped.

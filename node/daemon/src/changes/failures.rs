@@ -30,6 +30,9 @@ const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
 /// A slower search goes on in the background, and the undo waits for it this long.
 const SEARCH_WITHIN: Duration = Duration::from_secs(180);
 
+/// A new agent has run each check of the recipes by then.
+const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
+
 /// An outage can last for days, so the pause between two investigations grows with it.
 const PAUSE_MIN: Duration = Duration::from_secs(8);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
@@ -176,6 +179,12 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
         let has_only_errors = details.fails_visitors || matches!(check.probe, ProbeSpec::Site(_));
+        details.is_searching |= has_only_errors
+            && began.elapsed() < FIRST_RESULTS_WITHIN
+            && found
+                .restart
+                .as_ref()
+                .is_some_and(|it| it.reason_to_ask == Some(ReasonToAsk::NotYet));
         // The step looks at a starting backend again.
         let restart = found.restart.as_ref().filter(|it| {
             has_only_errors

@@ -116,7 +116,8 @@ impl Investigation {
         };
         let (name, service) =
             (&target.name, self.services.get(&target.name).cloned().unwrap_or_default());
-        let is_open = facts.services().ask(|it| it.is_open_to_restart(name, uptime()));
+        let is_early = facts.services().ask(|it| it.awaits_state_of(name));
+        let is_open = is_early || facts.services().ask(|it| it.is_open_to_restart(name, uptime()));
         if is_server(name) || !is_open || (service.is_container && service.manager.is_some()) {
             return None;
         }
@@ -139,6 +140,8 @@ impl Investigation {
             Some(ReasonToAsk::Backend(other.clone()))
         } else if target.down_since.is_none() && target.loaded_at > self.passed_at {
             Some(ReasonToAsk::NeverServed)
+        } else if is_early {
+            Some(ReasonToAsk::NotYet)
         } else {
             let starts =
                 |it: &String| facts.services().ask(|watch| watch.is_starting(it, uptime()));

@@ -204,3 +204,37 @@ fn timeout_is_awaited_for_a_minute_if_nothing_else_explains_a_hang() {
         );
     }
 }
+
+#[test]
+fn new_agent_awaits_the_state_of_a_service_that_had_a_rule() {
+    let mut host = serving();
+    assert!(!host.watch.awaits_state_of("app"));
+    for _agent in 0..2 {
+        host.check(("units:app", CheckKind::State, "app"), ServiceStatus::Serving);
+        assert!(!host.watch.awaits_state_of("app"));
+        play(&mut host, 60, "", &[(SHOP, 500)]);
+        host.restart(false);
+        assert!(host.watch.awaits_state_of("app"));
+    }
+}
+
+#[test]
+fn errors_in_the_log_of_a_server_wait_for_the_verdict_on_its_site() {
+    let mut host = serving();
+    let mut awaits = |lines, status: Option<u16>| {
+        host.log(lines);
+        let visit = status.map(|it| Visit { answer: SiteAnswer::Status(it), ..Visit::default() });
+        let sample = SiteSample { visit, server: "app".to_owned(), ..SiteSample::default() };
+        let (check, sample) = (name("sites:http://shop"), Sample::Site(Box::new(sample)));
+        host.tell(&Input::Sampled { check, key: SHOP.to_owned(), sample });
+        let status =
+            if lines == "/=500" { ServiceStatus::AnswersWrongly } else { ServiceStatus::Serving };
+        host.check(("work:app", CheckKind::Work, "app"), status);
+        host.watch.outage_of(&name("work:app"), host.now).is_some_and(|it| it.0.awaits_backend)
+    };
+    for _ in 0..4 {
+        assert!(!awaits("/=500;/=500;/=500", None));
+    }
+    let answers = [None, Some(200), Some(500), Some(500), Some(500)];
+    assert_eq!(answers.map(|it| awaits("/=500", it)), [true, false, true, true, false]);
+}
