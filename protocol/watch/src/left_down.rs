@@ -47,7 +47,11 @@ impl DownLook<'_> {
         if history.was_seen_running {
             let is_missed = history.expected.should_run && self.starts_at_boot;
             let has_exited = history.ending == Some(Ending::ByItself) && self.has_exited_with_zero;
-            return if is_missed && self.is_updated && history.was_stopped_in_update == Some(true) {
+            // Docker has no port, and a socket can start it. Its containers still need it.
+            return if self.starts_at_boot
+                && self.is_updated
+                && history.was_stopped_in_update == Some(true)
+            {
                 Some(LeftDown::Update)
             } else {
                 (is_missed && has_exited && end.age >= EXIT_WAITS).then_some(LeftDown::Exit)
@@ -89,7 +93,7 @@ mod tests {
         };
         let mut history = ServiceHistory::default();
         (history.was_seen_running, history.was_enabled) = (has("ran"), has("disabled"));
-        (history.expected.should_run, history.expected.was_up) = (true, has("was-up"));
+        (history.expected.should_run, history.expected.was_up) = (!has("portless"), has("was-up"));
         history.was_stopped_in_update = Some(has("in-update"));
         history.ending =
             has("stopped").then_some(Ending::Stopped).or(has("exited").then_some(Ending::ByItself));
@@ -116,6 +120,11 @@ mod tests {
     #[test]
     fn update_is_told_from_a_stop_before_it_and_from_a_stop_beside_it() {
         assert_eq!(reason("ran enabled stopped in-update replaced"), Some(LeftDown::Update));
+        assert_eq!(
+            reason("ran enabled portless stopped in-update replaced"),
+            Some(LeftDown::Update)
+        );
+        assert_eq!(reason("ran stopped in-update replaced"), None);
         for look_alike in
             ["replaced", "in-update", "in-update replaced masked", "in-update replaced job"]
         {

@@ -182,9 +182,14 @@ impl ServiceMemory {
     /// The units that stay items although systemd doesn't list them, as after a boot.
     pub(crate) fn expected_units(&self) -> Vec<String> {
         let stored = self.stored.lock();
-        let wanted = stored.services.iter().filter(|(name, ServiceHistory { expected, .. })| {
+        let wanted = stored.services.iter().filter(|(name, history)| {
+            let expected = &history.expected;
+            let awaits_update = history.was_enabled && history.was_stopped_in_update == Some(true);
             !name.contains('/')
-                && (expected.should_run || expected.was_up || expected.has_failed_job)
+                && (expected.should_run
+                    || expected.was_up
+                    || expected.has_failed_job
+                    || awaits_update)
         });
         wanted.map(|(name, _)| name.clone()).collect()
     }

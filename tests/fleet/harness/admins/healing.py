@@ -105,14 +105,14 @@ def agent_killed_while_it_heals(scene, host):
     scene.has_been_quiet()
 
 
-@situation(seconds=420)
+@situation(seconds=900)
 def same_restart_again(scene, host):
-    """The mesh asks before it heals. The second question says how to end the questions, and the next outages wake no one."""
+    """The mesh asks before it heals. The second question says how to end the questions, and the next eight outages wake no one."""
     [cart] = shops(host, "cart")
     protect(scene, host, "cart")
     put(host, "/root/mesh.toml", "[mesh]", "ask_before_healing = true")
     host.run("hearten apply /root/mesh.toml")
-    for count, patterns in enumerate([["The step is for cart.service"], ["ended with a restart of cart.service", "--always"], None, None], 1):
+    for count, patterns in enumerate([["The step is for cart.service"], ["ended with a restart of cart.service", "--always"], *[None] * 8], 1):
         cart.remember()
         host.run("echo stale >/run/cart")
         if patterns:
@@ -120,7 +120,7 @@ def same_restart_again(scene, host):
         scene.repairs(cart)
         ends(scene, count)
         time.sleep(45)
-    if len(scene.problems()) != 2 or not scene.messages("use 2 of 10"):
+    if len(scene.problems()) != 2 or not scene.messages("use 8 of 10"):
         raise FalseAlarm(str(scene.messages()))
     listed = host.run("hearten approve --list")
     host.run("hearten approve --withdraw --service cart; echo stale >/run/cart")
@@ -159,11 +159,17 @@ def package(host, name, preinst):
 def update_leaves_it_down(scene, host):
     """An update stops a service, and forgets to start it. An admin has stopped another one right before its update."""
     cart, till = (application(host, name, "exec sleep infinity", "Restart=on-failure") for name in ["cart", "till"])
+    # Like Docker, it comes from a package, has no port, and is bound to another service.
+    put(host, "/usr/lib/systemd/system/engine.service", "[Unit]", "BindsTo=cart.service", "After=cart.service",
+        "[Service]", "ExecStart=sleep infinity", "Restart=always", "[Install]", "WantedBy=multi-user.target")
+    host.run("systemctl enable --now engine")
     commands = package(host, "cart", "systemctl stop cart; sleep 1"), package(host, "till", "sleep 1")
     scene.protect()
     till.end(f"systemctl stop till; {commands[1]}")
     cart.end(commands[0])
     scene.repairs(cart)
+    if not happens(Unit(host, "engine").works):
+        raise Missed(f"engine stays down: {scene.messages()}")
     scene.ignores(till, seconds=20)
     if "stopped by the update of cart.service" not in (listed := host.run("hearten incident list --json")):
         raise Missed(listed)

@@ -38,14 +38,14 @@ pub(super) async fn record(facts: &Facts, state: &UnitState) -> Result<(), Strin
     if has_failed_job != history.expected.has_failed_job {
         memory.expect(name, |expected| expected.has_failed_job = has_failed_job);
     }
-    if !history.expected.was_up {
-        return Ok(());
-    }
     if history.was_seen_running && history.was_stopped_in_update.is_none() {
         // Only a run that has begun before the stop can have asked for it.
         let is_by_update = history.ending != Some(Ending::ByItself)
             && package_managers::was_installing_at(&facts.places().proc, state.active_exit);
         memory.update(name, |history| history.was_stopped_in_update = Some(is_by_update));
+    }
+    if !history.expected.was_up {
+        return Ok(());
     }
     let is_given_up = (history.was_seen_running && !has_failed)
         || state.is_missing()
@@ -69,10 +69,15 @@ pub async fn left_down(
     unit: &UnitService,
 ) -> Result<Option<(LeftDown, String)>, String> {
     let (state, history) = (&unit.state, &unit.history);
-    if !state.is_down() || !(history.expected.was_up || history.expected.should_run) {
+    let was_in_update = history.was_stopped_in_update == Some(true);
+    if !state.is_down()
+        || !(was_in_update || history.expected.was_up || history.expected.should_run)
+    {
         return Ok(None);
     }
-    let is_due = history.was_stopped_in_update == Some(true) && !package_managers::is_any_running();
+    let is_due = was_in_update
+        && !package_managers::is_any_running()
+        && !awaits_requirement(facts, state).await?;
     let updated = if is_due { replaced_unit(facts, state).await? } else { None };
     let boot = facts.systemd().known_unit("multi-user.target").await?;
     let look = DownLook {
@@ -100,6 +105,21 @@ pub async fn left_down(
         };
         (reason, words)
     }))
+}
+
+/// Whether a service that it needs has run, and is down too. That one has to be started first.
+async fn awaits_requirement(facts: &Facts, state: &UnitState) -> Result<bool, String> {
+    for name in Vec::from_iter(state.requirements()) {
+        let other = facts.systemd().known_unit(name).await?;
+        if !other.is_active()
+            && other.starts_at_boot()
+            && !other.is_done()
+            && facts.services().get(name).was_seen_running
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// This unit, or one that it needs, if its files are newer than the stop.
