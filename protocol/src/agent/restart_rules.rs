@@ -42,6 +42,10 @@ impl AgentContext {
             || matches!(details.shared_cause, Some(SharedCause::Disk(_)));
         // Only these steps have no frozen server to look for.
         let only_heals = heals && (is_for_backend(step) || self.is_about_work(incident));
+        let lacks_server = details
+            .server
+            .as_ref()
+            .is_some_and(|it| self.state_of_server(incident.peer, it).is_some());
         let loops = details.status == Some(ServiceStatus::Looping)
             && !details.is_given_up
             && (details.leftover.is_empty() || !moves_leftover(step));
@@ -53,7 +57,7 @@ impl AgentContext {
             if has_cause { OTHER_CAUSE } else { NO_BACKEND }
         } else if step.is_restart() && details.fails_visitors && !(has_target && (asks || heals)) {
             if has_cause { OTHER_CAUSE } else { FAILS_VISITORS }
-        } else if only_heals && details.can_undo && !has_target {
+        } else if only_heals && (lacks_server || (details.can_undo && !has_target)) {
             OTHER_CAUSE
         } else if only_heals && self.ledger.documents().mesh_spec().ask_before_healing {
             ASKS_FIRST

@@ -7,7 +7,7 @@ use crate::common::{
     id,
 };
 use protocol::{
-    internal::{CheckDetails, Cure, EarlierOutages, EditId, ServiceStatus},
+    internal::{CheckDetails, Cure, EarlierOutages, EditId, Server, ServiceStatus},
     ledger::incident::NotificationKind::{self, *},
     record::operator_command::Action,
     types::{format::Format, verdict::Verdict},
@@ -233,4 +233,21 @@ fn mesh_of_format_8_refuses_the_new_repairs() {
     let mut mesh = Mesh::of(3);
     mesh.upgrade_to(Format(8));
     assert!(mesh.documents(DOCUMENTS).unwrap_err().to_string().contains("format 8"));
+}
+
+#[test]
+fn backend_is_not_restarted_while_its_server_on_another_host_fails() {
+    for (port, attempts) in [(5432, 0), (6379, 1)] {
+        let mut driver = mesh("", [Effect::Heals; 2]);
+        *fail(&mut driver, 3) = CheckDetails { ports: [5432].into(), ..CheckDetails::default() };
+        driver.pass(30_000);
+        fail(&mut driver, 2).server = Some(Server { host: "web-3".to_owned(), port: Some(port) });
+        driver.pass(120_000);
+        assert_eq!(
+            (attempts_on(&driver, 2), news(&driver)),
+            (attempts, vec![Called]),
+            "{}",
+            driver.history()
+        );
+    }
 }

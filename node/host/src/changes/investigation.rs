@@ -234,10 +234,6 @@ impl Investigation {
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
-            // If no change explains the failure, the service may have lost its server.
-            let failing = deepest_failure(&involved)
-                .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
-            let mentioned = || self.services.get(&failing?.name)?.only_server();
             let named = quotes.find_map(server_in);
             let causes = Causes {
                 has_change: findings.has_change,
@@ -245,12 +241,23 @@ impl Investigation {
                 spent: spent.as_deref(),
                 server: named.as_ref(),
             };
+            let restart = self.restart_findings(&host, all_sites, &involved, &causes);
+            // If no change explains the failure, the service may have lost its server. A backend can hang without a word.
+            let backend = restart
+                .as_ref()
+                .map(|it| &it.suspect.key)
+                .filter(|it| self.symptom.service.as_ref() != Some(*it));
+            let failing = deepest_failure(&involved)
+                .map(|it| &it.name)
+                .or(backend)
+                .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
+            let mentioned = failing.and_then(|it| self.services.get(it)?.only_server());
             Explanation {
-                restart: self.restart_findings(&host, all_sites, &involved, &causes),
+                restart,
                 leftover: leftover.filter(|_| !findings.has_change),
                 is_plain_edit: !findings.undo.is_empty()
                     && findings.undo.iter().all(|it| self.is_plain_edit(it)),
-                server: named.or_else(mentioned),
+                server: named.or(mentioned),
                 servers: involved
                     .iter()
                     .filter_map(|it| self.services.get(&it.name))

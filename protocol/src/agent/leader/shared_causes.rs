@@ -154,7 +154,11 @@ impl AgentContext {
     }
 
     /// A sentence about a server on another host, if it has a problem.
-    fn state_of_server(&self, own: PeerId, Server { host, port }: &Server) -> Option<String> {
+    pub(in crate::agent) fn state_of_server(
+        &self,
+        own: PeerId,
+        Server { host, port }: &Server,
+    ) -> Option<String> {
         let mut others = self.ledger.roster().running().map(|(peer, _)| peer);
         let peer = others.find(|peer| *peer != own && self.is_host(*peer, host))?;
         let name = self.ledger.roster().name(peer);
