@@ -58,6 +58,7 @@ pub mod internal {
             healing::{Running, has_served_since, reload_unit},
             largest::memory_hog,
         },
+        system::internal::refresh_facts,
         system::{
             machine::Machine,
             service_memory::{ask_watch, tell_watch, watch_time},

@@ -319,7 +319,7 @@ impl Watch {
     pub fn next_visit(
         &self,
         url: &str,
-        times: [Duration; 3],
+        times: [Duration; 4],
         sites: u32,
         now: Duration,
     ) -> NextVisit {

@@ -9,6 +9,7 @@ use node_host::{
     environment::Environment,
     fence::{self, FenceOrder},
     http_request,
+    internal::refresh_facts,
     process::watchdog::since_boot,
     ssh,
     steps::{files::AttemptFiles, supervisor::StepOrder},
@@ -19,6 +20,7 @@ use protocol::{
     document::{
         Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
     },
+    explain::cause::DECLINED,
     record::attempt_report::AttemptReport,
     service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
@@ -38,7 +40,11 @@ pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> 
         Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
     };
     // The check that verifies the step must not use facts from before it.
-    daemon.host.facts.forget();
+    if report.output.starts_with(DECLINED) {
+        refresh_facts(&daemon.host.facts);
+    } else {
+        daemon.host.facts.forget();
+    }
     tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
     Some(crate::outgoing::finished(daemon, incident, attempt, report))
 }

@@ -51,8 +51,9 @@ pub(super) async fn probe(
     };
 
     let loaded = facts.active_unit(&site.unit).await?.map_or_else(uptime, |it| it.state_change);
+    let [repaired, refreshed] = facts.changed_at();
     let (times, count) =
-        ([check.every, loaded, facts.changed_at()], all.len().try_into().unwrap_or(u32::MAX));
+        ([check.every, loaded, repaired, refreshed], all.len().try_into().unwrap_or(u32::MAX));
     let next = facts.services().ask(|it| it.next_visit(url, times, count, uptime()));
     let visit = ask(site, check, &next, &mut cache).await?;
     let took = visit.as_ref().map(|it| it.took);

@@ -4,7 +4,7 @@ use super::{ProgramService, UnitService, members::Members, progress, threads, up
 use crate::{
     changes::restart_findings::RestartFindings,
     managers::systemd::JobKind,
-    system::{Facts, service_memory::watch_time},
+    system::{Facts, internal::refresh_facts, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::id::Name;
@@ -93,8 +93,9 @@ impl Running {
             return Ok(Some(reason));
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.
-        facts.forget();
-        Ok(stall_since(facts, &suspect, uptime()).await.err())
+        let since = uptime();
+        refresh_facts(facts);
+        Ok(stall_since(facts, &suspect, since).await.err())
     }
 }
 

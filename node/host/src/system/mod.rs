@@ -77,8 +77,10 @@ struct Inner {
     spaces: Slots<Space>,
     usages: Slots<mounts::Usage>,
     files: Slots<FileFacts>,
-    /// When the host was last changed, for example by a repair.
+    /// Facts from before this time are outdated.
     changed: Mutex<Option<Instant>>,
+    /// When the host was last changed, for example by a repair.
+    repaired: Mutex<Option<Instant>>,
     collections: Arc<AtomicU64>,
     run_memory: run_memory::RunMemory,
     services: service_memory::ServiceMemory,
@@ -93,6 +95,13 @@ pub struct FileFacts {
     pub bytes: u64,
 }
 
+pub(crate) mod internal {
+    /// Marks all cached facts as outdated, although nothing was changed. A site that hangs gets only one more request.
+    pub fn refresh_facts(facts: &super::Facts) {
+        *facts.0.changed.lock() = Some(super::Instant::now());
+    }
+}
+
 impl Facts {
     pub fn of(places: Places) -> Self {
         Self(Arc::new(Inner { systemd: Systemd::new(places.clone()), places, ..Inner::default() }))
@@ -104,7 +113,8 @@ impl Facts {
 
     /// Marks all cached facts as outdated. Call this after a change to the host.
     pub fn forget(&self) {
-        *self.0.changed.lock() = Some(Instant::now());
+        *self.0.repaired.lock() = Some(Instant::now());
+        internal::refresh_facts(self);
     }
 
     /// Says how much longer this host is paused.
@@ -117,10 +127,10 @@ impl Facts {
         self.0.paused_until.lock().is_some_and(|end| Instant::now() < end)
     }
 
-    /// The time from the boot to the latest [`Self::forget`].
-    pub(crate) fn changed_at(&self) -> Duration {
-        self.changed()
-            .map_or(Duration::ZERO, |at| service_memory::uptime().saturating_sub(at.elapsed()))
+    /// The times from the boot to the latest [`Self::forget`], and to the latest request for new facts.
+    pub(crate) fn changed_at(&self) -> [Duration; 2] {
+        let since_boot = |at: Instant| service_memory::uptime().saturating_sub(at.elapsed());
+        [*self.0.repaired.lock(), self.changed()].map(|it| it.map_or(Duration::ZERO, since_boot))
     }
 
     pub(crate) fn systemd(&self) -> &Systemd {

@@ -46,10 +46,11 @@ pub struct NextVisit {
     pub neighbor: Option<String>,
 }
 
-/// The times are the interval of the check, the latest load of the server, and the latest repair on the host.
+/// The times are the interval of the check, the latest load of the server, the latest repair on the host, and the
+/// latest request for new facts.
 pub(crate) fn next_visit(
     site: &Service,
-    [every, loaded, repaired]: [Duration; 3],
+    [every, loaded, repaired, refreshed]: [Duration; 4],
     sites: u32,
     has_visitors: bool,
     now: Duration,
@@ -72,12 +73,14 @@ pub(crate) fn next_visit(
     let rests = site.recent.visit.as_ref().is_some_and(|(at, visit)| {
         let took = if visit.answer == SiteAnswer::Timeout { RESTS_MAX } else { visit.took };
         history.refusal(now, loaded, repaired).is_some()
-            || (is_down && now < *at + RESTS_MAX.min(took * RESTS_TIMES))
+            || (is_down
+                && refreshed + visit.took < *at
+                && now < *at + RESTS_MAX.min(took * RESTS_TIMES))
             || (!is_failing
                 && history.normal.is_some()
                 && pause > every
                 && now < *at + pause
-                && repaired < *at)
+                && refreshed < *at)
     });
     NextVisit {
         is_due: !rests,

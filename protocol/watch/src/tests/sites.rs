@@ -10,7 +10,7 @@ const SHOP: &str = "http://shop";
 /// One run of the check, ten seconds later. Returns whether it has sent a request, and the health.
 fn run(host: &mut Host, url: &str, answer: SiteAnswer, repaired: Duration) -> (bool, Health) {
     host.pass(10);
-    let times = [Duration::from_secs(10), Duration::ZERO, repaired];
+    let times = [Duration::from_secs(10), Duration::ZERO, repaired, repaired];
     let is_due = host.watch.next_visit(url, times, 1, host.now.mono).is_due;
     let visit = is_due.then(|| Visit { answer, took: host.latency, ..Visit::default() });
     let sample = Sample::Site(Box::new(SiteSample { visit, ..SiteSample::default() }));
@@ -23,6 +23,21 @@ fn hang(host: &mut Host, url: &str) {
     for answer in [SiteAnswer::Status(200), SiteAnswer::Timeout, SiteAnswer::Timeout] {
         assert!(run(host, url, answer, Duration::ZERO).0);
     }
+}
+
+#[test]
+fn step_that_did_nothing_costs_a_hanging_site_one_request() {
+    let mut host = Host::new();
+    host.pass(100);
+    hang(&mut host, SHOP);
+    let (every, visited) = (Duration::from_secs(5), host.now.mono);
+    host.pass(10);
+    let is_due = |step| {
+        host.watch
+            .next_visit(SHOP, [every, Duration::ZERO, Duration::ZERO, step], 1, host.now.mono)
+            .is_due
+    };
+    assert_eq!([visited + every, visited - every].map(is_due), [true, false]);
 }
 
 #[test]
