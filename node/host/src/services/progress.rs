@@ -235,6 +235,7 @@ time.sleep(0.05); print(flush=True)";
     fn deadlock_with_an_idle_pool_is_told_from_each_kind_of_work() {
         for deadlock in [
             "threading.Event().wait()",
+            "time.sleep(99_999)",
             // A loop with a timer has passed the request on, and wakes another thread.
             "event = os.eventfd(0)\nwhile not loop.poll(0.01): os.eventfd_write(event, 1)",
             "loop.register(request, select.EPOLLIN); loop.poll()",

@@ -1,17 +1,20 @@
 //! Reads what the threads of a process wait for, from the system calls in which they block. It stops none of them.
 
-use super::members::text;
+use super::{members::text, uptime};
 use crate::system::sockets;
 use nix::libc;
 use std::{
     fs::{self, File},
     os::unix::fs::FileExt,
     path::Path,
+    time::Duration,
 };
 
 /// A client of a database polls its socket, and perhaps a descriptor for signals.
 const POLLED_MAX: u64 = 2;
 const POLLFD_BYTES: u64 = 8;
+/// A longer sleep is no pause within a request. Programs use it to park a thread.
+const SLEEP_MAX: Duration = Duration::from_secs(7_200);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Wait {
@@ -48,13 +51,13 @@ pub(super) fn of(proc: &Path, pid: i32) -> impl Iterator<Item = Thread> {
         let (status, call) = (file("status"), file("syscall"));
         let value = |key| status.lines().find_map(|it| it.strip_prefix(key)).map(str::trim);
         let state = value("State:")?.chars().next()?;
-        let (wait, has_timeout) = match call.as_str() {
+        let (wait, has_timeout) = match wait_in(proc, pid, &call) {
             // A suspended thread still shows its last call.
             _ if state != 'S' => (Wait::Other, false),
+            Some(known) => known,
             // The name of the kernel's function needs fewer rights.
-            _ if file("wchan").contains("nanosleep") => (Wait::Sleep, true),
-            "" => (Wait::Hidden, false),
-            call => wait_in(proc, pid, call).unwrap_or((Wait::Other, false)),
+            None if file("wchan").contains("nanosleep") => (Wait::Sleep, true),
+            None => (if call.is_empty() { Wait::Hidden } else { Wait::Other }, false),
         };
         Some(Thread {
             id,
@@ -82,8 +85,18 @@ fn wait_in(proc: &Path, pid: i32, call: &str) -> Option<(Wait, bool)> {
     let polled =
         || polled_sockets(proc, pid, arguments[0], arguments[1]).map_or(Wait::Hidden, Wait::Input);
     let events = || Wait::Events(followed_by(proc, pid, arguments[0]));
+    let sleep = |address, from: Duration| {
+        let end =
+            memory_at(proc, pid, address).map(|it| Duration::from_secs(u64::from_ne_bytes(it)));
+        if end > Some(from + SLEEP_MAX) { (Wait::Other, false) } else { (Wait::Sleep, true) }
+    };
     Some(match number {
-        libc::SYS_nanosleep | libc::SYS_clock_nanosleep => (Wait::Sleep, true),
+        libc::SYS_nanosleep => sleep(arguments[0], Duration::ZERO),
+        libc::SYS_clock_nanosleep => match [arguments[0], arguments[1]].map(i32::try_from) {
+            [_, Ok(0)] => sleep(arguments[2], Duration::ZERO),
+            [Ok(libc::CLOCK_MONOTONIC), Ok(libc::TIMER_ABSTIME)] => sleep(arguments[2], uptime()),
+            _ => (Wait::Sleep, true),
+        },
         libc::SYS_wait4 | libc::SYS_waitid => (Wait::Child, false),
         libc::SYS_flock | libc::SYS_fcntl => (Wait::FileLock, false),
         libc::SYS_read | libc::SYS_readv | libc::SYS_recvfrom | libc::SYS_recvmsg => {
@@ -109,12 +122,17 @@ fn socket_at(proc: &Path, pid: i32, descriptor: u64) -> Option<u64> {
     sockets::inode_of(&proc.join(format!("{pid}/fd/{descriptor}")).read_link().ok()?)
 }
 
-/// Only the memory of the process has the descriptors of a `poll`.
+/// The target of a pointer among the arguments.
+fn memory_at<const N: usize>(proc: &Path, pid: i32, address: u64) -> Option<[u8; N]> {
+    let mut bytes = [0; N];
+    File::open(proc.join(format!("{pid}/mem"))).ok()?.read_exact_at(&mut bytes, address).ok()?;
+    Some(bytes)
+}
+
 fn polled_sockets(proc: &Path, pid: i32, address: u64, count: u64) -> Option<Vec<u64>> {
-    let (memory, mut found) = (File::open(proc.join(format!("{pid}/mem"))).ok()?, Vec::new());
+    let mut found = Vec::new();
     for place in 0..count.min(POLLED_MAX) {
-        let mut descriptor = [0; 4];
-        memory.read_exact_at(&mut descriptor, address.checked_add(place * POLLFD_BYTES)?).ok()?;
+        let descriptor = memory_at(proc, pid, address.checked_add(place * POLLFD_BYTES)?)?;
         found.extend(socket_at(proc, pid, u32::from_ne_bytes(descriptor).into()));
     }
     Some(found)

@@ -84,8 +84,8 @@ def one_typo_one_incident(scene, host):
 @situation(ci=True, seconds=170)
 def deadlock_behind_a_site(scene, host):
     """The site fails first. Its application is restarted, and no one is woken."""
-    put(host, "/opt/cart.py", "import http.server, os, threading", "class Page(http.server.SimpleHTTPRequestHandler):", "    def do_GET(self):",
-        "        if os.path.exists('/run/deadlock'): os.remove('/run/deadlock'); threading.Event().wait()", "        super().do_GET()",
+    put(host, "/opt/cart.py", "import http.server, os, time", "class Page(http.server.SimpleHTTPRequestHandler):", "    def do_GET(self):",
+        "        if os.path.exists('/run/deadlock'): os.remove('/run/deadlock'); time.sleep(9999)", "        super().do_GET()",
         "http.server.HTTPServer(('127.0.0.1', 7001), Page).serve_forever()")
     cart = application(host, "cart", "cd /srv; exec python3 /opt/cart.py")
     nginx(host, "listen 80; location / { proxy_pass http://127.0.0.1:7001; }")
