@@ -9,9 +9,9 @@ use crate::{
     results::{Check, Results, Times},
     rules::{
         addresses, settings,
-        site::{self, NextVisit},
+        site::{self, NextVisit, Visitors},
         state::{Around, Service},
-        successor,
+        successor, visitors,
     },
     sample::{CheckKind, Input, Loads, Sample},
     service,
@@ -40,6 +40,8 @@ const SAVE_EVERY: Duration = Duration::from_secs(900);
 const SAVE_AFTER_LOAD: Duration = Duration::from_secs(40);
 /// A sample of a site or of its server stands for this time.
 const CURRENT_FOR: Duration = Duration::from_secs(15);
+/// A quiet site is still in use this long after its latest visitor.
+const NEXT_VISITOR_WITHIN: Duration = Duration::from_secs(300);
 /// A failing site speaks for the visitors of its server, and at first for those of all others.
 const SITE_EXPLAINS_FOR: Duration = Duration::from_secs(3_600);
 const SITE_EXPLAINS_OTHERS_FOR: Duration = Duration::from_secs(180);
@@ -213,8 +215,16 @@ impl Watch {
             if let Sample::Site(it) = sample { self.services.get(&it.server) } else { None };
         let server_logs_since = server.and_then(|it| it.recent.logs_since);
         let results = &self.checks;
-        let around =
-            Around { now, check, results, loads, has_failing_site, server_logs_since, successor };
+        let around = Around {
+            now,
+            check,
+            results,
+            loads,
+            has_failing_site,
+            server_logs_since,
+            visitors_hang_at: server.and_then(visitors::hang_at),
+            successor,
+        };
         forget_oldest(&mut self.services, |it| it.seen_at);
         let service = self.services.entry(key.to_owned()).or_default();
         let essence = |it: &Service| {
@@ -325,7 +335,16 @@ impl Watch {
     ) -> NextVisit {
         let new = Service::default();
         let own = self.services.get(url).unwrap_or(&new);
-        site::next_visit(own, times, sites, self.has_visitors(&own.good.server, now), now)
+        let is_in_use = |Service { recent, .. }: &Service| {
+            recent.partly_served_at.is_some_and(|at| {
+                now < at + NEXT_VISITOR_WITHIN && recent.failed_visitor_at <= Some(at)
+            })
+        };
+        let visitors = Visitors {
+            are_all_served: self.has_visitors(&own.good.server, now),
+            are_partly_served: self.services.get(&own.good.server).is_some_and(is_in_use),
+        };
+        site::next_visit(own, times, sites, visitors, now)
     }
 }
 

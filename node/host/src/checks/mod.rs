@@ -46,6 +46,7 @@ mod service;
 mod site;
 mod site_log;
 mod site_placeholder;
+mod site_turns;
 mod site_visit;
 mod smart;
 mod systemd_unit;

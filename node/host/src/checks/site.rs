@@ -6,6 +6,7 @@ use super::{
     service::{self, Judged},
     site_log::SiteLog,
     site_placeholder::Placeholder,
+    site_turns::Turns,
     site_visit::{NeededFiles, visit},
     tools::Tools,
 };
@@ -55,7 +56,9 @@ pub(super) async fn probe(
     let (times, count) =
         ([check.every, loaded, repaired, refreshed], all.len().try_into().unwrap_or(u32::MAX));
     let next = facts.services().ask(|it| it.next_visit(url, times, count, uptime()));
-    let visit = ask(site, check, &next, &mut cache).await?;
+    let turns = facts.shared::<Turns>();
+    let request = Box::pin(turns.visit(site, ask(site, check, &next, &mut cache)));
+    let visit = if next.is_due { Some(request.await?) } else { None };
     let took = visit.as_ref().map(|it| it.took);
     let mut sample = SiteSample {
         server: site.unit.clone(),
@@ -102,10 +105,8 @@ async fn ask(
     check: &CheckSpec,
     next: &NextVisit,
     cache: &mut Cache,
-) -> Result<Option<Visit>, String> {
-    if !next.is_due {
-        return Ok(None);
-    } else if next.is_failing {
+) -> Result<Visit, String> {
+    if next.is_failing {
         cache.files.ask_again();
     }
     let began = Instant::now();
@@ -114,7 +115,7 @@ async fn ask(
     if let Some(page) = &mut visit.landing {
         page.is_placeholder = cache.placeholder.has_title(&site.unit, &page.title).await?;
     }
-    Ok(Some(visit))
+    Ok(visit)
 }
 
 async fn removed(

@@ -251,15 +251,8 @@ mod tests {
     async fn visit_leaves_no_answer_unread() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let site = Site {
-            url: format!("http://shop.example:{}", address.port()),
-            name: None,
-            address,
-            unit: String::new(),
-            error_log: None,
-            stands_for_port: false,
-            backends: Vec::new(),
-        };
+        let url = format!("http://shop.example:{}", address.port());
+        let site = Site { url, address, ..Site::example() };
         let body = format!("<script src=/a.js></script>{}", " ".repeat(8 * PAGE_BYTES_MAX));
         let serve = async {
             for head in ["302 Found\r\nLocation: /start", "200 OK", "404 Not Found"] {

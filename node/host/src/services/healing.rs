@@ -4,7 +4,7 @@ use super::{ProgramService, UnitService, members::Members, progress, threads, up
 use crate::{
     changes::restart_findings::RestartFindings,
     managers::systemd::JobKind,
-    system::{Facts, internal::refresh_facts, service_memory::watch_time},
+    system::{Facts, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::id::Name;
@@ -94,7 +94,7 @@ impl Running {
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.
         let since = uptime();
-        refresh_facts(facts);
+        facts.forget();
         Ok(stall_since(facts, &suspect, since).await.err())
     }
 }

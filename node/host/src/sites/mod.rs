@@ -96,6 +96,21 @@ pub(crate) struct Site {
     pub(crate) backends: Vec<Target>,
 }
 
+#[cfg(test)]
+impl Site {
+    pub(crate) fn example() -> Self {
+        Self {
+            url: "http://localhost".to_owned(),
+            name: None,
+            address: ([127, 0, 0, 1], 80).into(),
+            unit: String::new(),
+            error_log: None,
+            stands_for_port: false,
+            backends: Vec::new(),
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Sites {
     pub(crate) sites: Vec<Site>,

@@ -5,7 +5,7 @@ use super::{
     state::{Around, Service},
 };
 use crate::{
-    deviation::{LOADS_WITHIN, RARE_EVENTS_MIN, Signal},
+    deviation::{LOADS_WITHIN, RARE_EVENTS_MIN, SAMPLE_EVERY, Signal},
     health::{Effect, Health},
     sample::{Reach, SiteSample, Visit},
 };
@@ -46,13 +46,20 @@ pub struct NextVisit {
     pub neighbor: Option<String>,
 }
 
+/// What the log of a web server has last shown about its real visitors.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Visitors {
+    pub(crate) are_all_served: bool,
+    pub(crate) are_partly_served: bool,
+}
+
 /// The times are the interval of the check, the latest load of the server, the latest repair on the host, and the
 /// latest request for new facts.
 pub(crate) fn next_visit(
     site: &Service,
     [every, loaded, repaired, refreshed]: [Duration; 4],
     sites: u32,
-    has_visitors: bool,
+    visitors: Visitors,
     now: Duration,
 ) -> NextVisit {
     let (history, is_failing) = (
@@ -62,7 +69,7 @@ pub(crate) fn next_visit(
             .iter()
             .any(|it| it.is_confirmed || matches!(it.signal, Signal::Answer | Signal::Content)),
     );
-    let is_proven = has_visitors && loaded + WITH_VISITORS_EVERY < now;
+    let is_proven = visitors.are_all_served && loaded + WITH_VISITORS_EVERY < now;
     let pause = BETWEEN_REQUESTS.saturating_mul(sites).max(if is_proven {
         WITH_VISITORS_EVERY
     } else {
@@ -72,7 +79,12 @@ pub(crate) fn next_visit(
         && now >= loaded.max(repaired) + RETURNS_WITHIN;
     let rests = site.recent.visit.as_ref().is_some_and(|(at, visit)| {
         let took = if visit.answer == SiteAnswer::Timeout { RESTS_MAX } else { visit.took };
+        // A second request could take the last worker from the pages that work.
+        let may_hold_worker = visit.answer == SiteAnswer::Timeout
+            && loaded.max(repaired) + visit.took < *at
+            && now < *at + RESTS_MAX;
         history.refusal(now, loaded, repaired).is_some()
+            || (may_hold_worker && visitors.are_partly_served)
             || (is_down
                 && refreshed + visit.took < *at
                 && now < *at + RESTS_MAX.min(took * RESTS_TIMES))
@@ -155,9 +167,12 @@ pub(crate) fn follow(
         if one.events <= 2 {
             site.recent.has_failed_at_start = around.loads.started + LOADS_WITHIN >= one.first;
         }
-        one.confirm_if(
-            !(is_tolerated || (history.normal.is_some() && around.is_short_stop(one.first))),
-        );
+        // One request can hang by chance. A second one must hang too, ours or those of visitors.
+        let has_witness = visit.answer != SiteAnswer::Timeout
+            || sample.visit.is_some()
+            || around.visitors_hang_at >= Some(one.first + SAMPLE_EVERY);
+        let is_short_stop = history.normal.is_some() && around.is_short_stop(one.first);
+        one.confirm_if(has_witness && !is_tolerated && !is_short_stop);
         return Health::Waits(text);
     }
     // A page that was not read to its end may still have its flaw.

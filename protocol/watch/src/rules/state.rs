@@ -72,6 +72,8 @@ pub(crate) struct Recent {
     /// The latest sample in which it has served a tenth of its visitors, and most of them.
     pub(crate) partly_served_at: Option<Duration>,
     pub(crate) mostly_served_at: Option<Duration>,
+    /// The latest sample in which a visitor has got an error, or no answer.
+    pub(crate) failed_visitor_at: Option<Duration>,
     /// The latest sample with lines of which none is a request or an error.
     pub(crate) logged_work_at: Option<Duration>,
     /// For a site: whether its failure has begun with the start of a service.
@@ -99,6 +101,8 @@ pub(crate) struct Around<'a> {
     pub(crate) has_failing_site: bool,
     /// For a site: [`Recent::logs_since`] of its server.
     pub(crate) server_logs_since: Option<Duration>,
+    /// For a site: the latest sample in which a route of its server has hung again.
+    pub(crate) visitors_hang_at: Option<Duration>,
     pub(crate) successor: Option<super::successor::Successor<'a>>,
 }
 

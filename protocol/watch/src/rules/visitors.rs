@@ -53,6 +53,9 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around
     {
         *at = requests.are_served_above(parts).then_some(now).or(*at);
     }
+    if requests.0.get(&ALL).is_some_and(|it| it.failed > 0) {
+        service.recent.failed_visitor_at = Some(now);
+    }
     requests.0.iter().for_each(|(key, counts)| count(service, *key, counts, around));
 
     let Service { good, deviations, recent, .. } = service;
@@ -84,6 +87,12 @@ pub(crate) fn follow(service: &mut Service, sample: &WorkSample, around: &Around
         });
         good.routes.extend(all.into_iter().rev().take(ROUTES_MAX));
     }
+}
+
+/// The latest sample in which the visitors of a route have got no answer, as in an earlier one.
+pub(crate) fn hang_at(server: &Service) -> Option<Duration> {
+    let routes = server.deviations.0.iter().filter(|it| matches!(it.signal, Signal::Route(_)));
+    routes.filter(|it| it.effect == Effect::Timeouts && it.last > it.first).map(|it| it.last).max()
 }
 
 fn count(

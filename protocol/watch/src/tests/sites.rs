@@ -139,3 +139,28 @@ fn error_page_whose_log_has_ceased_ends_without_an_all_clear() {
         assert!(matches!(end, Some(Health::Absent(_))), "{text}: {end:?}");
     }
 }
+
+/// For a minute, the first page hangs while the server logs these lines. Returns our requests, and whether it fails.
+fn hang_among(lines: &str) -> (usize, bool) {
+    let mut host = Host::new();
+    host.repeat("/=200;/cart=200", 10, 60);
+    let runs = Vec::from_iter((0..7).map(|number| {
+        host.log(if number == 0 { "/=200;/cart=200" } else { lines });
+        let times = [Duration::from_secs(5), Duration::ZERO, Duration::ZERO, Duration::ZERO];
+        let is_due = host.watch.next_visit(SHOP, times, 1, host.now.mono).is_due;
+        let answer = if number == 0 { SiteAnswer::Status(200) } else { SiteAnswer::Timeout };
+        let visit = is_due.then(|| Visit { answer, ..Visit::default() });
+        let sample = SiteSample { visit, server: "app".to_owned(), ..SiteSample::default() };
+        let (check, sample) = (name("sites:http://shop"), Sample::Site(Box::new(sample)));
+        (is_due, host.tell(&Input::Sampled { check, key: SHOP.to_owned(), sample }).unwrap())
+    }));
+    (runs[1..].iter().filter(|it| it.0).count(), fails(&runs[6].1))
+}
+
+#[test]
+fn hanging_request_is_not_repeated_while_other_pages_serve() {
+    assert_eq!(hang_among("/=499;/cart=200"), (1, true), "the visitors confirm it");
+    assert_eq!(hang_among("/cart=200"), (1, false), "one request can hang by chance");
+    assert_eq!(hang_among(""), (1, false), "the next visitor may need a worker");
+    assert!(hang_among("/=499;/cart=499").1, "no one gets a worker anyway");
+}
