@@ -158,7 +158,7 @@ impl Agent {
             return WhyNot::trigger(Reason::Passing, text);
         }
         if self.context.view.details(peer, name).is_stopped() {
-            let text = "someone has stopped it, so it is left alone; you are notified once if that lasts ten minutes";
+            let text = "someone has stopped it, so it is left alone; you are notified once if that lasts ten minutes, or breaks a client";
             return WhyNot::trigger(Reason::NotOftenEnough, text.to_owned());
         }
         if let Some(opinion) = self.context.opinion(check) {

@@ -7,7 +7,7 @@ use crate::common::{
     id,
 };
 use protocol::{
-    internal::{CheckDetails, Cure, EarlierOutages, EditId, Server, ServiceStatus},
+    internal::{CheckDetails, Cure, EarlierOutages, EditId, Server, ServiceStatus, SharedCause},
     ledger::incident::NotificationKind::{self, *},
     record::operator_command::Action,
     types::{format::Format, verdict::Verdict},
@@ -249,5 +249,51 @@ fn backend_is_not_restarted_while_its_server_on_another_host_fails() {
             "{}",
             driver.history()
         );
+    }
+}
+
+/// Someone has stopped `db.service` on this host, a while ago.
+fn with_stopped_database(host: u64) -> Driver {
+    let check = "{ name = 'db', unit = 'db' }, { name = \"shop\", tcp";
+    let documents = DOCUMENTS.replace("{ name = \"shop\", tcp", check);
+    let runbook = "[[runbook]]\nname = 'db'\non = { check = 'db' }\nstep = [{ name = 'start', \
+        run = ['hearten', 'repair', 'revive', 'db'], approve = { within = '7d' } }]\n";
+    let mut driver = Driver::newest(3, &format!("{documents}{runbook}{}", notifier("ops", "")));
+    driver.effects.insert("heal".to_owned(), Effect::Fails);
+    for other in 1..=3 {
+        let verdict = if other == host { Verdict::Warn } else { Verdict::Pass };
+        driver.host(other).findings.insert("db".to_owned(), verdict);
+    }
+    let (status, service) = (Some(ServiceStatus::Stopped), "db.service".to_owned());
+    let stopped = CheckDetails { status, service, ports: [5432].into(), ..Default::default() };
+    driver.host(host).details.insert("db".to_owned(), stopped);
+    driver.pass(120_000);
+    assert_eq!(news(&driver), [], "a stop alone wakes no one");
+    driver
+}
+
+fn assert_only_question(mut driver: Driver, step: &str) {
+    driver.pass(120_000);
+    assert_eq!(news(&driver), [Asked], "{}", driver.history());
+    assert_last_says(&driver, &format!("Step \"{step}\" waits"));
+}
+
+#[test]
+fn stopped_server_gets_the_question_if_a_client_on_another_host_fails() {
+    for (port, step) in [(5432, "start"), (6379, "anyway")] {
+        let mut driver = with_stopped_database(3);
+        fail(&mut driver, 2).server = Some(Server { host: "web-3".to_owned(), port: Some(port) });
+        assert_only_question(driver, step);
+    }
+}
+
+#[test]
+fn stopped_database_gets_the_question_unless_its_client_can_start_it() {
+    for (restart_of, step) in [("", "start"), ("db.service", "anyway")] {
+        let mut driver = with_stopped_database(2);
+        let client = fail(&mut driver, 2);
+        client.restart_of = restart_of.to_owned();
+        client.shared_cause = Some(SharedCause::Service("db.service".to_owned()));
+        assert_only_question(driver, step);
     }
 }

@@ -104,7 +104,9 @@ impl Check {
             }
             return None;
         }
-        if let Some(held) = self.hold(result, loss, now.mono) {
+        // The incident is then about this very stop, which has broken a client.
+        let has_only_stopped = is_stop && self.failed_at.is_none() && !self.latest.is_forgotten;
+        if !has_only_stopped && let Some(held) = self.hold(result, loss, now.mono) {
             return Some(held);
         }
         if is_stop {

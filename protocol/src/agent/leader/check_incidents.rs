@@ -17,7 +17,7 @@ use crate::{
         verdict::Verdict,
     },
 };
-use std::{collections::BTreeSet, iter, time::Duration};
+use std::{cell::LazyCell, collections::BTreeSet, iter, time::Duration};
 
 /// How long a check can warn, be unable to run, or wait for another failing check before people are
 /// notified.
@@ -40,6 +40,7 @@ pub(super) fn open_failing_checks(
 ) {
     let at = context.clock.now(now);
     let mut failing: Vec<(PeerId, Trigger)> = Vec::new();
+    let missed = LazyCell::new(|| context.missed_servers());
     for (peer, report, checks) in context.view.failing_peers() {
         if proposals.under_way.len() >= PENDING_MAX || failing.len() >= PENDING_MAX {
             break;
@@ -67,7 +68,8 @@ pub(super) fn open_failing_checks(
             });
             let known = meant.zip(report.checks.get(check));
             let trigger = known.and_then(|(meant, state)| {
-                context.needed(member, report, (check, meant), state, at)
+                let needed = context.needed(member, report, (check, meant), state, at);
+                needed.or_else(|| context.missed_stop(member, (check, state), &missed))
             });
             let Some(trigger) = trigger else { continue };
             if context.ledger.incidents.can_open(peer, &trigger).is_ok()

@@ -25,6 +25,7 @@ mod job_deadlines;
 mod ladders;
 mod lost_services;
 mod message;
+mod missed_stops;
 pub(super) mod notification_facts;
 pub mod notification_groups;
 pub mod notification_queue;

@@ -30,7 +30,7 @@ const JUST_OPENED: Duration = Duration::from_secs(10);
 /// The other failures get this long to recover after the first incident has ended.
 pub(super) const RECOVER_WITHIN: Duration = Duration::from_secs(90);
 
-fn has_port(details: &CheckDetails, port: Option<u16>) -> bool {
+pub(super) fn has_port(details: &CheckDetails, port: Option<u16>) -> bool {
     details.ports.iter().any(|own| port.is_none_or(|port| *own == port))
 }
 
@@ -57,8 +57,14 @@ impl AgentContext {
         let needs_question =
             notice.news == NotificationKind::Asked && !matches!(cause, Some(SharedCause::Disk(_)));
         // A server leads, even if its users have failed first. Two servers must not wait for each other.
+        let is_missed_stop = |other: &Incident| {
+            let details = self.details_of(other);
+            (other.peer == incident.peer && other.id != incident.id && details.is_stopped())
+                && cause == Some(SharedCause::Service(details.service))
+        };
         let leads = |other: &Incident| {
-            other.peer != incident.peer && self.details_of(other).server.is_none()
+            is_missed_stop(other)
+                || (other.peer != incident.peer && self.details_of(other).server.is_none())
         };
         let is_about_to_call = |other: &Incident| {
             leads(other)
@@ -79,9 +85,10 @@ impl AgentContext {
         };
         let same = self.ledger.open_incidents().filter(|other| {
             let has_cause = if other.peer == incident.peer {
-                cause.is_some()
-                    && self.details_of(other).shared_cause == cause
-                    && !self.is_one_outage(incident, other)
+                is_missed_stop(other)
+                    || (cause.is_some()
+                        && self.details_of(other).shared_cause == cause
+                        && !self.is_one_outage(incident, other))
             } else {
                 server.as_ref().is_some_and(|server| self.is_about(other, server))
                     && !self.is_kept_quiet(other, at, Duration::ZERO)
