@@ -79,6 +79,8 @@ pub struct Findings {
     pub basis: Basis,
     /// A change leads, whatever has run out besides.
     pub has_change: bool,
+    /// When the leading change has made a file unreachable. One command such as `chown -R` does that to many.
+    pub hidden_at: Option<Timestamp>,
     /// The part of the cause that says what the services wait for and log.
     pub symptoms: String,
     /// Other hosts with the same change have the same one.
@@ -185,7 +187,18 @@ impl Failure<'_> {
             .or_else(|| Some(lead?.edit(&passwords, self.hosts)));
         let (service, packages) =
             (service.map(|one| one.name.clone()), self.bad_packages(lead, &ranked));
-        Findings { diagnosis, undo, service, basis, has_change, symptoms, edit, packages }
+        let hidden_at = lead.filter(|it| it.change.may_hide()).map(|it| it.change.at);
+        Findings {
+            diagnosis,
+            undo,
+            service,
+            basis,
+            has_change,
+            hidden_at,
+            symptoms,
+            edit,
+            packages,
+        }
     }
 
     /// Describes these services for a client on another host, without their logs. Earlier changes than `since`

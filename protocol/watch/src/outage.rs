@@ -17,6 +17,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// Later failures only belong together if one change has caused them.
 const TOGETHER_WITHIN: Duration = Duration::from_secs(300);
+/// A recursive command takes less time.
+const ONE_COMMAND_WITHIN: Duration = Duration::from_secs(1);
 const BACKENDS_KNOWN_WITHIN: Duration = Duration::from_secs(60);
 const RECHECK_EVERY: Duration = Duration::from_secs(4);
 /// The recipes report a service after so many bad results.
@@ -28,6 +30,12 @@ const fn fails(check: &Check) -> bool {
 
 fn has_same_change(one: &Check, other: &Check) -> bool {
     one.cause.change.is_some() && one.cause.change == other.cause.change
+}
+
+/// Each service then misses other files, and may have another undo.
+fn has_same_command(one: &Check, other: &Check) -> bool {
+    let times = one.cause.hidden_at.zip(other.cause.hidden_at);
+    times.is_some_and(|(a, b)| a.max(b).since(a.min(b)) < ONE_COMMAND_WITHIN)
 }
 
 fn name_of_site(check: &Check) -> Option<&str> {
@@ -53,7 +61,7 @@ fn are_related(one: &Check, other: &Check) -> bool {
         || one.cause.backends.contains(&other.service)
         || other.cause.backends.contains(&one.service)
         || (one.cause.service.is_some() && one.cause.service == other.cause.service);
-    has_same_change(one, other) || (is_near && is_linked)
+    has_same_change(one, other) || has_same_command(one, other) || (is_near && is_linked)
 }
 
 fn others<'a>(

@@ -265,4 +265,6 @@ pub struct Cause {
     pub service: Option<String>,
     /// The digest of the change that can be undone.
     pub change: Option<String>,
+    /// When that change has removed a file, or has changed its owner or its mode.
+    pub hidden_at: Option<Timestamp>,
 }

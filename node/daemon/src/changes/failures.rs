@@ -153,6 +153,7 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
                         if let SharedCause::Service(name) = it { Some(name) } else { None }
                     }),
                     change: Some(found.diagnosis.change.clone()).filter(|it| !it.is_empty()),
+                    hidden_at: found.hidden_at,
                 };
                 tell_watch(services, &Input::Explained { check: check.name.clone(), cause });
                 let (found_at, status) = (Instant::now(), details.status);

@@ -71,6 +71,8 @@ pub struct Explanation {
     pub servers: BTreeSet<Server>,
     #[serde(skip)]
     pub basis: Basis,
+    #[serde(skip)]
+    pub hidden_at: Option<Timestamp>,
     /// The part of the cause that says what the services wait for and log.
     #[serde(skip)]
     pub symptoms: String,
@@ -264,6 +266,7 @@ impl Investigation {
                     .flat_map(|it| it.servers())
                     .collect(),
                 basis: findings.basis,
+                hidden_at: findings.hidden_at,
                 symptoms: findings.symptoms,
                 times: (self.passed_at, self.failed_at),
                 diagnosis: findings.diagnosis,

@@ -127,3 +127,21 @@ fn errors_from_before_the_repair_of_another_check_confirm_nothing() {
         assert_eq!((0..9).all(|_| look(&mut host, goes_on)), !goes_on);
     }
 }
+
+#[test]
+fn services_that_one_command_has_locked_out_have_one_end() {
+    for (millis, is_one_outage) in [(20, true), (5_000, false)] {
+        let mut host = Host::new();
+        let at = host.now.wall;
+        for (check, apart) in [(MAIL, 0), (APP, millis)] {
+            host.check(check, CannotStart);
+            let hidden_at = Some(at.plus(std::time::Duration::from_millis(apart)));
+            let cause = Cause { change: Some(check.0.to_owned()), hidden_at, ..Cause::default() };
+            host.tell(&Input::Explained { check: name(check.0), cause });
+            host.restart(true);
+            host.pass(900);
+        }
+        host.check(MAIL, Serving);
+        assert_eq!(part(&host, MAIL).is_some(), is_one_outage);
+    }
+}
