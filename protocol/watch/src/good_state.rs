@@ -1,6 +1,6 @@
 //! How a service or a site last worked. It is stored on the host as JSON, so a new field needs a default.
 
-use crate::logged::Shape;
+use crate::{logged::Shape, rules::timers::Timers};
 use protocol::{
     internal::KnownPorts,
     service::{KnownRoles, SiteHistory},
@@ -26,11 +26,14 @@ pub(crate) struct GoodState {
     pub(crate) server: String,
     pub(crate) accepted_error: String,
     pub(crate) title: String,
+    /// When it has last answered our own request.
+    pub(crate) answered_at: Timestamp,
     /// After the latest start, the site has answered with its own errors for long, as a sealed vault does.
     pub(crate) has_needed_help: bool,
     pub(crate) words: Option<PageWords>,
     pub(crate) routes: BTreeMap<u32, Route>,
     pub(crate) shapes: BTreeMap<Shape, Rhythm>,
+    pub(crate) timers: Timers,
 }
 
 impl GoodState {

@@ -4,6 +4,7 @@
 
 use crate::{
     deviation::{Deviation, LOADS_WITHIN, Signal},
+    progress::Sign,
     requests::{ALL, GAVE_UP},
     results::Results,
     rules::state::Service,
@@ -17,11 +18,7 @@ use protocol::{
     },
 };
 use protocol_changes::internal::earlier;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 /// A failure so soon after a start is a failure of that start.
 const SERVED_FOR: Duration = Duration::from_secs(30);
@@ -31,10 +28,6 @@ const PROBE_FAILS_FOR: Duration = Duration::from_secs(25);
 const WORK_COUNTS_FOR: Duration = Duration::from_secs(20);
 /// An older answer of a site may be from before the failure.
 const ANSWER_COUNTS_FOR: Duration = Duration::from_secs(3);
-/// The timers and the error messages of a server use less than this part of a core.
-const IDLE_PARTS: u32 = 50;
-/// Runtimes have threads that clean up about once a minute. A longer timeout may be that of a job.
-const HOUSEKEEPING_EVERY: Duration = Duration::from_secs(61);
 
 /// A running service, as the host knows it right before a restart.
 #[derive(Debug, Clone, Default)]
@@ -57,39 +50,6 @@ pub struct Suspect {
 pub enum Stall {
     Errors,
     Silence,
-}
-
-/// What its processes have done while the host has watched them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Progress {
-    pub observed_for: Duration,
-    pub cpu_time: Duration,
-    /// Each is shown by a fact of the kernel.
-    pub signs: BTreeSet<Sign>,
-    /// Healthy servers show these too, so they only count while requests hang.
-    pub waits: BTreeSet<Sign>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sign {
-    Traced,
-    /// It is ready to run, although it may get no processor.
-    Computes,
-    WaitsForServer,
-    TalksToServer,
-    /// It only talks to a server right after one of a few requests.
-    TalksForClient,
-    SendsToClient,
-    WaitsForDisk,
-    WritesFile,
-    WaitsForTimer,
-    RunsPrograms,
-    WaitsForFileLock,
-    WritesData,
-    /// The kernel doesn't show what its requests wait for, as in an event loop.
-    HasHiddenWait,
-    /// A thread has not woken up yet, but will. It comes last, because a longer look can refute it.
-    HasTimeout,
 }
 
 /// Why a person has to decide. The text follows the name of the service.
@@ -135,7 +95,7 @@ impl fmt::Display for ReasonToAsk {
             Self::Works(Sign::SendsToClient) => "still sends data to a client",
             Self::Works(Sign::WaitsForDisk) => "waits for a disk",
             Self::Works(Sign::WritesFile) => "still writes a file",
-            Self::Works(Sign::WaitsForTimer | Sign::HasTimeout) => "waits for a timer",
+            Self::Works(Sign::WaitsForTimer) => "waits for a timer",
             Self::Works(Sign::WaitsForFileLock) => "waits for a locked file",
             Self::Works(Sign::WritesData) => "still writes data",
             Self::Works(Sign::HasHiddenWait) => "may only wait for a timer or for another server",
@@ -152,37 +112,6 @@ impl fmt::Display for ReasonToAsk {
             Self::StartMayFail => "might not start again",
             Self::AsksFirst => "is not frozen, and the mesh has ask_before_healing",
         })
-    }
-}
-
-impl Progress {
-    /// A process that `is_spent` has used up its descriptors or its memory. It then often spins.
-    pub fn reason_to_ask(&self, stall: Stall, is_spent: bool) -> Option<ReasonToAsk> {
-        let computes = (self.cpu_time > self.observed_for / IDLE_PARTS).then_some(Sign::Computes);
-        let signs = self.signs.iter().copied().chain(computes);
-        let counts = |sign: &Sign| match sign {
-            Sign::Computes | Sign::WaitsForTimer => !is_spent,
-            // Its errors are data too, and a request can ask the database before it fails.
-            Sign::SendsToClient | Sign::TalksForClient => stall == Stall::Silence,
-            Sign::Traced
-            | Sign::WaitsForServer
-            | Sign::TalksToServer
-            | Sign::WaitsForDisk
-            | Sign::WritesFile
-            | Sign::RunsPrograms
-            | Sign::WaitsForFileLock
-            | Sign::WritesData
-            | Sign::HasHiddenWait
-            | Sign::HasTimeout => true,
-        };
-        let waits = self.waits.iter().copied().filter(|_| stall == Stall::Silence && !is_spent);
-        signs.chain(waits).find(counts).map(ReasonToAsk::Works)
-    }
-
-    /// False while the only sign is a timeout that may still end soon.
-    pub fn is_decided(&self, stall: Stall, is_spent: bool) -> bool {
-        self.observed_for >= HOUSEKEEPING_EVERY
-            || self.reason_to_ask(stall, is_spent) != Some(ReasonToAsk::Works(Sign::HasTimeout))
     }
 }
 

@@ -9,7 +9,8 @@
 //! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
-//! - `healing` says whether a restart needs no question. `past` remembers how earlier outages have ended.
+//! - `healing` says whether a restart needs no question. `progress` and `hanging_requests` find the signs of work.
+//! - `past` remembers how earlier outages have ended.
 //! - `watch` has the entry, `Watch::handle(now, input)`.
 
 #![doc(hidden)]
@@ -17,12 +18,14 @@
 mod absence;
 mod deviation;
 mod good_state;
+mod hanging_requests;
 mod healing;
 mod health;
 mod left_down;
 mod logged;
 mod outage;
 mod past;
+mod progress;
 mod released;
 mod repair;
 mod requests;
@@ -39,14 +42,16 @@ mod watch;
 pub mod internal {
     pub use crate::{
         absence::{ProgramFinding, UnitFinding, UnitLook, Unlisted},
-        healing::{Progress, ReasonToAsk, Sign, Stall, Suspect},
+        hanging_requests::{Thread, Wait, Waits},
+        healing::{ReasonToAsk, Stall, Suspect},
         health::{Effect, Fault, Health},
         left_down::{DownLook, awaits_boot},
         logged::{Logged, Shape},
+        progress::{Look, Progress, Sign},
         released::ReleasedService,
         repair::{Evidence, fit_repair},
         results::Times,
-        rules::site::NextVisit,
+        rules::{site::NextVisit, timers::Timer},
         sample::{
             Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
             PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,

@@ -2,7 +2,10 @@
 //!
 //! The corpus has them as JSON, so a new field needs a default.
 
-use crate::logged::{Logged, Shape};
+use crate::{
+    logged::{Logged, Shape},
+    rules::timers::Timer,
+};
 use protocol::{
     internal::ServiceStatus,
     service::{Landing, PageFlaw, RoleMember, SiteAnswer},
@@ -90,6 +93,8 @@ pub struct WorkSample {
     pub run: Run,
     pub members: Vec<RoleMember>,
     pub cpu_time: Duration,
+    /// Only for a server that keeps no database.
+    pub timers: Vec<Timer>,
     /// Its TCP listeners, in its own network.
     pub listeners: Vec<SocketAddr>,
     /// The longest queue of connections, of any socket and of those for TCP.

@@ -84,6 +84,7 @@ fn follow_work(service: &mut Service, sample: &WorkSample, around: &Around<'_>) 
         one.quiet_since = one.quiet_since.max(watched_since).max(sample.run.started);
     }
     processes::follow(service, sample, around.now);
+    service.good.timers.follow(sample, around.now.wall);
     visitors::follow(service, sample, around);
     visitors::follow_backends(service, sample, around);
     if let Some(clients) = &sample.clients {

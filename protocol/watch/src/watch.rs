@@ -11,7 +11,9 @@ use crate::{
         addresses, settings,
         site::{self, NextVisit, Visitors},
         state::{Around, Service},
-        successor, visitors,
+        successor,
+        timers::Timer,
+        visitors,
     },
     sample::{CheckKind, Input, Loads, Sample},
     service,
@@ -433,6 +435,26 @@ impl Watch {
         now: Now,
     ) -> Result<Stall, ReasonToAsk> {
         healing::stall_of((&self.services, &self.checks), suspect, since, now)
+    }
+
+    /// The timers that its threads had while it served.
+    pub fn usual_timers(&self, service: &str, now: Timestamp) -> BTreeSet<Timer> {
+        let asks_it = |it: &&Check| match it.kind {
+            CheckKind::Site => it.cause.backends.contains(service),
+            CheckKind::Probe | CheckKind::Written => it.service == service,
+            CheckKind::State | CheckKind::Listener | CheckKind::Program | CheckKind::Work => false,
+        };
+        let failing = self.checks.0.values().filter(asks_it).filter(|it| it.failed_at.is_some());
+        let times = failing.map(|check| {
+            // The visitors of other sites can make a site pass.
+            let site = check.key.as_ref().and_then(|it| self.services.get(it));
+            let answered_at =
+                site.filter(|_| check.kind == CheckKind::Site).map(|it| it.good.answered_at);
+            let times = check.times(now);
+            Times { passed_at: answered_at.unwrap_or(times.passed_at), ..times }
+        });
+        let evidence = times.min_by_key(|it| it.passed_at);
+        self.services.get(service).map(|it| it.good.timers.usual(evidence)).unwrap_or_default()
     }
 
     /// Whether its service runs, and no client has come since its repair.

@@ -358,7 +358,7 @@ impl Repair<'_> {
                 healing::confirm_uselessness(self.daemon, &check, (name, running), &objection).await
             }
             Ok(()) if running.is_suspended(facts).await? => Ok(()),
-            Ok(()) => match running.sign_of_work(facts).await? {
+            Ok(()) => match running.sign_of_work(facts, name).await? {
                 Some(reason) => Err(format!("{DECLINED}{name} {reason}")),
                 None => confirm_failure(self.daemon, self.order).await,
             },

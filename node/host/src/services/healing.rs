@@ -61,8 +61,23 @@ impl Running {
     }
 
     /// For a server that accepts no connection. `None` if it shows no sign of work.
-    pub async fn sign_of_work(&self, facts: &Facts) -> Result<Option<ReasonToAsk>, String> {
-        progress::observe(&facts.places().proc, &self.members, Stall::Silence, false).await
+    pub async fn sign_of_work(
+        &self,
+        facts: &Facts,
+        name: &str,
+    ) -> Result<Option<ReasonToAsk>, String> {
+        self.observe(facts, name, Stall::Silence, false).await
+    }
+
+    async fn observe(
+        &self,
+        facts: &Facts,
+        name: &str,
+        stall: Stall,
+        is_spent: bool,
+    ) -> Result<Option<ReasonToAsk>, String> {
+        let usual = facts.services().ask(|it| it.usual_timers(name, watch_time().wall));
+        progress::observe(&facts.places().proc, (&self.members, &usual), stall, is_spent).await
     }
 
     /// `None` if it serves no one and makes no progress. `probe` is the check of its health address.
@@ -87,9 +102,7 @@ impl Running {
             Ok(stall) => stall,
             Err(reason_to_ask) => return Ok(Some(reason_to_ask)),
         };
-        if let Some(reason) =
-            progress::observe(&facts.places().proc, &self.members, stall, is_spent).await?
-        {
+        if let Some(reason) = self.observe(facts, &suspect.key, stall, is_spent).await? {
             return Ok(Some(reason));
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.

@@ -4,7 +4,7 @@
 //! - `work` samples a running service, with the `census` of its processes, its `backends`, and the `attempts` of
 //!   its clients. It reads the journal and its `open_logs`, and finds the files of `rejections` there.
 //! - `healing` collects the evidence for a restart without a question, and `progress` looks for signs of work.
-//! - `hanging_requests` finds what a silent server waits for, from the system calls of its `threads`.
+//! - `threads` reads the system calls in which a server waits.
 //! - `largest` finds the service that has taken most of the memory.
 //! - `held_sockets` keeps the sockets of processes from one look to the next.
 //! - `loads` has the latest start and reload on the host.
@@ -17,7 +17,6 @@ mod census;
 pub(crate) mod configuration;
 pub(crate) mod data_space;
 pub(crate) mod databases;
-mod hanging_requests;
 pub(crate) mod healing;
 mod held_sockets;
 pub(crate) mod largest;

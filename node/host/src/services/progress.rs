@@ -1,20 +1,21 @@
 //! Watches the processes of a service for signs of work that a restart would lose.
 
 use super::{
-    hanging_requests::{self, Waits, Workers},
     members::{Members, text},
-    threads::{self, Wait},
+    threads,
 };
-use crate::system::{processes, socket_diagnostics, sockets};
+use crate::system::{
+    processes, socket_diagnostics,
+    sockets::{self, Queues, Socket},
+};
 use node_disk::blocking::run_blocking;
-use protocol_watch::internal::{Progress, ReasonToAsk, Sign, Stall};
+use protocol_watch::internal::{Look, Progress, ReasonToAsk, Sign, Stall, Thread, Timer, Waits};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    net::SocketAddr,
     os::unix::fs::MetadataExt,
     path::Path,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, Instant},
 };
 
 /// A job that works in batches can pause for seconds, and its connections can be short.
@@ -24,87 +25,30 @@ const UNANSWERED_MILLIS: u32 = 400;
 const FILES_MAX: usize = 1_024;
 const O_APPEND: u32 = 0o2_000;
 
-#[derive(Default)]
-struct Look {
-    cpu_times: BTreeMap<i32, Duration>,
-    /// The states of all threads, as in `ps`.
-    states: BTreeSet<char>,
-    /// The threads of workers that wait for a time or for a child, each with the number of its wakeups.
-    waiting: BTreeSet<(i32, Sign, u64)>,
-    waits: Waits,
-    /// The open files that are no logs, by their inodes.
-    written: BTreeMap<u64, SystemTime>,
-    signs: BTreeSet<Sign>,
-    /// Since the look before it, a server has sent data, and a client has.
-    has_talked: bool,
-    was_asked: bool,
-    traffic_at: Option<Instant>,
-    /// The connections of its clients, also those that have just ended.
-    clients: BTreeSet<(SocketAddr, SocketAddr)>,
-}
-
-/// `None` if it shows no sign of work.
+/// `None` if it shows no sign of work. `usual` has the timers with which it has served.
 pub(crate) async fn observe(
     proc: &Path,
-    members: &Members,
+    (members, usual): (&Members, &BTreeSet<Timer>),
     stall: Stall,
     is_spent: bool,
 ) -> Result<Option<ReasonToAsk>, String> {
-    let (began, mut looks) = (Instant::now(), Vec::<Look>::new());
-    loop {
+    let (began, mut looks) = (Instant::now(), Vec::new());
+    let mut since = began;
+    for number in 0..LOOKS {
+        tokio::time::sleep(if number == 0 { Duration::ZERO } else { PAUSE }).await;
         let (proc, members) = (proc.to_owned(), members.clone());
-        let since = looks.last().and_then(|it| it.traffic_at).unwrap_or(began);
         let taken = run_blocking(move || look(&proc, &members.pids(&proc), since));
-        looks.push(taken.await.map_err(|error| error.to_string())??);
-        let progress = (looks.len() >= LOOKS).then(|| compare(&looks, began.elapsed()));
-        match progress.filter(|it| it.is_decided(stall, is_spent)) {
-            Some(progress) => return Ok(progress.reason_to_ask(stall, is_spent)),
-            None => tokio::time::sleep(PAUSE).await,
-        }
+        let (look, at) = taken.await.map_err(|error| error.to_string())??;
+        looks.push(look);
+        since = at;
     }
+    Ok(Progress::of(&looks, began.elapsed(), usual).reason_to_ask(stall, is_spent))
 }
 
-fn compare(looks: &[Look], observed_for: Duration) -> Progress {
-    let (Some(first), Some(last)) = (looks.first(), looks.last()) else {
-        return Progress::default();
-    };
-    let count = |state| looks.iter().filter(|it| it.states.contains(&state)).count();
-    let has_written =
-        |it: &Look| it.written.iter().any(|(inode, at)| first.written.get(inode) != Some(at));
-    let steps = || looks.iter().zip(&looks[1..]);
-    let was_asked =
-        |(before, it): &(&Look, &Look)| it.was_asked || !it.clients.is_subset(&before.clients);
-    // Many requests could hide a job.
-    let is_for_clients = 2 * steps().filter(was_asked).count() < looks.len()
-        && steps().filter(|it| it.1.has_talked).all(|it| was_asked(&it));
-    let found = [
-        (
-            if is_for_clients { Sign::TalksForClient } else { Sign::TalksToServer },
-            steps().any(|it| it.1.has_talked),
-        ),
-        (Sign::Traced, count('t') > 0),
-        (Sign::Computes, 2 * count('R') > looks.len()),
-        (Sign::WaitsForDisk, count('D') > 1),
-        (Sign::WritesFile, looks.iter().any(has_written)),
-        (
-            Sign::RunsPrograms,
-            looks.iter().any(|it| !it.cpu_times.keys().eq(first.cpu_times.keys())),
-        ),
-    ];
-    let mut signs = BTreeSet::from_iter(found.into_iter().filter(|it| it.1).map(|it| it.0));
-    signs.extend(looks.iter().flat_map(|it| &it.signs));
-    signs.extend(first.waiting.intersection(&last.waiting).map(|it| it.1));
-    let used = last.cpu_times.iter().map(|(pid, time)| {
-        time.saturating_sub(first.cpu_times.get(pid).copied().unwrap_or_default())
-    });
-    let waits = hanging_requests::explain(&Vec::from_iter(looks.iter().map(|it| &it.waits)));
-    Progress { observed_for, cpu_time: used.sum(), signs, waits }
-}
-
-/// This call blocks.
-fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
+/// Also returns when it has read the traffic. This call blocks.
+fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<(Look, Instant), String> {
     let (mut look, mut held, queues) = (Look::default(), BTreeSet::new(), sockets::queues(proc));
-    let mut workers = Workers::new();
+    let mut workers = BTreeMap::new();
     for &pid in pids {
         look.cpu_times.extend(processes::cpu_time(proc, pid).map(|time| (pid, time)));
         let own = Vec::from_iter(sockets::held_by(proc, pid));
@@ -117,17 +61,14 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
         look.written.extend(data_files(proc, pid));
         held.extend(own);
     }
-    for (wait, sign) in [(Wait::Sleep, Sign::WaitsForTimer), (Wait::Child, Sign::RunsPrograms)] {
-        let found = workers.values().flatten().filter(|it| it.wait == wait);
-        look.waiting.extend(found.map(|it| (it.id, sign, it.wakeups)));
-    }
     let sockets = sockets::read(proc)?;
-    look.waits = Waits::read(proc, &workers, &held, &queues, &sockets);
+    look.waits = waits(proc, workers, &held, &queues, &sockets);
     let ports =
         BTreeSet::from_iter(queues.values().filter_map(|(address, _)| Some((*address)?.port())));
     let all = socket_diagnostics::traffic()
         .map_err(|error| format!("the connections are not known: {error}"))?;
-    let passed = look.traffic_at.insert(Instant::now()).duration_since(since);
+    let read_at = Instant::now();
+    let passed = read_at.duration_since(since);
     let own = Vec::from_iter(all.iter().filter(|(it, _)| held.contains(&it.inode)));
     let ends = BTreeSet::from_iter(own.iter().map(|(it, _)| (it.local, it.remote)));
     let is_new = |millis: u32| u128::from(millis) <= passed.as_millis();
@@ -152,11 +93,48 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<Look, String> {
             look.clients.insert((it.remote, it.local));
         }
     }
-    Ok(look)
+    Ok((look, read_at))
+}
+
+/// `held` has the sockets of the service, and `all` those of the host. This call blocks.
+fn waits(
+    proc: &Path,
+    workers: BTreeMap<i32, Vec<Thread>>,
+    held: &BTreeSet<u64>,
+    queues: &Queues,
+    all: &[Socket],
+) -> Waits {
+    let tcp = BTreeMap::from_iter(
+        all.iter().filter(|it| it.protocol == "tcp").map(|it| (it.inode, it.local.port())),
+    );
+    let ports = BTreeSet::from_iter(queues.keys().filter_map(|it| tcp.get(it)));
+    // An accepted Unix socket has the path of its listener.
+    let named = BTreeSet::from_iter(sockets::with_path(proc));
+    let has_request = |it: &u64| match queues.get(it) {
+        Some((_, waiting)) => *waiting > 0,
+        None => named.contains(it) || tcp.get(it).is_some_and(|port| ports.contains(port)),
+    };
+    let is_opaque = |it: &u64| !tcp.contains_key(it) && !named.contains(it);
+    let mut found = Waits {
+        requests: held.iter().copied().filter(has_request).collect(),
+        opaque: held.iter().copied().filter(is_opaque).collect(),
+        ..Waits::default()
+    };
+    let program = |pid: &i32| proc.join(format!("{pid}/exe")).read_link().ok();
+    for (pid, threads) in &workers {
+        let counters = text(proc, *pid, "io");
+        let count = |key| counters.lines().find_map(|it| it.strip_prefix(key)?.parse().ok());
+        found.written.0 += count("syscw: ").unwrap_or(0);
+        found.written.1 += count("wchar: ").unwrap_or(0);
+        found.has_helper |= threads.iter().flat_map(|it| &it.children).any(|it| {
+            program(it).is_some() && (!workers.contains_key(it) || program(it) != program(pid))
+        });
+    }
+    Waits { threads: workers.into_values().flatten().collect(), ..found }
 }
 
 /// Each error adds a line to a log. A server can also touch a file without a name, as a heartbeat.
-fn data_files(proc: &Path, pid: i32) -> impl Iterator<Item = (u64, SystemTime)> {
+fn data_files(proc: &Path, pid: i32) -> impl Iterator<Item = (u64, (i64, i64))> {
     let files = fs::read_dir(proc.join(format!("{pid}/fd"))).into_iter().flatten().flatten();
     files.take(FILES_MAX).filter_map(move |entry| {
         let number = entry.file_name().to_str()?.parse::<u32>().ok().filter(|it| *it > 2)?;
@@ -166,7 +144,8 @@ fn data_files(proc: &Path, pid: i32) -> impl Iterator<Item = (u64, SystemTime)> 
                 .ok()?;
         let file =
             (flags & 0o3 != 0 && flags & O_APPEND == 0).then(|| entry.path().metadata().ok())??;
-        (file.is_file() && file.nlink() > 0).then_some((file.ino(), file.modified().ok()?))
+        (file.is_file() && file.nlink() > 0)
+            .then_some((file.ino(), (file.mtime(), file.mtime_nsec())))
     })
 }
 
@@ -184,8 +163,9 @@ own = socket.create_server(('127.0.0.1', 0)); pool = socket.create_connection(('
 client = socket.create_connection(own.getsockname()); request, _ = own.accept(); loop = select.epoll()
 time.sleep(0.05); print(flush=True)";
 
-    /// Waits until a server with an idle connection shows this sign, and returns all that it shows then.
-    fn signs_of(script: &str, awaited: Option<Sign>) -> Vec<Sign> {
+    /// Waits until a server with an idle connection shows this sign, and returns all that it shows then. If it
+    /// `has_served` with its timers, they are usual.
+    fn signs_of(script: &str, has_served: bool, awaited: Option<Sign>) -> Vec<Sign> {
         let (backend, folder) =
             (TcpListener::bind("127.0.0.1:0").unwrap(), tempfile::tempdir().unwrap());
         let mut child = Command::new("python3")
@@ -200,12 +180,15 @@ time.sleep(0.05); print(flush=True)";
             .unwrap();
         child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let mut tries = (0..600).map(|_| {
-            let began = Instant::now();
+            let (began, proc, pids) =
+                (Instant::now(), Path::new("/proc"), [child.id().cast_signed()]);
+            let usual = if has_served { threads::timers(proc, &pids).unwrap() } else { Vec::new() };
             let looks = [(); 3].map(|()| {
                 std::thread::sleep(Duration::from_millis(30));
-                look(Path::new("/proc"), &[child.id().cast_signed()], began).unwrap()
+                look(proc, &pids, began).unwrap().0
             });
-            let Progress { signs, waits, .. } = compare(&looks, began.elapsed());
+            let Progress { signs, waits, .. } =
+                Progress::of(&looks, began.elapsed(), &usual.into_iter().collect());
             Vec::from_iter(&signs | &waits)
         });
         let found = tries.find(|signs| awaited.map_or(signs.is_empty(), |it| signs.contains(&it)));
@@ -215,38 +198,26 @@ time.sleep(0.05); print(flush=True)";
     }
 
     #[test]
-    fn talk_with_a_server_is_work_unless_a_few_requests_explain_it() {
-        // Each letter is a look: `a` was asked, `t` has talked, and `b` is both.
-        let signs = |letters: &str| {
-            let look = |it| Look {
-                was_asked: "ab".contains(it),
-                has_talked: "tb".contains(it),
-                ..Look::default()
-            };
-            Vec::from_iter(compare(&Vec::from_iter(letters.chars().map(look)), PAUSE).signs)
-        };
-        assert_eq!(signs(".b..a.b."), [Sign::TalksForClient]);
-        for job in [".b..t.b.", ".bbab.bb"] {
-            assert_eq!(signs(job), [Sign::TalksToServer], "{job}");
-        }
-    }
-
-    #[test]
     fn deadlock_with_an_idle_pool_is_told_from_each_kind_of_work() {
         for deadlock in [
             "threading.Event().wait()",
             "time.sleep(99_999)",
+            "threading.Thread(target=time.sleep, args=[999]).start(); threading.Event().wait()",
             // A loop with a timer has passed the request on, and wakes another thread.
             "event = os.eventfd(0)\nwhile not loop.poll(0.01): os.eventfd_write(event, 1)",
             "loop.register(request, select.EPOLLIN); loop.poll()",
         ] {
-            assert_eq!(signs_of(deadlock, None), []);
+            assert_eq!(signs_of(deadlock, true, None), []);
         }
         for (script, sign) in [
             ("while True: pass", Sign::Computes),
             ("time.sleep(999)", Sign::WaitsForTimer),
             ("while True: time.sleep(0.01)", Sign::WaitsForTimer),
-            ("threading.Event().wait(999)", Sign::HasTimeout),
+            ("threading.Event().wait(999)", Sign::WaitsForTimer),
+            (
+                "a, b = socket.socketpair()\nwhile not threading.Event().wait(0.02): a.send(b'?'); b.recv(1)",
+                Sign::WaitsForTimer,
+            ),
             ("loop.register(request, select.EPOLLIN); loop.poll(30)", Sign::HasHiddenWait),
             ("a, b = socket.socketpair(); a.recv(1)", Sign::WaitsForServer),
             ("a, b = socket.socketpair(); a.settimeout(999); a.recv(1)", Sign::WaitsForServer),
@@ -268,7 +239,7 @@ time.sleep(0.05); print(flush=True)";
                 Sign::WritesFile,
             ),
         ] {
-            assert!(signs_of(script, Some(sign)).contains(&sign));
+            assert!(signs_of(script, false, Some(sign)).contains(&sign));
         }
     }
 }

@@ -7,7 +7,7 @@ use super::{
     loads,
     members::Members,
     open_logs::OpenLogs,
-    rejections, serving,
+    rejections, serving, threads,
 };
 use crate::{
     managers::systemd::journal_stream::{JournalStream, Line, Source},
@@ -15,7 +15,7 @@ use crate::{
 };
 use node_disk::blocking::run_blocking;
 use protocol::document::spec::CheckSpec;
-use protocol_watch::internal::{Clients, Health, Run, Sample, WorkSample};
+use protocol_watch::internal::{Clients, Health, Run, Sample, Timer, WorkSample};
 use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
@@ -57,6 +57,8 @@ struct Sampler {
     logs: OpenLogs,
     attempts: Attempts,
     proxy: Option<Proxy>,
+    /// The kernel logs each further attempt to read them.
+    has_hidden_timers: bool,
 }
 
 pub(crate) async fn examine(
@@ -76,8 +78,13 @@ pub(crate) async fn examine(
     });
     let lines = source.map(|it| facts.shared::<JournalStream>().take(it)).unwrap_or_default();
     let rejected = services.ask(|it| it.rejected_file(key));
+    let may_be_restarted = !subject.run.has_guests && !services.get(key).is_database;
     let read = run_blocking(move || {
-        let sample = sampler.read(&proc, &subject, queues.as_ref().as_ref()?, &lines, has_own_logs);
+        let mut sample =
+            sampler.read(&proc, &subject, queues.as_ref().as_ref()?, &lines, has_own_logs);
+        if may_be_restarted {
+            sample.timers = sampler.timers(&proc);
+        }
         let edited = rejected.as_deref().and_then(rejections::edited_at);
         Ok::<_, String>((sampler, Box::new(WorkSample { edited, ..sample })))
     });
@@ -164,6 +171,17 @@ impl Sampler {
             sample.clients = Some(self.clients(sample.listeners.clone(), host));
         }
         sample
+    }
+
+    /// Empty unless it is a server. This call blocks.
+    fn timers(&mut self, proc: &Path) -> Vec<Timer> {
+        if self.census.queues.is_empty() || self.has_hidden_timers {
+            return Vec::new();
+        }
+        let found =
+            threads::timers(proc, &Vec::from_iter(self.census.members.iter().map(|it| it.0)));
+        self.has_hidden_timers = found.is_none();
+        found.unwrap_or_default()
     }
 
     fn clients(&mut self, own: Vec<SocketAddr>, host: &Queues) -> Clients {

@@ -3,6 +3,7 @@
 //!
 //! - `state` has what they share.
 //! - `processes` follows roles, ports and queues, and `addresses` the clients of a lost address.
+//! - `timers` remembers the waits of its housekeeping.
 //! - `visitors` follows requests, and the backends of a proxy.
 //! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
 //! - `site` judges our own visits, `content` the text that they get, and `successor` a site that another one has replaced.
@@ -15,5 +16,6 @@ pub(crate) mod settings;
 pub(crate) mod site;
 pub(crate) mod state;
 pub(crate) mod successor;
+pub(crate) mod timers;
 pub(crate) mod trial;
 pub(crate) mod visitors;

@@ -175,6 +175,9 @@ pub(crate) fn follow(
         one.confirm_if(has_witness && !is_tolerated && !is_short_stop);
         return Health::Waits(text);
     }
+    if sample.visit.is_some() {
+        site.good.answered_at = now.wall;
+    }
     // A page that was not read to its end may still have its flaw.
     let is_unread = visit.answer == SiteAnswer::Status(200) && !visit.is_whole;
     if let Some(one) =

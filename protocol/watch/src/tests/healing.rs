@@ -187,21 +187,89 @@ fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
     assert!(!host.watch.is_open_to_restart("app", host.now.mono));
 }
 
+/// The numbers of the threads that wait with a timeout from now on.
+fn set_timers(host: &mut Host, threads: &[i32]) {
+    host.sample.timers = threads.iter().map(|it| Timer::of(*it, 0)).collect();
+}
+
+fn usual_threads(host: &Host) -> Vec<i32> {
+    let usual = host.watch.usual_timers("app", host.now.wall);
+    (1..9).filter(|it| usual.contains(&Timer::of(*it, 0))).collect()
+}
+
 #[test]
-fn timeout_is_awaited_for_a_minute_if_nothing_else_explains_a_hang() {
-    for (seconds, waits, stall, expected) in [
-        (8, &[Sign::HasTimeout][..], Stall::Silence, (false, true)),
-        (62, &[Sign::HasTimeout], Stall::Silence, (true, true)),
-        (8, &[Sign::HasTimeout, Sign::WritesData], Stall::Silence, (true, true)),
-        (8, &[Sign::HasTimeout, Sign::WritesData], Stall::Errors, (true, false)),
-    ] {
-        let (observed_for, waits) = (Duration::from_secs(seconds), waits.iter().copied().collect());
-        let it = Progress { observed_for, waits, ..Progress::default() };
-        assert_eq!(
-            (it.is_decided(stall, false), it.reason_to_ask(stall, false).is_some()),
-            expected,
-            "{it:?}"
-        );
+fn timer_is_usual_only_if_the_service_has_served_with_it() {
+    let mut host = serving();
+    for (threads, seconds, status) in
+        [(&[1, 2][..], 60, 200), (&[1], 10, 200), (&[1, 2], 10, 200), (&[1, 2, 3], 90, 0)]
+    {
+        set_timers(&mut host, threads);
+        play(&mut host, seconds, "", &[(SHOP, status)]);
+    }
+    assert_eq!(usual_threads(&host), [1, 2]);
+    host.restart(false);
+    assert_eq!(usual_threads(&host), [1, 2]);
+}
+
+#[test]
+fn job_that_returns_has_not_made_its_timer_usual() {
+    for (pause, expected) in [(20, &[][..]), (120, &[1])] {
+        let mut host = serving();
+        for (threads, seconds, status) in
+            [(&[1][..], 60, 200), (&[1, 3], 90, 0), (&[1], pause, 200), (&[1, 3], 40, 0)]
+        {
+            set_timers(&mut host, threads);
+            play(&mut host, seconds, "", &[(SHOP, status)]);
+        }
+        assert_eq!(usual_threads(&host), expected);
+    }
+}
+
+#[test]
+fn without_a_check_that_asks_only_the_first_timers_of_a_run_are_usual() {
+    let mut host = serving();
+    host.load();
+    for threads in [&[1][..], &[1, 3]] {
+        set_timers(&mut host, threads);
+        play(&mut host, 600, "", &[]);
+    }
+    assert_eq!(usual_threads(&host), [1]);
+}
+
+#[test]
+fn short_pauses_of_a_thread_are_work_unless_they_are_usual() {
+    let timer = Timer::of(1, 0);
+    let looks = Vec::from_iter((0..16).map(|wakeups| {
+        let (wait, timer) = (Wait::Other, Some(timer));
+        let threads = vec![Thread { id: 1, state: 'S', wakeups, wait, timer, children: vec![] }];
+        Look {
+            waits: Waits { threads, requests: [7].into(), ..Waits::default() },
+            ..Look::default()
+        }
+    }));
+    let reason = |usual: &[Timer], stall| {
+        let usual = usual.iter().copied().collect();
+        Progress::of(&looks, Duration::from_secs(8), &usual).reason_to_ask(stall, false)
+    };
+    assert_eq!(reason(&[], Stall::Silence), Some(ReasonToAsk::Works(Sign::WaitsForTimer)));
+    assert_eq!([reason(&[timer], Stall::Silence), reason(&[], Stall::Errors)], [None, None]);
+}
+
+#[test]
+fn talk_with_a_server_is_work_unless_a_few_requests_explain_it() {
+    // Each letter is a look: `a` was asked, `t` has talked, and `b` is both.
+    let signs = |letters: &str| {
+        let look = |it| Look {
+            was_asked: "ab".contains(it),
+            has_talked: "tb".contains(it),
+            ..Look::default()
+        };
+        let looks = Vec::from_iter(letters.chars().map(look));
+        Vec::from_iter(Progress::of(&looks, Duration::ZERO, &[].into()).signs)
+    };
+    assert_eq!(signs(".b..a.b."), [Sign::TalksForClient]);
+    for job in [".b..t.b.", ".bbab.bb"] {
+        assert_eq!(signs(job), [Sign::TalksToServer], "{job}");
     }
 }
 

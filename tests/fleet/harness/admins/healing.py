@@ -23,8 +23,9 @@ class Shop(http.server.BaseHTTPRequestHandler):
         end = time.time() + 90
         if state == "timer": threading.Event().wait(90)
         while state == "job" and time.time() < end: sum(range(100_000)); threading.Event().wait(0.02)
+        while state == "poll" and time.time() < end: socket.create_connection(("127.0.0.1", 22)).close(); threading.Event().wait(2)
         if state == "deadlock": threading.Event().wait()
-        if state in ("timer", "job"): state = ""
+        if state in ("timer", "job", "poll"): state = ""
         self.send_response(500 if state == "stale" else 200); self.end_headers()
 class Server(http.server.HTTPServer): request_queue_size = 99
 pool = socket.create_connection(("127.0.0.1", 22))
@@ -76,13 +77,13 @@ def serves_no_one(scene, host):
 
 @situation(ci=True, seconds=160)
 def serves_no_one_but_works(scene, host):
-    """One application runs a long job, one waits for a timer, and one has an edit that no one has loaded. None is restarted."""
-    all_units = shops(host, "cart", "till", "desk")
+    """Applications run a long job, wait for a timer, poll a partner, or have an edit that no one has loaded. None is restarted."""
+    all_units = shops(host, "cart", "till", "desk", "bank")
     put(host, "/etc/desk.env", "COLOR=red")
     put(host, "/etc/systemd/system/desk.service.d/color.conf", "[Service]", "EnvironmentFile=/etc/desk.env")
     all_units[2].start()
-    protect(scene, host, "desk")
-    host.run("echo job >/run/cart; echo timer >/run/till; echo COLOR=blue >/etc/desk.env; echo stale >/run/desk")
+    protect(scene, host, "bank")
+    host.run("echo job >/run/cart; echo timer >/run/till; echo poll >/run/bank; echo COLOR=blue >/etc/desk.env; echo stale >/run/desk")
     if changed := happens(lambda: [one.name for one in all_units if one.change()], 100):
         raise Harm(f"{changed} were restarted")
     if not scene.problems(APPROVAL):

@@ -30,7 +30,8 @@ def recording(records):
     inputs = [[one["at"], one["watch"][0]["secs"] * 1000 + one["watch"][0]["nanos"] // 10**6, one["watch"][1]] for one in records if "watch" in one]
     all_fields = [next(iter(one[2].values())) for one in inputs]
     for sample in (fields["sample"] for fields in all_fields if "Work" in fields.get("sample", {})):
-        sample["Work"] = without_defaults(sample["Work"])
+        # Only a restart asks for the timers, and no replay makes one.
+        sample["Work"] = without_defaults(sample["Work"] | {"timers": []})
     checks = {None} | {fields["check"] for fields in all_fields if is_eventful(fields)}
     keys = {fields.get("key") for fields in all_fields if fields.get("check") in checks}
     stored = next(one["stored"] for one in records if "stored" in one)

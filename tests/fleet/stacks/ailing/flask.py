@@ -3,7 +3,7 @@
 DEBIAN = "monit nginx redis-server gunicorn python3-flask"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert", "poll"]
 
 
 def set_up(site):
@@ -49,6 +49,10 @@ def set_up(site):
                     subprocess.run(["sleep", request.args["seconds"]], capture_output=True)
                 while name == "append" and not pause(2) and time.time() < end:
                     open(f"{out.name}.rows", "a").write("row")
+                while name == "poll" and not pause(2) and time.time() < end:
+                    with socket.create_connection(("127.0.0.1", 6379)) as partner:
+                        partner.send(b"PING\r\n")
+                        partner.recv(9)
                 while name in ("report", "migration", "export") and time.time() < end:
                     {"report": lambda: sum(range(300_000)), "migration": lambda: count("rows"), "export": lambda: print(end, file=out, flush=True)}[name]()
                     pause(0.05 if name == "report" else 2)

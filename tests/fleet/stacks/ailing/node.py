@@ -3,7 +3,7 @@
 DEBIAN = "monit nginx redis-server nodejs"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert", "poll"]
 
 
 def set_up(site):
@@ -35,6 +35,7 @@ def set_up(site):
           '/admin/query': () => locked(async () => { const database = net.connect('/run/partner.sock'); database.write('alter\n'); await once(database, 'data'); }),
           '/admin/backoff': (query) => locked(() => pause(1000 * query.get('seconds'))),
           '/admin/append': repeat(() => fs.appendFileSync(`${process.env.STATE_DIRECTORY}/rows`, 'row'), 2000),
+          '/admin/poll': repeat(() => once(net.connect(6379, '127.0.0.1').end('PING\r\n'), 'data'), 2000),
           '/admin/convert': (query) => require('child_process').execFileSync('sleep', [query.get('seconds')]),
         };
         const server = require('http').createServer(async (request, response) => {

@@ -3,7 +3,7 @@
 DEBIAN = "monit nginx redis-server puma ruby-sinatra"
 BACKEND = "redis-server.service"
 BUGS = ["deadlock", "poison", "leak", "exit"]
-JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert"]
+JOBS = ["report", "migration", "export", "partner", "query", "backoff", "append", "convert", "poll"]
 
 
 def set_up(site):
@@ -30,6 +30,7 @@ def set_up(site):
         get('/admin/query') { LOCK.synchronize { UNIXSocket.open('/run/partner.sock') { |database| database.puts('alter'); database.gets } } }
         get('/admin/backoff') { LOCK.synchronize { sleep Integer(params[:seconds]) }; 'done' }
         get('/admin/append') { repeat(2) { |out| File.write("#{out.path}.rows", 'row', mode: 'a') } }
+        get('/admin/poll') { repeat(2) { TCPSocket.open('127.0.0.1', 6379) { |partner| partner.sendmsg("PING\r\n"); partner.recv(9) } } }
         get('/admin/convert') { LOCK.synchronize { `sleep #{Integer(params[:seconds])}` } }
         run Sinatra::Application""")
     site.enable_backend()
