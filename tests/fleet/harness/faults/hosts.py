@@ -58,7 +58,8 @@ class StackHost(Host):
         return self.folder / "root" / path.lstrip("/")
 
     def launcher(self):
-        command = [*super().launcher(), "env", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1"]
+        # Docker's bridges need /proc/sys/net, which belongs to the network namespace of this host.
+        command = [*super().launcher(), "env", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1", "SYSTEMD_NSPAWN_API_VFS_WRITABLE=network"]
         if not PROCESSORS.is_dir():
             return command
         # A host with many processes must not get more than its neighbors.

@@ -17,6 +17,8 @@ BASE = "systemd-sysv dbus libpam-systemd iproute2 procps curl ca-certificates op
 INSTALL = "apt-get -qq install -y --no-install-recommends"
 # PyPI's packages are in this virtual environment, and those of npm in this folder.
 VENV, NODE_MODULES = "/opt/venv", "/usr/local/lib/node_modules"
+# The programs from conda-forge. Each must be one static file, with the name of its package.
+CONDA = "/opt/conda/bin"
 
 FIRST = f"""printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
     printf 'force-unsafe-io\\npath-exclude /usr/share/locale/*\\npath-exclude /usr/share/man/*\\n' >/etc/dpkg/dpkg.cfg.d/tests
@@ -80,7 +82,20 @@ def base():
     return cached("base", FIRST, build)
 
 
-def software(name, debian="", pypi="", npm=""):
+def programs(name, packages):
+    def build(folder):
+        if not shutil.which("micromamba"):
+            raise Wrong(f"the stack {name} needs {packages} from conda-forge; install micromamba")
+        run("micromamba", "create", "-qy", "-p", folder / "all", "-c", "conda-forge", *packages.split(), timeout=3600)
+        (target := folder / f"upper{CONDA}").mkdir(parents=True)
+        for program in packages.split():
+            shutil.copy(folder / "all/bin" / program, target)
+        shutil.rmtree(folder / "all")
+
+    return cached(f"{name}-programs", packages, build) / "upper"
+
+
+def software(name, debian="", pypi="", npm="", conda=""):
     """Returns the layers of a host that has these packages, top first."""
     below = base()
     debian += " python3-venv" * bool(pypi) + " nodejs npm" * bool(npm)
@@ -96,4 +111,4 @@ def software(name, debian="", pypi="", npm=""):
             (folder / part).mkdir()
         enter(folder / "root", script, f"lowerdir={below},upperdir={folder}/upper,workdir={folder}/work")
 
-    return [cached(name, f"{below.name}\n{script}", build) / "upper", below]
+    return [cached(name, f"{below.name}\n{script}", build) / "upper", *([programs(name, conda)] if conda else []), below]

@@ -22,7 +22,7 @@ UNVERIFIED.check_hostname, UNVERIFIED.verify_mode = False, ssl.CERT_NONE
 
 
 class Site:
-    venv, node_modules, patience = layers.VENV, layers.NODE_MODULES, PATIENCE
+    venv, node_modules, conda, patience = layers.VENV, layers.NODE_MODULES, layers.CONDA, PATIENCE
 
     def __init__(self, stack, number, hosts=()):
         dice = random.Random(f"site {number}")
@@ -102,7 +102,9 @@ class Site:
 
     def image_of(self, program):
         """Returns a command that prints the archive of an image: the program of this host, its libraries, and BusyBox."""
-        files = f"$(command -v {program}) $(ldd $(command -v {program}) | grep -o '/[^ ]*') /etc/passwd /etc/group"
+        # For a program without libraries, ldd doesn't name the loader.
+        libraries = f"$( (ldd $(command -v {program}); ldd /usr/bin/true) | grep -o '/[^ ]*' | sort -u)"
+        files = f"$(command -v {program}) {libraries} /etc/passwd /etc/group"
         return (f"(cd $(mktemp -d); chmod 755 .; mkdir -m 1777 tmp; cp -L --parents {files} .; install -D /bin/busybox bin/busybox; "
                 "ln -s busybox bin/sh; tar -c .; rm -r $PWD)")
 

@@ -21,7 +21,7 @@ class Stack:
         parts = vars(module)
         self.summary = (module.__doc__ or "").strip().partition("\n")[0]
         self.hosts = parts.get("HOSTS", ["web-1"])
-        self.packages = [parts.get(source, "") for source in ("DEBIAN", "PYPI", "NPM")]
+        self.packages = [parts.get(source, "") for source in ("DEBIAN", "PYPI", "NPM", "CONDA")]
         self.bugs, self.jobs, self.backend = parts.get("BUGS", []), parts.get("JOBS", []), parts.get("BACKEND", "")
         self.clients = {name: part for name, part in parts.items() if name.startswith("visit") and callable(part)}
         self.set_up, self.write, self.read, self.deploy, self.restart = map(parts.get, ["set_up", "write", "read", "deploy", "restart"])
@@ -29,7 +29,7 @@ class Stack:
             (self.set_up, "a function `set_up(site)`"),
             (self.clients or self.write, "a client: `write`, or a function whose name begins with `visit`"),
             (bool(self.write) == bool(self.read), "both `write` and `read`, or neither"),
-            (all(isinstance(names, str) for names in self.packages), "DEBIAN, PYPI and NPM as texts, with spaces between the names"),
+            (all(isinstance(names, str) for names in self.packages), "DEBIAN, PYPI, NPM and CONDA as texts, with spaces between the names"),
             (bool(self.bugs) == bool(self.jobs) == bool(self.backend), "all of BUGS, JOBS and BACKEND, or none"),
             (isinstance(self.hosts, list) and self.hosts, "HOSTS as a list of names"),
         ]:
