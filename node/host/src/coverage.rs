@@ -66,8 +66,10 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
             account(&unit.name, |it| matches!(it, ProbeSpec::Unit(_) | ProbeSpec::Work(_)));
         }
     }
+    let mut servers = Vec::new();
     match sites::all(facts).await.as_ref() {
         Ok(found) => {
+            servers.clone_from(&found.container_pids);
             found
                 .sites
                 .iter()
@@ -84,8 +86,14 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
         known.extend([1, std::process::id().cast_signed()]);
         let mut gaps = Gaps { notes, ..Gaps::default() };
         let mut all = processes::list(&proc).map_err(|error| error.to_string())?;
-        let unread =
-            all.iter().filter(|it| has_systemd && sites::is_server(&it.name) && !it.is_dead());
+        let mounts = |pid: &i32| proc.join(format!("{pid}/ns/mnt")).read_link().ok();
+        let read = BTreeSet::from_iter(servers.iter().filter_map(mounts));
+        let unread = all.iter().filter(|it| {
+            has_systemd
+                && (sites::is_server(&it.name) || it.name == sites::TRAEFIK)
+                && !it.is_dead()
+                && mounts(&it.pid).is_none_or(|it| !read.contains(&it))
+        });
         let unread = unread.filter_map(|it| match processes::unit_of(&proc, it.pid) {
             _ if processes::is_in_container(&proc, it.pid) => {
                 Some(format!("{} in a container", it.name))
@@ -100,6 +108,13 @@ pub(crate) async fn gaps(facts: &Facts, checks: &[CheckSpec]) -> Result<Gaps, St
         });
         gaps.notes.extend(BTreeSet::from_iter(
             unread.map(|it| format!("the sites of {it}, except through its access log")),
+        ));
+        // One of these runs beside each container of a user's own engine.
+        let rootless = all.iter().filter(|it| {
+            ["rootlesskit", "conmon"].contains(&it.name.as_str()) && it.user != "root"
+        });
+        gaps.notes.extend(BTreeSet::from_iter(
+            rootless.map(|it| format!("the containers of {}, whose engine is rootless", it.user)),
         ));
         all.retain(|it| {
             !known.contains(&it.pid)

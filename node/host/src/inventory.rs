@@ -1,5 +1,7 @@
 //! Lists this host's services, for `hearten discover`. Taking the inventory changes nothing.
 
+pub use crate::services::listeners::Listeners;
+
 use crate::{
     fence::FOLDERS,
     managers::engines,
@@ -49,13 +51,6 @@ pub struct Inventory {
     pub programs: BTreeSet<String>,
     /// The errors that left the inventory incomplete.
     pub problems: Vec<String>,
-}
-
-/// Where the processes of a service accept connections.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Listeners {
-    pub tcp: BTreeSet<SocketAddr>,
-    pub unix: BTreeSet<String>,
 }
 
 pub async fn take(facts: &Facts, programs: BTreeSet<String>) -> Inventory {

@@ -55,7 +55,7 @@ pub mod internal {
         process::priority::{raise_priority, with_usual_priority},
         secrets::passwords::Redacted,
         services::{
-            healing::{Running, has_served_since, reload_unit},
+            healing::{Running, has_served_since, reload_container, reload_unit},
             largest::memory_hog,
         },
         system::internal::refresh_facts,

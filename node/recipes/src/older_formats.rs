@@ -14,7 +14,8 @@ const WORDS: [(&str, &str); 6] = [
 ];
 
 /// These had fewer steps.
-const RECIPES: [(&str, &str); 3] = [
+const RECIPES: [(&str, &str); 4] = [
+    ("containers", include_str!("../format-8/containers.toml")),
     ("memory", include_str!("../format-8/memory.toml")),
     ("sites", include_str!("../format-8/sites.toml")),
     ("work", include_str!("../format-8/work.toml")),

@@ -2,6 +2,7 @@
 
 use crate::{
     diagnosis::Undo,
+    host_texts::comparable,
     redaction::Privacy,
     service::Service,
     statements::statement,
@@ -126,7 +127,7 @@ impl Change {
             && subject.path().is_some_and(|path| host.is_missing(path));
         let now = || if dangles { Some(String::new()) } else { text(&after, &files[1]) };
         let texts = differs.then(|| Some([text(&before, &files[0])?, now()?]));
-        let texts = texts.flatten();
+        let texts = texts.flatten().map(|it| comparable(&subject, it));
         let [removed, added] =
             texts.as_ref().map(|[a, b]| [only_in(a, b), only_in(b, a)]).unwrap_or_default();
         let mut access = Vec::new();
@@ -144,7 +145,8 @@ impl Change {
         let paths = subject.path().into_iter().chain(targets.iter().map(String::as_str));
         let privacy = paths.map(|path| Privacy::of(path, &files, host)).max();
         let has_file = files.iter().flatten().any(|it| it.kind != Kind::Dependencies);
-        let privacy = privacy.filter(|_| has_file).unwrap_or(Privacy::Public);
+        let of_container = matches!(subject, Subject::Container(_)).then_some(Privacy::Definition);
+        let privacy = of_container.or(privacy.filter(|_| has_file)).unwrap_or(Privacy::Public);
         Self {
             subject,
             at,
@@ -274,6 +276,7 @@ impl Change {
             }
             [a, b] if a.content != b.content => Some(format!("link {} → {}", a.content, b.content)),
             _ if self.checkout().is_some() => self.release_summary(),
+            _ if self.privacy == Privacy::Definition => self.definition_summary(word),
             _ if self.has_new_line_ends() => Some("it now has Windows line ends".to_owned()),
             _ if self.is_reordered() => Some("its lines are in another order".to_owned()),
             _ => self.line_summary(word),

@@ -250,6 +250,7 @@ impl History {
             let places = (1..=entry.last()).filter(|place| entry.versions[*place].since >= since);
             all.extend(places.map(|place| self.change(subject, entry, [place - 1, place], host)));
         }
+        all.retain(|it| it.subject.path().is_some() || it.is_significant());
         all.sort_by_key(|change| std::cmp::Reverse(change.at));
         all
     }
@@ -257,6 +258,12 @@ impl History {
     /// When it has last changed. `None` if it never has.
     pub fn changed_at(&self, subject: &Subject) -> Option<Timestamp> {
         Some(self.entries.get(subject)?.versions.get(1..)?.last()?.since)
+    }
+
+    /// When the version came that was replaced at this time.
+    pub(crate) fn begin_of_version(&self, subject: &Subject, replaced_at: Timestamp) -> Timestamp {
+        let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);
+        versions.map(|it| it.since).filter(|at| *at < replaced_at).max().unwrap_or_default()
     }
 
     /// How many of its versions have come in this time.

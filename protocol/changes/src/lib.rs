@@ -5,11 +5,13 @@
 //!
 //! - `version` and `history` keep the versions, and `touch` their authors. `service` says which files belong to whom.
 //! - `change` compares two versions, and `redaction` decides what people see of that. `events` groups changes.
+//!   `host_texts` leaves out what is no change.
 //! - `values` says what may be a password, and `passwords` hides those of a service. `visitors` hides its clients.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
 //! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
 //!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
+//! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
@@ -17,11 +19,14 @@
 
 mod change;
 pub mod comparison;
+mod containers;
 mod credentials;
+mod definition;
 mod diagnosis;
 mod events;
 mod history;
 mod host_names;
+mod host_texts;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
@@ -49,6 +54,7 @@ mod way_back;
 pub mod internal {
     pub use crate::{
         credentials::has_replaced_password,
+        definition::ContainerVersion,
         events::{Event, EventKind, TimelineEvent, loads_text},
         host_names::HostNames,
         passwords::{Given, places_of_parts},

@@ -91,6 +91,12 @@ impl Plan {
         lost.map_or(Ok(self), |path| Err(Obstacle::Data(path)))
     }
 
+    /// Its effects, and where the present version stays. Each sentence begins with `. `.
+    pub(crate) fn sentences(&self) -> String {
+        let place = self.kept_in.iter().map(|it| format!(". The present version stays in {it}"));
+        self.summary().iter().map(|it| format!(". That {it}")).chain(place).collect()
+    }
+
     /// Such as `removes new.py, and changes app.py`. `None` without any effect.
     pub(crate) fn summary(&self) -> Option<String> {
         let parts = [Operation::Remove, Operation::Change, Operation::Add].map(|operation| {

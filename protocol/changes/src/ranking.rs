@@ -170,7 +170,9 @@ impl Failure<'_> {
             [one.clone()].into_iter().chain(parts).map(|part| Difference {
                 title: self.sentence(&part, &passwords),
                 lines: part.change.lines().into_iter().map(|it| masked(&passwords, it)).collect(),
-                is_undone: is_undone(one),
+                is_undone: is_undone(one)
+                    && (part.change.subject == one.change.subject
+                        || one.change.subject.path().is_some()),
             })
         });
         let owner = ranked.first().filter(|_| leads).and_then(|one| one.owner);
@@ -301,6 +303,14 @@ impl Failure<'_> {
             change.summary(one.word.as_deref()),
         );
         let summary = if summary.is_empty() { summary } else { format!(": {summary}") };
+        let sources =
+            one.parts.iter().filter(|_| change.subject.path().is_none()).map(|it| it.name());
+        let sources = Vec::from_iter(sources).join(" and ");
+        let when = if sources.is_empty() {
+            when
+        } else {
+            masked(&our_words, format!("{when}, with {sources}"))
+        };
         format!("{} {}{when}{summary}", masked(&our_words, name), change.verb())
     }
 

@@ -27,6 +27,8 @@ pub(crate) enum Privacy {
     Private,
     /// Only keys are shown.
     Environment,
+    /// That of a container. Each kind of line has its own rule.
+    Definition,
     /// Its name says that it has secrets.
     Secret,
 }
@@ -99,6 +101,7 @@ impl Privacy {
         let key = setting(&line).map(|(key, _)| key);
         match self {
             Self::Secret => BLOT.to_owned(),
+            Self::Definition => of_definition(&line),
             Self::Environment => hidden(variable(&line), "="),
             _ if key == Some("Environment") => {
                 let first = setting(&line).and_then(|(_, rest)| variable(rest.trim_matches('"')));
@@ -118,4 +121,16 @@ fn is_closed(file: &State) -> bool {
     let has_acl =
         file.attributes.as_ref().is_some_and(|all| all.contains_key("system.posix_acl_access"));
     file.mode & 0o004 == 0 || has_acl
+}
+
+/// Variables and commands often have passwords that look like none.
+fn of_definition(line: &str) -> String {
+    let (name, value) = line.split_once('=').unwrap_or((line, ""));
+    let is_hidden = match name.split(' ').next() {
+        Some("variable") => true,
+        Some("option") => !is_plain(value) || is_sensitive(name),
+        Some("label") => is_sensitive(line),
+        Some(_) | None => false,
+    };
+    if is_hidden { format!("{name}={BLOT}") } else { without_random_words(line) }
 }

@@ -1,4 +1,4 @@
-//! The changes that replace a whole application: its release link, its commit, its package or its image.
+//! The changes that replace a whole application: its release link, its commit or its package.
 
 use crate::{
     change::{Change, shortened},
@@ -97,8 +97,7 @@ impl Undo {
                 good.short_commit()
             )),
             Kind::Package => Some(format!("install {path} {} again", good.content)),
-            Kind::Image => Some(format!("create {path} anew from the image {}", good.content)),
-            Kind::File | Kind::Folder | Kind::Dependencies => None,
+            Kind::File | Kind::Folder | Kind::Dependencies | Kind::Image => None,
         }
     }
 }
@@ -115,11 +114,7 @@ impl Failure<'_> {
         let undo = match &change.subject {
             Subject::File(_) => change.undo(),
             Subject::Packages => one.word.as_ref().and_then(|name| change.undo_of_package(name)),
-            Subject::Container(name) => {
-                return self
-                    .way_back_of_image(change, name, service, planner)
-                    .unwrap_or(WayBack::None);
-            }
+            Subject::Container(_) => return self.way_back_of_containers(one, suspects, planner),
             Subject::Firewall | Subject::Mounts => None,
         };
         let Some(undo) = undo else { return WayBack::None };
@@ -160,42 +155,6 @@ impl Failure<'_> {
             Ok(plan) => WayBack::Release(undo.into(), users, plan),
             Err(why) => WayBack::Left(change.name(), why),
         }
-    }
-
-    fn way_back_of_image(
-        &self,
-        change: &Change,
-        name: &str,
-        service: &Service,
-        planner: Planner<'_>,
-    ) -> Option<WayBack> {
-        let [old, new] = [&change.removed, &change.added]
-            .map(|lines| lines.iter().find_map(|it| it.strip_prefix("image ")));
-        let [good, replaced] = [old?, new?].map(|it| {
-            Some(State { kind: Kind::Image, content: it.to_owned(), ..State::default() })
-        });
-        let undo = Undo { path: name.to_owned(), good, replaced };
-        let ((old, id), (new, _)) = old?.split_once(' ').zip(new?.split_once(' '))?;
-        let other = other_edit(
-            (self.history, self.services, self.host),
-            self.involved,
-            std::slice::from_ref(&undo),
-        );
-        let recreate = service
-            .recreation
-            .as_ref()
-            .map_or(format!("create {name} anew"), |it| format!("run `{it}`"));
-        if service.keeps_data {
-            return Some(WayBack::Left(format!("the files of {name}"), Objection::Data));
-        }
-        Some(match planner(std::slice::from_ref(&undo)) {
-            Ok(plan) if other.is_none() => WayBack::Release(undo.into(), Vec::new(), plan),
-            Ok(_) | Err(Obstacle::Inexact(_)) => WayBack::ByHand(format!(
-                "set its image to {}, and {recreate}. That removes all that it has written outside its volumes",
-                if old == new { id } else { old }
-            )),
-            Err(why) => WayBack::Left(name.to_owned(), Objection::Declined(why)),
-        })
     }
 
     fn objection_to_release(&self, one: &Ranked, suspects: &[&Ranked]) -> Option<Objection> {

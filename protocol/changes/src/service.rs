@@ -60,6 +60,10 @@ pub struct Service {
     pub manager: Option<String>,
     /// The command that creates this container anew.
     pub recreation: Option<String>,
+    /// For a container: its project, the files from which Compose has made it, and the containers that it needs.
+    pub project: Option<String>,
+    pub sources: BTreeSet<String>,
+    pub needs: BTreeSet<String>,
     /// The working directories of its processes.
     pub folders: BTreeSet<String>,
     /// Further folders in which it uses files, such as those of its libraries. Only their touches are known.

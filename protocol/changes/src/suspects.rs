@@ -87,7 +87,7 @@ impl Failure<'_> {
         let all = recorded
             .chain(touched)
             .filter_map(|(change, has_worked)| self.rank(change, has_worked));
-        let mut all = self.joined(all.collect());
+        let mut all = self.with_sources(self.joined(all.collect()));
         // A mount hides files, and changes none.
         let mounts = all.iter().flat_map(|one| one.change.mount_points());
         let mounts: Vec<String> = mounts.map(str::to_owned).collect();

@@ -71,7 +71,7 @@ pub enum Kind {
     Dependencies,
     /// Only in an undo, whose path is then the name of the package. Its content is the version.
     Package,
-    /// Likewise for the name of a container. Its content is the name of the image, and then its ID.
+    /// Likewise for the name of a container. See `ContainerVersion`.
     Image,
 }
 

@@ -4,6 +4,7 @@
 
 use crate::{
     change::{Change, Host, shortened},
+    containers::Recreation,
     diagnosis::{Difference, Undo},
     history::History,
     plan::{Obstacle, Plan, Planner},
@@ -31,6 +32,7 @@ pub(crate) enum WayBack {
     Offered(Vec<Undo>),
     /// With the services that would be restarted.
     Release(Box<Undo>, Vec<String>, Plan),
+    Containers(Box<Recreation>),
     /// With the advice for a person.
     ByHand(String),
     Left(String, Objection),
@@ -57,12 +59,17 @@ pub(crate) enum Objection {
 
 impl WayBack {
     pub(crate) fn listing(&self) -> Option<Difference> {
-        if let Self::Release(.., plan) = self { plan.listing() } else { None }
+        match self {
+            Self::Release(.., plan) => plan.listing(),
+            Self::Containers(recreation) => recreation.plan.listing(),
+            Self::None | Self::Offered(_) | Self::ByHand(_) | Self::Left(..) => None,
+        }
     }
 
     pub(crate) fn undo(&self) -> Vec<Undo> {
         match self {
             Self::Offered(all) => all.clone(),
+            Self::Containers(recreation) => recreation.all.clone(),
             Self::Release(undo, ..) => vec![Undo::clone(undo)],
             Self::None | Self::ByHand(_) | Self::Left(..) => Vec::new(),
         }
@@ -80,14 +87,9 @@ impl fmt::Display for WayBack {
                 if !services.is_empty() {
                     write!(f, ", and restart {}", short(&services.join(", ")))?;
                 }
-                if let Some(summary) = plan.summary() {
-                    write!(f, ". That {summary}")?;
-                }
-                if let Some(place) = &plan.kept_in {
-                    write!(f, ". The present version stays in {place}")?;
-                }
-                return f.write_str(". Data and migrations stay as they are");
+                return write!(f, "{}. Data and migrations stay as they are", plan.sentences());
             }
+            Self::Containers(recreation) => return recreation.fmt(f),
             Self::ByHand(advice) => {
                 return write!(f, "To go back, {advice}");
             }

@@ -22,7 +22,7 @@ pub(crate) struct GoodState {
     pub(crate) addresses: BTreeMap<SocketAddr, Duration>,
     pub(crate) errors: UsualErrors,
     pub(crate) site: SiteHistory,
-    /// For a site: the unit of its web server, and an error in its log that an operator has accepted.
+    /// For a site: the key of its web server, and an error in its log that an operator has accepted.
     pub(crate) server: String,
     pub(crate) accepted_error: String,
     pub(crate) title: String,

@@ -40,7 +40,7 @@ pub struct Suspect {
     pub sites: Vec<String>,
     /// Their server, if that has no other backend.
     pub proxy: Option<String>,
-    /// The check of its health address, if that is what has failed.
+    /// The check of its health address or of its container's health, if that is what has failed.
     pub probe: Option<Name>,
     pub keeps_data: bool,
 }
@@ -72,7 +72,6 @@ pub enum ReasonToAsk {
     /// The next run of its check may already pass.
     StartingBackend(String),
     RunsOthers,
-    Container,
     StartMayFail,
     AsksFirst,
 }
@@ -108,7 +107,6 @@ impl fmt::Display for ReasonToAsk {
                 return write!(f, "needs {name}, which is still starting");
             }
             Self::RunsOthers => "has other services, sessions or no main process",
-            Self::Container => "is a container, whose restart needs an approval",
             Self::StartMayFail => "might not start again",
             Self::AsksFirst => "is not frozen, and the mesh has ask_before_healing",
         })
@@ -201,7 +199,9 @@ fn of_probe(
         .filter(|it| it.latest.failures_in_row > 0)
         .ok_or(ReasonToAsk::MayServe)?;
     let lasted = check.failed_at.map(|at| now.wall.since(at)).unwrap_or_default();
-    let answers = check.latest.status == Some(ServiceStatus::AnswersWrongly);
+    // An engine doesn't say whether a health check has got an error, or no answer.
+    let answers = check.latest.status == Some(ServiceStatus::AnswersWrongly)
+        && check.kind != CheckKind::State;
     if check.proven_at <= Some(date_of(suspect.started, now)) {
         Err(ReasonToAsk::NeverServed)
     } else if lasted < PROBE_FAILS_FOR || check.latest.at < Some(since) {

@@ -11,6 +11,12 @@ static COMMON: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"(?-u)^[A-Z]{3,9} /\S* HTTP/[0-9.]+" [0-9]{3}\b"#).expect("the tests use it")
 });
 
+/// The format of Nginx Proxy Manager, up to the quote before the target.
+static PROXY_MANAGER: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"(?-u)^\[[^\]]+\] .* ([0-9]{3}) - ([A-Z]{3,9}) https? \S+ $")
+        .expect("the tests use it")
+});
+
 /// The five timers and the status of `option httplog`.
 static HAPROXY: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(?-u)\] \S+ \S+/\S+ (?:-?[0-9]+/){4}\+?[0-9]+ ([0-9]{1,3}) ")
@@ -189,7 +195,11 @@ fn request_in(line: &str) -> Option<(String, String, u16)> {
     if !line.starts_with('{') {
         // A visitor chooses the texts in later quotes.
         let (before, request) = line.split_once('"')?;
-        if let Some(found) = HAPROXY.captures(before.as_bytes()) {
+        if let Some(found) = PROXY_MANAGER.captures(before.as_bytes()) {
+            let [status, method] =
+                [1, 2].map(|it| String::from_utf8_lossy(&found[it]).into_owned());
+            return Some((method, request.split('"').next()?.to_owned(), status.parse().ok()?));
+        } else if let Some(found) = HAPROXY.captures(before.as_bytes()) {
             let (mut words, status) =
                 (request.split(' '), str::from_utf8(&found[1]).ok()?.parse().ok()?);
             let (method, target) = (words.next().filter(|it| is_method(it))?, words.next()?);
@@ -251,6 +261,7 @@ mod tests {
             r#"10.0.0.9:5 [02/Jan/2026:03:04:05.6] web~ app/a 0/0/-1/-1/2 502 9 - - SH-- 1/1/0/0/0 0/0 "GET https://a/cart?a=b HTTP/2.0""#,
             r#"10.0.0.9:5 [02/Jan/2026:03:04:05.6] web app/a 0/0/0/1/1 16 9 - - ---- 1/1/0/0/0 0/0 "GET /cart?a=b HTTP/1.1""#,
             &serde_json::json!({ "log": LINE }).to_string(),
+            r#"[02/Jan/2026:03:04:05 +0000] - 502 502 - GET https shop.example "/cart?a=b" [Client 10.0.0.9] [Length 154] [Gzip -] [Sent-to app] "curl" "-""#,
             r#"{"request": {"method": "GET", "uri": "/cart?a=b"}, "status": 502}"#,
             r#"{"request": "GET /cart?a=b HTTP/2.0", "status": "502"}"#,
         ] {

@@ -166,7 +166,7 @@ pub struct PortSample {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SiteSample {
-    /// The unit of its web server.
+    /// The key of its web server.
     pub server: String,
     pub has_name: bool,
     /// The content of a site without a name may have moved to one with a name.

@@ -323,6 +323,11 @@ impl Watch {
         Some(self.services.get(url)?.good.server.clone()).filter(|it| !it.is_empty())
     }
 
+    /// Whether its log has had a request.
+    pub fn has_requests(&self, key: &str) -> bool {
+        self.services.get(key).is_some_and(|it| it.recent.had_request_at.is_some())
+    }
+
     pub fn has_answered(&self, url: &str) -> bool {
         self.services.get(url).is_some_and(|it| it.good.site.normal.is_some())
     }
@@ -438,7 +443,7 @@ impl Watch {
     }
 
     /// The timers that its threads had while it served.
-    pub fn usual_timers(&self, service: &str, now: Timestamp) -> BTreeSet<Timer> {
+    pub fn usual_timers(&self, service: &str, key: &str, now: Timestamp) -> BTreeSet<Timer> {
         let asks_it = |it: &&Check| match it.kind {
             CheckKind::Site => it.cause.backends.contains(service),
             CheckKind::Probe | CheckKind::Written => it.service == service,
@@ -454,7 +459,7 @@ impl Watch {
             Times { passed_at: answered_at.unwrap_or(times.passed_at), ..times }
         });
         let evidence = times.min_by_key(|it| it.passed_at);
-        self.services.get(service).map(|it| it.good.timers.usual(evidence)).unwrap_or_default()
+        self.services.get(key).map(|it| it.good.timers.usual(evidence)).unwrap_or_default()
     }
 
     /// Whether its service runs, and no client has come since its repair.

@@ -179,7 +179,10 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
-        let has_only_errors = details.fails_visitors || matches!(check.probe, ProbeSpec::Site(_));
+        let is_unhealthy = matches!(check.probe, ProbeSpec::Container(_))
+            && details.status == Some(ServiceStatus::AnswersWrongly);
+        let has_only_errors =
+            details.fails_visitors || is_unhealthy || matches!(check.probe, ProbeSpec::Site(_));
         details.is_searching |= has_only_errors
             && began.elapsed() < FIRST_RESULTS_WITHIN
             && found

@@ -59,7 +59,8 @@ pub(super) async fn confirm_uselessness(
     }
     let found = diagnoses::find_restart(daemon, &check.name).await?;
     let Some(found) = found.filter(|it| it.suspect.key == name) else { return declined(otherwise) };
-    let probe = matches!(check.probe, ProbeSpec::Http(_)).then(|| check.name.clone());
+    let probe = matches!(check.probe, ProbeSpec::Http(_) | ProbeSpec::Container(_))
+        .then(|| check.name.clone());
     match running.reason_to_ask(&daemon.host.facts, found, probe).await? {
         Some(reason_to_ask) => declined(&reason_to_ask),
         None => refuse_edit(daemon, name).await,

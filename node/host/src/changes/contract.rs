@@ -15,7 +15,7 @@ use std::io;
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
     let plan = match undo.kind() {
         Some(Kind::Package) => packages::plan(undo)?,
-        Some(Kind::Image) => images::plan(undo)?,
+        Some(Kind::Image) => images::plan(store, undo)?,
         Some(Kind::Commit) => checkout::plan(undo)?.0,
         _ if !exact_files::is_possible(store, undo) => {
             return Err(Obstacle::Inexact(format!(

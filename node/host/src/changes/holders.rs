@@ -2,6 +2,7 @@
 
 use crate::{
     checks::host_checks,
+    managers::engines::listing::Containers,
     services::members,
     system::{
         Facts,
@@ -173,6 +174,18 @@ pub(super) fn of_space(
     let writer = writers.iter().find(|(open, _)| *open == path);
     let writer = writer.map(|(_, process)| format!(", and {} writes to it", holder(proc, process)));
     Some(format!("{} has {}{}", path.display(), size(bytes), writer.unwrap_or_default()))
+}
+
+/// The path of a container's log has only its ID.
+pub(super) fn with_containers(text: String, all: Option<&Containers>) -> String {
+    let logs =
+        all.into_iter().flat_map(Containers::iter).filter(|it| !it.details.log_path.is_empty());
+    let mut found =
+        logs.filter_map(|it| Some((it.name(), text.strip_prefix(&it.details.log_path)?)));
+    found.next().map_or_else(|| text.clone(), |(name, rest)| {
+        let size = rest.split(',').next().unwrap_or(rest);
+        format!("the log of the container {name}{size}; give it the log option max-size, and create it anew")
+    })
 }
 
 /// Names the file that fills the file system with this path.

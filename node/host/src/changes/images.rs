@@ -1,28 +1,22 @@
-//! Creates a container of Docker Compose anew from its earlier image. Its files and the tags of all images stay.
+//! Decides whether a container can go back to its earlier definition. Its files, its volumes and the tags of all
+//! images stay.
 
 use super::{
-    access::Writer,
     archives,
     file_kinds::{has_other_secret, is_volatile},
-    store::{STOPPED, Store},
+    replacement::{self, docker, wait_for},
+    store::Store,
 };
-use crate::managers::engines::answers::{Details, IMAGE_OF_UNDO};
+use crate::managers::engines::{answers::Details, definition::Definition, service::has_manager};
 use protocol_changes::{
     State, Undo,
-    internal::{Operation, Plan},
+    internal::{ContainerVersion, Operation, Plan},
 };
-use serde_json::json;
+use serde_json::Value;
 use std::{collections::BTreeSet, io, path::Path};
-
-const ASK_SECONDS: u32 = 20;
-const CREATE_SECONDS: u32 = 300;
 
 /// The temporary files of a container are kept in an image, up to this size.
 const KEPT_BYTES_MAX: u64 = 256 << 20;
-
-fn docker(words: &[&str]) -> io::Result<String> {
-    Writer::Agent.output(ASK_SECONDS, &[&["docker"], words].concat())
-}
 
 fn container(undo: &Undo) -> io::Result<Details> {
     let [details]: [Details; 1] =
@@ -30,39 +24,53 @@ fn container(undo: &Undo) -> io::Result<Details> {
     Ok(details)
 }
 
-fn name_and_id(state: Option<&State>) -> io::Result<(&str, String)> {
-    let (name, id) =
-        state.and_then(|it| it.content.split_once(' ')).ok_or(io::ErrorKind::InvalidData)?;
-    Ok((name, format!("sha256:{id}")))
+fn version(state: Option<&State>) -> io::Result<ContainerVersion<'_>> {
+    Ok(state.and_then(ContainerVersion::of).ok_or(io::ErrorKind::InvalidData)?)
 }
 
-/// Its name, or its ID if that name now stands for another one. Fails if it is not at hand.
+fn id_of(image: &str) -> io::Result<String> {
+    Ok(docker(&["image", "inspect", "--format={{.Id}}", "--", image])?.trim().to_owned())
+}
+
+/// The name of its image, or the ID if that name now stands for another one. Fails if it is not at hand.
 fn reference(state: Option<&State>) -> io::Result<String> {
-    let (name, id) = name_and_id(state)?;
-    let id_of = |image: &str| docker(&["image", "inspect", "--format={{.Id}}", "--", image]);
-    let whole = id_of(&id)?;
-    Ok(if id_of(name).is_ok_and(|it| it == whole) { name } else { whole.trim() }.to_owned())
+    let ContainerVersion { image, image_id, .. } = version(state)?;
+    let whole = id_of(&format!("sha256:{image_id}"))
+        .map_err(|_missing| io::Error::other("its earlier image was removed"))?;
+    Ok(if id_of(image).is_ok_and(|it| it == whole) { image.to_owned() } else { whole })
 }
 
-/// Runs Compose for the service of this container, as if its file had this image.
-fn compose<T>(
-    details: &Details,
-    image: &str,
-    action: &[&str],
-    run: impl FnOnce(&[&str]) -> io::Result<T>,
-) -> io::Result<T> {
-    let (project, service) =
-        details.compose().ok_or_else(|| io::Error::other("Compose has not created it"))?;
-    let mut file = tempfile::NamedTempFile::with_suffix(IMAGE_OF_UNDO)?;
-    serde_json::to_writer(&mut file, &json!({ "services": { service: { "image": image } } }))?;
-    let path = file.path().to_string_lossy();
-    run(&[&project[..], &["-f", &path], action, &[service]].concat())
+fn settings_of(image: &str) -> io::Result<Value> {
+    Ok(serde_json::from_str(&docker(&[
+        "image",
+        "inspect",
+        "--format={{json .Config}}",
+        "--",
+        image,
+    ])?)?)
 }
 
-/// Whether the container has the image that the undo replaces. This call blocks.
+/// The present definition, and the one that the undo brings back. Release 0.4.0 has recorded only the image.
+fn definitions(store: &Store, undo: &Undo) -> io::Result<[Definition; 2]> {
+    let (present, good) = (wait_for(Definition::read(&undo.path))?, version(undo.good.as_ref())?);
+    let earlier = match good.definition {
+        Some((_, hash)) => {
+            let text = store.copy(hash).and_then(|it| Definition::parse(str::from_utf8(&it).ok()?));
+            text.ok_or_else(|| io::Error::other("its earlier definition is lost"))?
+        }
+        None => {
+            let image = [good.image.to_owned(), id_of(&reference(undo.good.as_ref())?)?];
+            present.clone().with_image(image, &settings_of(&present.image_id)?)
+        }
+    };
+    Ok([present, earlier])
+}
+
+/// Whether the container has the definition that the undo replaces. This call blocks.
 pub(super) fn is_unchanged(undo: &Undo) -> bool {
-    let found = container(undo).ok().zip(name_and_id(undo.replaced.as_ref()).ok());
-    found.is_some_and(|(details, (_, id))| details.image.starts_with(&id))
+    let found =
+        wait_for(Definition::read(&undo.path)).ok().zip(version(undo.replaced.as_ref()).ok());
+    found.is_some_and(|(present, replaced)| replaced.is_described_by(&present.text()))
 }
 
 /// All that the container has written outside its volumes. A new one would lack it.
@@ -98,46 +106,55 @@ fn written_in(diff: &str, mounts: &[&str]) -> Plan {
     plan
 }
 
+/// Data must stay where the service finds it. An empty folder has none.
+fn add_mounts(plan: &mut Plan, [present, earlier]: &[Definition; 2]) -> io::Result<()> {
+    let has_files = |path: &str| {
+        Path::new(path).read_dir().map_or(Path::new(path).is_file(), |mut all| all.next().is_some())
+    };
+    for (path, mount) in
+        present.mounts.iter().filter(|(_, it)| it.is_writable && has_files(&it.source))
+    {
+        if earlier.mounts.get(path).is_none_or(|it| it.source != mount.source) {
+            plan.add(Operation::Remove, path, true);
+        }
+    }
+    // The engine would create an empty one.
+    match earlier
+        .mounts
+        .values()
+        .find(|it| !it.source.is_empty() && !Path::new(&it.source).exists())
+    {
+        Some(gone) => Err(io::Error::other(format!("{} is gone", gone.source))),
+        None => Ok(()),
+    }
+}
+
 /// This call blocks.
-pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
+pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
     let (details, refuse) = (container(undo)?, |why: &str| Err(io::Error::other(why)));
-    let mut plan = written_by(undo, &details)?;
+    if has_manager(&details) || details.host_config.auto_remove {
+        return refuse("another program creates and removes it");
+    }
+    let (mut plan, both) = (written_by(undo, &details)?, definitions(store, undo)?);
+    add_mounts(&mut plan, &both)?;
     if plan.effects.iter().any(|it| it.is_data) {
         return Ok(plan);
     }
-    let label = |key: &str| details.label(&format!("com.docker.compose.{key}")).unwrap_or_default();
-    let files = label("project.config_files").split(',').filter(|it| !it.ends_with(IMAGE_OF_UNDO));
-    // A file of Compose can make its reader root. A user with access to Docker can do that anyway.
-    let writer = files.fold(Writer::Agent, |all, file| all.and(Writer::of(file.as_ref())));
-    if writer != Writer::Agent && writer.output(ASK_SECONDS, &["docker", "version"]).is_err() {
-        return refuse("a user without access to Docker can change its files");
-    }
-    let hash = compose(&details, &details.config.image, &["config", "--hash"], |it| {
-        Writer::Agent.output(ASK_SECONDS, it)
-    })?;
-    if hash.split_whitespace().nth(1) != Some(label("config-hash")) {
-        return refuse("its definition has changed since it was created");
-    }
-    let [project, service] = ["project", "service"]
-        .map(|key| format!("--filter=label=com.docker.compose.{key}={}", label(key)));
-    if docker(&["ps", "--all", "--quiet", &project, &service])?.lines().count() != 1 {
-        return refuse("its service has further containers");
+    // They know it by its ID.
+    let all = docker(&["ps", "--all", "--quiet"])?;
+    let format =
+        "--format={{.HostConfig.NetworkMode}} {{.HostConfig.PidMode}} {{.HostConfig.IpcMode}}";
+    if docker(&Vec::from_iter(["container", "inspect", format].into_iter().chain(all.lines())))?
+        .contains(&details.id)
+    {
+        return refuse("another container shares its network or its processes");
     }
     let size =
         docker(&["container", "inspect", "--size", "--format={{json .SizeRw}}", &undo.path])?;
     if size.trim().parse().is_ok_and(|bytes: u64| bytes > KEPT_BYTES_MAX) {
         return refuse("its temporary files are too large to keep");
     }
-    let settings = |image: &str| -> io::Result<serde_json::Value> {
-        Ok(serde_json::from_str(&docker(&[
-            "image",
-            "inspect",
-            "--format={{json .Config}}",
-            "--",
-            image,
-        ])?)?)
-    };
-    let both = [settings(&reference(undo.good.as_ref())?)?, settings(&details.image)?];
+    let both = [settings_of(&reference(undo.good.as_ref())?)?, settings_of(&details.image)?];
     let [earlier, present] = both.each_ref().map(|it| {
         Vec::from_iter(it["Env"].as_array().into_iter().flatten().filter_map(|it| it.as_str()))
             .join("\n")
@@ -145,16 +162,14 @@ pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
     if has_other_secret(".env", [&earlier, &present]) {
         return refuse("the image has another password");
     }
-    // Compose leaves a volume behind that only the present image asks for.
-    let volumes = both[1]["Volumes"].as_object().into_iter().flat_map(|it| it.keys());
-    for path in volumes.filter(|it| both[0]["Volumes"].get(it).is_none()) {
-        plan.add(Operation::Remove, path, true);
-    }
     Ok(plan)
 }
 
 /// This call blocks.
 pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
+    if version(undo.good.as_ref())?.image_id == version(undo.replaced.as_ref())?.image_id {
+        return Ok(());
+    }
     // The base image brings these. Its accounts have the day of its build.
     let is_own = |path: &str| {
         !["/usr/lib", "/usr/local/lib", "/usr/include", "/var/lib/dpkg", "/etc/shadow"]
@@ -182,44 +197,44 @@ fn with_files_of(
 /// This call blocks.
 pub(super) fn replace(store: &Store, undo: &Undo) -> io::Result<()> {
     let (details, image) = (container(undo)?, reference(undo.good.as_ref())?);
-    let runs = ["running", "restarting"].contains(&details.state.status.as_str());
-    store.save(STOPPED, &runs.then_some(&details.id))?;
-    let replaced = stop_and_keep(undo, &details).and_then(|()| {
-        store.remove(STOPPED)?;
-        let up = ["up", "--detach", "--no-deps", "--no-build", "--pull=never"];
-        compose(&details, &image, &up, |it| Writer::Agent.run_to_its_end(CREATE_SECONDS, it))
-    });
-    if replaced.is_err() && runs && is_unchanged(undo) {
-        docker(&["start", &details.id])?;
-        store.save(STOPPED, &None::<String>)?;
-    }
-    replaced
-}
-
-/// A program can write until its end, and some save their data only then.
-fn stop_and_keep(undo: &Undo, details: &Details) -> io::Result<()> {
-    Writer::Agent.output(CREATE_SECONDS, &["docker", "stop", &details.id])?;
-    let plan = written_by(undo, details)?.without_loss(&Default::default());
-    if plan.map_err(|why| io::Error::other(why.to_string()))?.kept_in.is_some() {
-        Writer::Agent
-            .output(CREATE_SECONDS, &["docker", "commit", &details.id, &kept_as(details)])?;
-    }
-    Ok(())
-}
-
-/// Starts the container that an earlier agent has stopped for an undo. That stop may still be under way. This call blocks.
-pub(super) fn start_again(store: &Store) -> io::Result<()> {
-    let Some(id) = store.load::<Option<String>>(STOPPED) else { return Ok(()) };
-    let started = docker(&["stop", &id]).and_then(|_| docker(&["start", &id]));
-    started.and(store.remove(STOPPED))
+    let both = definitions(store, undo)?;
+    // A program can write until its end, and some save their data only then.
+    let keep = || {
+        let mut plan = written_by(undo, &details)?;
+        add_mounts(&mut plan, &both)?;
+        let plan = plan
+            .without_loss(&Default::default())
+            .map_err(|why| io::Error::other(why.to_string()))?;
+        plan.kept_in.map_or(Ok(()), |_| replacement::commit(&details.id, &kept_as(&details)))
+    };
+    replacement::replace(store, (&undo.path, &details), keep, (&both[1], &image))
 }
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn folder_that_only_the_present_container_fills_is_data() {
+        let (old, new) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let both = [&new, &old].map(|folder| {
+            Definition::of(&serde_json::json!({ "Mounts": [{ "Source": folder.path(), "Destination": "/data" }] }))
+        });
+        let loses_data = || {
+            let mut plan = Plan::default();
+            add_mounts(&mut plan, &both).map(|()| plan.effects.iter().any(|it| it.is_data)).ok()
+        };
+        assert_eq!(loses_data(), Some(false));
+        std::fs::write(new.path().join("orders"), "1").unwrap();
+        assert_eq!(loses_data(), Some(true));
+        drop(old);
+        assert_eq!(loses_data(), None);
+    }
+
     #[test]
     fn changed_file_is_data_but_a_mount_and_a_temporary_file_are_not() {
         let diff = "C /app\nC /app/orders.db\nA /app/cached-orders\nA /data\nA /database\nC /run\nA /run/a.pid\nD /old";
-        let effects = super::written_in(diff, &["/database/files"]).effects;
+        let effects = written_in(diff, &["/database/files"]).effects;
         assert_eq!(
             Vec::from_iter(effects.iter().map(|it| (it.path.as_str(), it.is_data))),
             [

@@ -12,7 +12,10 @@ use super::{
     store::Store,
     waits,
 };
-use crate::system::{Facts, filesystems::Filesystem, processes, sockets};
+use crate::{
+    managers::engines::listing,
+    system::{FRESH, Facts, filesystems::Filesystem, processes, sockets},
+};
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
 use protocol::{
@@ -165,7 +168,9 @@ impl Investigation {
             |line: &String| ["oom", "OOM", "out of memory"].iter().any(|it| line.contains(it));
         let lacks_memory = involved.iter().flat_map(|one| &one.lines).any(is_killed);
         let memory = if lacks_memory { holders::of_memory(facts).await } else { None };
+        let containers = listing::all(facts, FRESH).await;
         let rank = move || {
+            let containers = containers.as_ref().as_ref().ok();
             let all_sites = all_sites.as_ref().as_ref().map_or(&[][..], |it| &it.sites);
             let sites = BTreeSet::from_iter(all_sites.iter().filter_map(|site| site.name.clone()));
             let filesystems = filesystems.as_ref().as_deref().unwrap_or_default();
@@ -174,7 +179,8 @@ impl Investigation {
                 let holder = self
                     .is_thorough
                     .then(|| holders::of_space(&proc, filesystems, full, &without_space(&involved)))
-                    .flatten();
+                    .flatten()
+                    .map(|text| holders::with_containers(text, containers));
                 match (&self.symptom.disk, holder) {
                     (Some(_), holder) => holder,
                     (None, Some(holder)) => Some(format!("{} is full: {holder}", full.mount)),
@@ -236,12 +242,18 @@ impl Investigation {
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
             let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
-            let named = quotes.find_map(server_in);
+            let is_inside = |it: &Server| containers.is_some_and(|all| all.is_inside(&it.host));
+            let named = quotes.find_map(server_in).filter(|it| !is_inside(it));
+            let lost = involved
+                .first()
+                .and_then(|it| it.lines.iter().rev().find_map(|it| server_in(it)))
+                .filter(is_inside);
             let causes = Causes {
                 has_change: findings.has_change,
                 has_shortage,
                 spent: spent.as_deref(),
                 server: named.as_ref(),
+                container: lost.as_ref().zip(containers),
             };
             let restart = self.restart_findings(&host, all_sites, &involved, &causes);
             // If no change explains the failure, the service may have lost its server. A backend can hang without a word.

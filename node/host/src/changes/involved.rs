@@ -16,6 +16,7 @@ use crate::{
         systemd::{ActiveState, journal},
     },
     services::{members::Members, uptime},
+    sites::Site,
     system::{Facts, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
@@ -48,7 +49,9 @@ impl Investigation {
             all.extend(self.look_at(facts, name).await);
         }
         let (mut next, began_at) = (0, Failure::began_at(self.passed_at));
-        let mut backends = self.backends_of_site(facts).await;
+        let found = crate::sites::all(facts).await;
+        let sites = found.as_ref().as_ref().map_or(&[][..], |it| &it.sites);
+        let mut backends = self.backends_of_site(sites);
         while let Some(user) = all.get(next).cloned().filter(|_| all.len() < INVOLVED_MAX) {
             next += 1;
             let (own, quote) = (self.services.get(&user.name), user.quote.unwrap_or_default());
@@ -65,16 +68,30 @@ impl Investigation {
             // The other sites of a server have backends of their own.
             let backends = backends
                 .take()
-                .filter(|all| self.services.values().any(|it| all.iter().any(|at| is_at(it, at))));
-            let uses = |other: &Service| match &backends {
+                .filter(|all| self.services.iter().any(|it| all.iter().any(|at| is_at(it, at))));
+            let uses = |other: (&String, &Service)| match &backends {
                 Some(all) => all.iter().any(|target| is_at(other, target)),
-                None => own.is_some_and(|own| own.uses(other)),
+                None => own.is_some_and(|own| own.uses(other.1)),
+            };
+            // A port in an error says nothing here, because each container has its own ports.
+            let needs = |name: &String| match &backends {
+                Some(all) if !all.contains(&Target::Container(user.name.clone())) => {
+                    all.contains(&Target::Container(name.clone()))
+                }
+                Some(_) | None => {
+                    let mut routed = sites
+                        .iter()
+                        .filter(|it| it.unit == user.name)
+                        .flat_map(Site::backend_containers);
+                    own.is_some_and(|own| own.needs.contains(name)) || routed.any(|it| it == name)
+                }
             };
             let manager = own
                 .and_then(|it| it.manager.clone())
                 .or_else(|| facts.services().get(&user.name).expected.manager_unit);
             for (name, other) in &self.services {
-                let is_used = (may_need_others && !has_lead && uses(other))
+                let is_used = (may_need_others
+                    && (needs(name) || (!has_lead && uses((name, other)))))
                     || manager.as_ref() == Some(name)
                     || own.is_some_and(|own| own.shares_code_with(other));
                 let is_inside = other.is_container && other.manager.as_ref() == Some(&user.name);
@@ -97,9 +114,9 @@ impl Investigation {
     }
 
     /// Where the server of a failing site passes its requests on to.
-    async fn backends_of_site(&self, facts: &Facts) -> Option<Vec<Target>> {
-        let (all, url) = (crate::sites::all(facts).await, self.symptom.summary.split(' ').next()?);
-        let site = all.as_ref().as_ref().ok()?.sites.iter().find(|site| site.url == url)?;
+    fn backends_of_site(&self, sites: &[Site]) -> Option<Vec<Target>> {
+        let url = self.symptom.summary.split(' ').next()?;
+        let site = sites.iter().find(|site| site.url == url)?;
         Some(site.backends.clone()).filter(|all| !all.is_empty())
     }
 
@@ -266,8 +283,9 @@ impl Investigation {
     }
 }
 
-pub(super) fn is_at(service: &Service, target: &Target) -> bool {
+pub(super) fn is_at((name, service): (&String, &Service), target: &Target) -> bool {
     match target {
+        Target::Container(own) => own == name,
         Target::Tcp { port, .. } => {
             service.ports.contains(port) || service.former_ports.contains(port)
         }

@@ -4,20 +4,25 @@ use super::{given, host_texts::Texts, service_files};
 use crate::{
     containers::Container,
     managers::{
-        engines, engines::service::age, program_service::ProgramService, programs,
+        engines::{
+            self,
+            listing::{self, Containers, Entry},
+            service::age,
+        },
+        program_service::ProgramService,
+        programs,
         systemd::UnitState,
     },
     services::{
         listeners::{PROCESSES_MAX, oldest_members},
         uptime,
     },
-    system::{Facts, processes, service_memory::wall_clock},
+    system::{FRESH, Facts, processes, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
 use protocol::types::time::Timestamp;
 use protocol_changes::{Service, Services, Subject, internal::Given};
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -68,25 +73,33 @@ pub(super) async fn update(
     for name in programs::watched(facts) {
         given.extend(update_program(services, facts, name, private).await?);
     }
-    let mut texts = BTreeMap::new();
+    let containers = listing::all(facts, FRESH).await;
     let engines =
         if engines::must_rest(facts, None).await { Vec::new() } else { engines::keys("", None) };
-    for name in engines.iter().flat_map(|key| facts.services().expected(key)) {
-        let Ok(container) = Container::find(&name, None).await else { continue };
+    let names = Vec::from_iter(engines.iter().flat_map(|key| facts.services().expected(key)));
+    let all = containers.as_ref().as_ref()?;
+    let texts =
+        definitions(all, |name| services.contains_key(name) || names.iter().any(|it| it == name));
+    for name in names {
+        let Some(container) = all.named(&name) else { continue };
         let ran_for = age(container.details.state.times()[0]);
-        texts.extend([description(&container)]);
         let run = container.details.state.times()[0].to_string();
         let due = due(services, &name, run, ran_for)
             .filter(|_| container.details.state.status == "running");
         let Some(mut service) = due else { continue };
         service.keeps_data |= facts.services().get(&container.key()).is_database;
         let (private, proc) = (private.to_vec(), facts.places().proc.clone());
+        let (containers, own) = (Arc::clone(&containers), name.clone());
         let found = run_blocking(move || {
-            service_files::of_container(&mut service, &container, &proc, &private);
-            service.is_container = true;
-            (given::of_container(&container, &service, &proc, &private), service)
+            let all = containers.as_ref().as_ref().ok()?;
+            let container = all.named(&own)?;
+            service_files::of_container(&mut service, container, &proc, &private);
+            (service.is_container, service.needs) = (true, all.needed_by(container, &proc));
+            Some((given::of_container(container, &service, &proc, &private), service))
         });
-        let (run, service) = found.await.map_err(|error| error.to_string())?;
+        let Some((run, service)) = found.await.map_err(|error| error.to_string())? else {
+            continue;
+        };
         services.insert(name.clone(), service);
         given.push((name, run));
     }
@@ -104,9 +117,12 @@ pub(super) async fn update(
     Ok(texts)
 }
 
-pub(super) fn description(container: &Container) -> (Subject, (String, Option<Timestamp>)) {
-    let created = container.details.created.parse().ok().map(age).map(before_now);
-    (Subject::Container(container.name().to_owned()), (container.details.description(), created))
+pub(super) fn definitions(all: &Containers, is_watched: impl Fn(&str) -> bool) -> Texts {
+    let text = |it: &Entry| {
+        let created = it.details.created.parse().ok().map(age).map(before_now);
+        (Subject::Container(it.name().to_owned()), (it.text.clone(), created))
+    };
+    all.iter().filter(|it| is_watched(it.name())).map(text).collect()
 }
 
 async fn update_program(

@@ -2,7 +2,7 @@
 
 use super::{
     access::{self, Writer, name_in},
-    contract, packages,
+    compose_files, contract, packages,
     store::Store,
 };
 use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo};
@@ -24,6 +24,8 @@ impl Host for Lookup<'_> {
     fn is_environment(&self, path: &str) -> bool {
         let mut roots = self.1.values().flat_map(|service| &service.roots);
         roots.any(|root| root.role == Role::Environment && root.covers(path))
+            || (compose_files::is_environment(path)
+                && self.1.values().any(|it| it.sources.contains(path)))
     }
 
     fn can_undo(&self, undo: &Undo) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! `protocol_changes` has the rules. All copies stay on this host.
 //!
-//! - `loads`, `service_files` and `roots` find the files of each service. `recorder`, `scan`, `identity` and
+//! - `loads`, `service_files`, `compose_files` and `roots` find the files of each service. `recorder`, `scan`, `identity` and
 //!   `host_texts` put their versions into the `store`, and `listing` reads it.
 //! - `watcher` hears through `fanotify` which `actor` writes and opens them, and `touches` sorts that.
 //! - `investigation` explains a failure of the `involved` services, with `logs`, `holders`, `exhaustion` and `waits`.
@@ -13,6 +13,7 @@
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
+//!   `replacement` swaps a container.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
 //! - `access` keeps other users from directing any of this.
@@ -23,6 +24,7 @@ mod actor;
 mod archives;
 mod attributes;
 mod checkout;
+mod compose_files;
 pub(crate) mod contract;
 mod exact_files;
 mod exhaustion;
@@ -49,6 +51,7 @@ pub(crate) mod packages;
 mod recorder;
 mod release_link;
 pub(crate) mod reload;
+mod replacement;
 pub(crate) mod restart_findings;
 mod restore;
 mod roots;
@@ -72,12 +75,11 @@ pub use protocol_changes::{
 pub use store::Store;
 
 use crate::{
-    containers::Container,
-    managers::programs,
+    managers::{engines, programs},
     released::check_times::CheckTimes,
     secrets::{Mask, passwords::KnownPasswords},
     system::{
-        Facts,
+        FRESH, Facts,
         service_memory::{uptime, wall_clock},
     },
 };
@@ -216,6 +218,11 @@ impl Changes {
         if services.is_empty() {
             return Ok(None);
         }
+        if is_failure && services.values().any(|it| it.is_container) {
+            // A deploy may have replaced them since the last scan.
+            let all = engines::listing::all(facts, FRESH).await;
+            texts = loads::definitions(all.as_ref().as_ref()?, |name| services.contains_key(name));
+        }
         texts.extend(self.texts.lock().await.read(facts, is_failure).await);
         let mut recorder = Arc::clone(&self.recorder).lock_owned().await;
         let (store, private) = (self.store.clone(), self.private.clone());
@@ -275,14 +282,6 @@ impl Changes {
         let times = times.unwrap_or_else(|| {
             self.check_times.lock().record_failure(&symptom.check, wall_clock())
         });
-        let services = self.services().await;
-        let is_container = |name: &&String| services.get(*name).is_some_and(|it| it.is_container);
-        // A deploy may have replaced it since the last scan.
-        if let Some(name) = symptom.service.as_ref().filter(is_container)
-            && let Ok(container) = Container::find(name, None).await
-        {
-            self.recorder.lock().await.add_texts([loads::description(&container)].into());
-        }
         let investigation =
             Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
         let involved = investigation.involved(facts).await;

@@ -171,7 +171,13 @@ impl Recorder {
         let mut data = watcher.as_ref().map(Watcher::busy).unwrap_or_default();
         data.extend(self.services.values().flat_map(|it| it.written.iter().cloned()));
         let own = self.services.values().flat_map(|service| &service.roots);
-        let roots: BTreeSet<Root> = own.chain(&self.roots).cloned().collect();
+        let sources = self.services.values().flat_map(|service| &service.sources);
+        let sources = sources.map(|it| Root {
+            path: it.clone(),
+            scope: Scope::Tree,
+            role: Role::Configuration,
+        });
+        let roots: BTreeSet<Root> = own.chain(&self.roots).cloned().chain(sources).collect();
         let (walk, mut hasher) =
             (Walk::around(data, &roots, private), std::hash::DefaultHasher::new());
         walk.fingerprint(&mut hasher);
@@ -221,8 +227,9 @@ impl Recorder {
         now: Timestamp,
     ) -> Option<io::Error> {
         let mut copies = Copies::new(store);
-        let is_of_service =
-            |path: &str| self.services.values().any(|it| it.role_of(path).is_some());
+        let is_of_service = |path: &str| {
+            self.services.values().any(|it| it.role_of(path).is_some() || it.sources.contains(path))
+        };
         walk.record(history, &mut copies, is_of_service, now);
         for (subject, (text, at)) in &self.unsaved {
             let state =

@@ -2,9 +2,9 @@
 
 use super::{investigation::Investigation, involved::is_at};
 use crate::{
-    managers::{programs, systemd::activation::Target},
+    managers::{engines::listing::Containers, programs, systemd::activation::Target},
     services::uptime,
-    sites::Site,
+    sites::{Routing, Site},
     system::Facts,
 };
 use protocol::internal::Server;
@@ -19,6 +19,7 @@ pub enum TargetKind {
     Container,
     /// A web server that has kept the old address of its backend. A reload is enough.
     StaleProxy,
+    StaleProxyInContainer,
 }
 
 #[derive(Debug, Clone)]
@@ -41,6 +42,8 @@ pub(super) struct Causes<'a> {
     pub(super) spent: Option<&'a str>,
     /// The server on another host that an error names.
     pub(super) server: Option<&'a Server>,
+    /// The same for an address in a network of containers.
+    pub(super) container: Option<(&'a Server, &'a Containers)>,
 }
 
 /// This call blocks.
@@ -57,11 +60,20 @@ fn has_moved(site: &Site, failing: &Server) -> bool {
         Target::Tcp { host, port } if Some(*port) == failing.port => {
             Some(node_net::internal::resolve(&format!("{host}:{port}")).unwrap_or_default())
         }
-        Target::Tcp { .. } | Target::Unix(_) => None,
+        Target::Tcp { .. } | Target::Unix(_) | Target::Container(_) => None,
     });
     let addresses = Vec::from_iter(addresses);
     !addresses.is_empty()
         && addresses.iter().all(|all| !all.is_empty() && all.iter().all(|it| it.ip() != old))
+}
+
+/// Whether nginx asks an address that none of the site's containers has any more, although they run.
+fn has_new_container(site: &Site, (failing, all): (&Server, &Containers)) -> bool {
+    let backends = Vec::from_iter(site.backend_containers().filter_map(|it| all.named(it)));
+    site.container.as_ref().is_some_and(|it| matches!(it.routing, Routing::AtLoad(_)))
+        && failing.host.parse::<std::net::IpAddr>().is_ok()
+        && !backends.is_empty()
+        && backends.iter().all(|it| it.details.runs() && !it.has_address(&failing.host))
 }
 
 impl Investigation {
@@ -69,7 +81,7 @@ impl Investigation {
     fn backends_of(&self, site: &Site) -> BTreeSet<&String> {
         let targets = Vec::from_iter(site.backends.iter().filter(|it| is_local(it)));
         let all = Vec::from_iter(
-            self.services.iter().filter(|(_, it)| targets.iter().any(|at| is_at(it, at))),
+            self.services.iter().filter(|it| targets.iter().any(|at| is_at(*it, at))),
         );
         let has_container = all.iter().any(|(_, it)| it.is_container);
         let own = all.iter().filter(|(name, it)| {
@@ -87,16 +99,25 @@ impl Investigation {
         involved: &[ServiceNow],
         causes: &Causes<'_>,
     ) -> Option<RestartFindings> {
-        let is_server = |name: &String| sites.iter().any(|it| it.unit == *name);
+        let is_server = |name: &String| sites.iter().any(|it| it.unit == *name && !it.is_direct());
         let url = self.symptom.check.split_once(':').map(|it| it.1);
         let target = match sites.iter().find(|it| Some(it.url.as_str()) == url) {
             Some(site) if !facts.services().ask(|it| it.has_server_error(&site.url)) => {
                 return None;
             }
-            Some(site) if causes.server.is_some_and(|it| has_moved(site, it)) => {
+            Some(site)
+                if causes
+                    .server
+                    .is_some_and(|it| site.container.is_none() && has_moved(site, it))
+                    || causes.container.is_some_and(|it| has_new_container(site, it)) =>
+            {
                 let suspect = Suspect { key: site.unit.clone(), ..Suspect::default() };
                 return Some(RestartFindings {
-                    kind: TargetKind::StaleProxy,
+                    kind: if site.container.is_some() {
+                        TargetKind::StaleProxyInContainer
+                    } else {
+                        TargetKind::StaleProxy
+                    },
                     suspect,
                     is_spent: false,
                     reason_to_ask: None,
@@ -155,7 +176,10 @@ impl Investigation {
         let suspect = Suspect {
             key: name.clone(),
             sites: own.iter().map(|it| it.url.clone()).collect(),
-            proxy: own.first().map(|it| it.unit.clone()).filter(is_only_backend),
+            proxy: own
+                .first()
+                .filter(|it| is_only_backend(&it.unit))
+                .map(|it| it.server_key().clone()),
             keeps_data: service.keeps_data,
             ..Suspect::default()
         };

@@ -7,7 +7,7 @@ use super::{
     access::{self, Writer},
     attributes, checkout, contract,
     exact_files::{is_edit_of_root, without_setuid},
-    images, packages, scan,
+    images, packages, replacement, scan,
     store::{Store, WRITING},
 };
 use protocol_changes::{Kind, State, Undo};
@@ -177,10 +177,10 @@ fn write_in_place(writer: Writer, file: &File, content: &[u8], state: &State) ->
     file.sync_all()
 }
 
-/// Completes the file that an earlier agent was writing in place, and starts the container that it had stopped.
+/// Completes the file that an earlier agent was writing in place, and the swap of a container.
 /// This call blocks.
 pub(super) fn finish(store: &Store) -> io::Result<()> {
-    images::start_again(store)?;
+    replacement::finish(store)?;
     let Some(undo) = store.load::<Option<Undo>>(WRITING) else { return Ok(()) };
     let contents = store.content(undo.good.as_ref()).zip(store.content(undo.replaced.as_ref()));
     if let Some((state, (good, replaced))) = undo.good.as_ref().zip(contents) {

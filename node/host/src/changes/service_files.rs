@@ -3,6 +3,7 @@
 use super::{
     access::Writer,
     actor::{cgroup_of, user_of},
+    compose_files,
     file_kinds::{is_error_log, is_packaged, is_volatile},
     roots::{ROOTS_MAX, Roots},
     touches::LOGS_MAX,
@@ -248,6 +249,8 @@ pub(super) fn of_container(
     (service.cgroup, service.manager) =
         (cgroup_of(proc, pid).unwrap_or_default(), details.unit().map(str::to_owned));
     service.recreation = details.recreation();
+    (service.project, service.sources) =
+        (details.project().map(str::to_owned), compose_files::of(details));
     record_processes(service, proc, &pids);
     // It has such sockets if it shares the network of the host.
     let own = UnitSockets::of(proc, &pids, false).tcp.into_keys().map(|address| address.port());

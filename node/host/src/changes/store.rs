@@ -2,12 +2,12 @@
 //!
 //! `history.json`, `services.json` and `incidents.json` each have a version number. `copies` has the contents, named
 //! by their hashes. `undone` has both versions of each file that a step has replaced. `writing.json` names the
-//! file that a step writes in place, and `stopped.json` the container that it has stopped. `useless.json` has the
+//! file that a step writes in place, and `replacing.json` the container that it swaps. `useless.json` has the
 //! undos that have not helped. A damaged part counts as missing.
 
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
-use protocol_changes::{History, Kind, State, Undo};
+use protocol_changes::{History, Kind, State, Undo, internal::ContainerVersion};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 use std::{
@@ -23,7 +23,7 @@ pub(super) const HISTORY: &str = "history.json";
 pub(super) const SERVICES: &str = "services.json";
 pub(super) const INCIDENTS: &str = "incidents.json";
 pub(super) const WRITING: &str = "writing.json";
-pub(super) const STOPPED: &str = "stopped.json";
+pub(super) const REPLACING: &str = "replacing.json";
 pub(super) const USELESS: &str = "useless.json";
 
 const VERSION: u32 = 1;
@@ -52,6 +52,13 @@ struct Stored<T> {
 
 pub(super) fn hash_of(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
+}
+
+/// The hash of the file or the definition that this version has.
+fn copy_of(state: &State) -> Option<&str> {
+    let container = ContainerVersion::of(state).filter(|_| state.kind == Kind::Image);
+    let file = (state.kind == Kind::File).then_some(state.content.as_str());
+    file.or_else(|| Some(container?.definition?.1))
 }
 
 fn create(folder: &Path) -> io::Result<()> {
@@ -197,11 +204,9 @@ impl Store {
         }
         for undo in all.iter().filter(|undo| !undo.keeps_content()) {
             for (side, state) in [("good", &undo.good), ("replaced", &undo.replaced)] {
-                let Some(file) = state.as_ref().filter(|it| it.kind == Kind::File) else {
-                    continue;
-                };
+                let Some(hash) = state.as_ref().and_then(copy_of) else { continue };
                 let missing = || io::Error::other(format!("the copy of {} is lost", undo.path));
-                let bytes = self.copy(&file.content).ok_or_else(missing)?;
+                let bytes = self.copy(hash).ok_or_else(missing)?;
                 let path = folder.join(side).join(undo.path.trim_start_matches('/'));
                 create(path.parent().unwrap_or(&folder))?;
                 write_durably(&path, &bytes, PRIVATE)?;

@@ -11,9 +11,11 @@ use super::{
     tools::Tools,
 };
 use crate::{
+    containers::{Container, ContainerError},
     environment::Environment,
+    managers::engines,
     services::{loads, serving, uptime},
-    sites::{self, Site},
+    sites::{self, Routing, Site},
     system::{Facts, service_memory::tell_watch},
 };
 use protocol::{
@@ -25,7 +27,7 @@ use protocol::{
 use protocol_watch::internal::{
     Effect, Health, Input, NextVisit, Reach, Sample, SiteSample, Visit,
 };
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Answers that are expensive to get again.
 #[derive(Default)]
@@ -51,17 +53,17 @@ pub(super) async fn probe(
         };
     };
 
-    let loaded = facts.active_unit(&site.unit).await?.map_or_else(uptime, |it| it.state_change);
+    let loaded = loaded(facts, site).await?.unwrap_or_else(uptime);
     let [repaired, refreshed] = facts.changed_at();
     let (times, count) =
         ([check.every, loaded, repaired, refreshed], all.len().try_into().unwrap_or(u32::MAX));
     let next = facts.services().ask(|it| it.next_visit(url, times, count, uptime()));
     let turns = facts.shared::<Turns>();
     let request = Box::pin(turns.visit(site, ask(site, check, &next, &mut cache)));
-    let visit = if next.is_due { Some(request.await?) } else { None };
+    let visit = if next.is_due { Some(with_route(site, request.await?).await) } else { None };
     let took = visit.as_ref().map(|it| it.took);
     let mut sample = SiteSample {
-        server: site.unit.clone(),
+        server: site.server_key().clone(),
         has_name: site.name.is_some(),
         may_have_moved: site.name.is_none() && all.iter().any(|it| it.name.is_some()),
         errors: new_errors(facts, check, site).await?,
@@ -69,14 +71,14 @@ pub(super) async fn probe(
     };
     let answer = visit.as_ref().map(|it| it.answer);
     if let Some(SiteAnswer::Status(_)) = answer {
-        serving::record_answer(facts, &site.unit);
+        serving::record_answer(facts, site.server_key());
     } else if answer == Some(SiteAnswer::None)
         && let Some(judged) = without_server(facts, check, url).await?
     {
         return Ok(judged);
     }
     if next.is_failing {
-        let up = (answer == Some(SiteAnswer::Status(502))).then_some(site.unit.as_str());
+        let up = (answer == Some(SiteAnswer::Status(502))).then_some(site.server_key().as_str());
         sample.loads = loads::latest(facts, up).await;
     }
     if next.is_reach_due
@@ -98,6 +100,34 @@ pub(super) async fn probe(
         judged.run = judged.run.timed(took, Thresholds::default());
     }
     Ok(judged)
+}
+
+/// The latest start or reload of its server. `None` if that is down.
+async fn loaded(facts: &Facts, site: &Site) -> Result<Option<Duration>, String> {
+    Ok(match &site.container {
+        Some(container) => Some(container.loaded),
+        None => facts.active_unit(&site.unit).await?.map(|it| it.state_change),
+    })
+}
+
+/// A proxy that follows labels answers with 404 where others say 502: while the container is down, or not healthy.
+async fn with_route(site: &Site, visit: Visit) -> Visit {
+    let follows_labels = site.container.as_ref().is_some_and(|it| it.routing == Routing::ByLabels);
+    if !follows_labels || !matches!(visit.answer, SiteAnswer::Status(404 | 503)) {
+        return visit;
+    }
+    for name in site.backend_containers() {
+        let is_ready = |it: Container| {
+            let details = it.details;
+            let health = details.state.health.as_ref().map_or("", |it| &it.status);
+            details.runs() && !["starting", "unhealthy"].contains(&health)
+        };
+        if Container::find(name, None).await.is_ok_and(is_ready) {
+            return visit;
+        }
+    }
+    let has_backend = site.backend_containers().next().is_some();
+    Visit { answer: if has_backend { SiteAnswer::Status(502) } else { visit.answer }, ..visit }
 }
 
 async fn ask(
@@ -125,26 +155,44 @@ async fn removed(
     all: &[Site],
 ) -> Result<Judged, String> {
     let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
-    let named = all.iter().filter(|it| it.unit == server && it.name.is_some());
-    let others = Vec::from_iter(named.map(|it| it.url.clone()));
-    let unit = if others.is_empty() { None } else { facts.active_unit(&server).await? };
-    let loaded = unit.map(|it| it.state_change).unwrap_or_default();
+    let named =
+        Vec::from_iter(all.iter().filter(|it| *it.server_key() == server && it.name.is_some()));
+    let others = Vec::from_iter(named.iter().map(|it| it.url.clone()));
+    let loaded = match named.first() {
+        Some(site) => loaded(facts, site).await?.unwrap_or_default(),
+        None => Duration::ZERO,
+    };
     let health = facts.services().judge(&check.name, url, Sample::RemovedSite { others, loaded });
-    Ok(Judged::of_health(&health, url, if let Health::Absent(_) = health { "" } else { &server }))
+    let server = engines::name_in(&server).unwrap_or(&server);
+    Ok(Judged::of_health(&health, url, if let Health::Absent(_) = health { "" } else { server }))
 }
 
-/// `None` if its server runs, or was never seen.
+/// `None` if its server runs, was removed, or was never seen.
 async fn without_server(
     facts: &Facts,
     check: &CheckSpec,
     url: &str,
 ) -> Result<Option<Judged>, String> {
-    let Some(unit) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
-    if facts.systemd().unit(&unit).await?.is_active() {
+    let Some(key) = facts.services().ask(|it| it.server_of(url)) else { return Ok(None) };
+    let failure = |server: &str| {
+        (CheckRun::new(Verdict::Fail, format!("{url} is down, because {server} doesn't run")), None)
+    };
+    if let Some(name) = engines::name_in(&key) {
+        return match Container::find(name, None).await {
+            Ok(found) if found.details.runs() => Ok(None),
+            Err(ContainerError::Missing(_)) => Ok(None),
+            // The check of the engine's unit reports that.
+            Err(error) => Err(error.to_string()),
+            Ok(_) => {
+                let (environment, probed) = (Environment::default(), failure(name));
+                let judged = service::of_container(facts, (check, name), &environment, probed);
+                Box::pin(judged).await.map(Some).map_err(|error| error.to_string())
+            }
+        };
+    } else if facts.systemd().unit(&key).await?.is_active() {
         return Ok(None);
     }
-    let run = CheckRun::new(Verdict::Fail, format!("{url} is down, because {unit} doesn't run"));
-    service::of_unit(facts, check, &unit, BoundRun::new((run, None), None)).await.map(Some)
+    service::of_unit(facts, check, &key, BoundRun::new(failure(&key), None)).await.map(Some)
 }
 
 /// After a repair, only new errors say that a site or a service still fails.

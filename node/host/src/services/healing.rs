@@ -1,24 +1,34 @@
 //! Collects the evidence for a restart without a question. The watcher has the rules.
 
-use super::{ProgramService, UnitService, members::Members, progress, threads, uptime};
+use super::{
+    ContainerService, ProgramService, UnitService, members::Members, progress, threads, uptime,
+};
 use crate::{
     changes::restart_findings::RestartFindings,
     managers::systemd::JobKind,
-    system::{Facts, service_memory::watch_time},
+    sites::{self, Routing},
+    system::{Facts, processes, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
-use protocol::types::id::Name;
+use protocol::{service::Purpose, types::id::Name};
 use protocol_watch::internal::{ReasonToAsk, Stall, Suspect};
+use rustix::process::{Pid, Signal, kill_process};
 use std::{path::Path, time::Duration};
 use tokio::time::{Instant, sleep};
 
 /// A site confirms its failure within this time.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(40);
+/// The default timeout of Docker, and some slack.
+const HEALTH_CHECK_TAKES: Duration = Duration::from_secs(32);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A service that runs, whichever manager it has.
 #[derive(Debug)]
 pub struct Running {
+    /// Only a container has a key that differs from its name.
+    key: Option<String>,
+    /// How long a process may run that the engine starts in it.
+    health_check_takes: Duration,
     members: Members,
     started: Duration,
     reason_to_ask: Option<ReasonToAsk>,
@@ -36,16 +46,51 @@ impl Running {
             let lacks_program = unit.program().is_some_and(|it| !Path::new(&it).exists());
             (state.is_missing() || lacks_program).then_some(ReasonToAsk::StartMayFail)
         };
-        Self {
-            members: Members::Cgroup(state.control_group.clone()),
-            started: state.started(),
-            reason_to_ask,
-        }
+        Self::new(Members::Cgroup(state.control_group.clone()), state.started(), reason_to_ask)
     }
 
     pub fn of_program(program: &ProgramService) -> Self {
         let reason_to_ask = program.history.is_database.then_some(ReasonToAsk::Data);
-        Self { members: program.members(), started: program.program.run.started, reason_to_ask }
+        Self::new(program.members(), program.program.run.started, reason_to_ask)
+    }
+
+    pub fn of_container(ContainerService { facts, history, container }: &ContainerService) -> Self {
+        let is_service = matches!(facts.purpose, Purpose::Permanent | Purpose::Unclear);
+        let reason_to_ask = history
+            .is_database
+            .then_some(ReasonToAsk::Data)
+            .or((!is_service).then_some(ReasonToAsk::RunsOthers));
+        let (details, members) =
+            (&container.details, Members::OwnOfContainer(container.details.state.pid));
+        Self {
+            key: Some(container.key()),
+            health_check_takes: if details.health_test().is_empty() {
+                Duration::ZERO
+            } else {
+                HEALTH_CHECK_TAKES
+            },
+            ..Self::new(members, container.started(), reason_to_ask)
+        }
+    }
+
+    const fn new(members: Members, started: Duration, reason_to_ask: Option<ReasonToAsk>) -> Self {
+        Self { key: None, health_check_takes: Duration::ZERO, members, started, reason_to_ask }
+    }
+
+    /// Whether someone runs a shell or a job in its container, as with `docker exec`.
+    async fn has_guest(&self, facts: &Facts) -> Result<bool, String> {
+        let Members::OwnOfContainer(pid) = self.members else { return Ok(false) };
+        let (proc, allowed) = (facts.places().proc.clone(), self.health_check_takes);
+        let look = move || {
+            let (all, own) =
+                (Members::Container(pid).pids(&proc), Members::OwnOfContainer(pid).pids(&proc));
+            let mut guests = all
+                .iter()
+                .filter(|it| !own.contains(it))
+                .filter_map(|it| processes::started_after(&proc, *it));
+            guests.any(|at| uptime().saturating_sub(at) >= allowed)
+        };
+        run_blocking(look).await.map_err(|error| error.to_string())
     }
 
     /// Whether a signal has suspended one of its processes.
@@ -76,7 +121,8 @@ impl Running {
         stall: Stall,
         is_spent: bool,
     ) -> Result<Option<ReasonToAsk>, String> {
-        let usual = facts.services().ask(|it| it.usual_timers(name, watch_time().wall));
+        let key = self.key.as_deref().unwrap_or(name);
+        let usual = facts.services().ask(|it| it.usual_timers(name, key, watch_time().wall));
         progress::observe(&facts.places().proc, (&self.members, &usual), stall, is_spent).await
     }
 
@@ -96,19 +142,21 @@ impl Running {
         {
             return Ok(Some(ReasonToAsk::RunsOthers));
         }
-        let has_served = facts.services().get(&suspect.key).has_served_since(self.started);
-        let suspect = Suspect { started: self.started, has_served, probe, ..suspect };
+        let (name, key) = (suspect.key.clone(), self.key.clone().unwrap_or(suspect.key));
+        let has_served = facts.services().get(&key).has_served_since(self.started);
+        let suspect = Suspect { key, started: self.started, has_served, probe, ..suspect };
         let stall = match stall_since(facts, &suspect, Duration::ZERO).await {
             Ok(stall) => stall,
             Err(reason_to_ask) => return Ok(Some(reason_to_ask)),
         };
-        if let Some(reason) = self.observe(facts, &suspect.key, stall, is_spent).await? {
+        if let Some(reason) = self.observe(facts, &name, stall, is_spent).await? {
             return Ok(Some(reason));
         }
         // A long job may have ended meanwhile, and a site that hangs is asked rarely.
         let since = uptime();
         facts.forget();
-        Ok(stall_since(facts, &suspect, since).await.err())
+        let reason = stall_since(facts, &suspect, since).await.err();
+        Ok(reason.or(self.has_guest(facts).await?.then_some(ReasonToAsk::RunsOthers)))
     }
 }
 
@@ -130,6 +178,19 @@ async fn stall_since(
 /// Makes a web server resolve the names of its backends again.
 pub async fn reload_unit(facts: &Facts, name: &str) -> Result<(), String> {
     Ok(facts.systemd().run(JobKind::Reload, name).await?)
+}
+
+/// The same for nginx in a container. After `docker kill --signal`, an engine would no longer restart it.
+pub async fn reload_container(facts: &Facts, name: &str) -> Result<(), String> {
+    facts.forget();
+    let all = sites::all(facts).await;
+    let own = all.as_ref().as_ref()?.sites.iter().find(|it| it.unit == name);
+    let Some(Routing::AtLoad(pid)) = own.and_then(|it| Some(it.container.as_ref()?.routing)) else {
+        return Err(format!("{name} runs no nginx any more"));
+    };
+    let pid = Pid::from_raw(pid).ok_or(format!("{name} has no process"))?;
+    kill_process(pid, Signal::HUP)
+        .map_err(|error| format!("nginx in {name} got no signal: {error}"))
 }
 
 /// Whether a client has reached it since this time.

@@ -5,7 +5,6 @@ use super::{
     members, uptime,
 };
 use crate::{
-    inventory::Listeners,
     managers::systemd::UnitState,
     system::{Facts, sockets},
 };
@@ -13,6 +12,7 @@ use nix::ifaddrs::getifaddrs;
 use node_disk::blocking::run_blocking;
 use parking_lot::Mutex;
 use protocol::document::spec::EachSpec;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -22,6 +22,13 @@ use std::{
 
 /// A server opens its sockets before it starts its workers.
 pub(crate) const PROCESSES_MAX: usize = 16;
+
+/// Where the processes of a service accept connections.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listeners {
+    pub tcp: BTreeSet<SocketAddr>,
+    pub unix: BTreeSet<String>,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct UnitSockets {

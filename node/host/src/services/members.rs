@@ -3,6 +3,7 @@
 use crate::system::processes;
 use std::{
     fs,
+    iter::successors,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
@@ -22,6 +23,8 @@ pub(crate) enum Members {
     Tree(i32),
     /// This one, and the others of its cgroup.
     Container(i32),
+    /// The same without those that the engine has started in it later, such as a health check.
+    OwnOfContainer(i32),
     One(i32),
 }
 
@@ -35,6 +38,16 @@ impl Members {
                 let namespace = |pid: i32| proc.join(format!("{pid}/ns/mnt")).read_link().ok();
                 let own = namespace(pid);
                 around(proc, pid).into_iter().filter(|other| namespace(*other) == own).collect()
+            }
+            Self::OwnOfContainer(first) => {
+                let all = Self::Container(first).pids(proc);
+                let parent = |pid: &i32| {
+                    Some(processes::stat(&proc.join(pid.to_string()))?.ppid)
+                        .filter(|it| all.contains(it))
+                };
+                let is_own =
+                    |pid: &i32| successors(Some(*pid), parent).take(TREE_MAX).any(|it| it == first);
+                all.iter().copied().filter(is_own).collect()
             }
             Self::One(pid) => vec![pid],
             Self::Tree(pid) => {

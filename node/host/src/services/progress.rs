@@ -10,10 +10,11 @@ use crate::system::{
 };
 use node_disk::blocking::run_blocking;
 use protocol_watch::internal::{Look, Progress, ReasonToAsk, Sign, Stall, Thread, Timer, Waits};
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    os::unix::fs::MetadataExt,
+    os::{fd::AsFd, unix::fs::MetadataExt},
     path::Path,
     time::{Duration, Instant},
 };
@@ -37,7 +38,15 @@ pub(crate) async fn observe(
     for number in 0..LOOKS {
         tokio::time::sleep(if number == 0 { Duration::ZERO } else { PAUSE }).await;
         let (proc, members) = (proc.to_owned(), members.clone());
-        let taken = run_blocking(move || look(&proc, &members.pids(&proc), since));
+        let taken = run_blocking(move || match members {
+            Members::OwnOfContainer(pid) => {
+                let own = proc.join(pid.to_string());
+                in_network_of(&own, || look(&proc, &own, &members.pids(&proc), since))?
+            }
+            Members::Cgroup(_) | Members::Tree(_) | Members::Container(_) | Members::One(_) => {
+                look(&proc, &proc, &members.pids(&proc), since)
+            }
+        });
         let (look, at) = taken.await.map_err(|error| error.to_string())??;
         looks.push(look);
         since = at;
@@ -45,8 +54,29 @@ pub(crate) async fn observe(
     Ok(Progress::of(&looks, began.elapsed(), usual).reason_to_ask(stall, is_spent))
 }
 
-/// Also returns when it has read the traffic. This call blocks.
-fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<(Look, Instant), String> {
+/// The kernel answers questions about sockets for the network of the thread that asks. This call blocks.
+fn in_network_of<T: Send>(process: &Path, ask: impl FnOnce() -> T + Send) -> Result<T, String> {
+    let enter = || {
+        let network = fs::File::open(process.join("ns/net"))?;
+        move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))?;
+        Ok(ask())
+    };
+    let found = std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, enter)?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    });
+    found.map_err(|error: std::io::Error| {
+        format!("the network of the container can't be examined: {error}")
+    })
+}
+
+/// `network` has the tables of their network. Also returns when it has read the traffic. This call blocks.
+fn look(
+    proc: &Path,
+    network: &Path,
+    pids: &[i32],
+    since: Instant,
+) -> Result<(Look, Instant), String> {
     let (mut look, mut held, queues) = (Look::default(), BTreeSet::new(), sockets::queues(proc));
     let mut workers = BTreeMap::new();
     for &pid in pids {
@@ -62,7 +92,7 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<(Look, Instant), St
         held.extend(own);
     }
     let sockets = sockets::read(proc)?;
-    look.waits = waits(proc, workers, &held, &queues, &sockets);
+    look.waits = waits([proc, network], workers, &held, &queues, &sockets);
     let ports =
         BTreeSet::from_iter(queues.values().filter_map(|(address, _)| Some((*address)?.port())));
     let all = socket_diagnostics::traffic()
@@ -98,7 +128,7 @@ fn look(proc: &Path, pids: &[i32], since: Instant) -> Result<(Look, Instant), St
 
 /// `held` has the sockets of the service, and `all` those of the host. This call blocks.
 fn waits(
-    proc: &Path,
+    [proc, network]: [&Path; 2],
     workers: BTreeMap<i32, Vec<Thread>>,
     held: &BTreeSet<u64>,
     queues: &Queues,
@@ -109,7 +139,7 @@ fn waits(
     );
     let ports = BTreeSet::from_iter(queues.keys().filter_map(|it| tcp.get(it)));
     // An accepted Unix socket has the path of its listener.
-    let named = BTreeSet::from_iter(sockets::with_path(proc));
+    let named = BTreeSet::from_iter(sockets::with_path(network));
     let has_request = |it: &u64| match queues.get(it) {
         Some((_, waiting)) => *waiting > 0,
         None => named.contains(it) || tcp.get(it).is_some_and(|port| ports.contains(port)),
@@ -185,7 +215,7 @@ time.sleep(0.05); print(flush=True)";
             let usual = if has_served { threads::timers(proc, &pids).unwrap() } else { Vec::new() };
             let looks = [(); 3].map(|()| {
                 std::thread::sleep(Duration::from_millis(30));
-                look(proc, &pids, began).unwrap().0
+                look(proc, proc, &pids, began).unwrap().0
             });
             let Progress { signs, waits, .. } =
                 Progress::of(&looks, began.elapsed(), &usual.into_iter().collect());

@@ -10,13 +10,16 @@ use std::{
 
 pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     let mut root = main.parent().unwrap_or(main).to_owned();
+    let top = files.root.clone();
     let lines = files.lines(main, 0, &mut |_, words| {
         let [key, path] = words else { return None };
         match key.to_ascii_lowercase().as_str() {
             "serverroot" => root = path.into(),
             "include" => return Some(root.join(path)),
             // Only a pattern may match nothing.
-            "includeoptional" if path.contains(['*', '$']) || root.join(path).exists() => {
+            "includeoptional"
+                if path.contains(['*', '$']) || top.outside(&root.join(path)).exists() =>
+            {
                 return Some(root.join(path));
             }
             _ => {}

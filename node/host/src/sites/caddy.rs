@@ -7,10 +7,12 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
     if main.extension().is_some_and(|ending| ending == "json") {
         return super::caddy_json::read(files, main);
     }
+    let root = files.root.clone();
     let lines = files.lines(main, 0, &mut |file, words| {
         let ["import", path] = words else { return None };
         // Any other name is that of a snippet.
-        Some(file.parent()?.join(path)).filter(|found| path.contains('*') || found.is_file())
+        Some(file.parent()?.join(path))
+            .filter(|found| path.contains('*') || root.outside(found).is_file())
     });
     let (mut sites, mut nesting, mut has_seen_line) = (Vec::<WrittenSite>::new(), 0_usize, false);
     let mut first_of_block = 0;

@@ -1,6 +1,6 @@
 //! The sites in the JSON of Caddy. It saves what it has loaded in that form, with all snippets and variables in place.
 
-use super::files::{Files, NO_SINGLE_NAME, Port, WrittenSite, backends, host_name};
+use super::files::{Files, NO_SINGLE_NAME, Port, Root, WrittenSite, backends, host_name};
 use crate::services::{members, uptime};
 use serde_json::Value;
 use std::{
@@ -9,14 +9,14 @@ use std::{
 };
 
 /// `None` if this run has not saved its configuration.
-pub(super) fn saved_by(proc: &Path, pid: i32, started: Duration) -> Option<PathBuf> {
+pub(super) fn saved_by(proc: &Path, root: &Root, pid: i32, started: Duration) -> Option<PathBuf> {
     let variables = members::text(proc, pid, "environ");
     let folder =
         |key: &str| variables.split('\0').find_map(|it| it.strip_prefix(key)).map(PathBuf::from);
     let path = folder("XDG_CONFIG_HOME=")
         .or_else(|| Some(folder("HOME=")?.join(".config")))?
         .join("caddy/autosave.json");
-    let age = path.metadata().ok()?.modified().ok()?.elapsed().ok()?;
+    let age = root.outside(&path).metadata().ok()?.modified().ok()?.elapsed().ok()?;
     (started + age <= uptime()).then_some(path)
 }
 

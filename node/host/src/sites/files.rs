@@ -1,13 +1,16 @@
 //! Reads the files of a configuration, and has the parts of a site that all servers share.
 
 use crate::{evidence::safe_open, managers::systemd::activation::Target, system::places::why};
-use rustix::process::geteuid;
+use rustix::{
+    fs::{Mode, OFlags, ResolveFlags, openat2},
+    process::geteuid,
+};
 use std::{
     ffi::OsString,
-    fs::Metadata,
-    io::Read,
+    fs::{File, Metadata},
+    io::{self, Read},
     net::IpAddr,
-    os::unix::fs::MetadataExt,
+    os::{fd::AsRawFd, unix::fs::MetadataExt},
     path::{Path, PathBuf},
 };
 
@@ -108,8 +111,40 @@ fn without_trusted_links(path: &Path) -> PathBuf {
     resolved
 }
 
+/// The folder that a server sees as `/`. It is empty for one of the host.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Root(pub(super) PathBuf);
+
+impl Root {
+    pub(super) fn is_container(&self) -> bool {
+        !self.0.as_os_str().is_empty()
+    }
+
+    /// Only for a look at names. A link in a container could lead to a file of the host.
+    pub(super) fn outside(&self, path: &Path) -> PathBuf {
+        let mut whole = self.0.clone().into_os_string();
+        whole.push(path);
+        whole.into()
+    }
+
+    /// No link leads out of a container, so all of them are followed there.
+    fn open(&self, path: &Path) -> io::Result<File> {
+        if !self.is_container() {
+            return safe_open::open(path, &[]);
+        }
+        let resolve = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
+        let flags = OFlags::PATH | OFlags::CLOEXEC;
+        let place = File::from(openat2(File::open(&self.0)?, path, flags, Mode::empty(), resolve)?);
+        if !place.metadata()?.is_file() {
+            return Err(io::Error::other("it is no regular file"));
+        }
+        File::open(format!("/proc/self/fd/{}", place.as_raw_fd()))
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Files {
+    pub(super) root: Root,
     pub(super) problems: Vec<String>,
     /// All that it has tried to read.
     pub(super) paths: Vec<PathBuf>,
@@ -137,13 +172,17 @@ impl Files {
             ));
             return Vec::new();
         }
-        let pattern = if pattern.is_dir() { pattern.join("*") } else { pattern.to_owned() };
+        let root = self.root.clone();
+        let pattern =
+            if root.outside(pattern).is_dir() { pattern.join("*") } else { pattern.to_owned() };
         let text = pattern.to_string_lossy();
         let paths: Vec<PathBuf> = if text.contains(['*', '?', '[']) {
             let options =
                 glob::MatchOptions { require_literal_leading_dot: true, ..Default::default() };
-            let all = glob::glob_with(&text, options).into_iter().flatten().flatten();
-            all.filter(|path| !path.is_dir()).collect()
+            let all = glob::glob_with(&root.outside(&pattern).to_string_lossy(), options);
+            let all = all.into_iter().flatten().flatten().filter(|path| !path.is_dir());
+            all.filter_map(|path| Some(Path::new("/").join(path.strip_prefix(&root.0).ok()?)))
+                .collect()
         } else {
             vec![pattern.clone()]
         };
@@ -152,11 +191,11 @@ impl Files {
             self.paths.push(pattern.clone());
         }
         let read = |path: PathBuf| {
-            let (mut bytes, real) = (Vec::new(), without_trusted_links(&path));
+            let real =
+                if root.is_container() { path.clone() } else { without_trusted_links(&path) };
+            let mut bytes = Vec::new();
             self.paths.push(real.clone());
-            match safe_open::open(&real, &[])
-                .and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes))
-            {
+            match root.open(&real).and_then(|file| file.take(BYTES_MAX).read_to_end(&mut bytes)) {
                 Ok(_) => Some((path, String::from_utf8_lossy(&bytes).into_owned())),
                 Err(error) => {
                     self.complain(why(&path, &error));

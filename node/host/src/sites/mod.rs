@@ -6,12 +6,14 @@
 //! - `files` reads a configuration with its includes.
 //! - `nginx`, `apache`, `caddy` and `haproxy` each read one syntax.
 //! - `apache_dump` and `caddy_json` get the view of the server itself.
+//! - `containers` finds the servers in containers, and the other containers that speak HTTP. `traefik` reads its routers.
 //! - `firewall` says whether visitors can reach a port at all, and `ruleset` reads its rules.
 
 mod apache;
 mod apache_dump;
 mod caddy;
 mod caddy_json;
+mod containers;
 mod files;
 pub(crate) mod firewall;
 mod haproxy;
@@ -19,23 +21,27 @@ mod nginx;
 pub(crate) mod ruleset;
 #[cfg(test)]
 mod tests;
+mod traefik;
 
 use crate::{
-    managers::systemd::activation::Target,
+    managers::{engines::listing, systemd::activation::Target},
     services::{
         listeners::{UnitSockets, oldest_members},
         members,
     },
-    system::{Facts, Found},
+    system::{Facts, Found, RECENT},
 };
-use files::{Files, WrittenSite};
+use files::{Files, Port, Root, WrittenSite};
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    path::PathBuf,
-    sync::Arc,
+    path::{Path, PathBuf},
+    time::Duration,
 };
+
+/// Only one in a container is read.
+pub(crate) const TRAEFIK: &str = "traefik";
 
 struct Server {
     /// The names of its unit, without an instance and the type.
@@ -64,7 +70,11 @@ const SERVERS: [Server; 4] = [
     Server {
         units: &["apache2", "httpd"],
         options: &["-f"],
-        usual_files: &["/etc/apache2/apache2.conf", "/etc/httpd/conf/httpd.conf"],
+        usual_files: &[
+            "/etc/apache2/apache2.conf",
+            "/etc/httpd/conf/httpd.conf",
+            "/usr/local/apache2/conf/httpd.conf",
+        ],
         syntax: Syntax::Apache,
     },
     Server {
@@ -76,7 +86,7 @@ const SERVERS: [Server; 4] = [
     Server {
         units: &["haproxy"],
         options: &["-f"],
-        usual_files: &["/etc/haproxy/haproxy.cfg"],
+        usual_files: &["/etc/haproxy/haproxy.cfg", "/usr/local/etc/haproxy/haproxy.cfg"],
         syntax: Syntax::Haproxy,
     },
 ];
@@ -87,13 +97,51 @@ pub(crate) struct Site {
     pub(crate) url: String,
     pub(crate) name: Option<String>,
     pub(crate) address: SocketAddr,
+    /// The unit of its server, or the name of its container.
     pub(crate) unit: String,
+    pub(crate) container: Option<ServerContainer>,
     /// Only the first site of a block has it, so that one error is reported once.
     pub(crate) error_log: Option<PathBuf>,
     /// Whether a neighbor connects to its port. That is true for one site of each port that is open to all.
     pub(crate) stands_for_port: bool,
     /// Where its server may pass a request on to.
     pub(crate) backends: Vec<Target>,
+}
+
+/// The container of a server.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ServerContainer {
+    key: String,
+    /// Its latest start, or that of a container whose labels it follows.
+    pub(crate) loaded: Duration,
+    pub(crate) routing: Routing,
+}
+
+/// How a server finds the containers behind it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Routing {
+    /// It keeps their addresses until this process gets SIGHUP.
+    AtLoad(i32),
+    /// It drops the route of a container that is down, or not healthy.
+    ByLabels,
+    Other,
+}
+
+impl Site {
+    /// Names its server in the history of the services.
+    pub(crate) fn server_key(&self) -> &String {
+        self.container.as_ref().map_or(&self.unit, |it| &it.key)
+    }
+
+    pub(crate) fn backend_containers(&self) -> impl Iterator<Item = &String> {
+        let all = self.backends.iter();
+        all.filter_map(|it| if let Target::Container(name) = it { Some(name) } else { None })
+    }
+
+    /// Whether its server is no proxy, but an application that has published its port.
+    pub(crate) fn is_direct(&self) -> bool {
+        self.backend_containers().any(|it| *it == self.unit)
+    }
 }
 
 #[cfg(test)]
@@ -104,6 +152,7 @@ impl Site {
             name: None,
             address: ([127, 0, 0, 1], 80).into(),
             unit: String::new(),
+            container: None,
             error_log: None,
             stands_for_port: false,
             backends: Vec::new(),
@@ -118,6 +167,8 @@ pub(crate) struct Sites {
     pub(crate) problems: Vec<String>,
     /// The servers that run.
     units: BTreeSet<String>,
+    /// The first process of each server in a container.
+    pub(crate) container_pids: Vec<i32>,
 }
 
 /// The server of each site that was found before.
@@ -130,10 +181,9 @@ pub(crate) fn is_server(program: &str) -> bool {
 }
 
 pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
-    if !facts.places().systemd.exists() {
-        return Arc::new(Ok(Sites::default()));
-    }
-    let (units, proc) = (facts.recent_unit_states().await, facts.places().proc.clone());
+    let has_systemd = facts.places().systemd.exists();
+    let units = if has_systemd { facts.recent_unit_states().await } else { Ok(Vec::new()).into() };
+    let (containers, proc) = (listing::all(facts, RECENT).await, facts.places().proc.clone());
     let host = facts.clone();
     facts
         .recent(move || {
@@ -150,11 +200,7 @@ pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
                 let Some(first) = pids.first() else { continue };
                 let mut files = Files::default();
                 let command_line = members::text(&proc, *first, "cmdline");
-                let saved = (server.syntax == Syntax::Caddy)
-                    .then(|| caddy_json::saved_by(&proc, *first, state.started()));
-                let paths =
-                    saved.flatten().map_or_else(|| server.files(&command_line), |path| vec![path]);
-                let mut written = server.read(&mut files, &paths);
+                let mut written = server.read_loaded(&mut files, &proc, *first, state.started());
                 if server.syntax == Syntax::Apache {
                     host.shared::<apache_dump::Dumps>().correct(
                         state,
@@ -163,19 +209,61 @@ pub(crate) async fn all(facts: &Facts) -> Found<Sites> {
                         &mut written,
                     );
                 }
-                found.add(&state.name, written, &UnitSockets::of(&proc, &pids, false));
-                found.units.insert(state.name.clone());
-                found.problems.extend(
-                    files.problems.iter().map(|why| format!("sites of {}: {why}", state.name)),
-                );
+                let sockets = UnitSockets::of(&proc, &pids, false);
+                found.add((&state.name, None), written, &files, &Ports::Own(sockets));
             }
+            containers::add(&mut found, containers.as_ref().as_ref()?, &proc, host.services());
             found.record_removals(&host);
             Ok(found)
         })
         .await
 }
 
+/// Where a server can be reached from this host.
+enum Ports {
+    Own(UnitSockets),
+    /// Each port of a container, with an address of the host.
+    Published(Vec<(u16, SocketAddr)>),
+}
+
+impl Ports {
+    fn address_of(&self, port: Port) -> Option<SocketAddr> {
+        match self {
+            Self::Own(sockets) => sockets.local_address(port.ip, port.number),
+            Self::Published(all) => {
+                let own = all.iter().filter(|(number, _)| *number == port.number);
+                let sockets = UnitSockets {
+                    tcp: own.map(|it| (it.1, 0)).collect(),
+                    ..UnitSockets::default()
+                };
+                sockets.tcp.keys().find_map(|it| sockets.local_address(None, it.port()))
+            }
+        }
+    }
+
+    /// The firewall's rules for the host itself don't apply to a published port.
+    fn is_public(&self, port: u16) -> bool {
+        let is_open = |it: &SocketAddr| it.port() == port && !it.ip().is_loopback();
+        matches!(self, Self::Own(sockets) if sockets.tcp.keys().any(is_open))
+    }
+}
+
 impl Server {
+    /// Reads the configuration of the server with this first process.
+    fn read_loaded(
+        &self,
+        files: &mut Files,
+        proc: &Path,
+        pid: i32,
+        started: Duration,
+    ) -> Vec<WrittenSite> {
+        let saved = (self.syntax == Syntax::Caddy)
+            .then(|| caddy_json::saved_by(proc, &files.root, pid, started));
+        let named = || self.files(&files.root, &members::text(proc, pid, "cmdline"));
+        let paths = saved.flatten().map_or_else(named, |path| vec![path]);
+        self.read(files, &paths)
+    }
+
     fn read(&self, files: &mut Files, paths: &[PathBuf]) -> Vec<WrittenSite> {
         let read = match self.syntax {
             Syntax::Nginx => nginx::read,
@@ -187,13 +275,14 @@ impl Server {
     }
 
     /// nginx keeps its arguments in its title.
-    fn files(&self, command_line: &str) -> Vec<PathBuf> {
+    fn files(&self, root: &Root, command_line: &str) -> Vec<PathBuf> {
         let words: Vec<&str> = command_line.split(['\0', ' ', '=']).collect();
         let named = words
             .windows(2)
             .filter(|pair| self.options.contains(&pair[0]) && pair[1].starts_with('/'));
         let named: Vec<PathBuf> = named.map(|pair| pair[1].into()).collect();
-        let usual = self.usual_files.iter().map(PathBuf::from).find(|path| path.exists());
+        let usual =
+            self.usual_files.iter().map(PathBuf::from).find(|path| root.outside(path).exists());
         if named.is_empty() {
             usual.or(self.usual_files.first().map(PathBuf::from)).into_iter().collect()
         } else {
@@ -223,35 +312,41 @@ impl Sites {
     }
 
     /// Leaves out the sites on ports that the server doesn't have open. Their edit is not loaded yet.
-    fn add(&mut self, unit: &str, written: Vec<WrittenSite>, sockets: &UnitSockets) {
+    fn add(
+        &mut self,
+        (unit, container): (&str, Option<ServerContainer>),
+        written: Vec<WrittenSite>,
+        files: &Files,
+        open: &Ports,
+    ) {
         let mut urls = BTreeSet::from_iter(self.sites.iter().map(|site| site.url.clone()));
         for WrittenSite { name, ports, mut error_log, backends } in written {
-            let is_closed =
-                ports.iter().map(|it| sockets.local_address(it.ip, it.number).is_none()).min();
+            let is_closed = ports.iter().map(|it| open.address_of(*it).is_none()).min();
             if let (Some(name), Some(true)) = (&name, is_closed) {
                 self.problems.push(format!("sites of {unit}: {name} is not asked, because its address is not open on this host"));
             }
             for port in ports {
-                let Some(address) = sockets.local_address(port.ip, port.number) else { continue };
+                let Some(address) = open.address_of(port) else { continue };
+                let port = Port { number: address.port(), ..port };
                 let url = port.url(name.as_deref().unwrap_or("localhost"));
                 if !urls.insert(url.clone()) {
                     continue;
                 }
-                let is_public = sockets
-                    .tcp
-                    .keys()
-                    .any(|one| one.port() == port.number && !one.ip().is_loopback());
                 let is_first = self.sites.iter().all(|other| other.address.port() != port.number);
                 self.sites.push(Site {
                     url,
                     name: name.clone(),
                     address,
                     unit: unit.to_owned(),
-                    error_log: error_log.take(),
-                    stands_for_port: is_public && is_first,
+                    container: container.clone(),
+                    // The check `work` reads the logs of a container.
+                    error_log: error_log.take().filter(|_| container.is_none()),
+                    stands_for_port: open.is_public(port.number) && is_first,
                     backends: backends.clone(),
                 });
             }
         }
+        self.units.insert(unit.to_owned());
+        self.problems.extend(files.problems.iter().map(|why| format!("sites of {unit}: {why}")));
     }
 }

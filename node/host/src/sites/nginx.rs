@@ -1,6 +1,6 @@
 //! The `server` blocks of nginx.
 
-use super::files::{Files, NO_SINGLE_NAME, Port, WrittenSite, backends, host_name};
+use super::files::{Files, NO_SINGLE_NAME, Port, WrittenSite, host_name};
 use crate::managers::systemd::activation::Target;
 use std::{
     iter::Peekable,
@@ -79,37 +79,61 @@ pub(super) fn read(files: &mut Files, main: &Path) -> Vec<WrittenSite> {
                 name,
                 ports,
                 error_log,
-                backends: backends_of(&server.block, &http.block),
+                backends: backends_of(
+                    &server.block,
+                    &server.block,
+                    &http.block,
+                    files.root.is_container(),
+                ),
             });
         }
     }
     sites
 }
 
-/// Where a request for the first page may go.
-fn backends_of(block: &[Directive], http: &[Directive]) -> Vec<Target> {
+/// Where a request for the first page may go. The port of a container doesn't matter, so it may be missing.
+fn backends_of(
+    block: &[Directive],
+    server: &[Directive],
+    http: &[Directive],
+    is_container: bool,
+) -> Vec<Target> {
+    let target = |address: &str| {
+        let with_port =
+            || Target::parse(&format!("{}:80", name_in(address))).filter(|_| is_container);
+        Target::parse(address).or_else(with_port)
+    };
     let mut found = Vec::new();
     for one in block {
         if let Some(address) = one.passes_to() {
-            let name = address
-                .rsplit("://")
-                .next()
-                .and_then(|rest| rest.split('/').next())
-                .unwrap_or_default();
-            let groups = http.iter().filter(|group| group.words == ["upstream", name]);
-            found.extend(
-                groups.flat_map(|group| arguments(&group.block, "server")).flat_map(backends),
-            );
-            found.extend(Target::parse(address));
+            let address =
+                with_variables(address, arguments(block, "set").chain(arguments(server, "set")));
+            let groups = http.iter().filter(|group| group.words == ["upstream", name_in(&address)]);
+            let members =
+                Vec::from_iter(groups.flat_map(|group| arguments(&group.block, "server")));
+            found.extend(members.iter().filter_map(|words| target(words.first()?)));
+            found.extend(target(&address).filter(|_| members.is_empty()));
         } else if !one.is("location")
             || one.words.last().is_some_and(|path| {
                 path == "/" || !path.starts_with('/') || path.starts_with("/index")
             })
         {
-            found.extend(backends_of(&one.block, http));
+            found.extend(backends_of(&one.block, server, http, is_container));
         }
     }
     found
+}
+
+fn name_in(address: &str) -> &str {
+    address.rsplit("://").next().and_then(|rest| rest.split('/').next()).unwrap_or_default()
+}
+
+/// With a variable, nginx resolves a name for each request. Nginx Proxy Manager writes all its backends that way.
+fn with_variables<'a>(address: &str, settings: impl Iterator<Item = &'a [String]>) -> String {
+    let mut all = Vec::from_iter(settings.filter_map(<[String]>::first_chunk::<2>));
+    all.sort_by_key(|[name, _]| std::cmp::Reverse(name.len()));
+    let text = all.iter().fold(address.to_owned(), |text, [name, value]| text.replace(name, value));
+    text.replace("$request_uri", "")
 }
 
 impl Directive {

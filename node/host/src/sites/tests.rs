@@ -118,13 +118,13 @@ fn only_ports_that_the_server_has_open_are_asked() {
     sockets.tcp.insert("0.0.0.0:80".parse().unwrap(), 0);
     let site = |name: &str, address| WrittenSite {
         name: Some(name.to_owned()),
-        ports: Vec::from_iter(files::Port::parse(address, false)),
+        ports: Vec::from_iter(Port::parse(address, false)),
         ..WrittenSite::default()
     };
     let mut found = Sites::default();
     let written =
         vec![site("a", "80"), site("b", "*:80"), site("c", "81"), site("d", "192.0.2.1:80")];
-    found.add("nginx.service", written, &sockets);
+    found.add(("nginx.service", None), written, &Files::default(), &Ports::Own(sockets));
     let found = found
         .sites
         .iter()
@@ -136,9 +136,9 @@ fn only_ports_that_the_server_has_open_are_asked() {
 #[test]
 fn configuration_is_the_one_in_the_command_line() {
     let title = "nginx: master process /usr/sbin/nginx -c /etc/edge.conf";
-    assert_eq!(SERVERS[0].files(title), [PathBuf::from("/etc/edge.conf")]);
+    assert_eq!(SERVERS[0].files(&Root::default(), title), [PathBuf::from("/etc/edge.conf")]);
     assert_eq!(
-        SERVERS[2].files("caddy\0run\0--config=/srv/Caddyfile\0"),
+        SERVERS[2].files(&Root::default(), "caddy\0run\0--config=/srv/Caddyfile\0"),
         [PathBuf::from("/srv/Caddyfile")]
     );
 }
@@ -268,7 +268,7 @@ fn caddy_has_the_sites_that_it_has_saved() {
 fn apache_adds_the_hosts_that_its_files_do_not_show() {
     let dump = "VirtualHost configuration:\n*:80   is a NameVirtualHost\n  default server web-1.lan (/a:1)\n  \
                 port 80 namevhost web-1.lan (/a:1)\n  port 80 namevhost a (/a:5)\n    alias www.a\n*:443   b (/b:1)";
-    let mut sites = vec![WrittenSite { ports: vec![files::Port::HTTP], ..WrittenSite::default() }];
+    let mut sites = vec![WrittenSite { ports: vec![Port::HTTP], ..WrittenSite::default() }];
     apache_dump::add_missing(dump, "web-1", &mut Files::default(), &mut sites);
     let urls = sites[1..].iter().map(|site| site.ports[0].url(site.name.as_ref().unwrap()));
     assert_eq!(Vec::from_iter(urls), ["http://a", "https://b"]);

@@ -54,7 +54,7 @@ pub use places::Places;
 pub const FRESH: Duration = Duration::from_secs(1);
 
 /// With the usual interval of a check, a new service is then found within a minute.
-const RECENT: Duration = Duration::from_secs(25);
+pub(crate) const RECENT: Duration = Duration::from_secs(25);
 
 /// The facts, or the reason why there are none.
 pub type Found<T> = Arc<Result<T, String>>;
@@ -202,6 +202,15 @@ impl Facts {
         read: impl FnOnce() -> Result<T, String> + Send + 'static,
     ) -> Found<T> {
         self.collect(&*self.shared(), RECENT, read).await
+    }
+
+    /// Shares the result of requests.
+    pub(crate) async fn no_older_than<T: Send + Sync + 'static>(
+        &self,
+        age_max: Duration,
+        collect: impl Future<Output = Result<T, String>> + Send + 'static,
+    ) -> Found<T> {
+        or_why(self.shared::<Shared<_>>().get(age_max, self.changed(), || collect).await)
     }
 
     /// The one value of this type that all checks share.

@@ -1,3 +1,4 @@
+mod containers;
 mod other_hosts;
 mod passwords;
 mod releases;

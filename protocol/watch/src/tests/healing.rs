@@ -193,7 +193,7 @@ fn set_timers(host: &mut Host, threads: &[i32]) {
 }
 
 fn usual_threads(host: &Host) -> Vec<i32> {
-    let usual = host.watch.usual_timers("app", host.now.wall);
+    let usual = host.watch.usual_timers("app", "app", host.now.wall);
     (1..9).filter(|it| usual.contains(&Timer::of(*it, 0))).collect()
 }
 

@@ -56,7 +56,7 @@ def names(scene, cause):
 def goes_back(scene, host, cause, may_change):
     """One approval must bring the site back, and change only the paths that fit this pattern."""
     message = names(scene, cause)
-    if not (question := re.search(UNDO, message)) or "Data and migrations stay" not in message:
+    if not (question := re.search(UNDO, message)) or not re.search("(Data|Volumes) and migrations stay", message):
         raise Missed(f"no offer: {message}")
     before = disk_at(message, host)
     host.run(question[1])

@@ -7,7 +7,7 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
 };
 
-/// The end of the name of the file with which an undo gives Compose another image.
+/// The end of the name of the file with which an undo of release 0.4.0 has given Compose another image.
 pub(crate) const IMAGE_OF_UNDO: &str = ".hearten-undo.json";
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -78,6 +78,13 @@ pub(crate) struct Config {
     env: Option<Vec<String>>,
     pub(super) tty: bool,
     pub(super) stop_timeout: Option<i64>,
+    healthcheck: Option<HealthCheck>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct HealthCheck {
+    test: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -92,16 +99,22 @@ pub(crate) struct HostConfig {
 impl HostConfig {
     /// The fixed TCP addresses of the host that lead to the container.
     pub(crate) fn published(&self) -> Vec<SocketAddr> {
-        let ports = self.port_bindings.iter().flatten().filter(|(port, _)| port.ends_with("/tcp"));
-        let address = |binding: &serde_json::Value| {
-            let ip = binding["HostIp"].as_str().and_then(|it| it.parse().ok());
-            Some(SocketAddr::new(
-                ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into()),
-                binding["HostPort"].as_str()?.parse().ok()?,
-            ))
-        };
-        ports.filter_map(|(_, all)| all.as_array()).flatten().filter_map(address).collect()
+        tcp_bindings(&self.port_bindings).map(|(_, address)| address).collect()
     }
+}
+
+/// Each port of a container, with an address of the host that leads to it.
+fn tcp_bindings(
+    all: &Option<BTreeMap<String, serde_json::Value>>,
+) -> impl Iterator<Item = (u16, SocketAddr)> {
+    all.iter().flatten().flat_map(|(port, bindings)| {
+        bindings.as_array().into_iter().flatten().filter_map(|binding| {
+            let ip = binding["HostIp"].as_str().and_then(|it| it.parse().ok());
+            let ip = ip.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+            let address = SocketAddr::new(ip, binding["HostPort"].as_str()?.parse().ok()?);
+            Some((port.strip_suffix("/tcp")?.parse().ok()?, address))
+        })
+    })
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -113,6 +126,10 @@ struct RestartPolicy {
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Listed {
+    #[serde(default)]
+    pub(super) id: String,
+    #[serde(default)]
+    pub(super) state: String,
     pub(super) names: Vec<String>,
     pub(super) labels: Labels,
 }
@@ -139,12 +156,18 @@ struct Actor {
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct NetworkSettings {
     pub(super) networks: Option<BTreeMap<String, Network>>,
+    /// While it runs. It also has the ports that the engine has chosen.
+    ports: Option<BTreeMap<String, serde_json::Value>>,
 }
 
 #[derive(Debug, Clone, Deserialize)]
 pub(super) struct Network {
     #[serde(default, rename = "IPAddress")]
     pub(super) address: String,
+    #[serde(default, rename = "IPPrefixLen")]
+    pub(super) prefix_bits: u8,
+    #[serde(default, rename = "Aliases")]
+    pub(super) aliases: Option<Vec<String>>,
 }
 
 type Labels = Option<BTreeMap<String, String>>;
@@ -173,6 +196,45 @@ impl Details {
         label(&self.config.labels, key)
     }
 
+    pub(crate) fn labels(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.config.labels.iter().flatten()
+    }
+
+    pub(crate) fn runs(&self) -> bool {
+        self.state.status == "running"
+    }
+
+    pub(crate) fn has_network_of_host(&self) -> bool {
+        self.host_config.network_mode == "host"
+    }
+
+    pub(super) fn networks(&self) -> impl Iterator<Item = (&String, &Network)> {
+        self.network_settings.iter().flat_map(|it| it.networks.iter().flatten())
+    }
+
+    /// Its TCP ports, each with an address of the host that leads to it now.
+    pub(crate) fn open_ports(&self) -> impl Iterator<Item = (u16, SocketAddr)> {
+        self.network_settings.iter().flat_map(|it| tcp_bindings(&it.ports))
+    }
+
+    /// The words of its health check. Empty if it has none.
+    pub(crate) fn health_test(&self) -> &[String] {
+        let test = self.config.healthcheck.as_ref().and_then(|it| it.test.as_deref());
+        test.and_then(|words| words.get(1..)).unwrap_or_default()
+    }
+
+    pub(crate) fn project(&self) -> Option<&str> {
+        self.label("com.docker.compose.project")
+    }
+
+    /// The files from which Compose has created it, as far as its labels name them.
+    pub(crate) fn compose_files(&self) -> impl Iterator<Item = &str> {
+        let lists = ["config_files", "environment_file"]
+            .map(|key| self.label(&format!("com.docker.compose.project.{key}")));
+        let all = lists.into_iter().flatten().flat_map(|list| list.split(','));
+        all.filter(|it| it.starts_with('/') && !it.ends_with(IMAGE_OF_UNDO))
+    }
+
     /// The unit that runs it.
     pub(crate) fn unit(&self) -> Option<&str> {
         self.label(super::quadlets::UNIT).filter(|_| self.host_config.auto_remove)
@@ -183,7 +245,7 @@ impl Details {
     }
 
     /// The command of Compose for its project, and the name of its service there.
-    pub(crate) fn compose(&self) -> Option<(Vec<&str>, &str)> {
+    fn compose(&self) -> Option<(Vec<&str>, &str)> {
         let engine = if self.label(super::quadlets::UNIT).is_some() { "podman" } else { "docker" };
         let of_compose = |key: &str| self.label(&format!("com.docker.compose.{key}"));
         let files = of_compose("project.config_files")?
@@ -203,8 +265,10 @@ impl Details {
         .ok()
     }
 
+    /// Docker also mounts its init program, but doesn't list that.
     pub(crate) fn mount_points(&self) -> impl Iterator<Item = &str> {
-        self.mounts.iter().flatten().map(|it| it.destination.as_str())
+        let init = ["/sbin/docker-init", "/usr/sbin/docker-init", "/usr/bin/docker-init"];
+        self.mounts.iter().flatten().map(|it| it.destination.as_str()).chain(init)
     }
 
     pub(crate) fn bind_mounts(&self) -> impl Iterator<Item = &str> {
@@ -227,20 +291,6 @@ impl Details {
         let bindings = self.host_config.port_bindings.iter().flat_map(BTreeMap::values);
         let bindings = bindings.filter_map(serde_json::Value::as_array).flatten();
         bindings.filter_map(|it| it["HostPort"].as_str()?.parse().ok()).collect()
-    }
-
-    /// Its image, the keys of its variables and its mounts, each in a line.
-    pub(crate) fn description(&self) -> String {
-        let id: String = self.image.trim_start_matches("sha256:").chars().take(8).collect();
-        let keys = self
-            .config
-            .env
-            .iter()
-            .flatten()
-            .filter_map(|it| Some(format!("{}=\n", it.split_once('=')?.0)));
-        let mounts = self.bind_mounts().map(|path| format!("mount {path}\n"));
-        let lines: std::collections::BTreeSet<String> = keys.chain(mounts).collect();
-        format!("image {} {id}\n{}", self.config.image, String::from_iter(lines))
     }
 
     pub(crate) fn restart_policy(&self) -> &str {

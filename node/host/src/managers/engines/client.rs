@@ -7,8 +7,9 @@ use crate::{
     managers::systemd::activation::{self, Target},
     system::{Facts, Places},
 };
-use reqwest::{Method, Response, StatusCode};
+use reqwest::{Method, Response, StatusCode, header::CONTENT_TYPE};
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -49,6 +50,11 @@ pub(super) fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerErro
 /// The key of a container of this name, on each engine.
 pub(crate) fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
     engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()
+}
+
+/// The name of the container, if this is the key of one.
+pub(crate) fn name_in(key: &str) -> Option<&str> {
+    Some(key.strip_prefix('/')?.rsplit_once(':')?.1)
 }
 
 /// Whether a pause forbids requests to an engine, because systemd listens for it.
@@ -121,6 +127,15 @@ impl Engine {
         method: Method,
         path: &str,
     ) -> Result<Response, ContainerError> {
+        self.send(method, path, None).await
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Response, ContainerError> {
         if self.is_stopped().await {
             return Err(
                 self.error("the engine is stopped, and a request would start it".to_owned())
@@ -131,7 +146,11 @@ impl Engine {
             .map_err(|error| self.error(error.to_string()))?;
         let socket = podman_socket::open(&self.0).await.map_err(|why| self.error(why))?;
         let client = client.unix_socket(socket).build().map_err(failed)?;
-        client.request(method, format!("http://localhost{path}")).send().await.map_err(failed)
+        let mut request = client.request(method, format!("http://localhost{path}"));
+        if let Some(body) = body {
+            request = request.header(CONTENT_TYPE, "application/json").body(body.to_string());
+        }
+        request.send().await.map_err(failed)
     }
 
     /// `None` if the engine doesn't know the container.
@@ -140,8 +159,18 @@ impl Engine {
         method: Method,
         path: &str,
     ) -> Result<Option<Vec<u8>>, ContainerError> {
+        self.read(self.request(method, path).await?).await
+    }
+
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<(), ContainerError> {
+        let answer = self.read(self.send(Method::POST, path, Some(body)).await?).await?;
+        answer
+            .map(drop)
+            .ok_or_else(|| self.error("its image or one of its networks is gone".to_owned()))
+    }
+
+    async fn read(&self, mut response: Response) -> Result<Option<Vec<u8>>, ContainerError> {
         let failed = |error: reqwest::Error| self.error(root_cause(&error));
-        let mut response = self.request(method, path).await?;
         let mut bytes = Vec::new();
         while bytes.len() < ANSWER_BYTES_MAX
             && let Some(chunk) = response.chunk().await.map_err(failed)?

@@ -5,7 +5,7 @@ use super::{
     client::{ContainerError, Engine, SOCKETS, engines},
     events,
 };
-use crate::environment::Environment;
+use crate::{environment::Environment, system::service_memory::uptime};
 use jiff::Timestamp;
 use protocol::agent::environment::{CONTAINER, CONTAINER_SOCKET};
 use reqwest::Method;
@@ -17,7 +17,7 @@ use std::{
 
 #[derive(Debug, Clone)]
 pub struct Container {
-    engine: Engine,
+    pub(super) engine: Engine,
     pub(crate) details: Details,
 }
 
@@ -67,6 +67,12 @@ impl Container {
     /// Names it in the history of the services. A new container with the same name continues that history.
     pub(crate) fn key(&self) -> String {
         self.engine.key(self.name())
+    }
+
+    /// Its latest start, from the boot.
+    pub(crate) fn started(&self) -> std::time::Duration {
+        let age = Timestamp::now().duration_since(self.details.state.times()[0]);
+        uptime().saturating_sub(age.try_into().unwrap_or_default())
     }
 
     pub(crate) fn error(&self, reason: String) -> ContainerError {

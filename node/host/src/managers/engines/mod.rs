@@ -3,16 +3,19 @@
 //! - `client` calls an engine, and `answers` has the types. `podman_socket` reaches a Podman without its socket.
 //! - `events` follows the events of each engine.
 //! - `container` is one container, and `service` translates it for the judge.
+//! - `listing` has all containers, and says which of them need each other. `definition` can create one anew.
 //! - `quadlets` finds out who has ended a container that systemd runs.
 
 pub(crate) mod answers;
 mod client;
 mod container;
+pub(crate) mod definition;
 mod events;
+pub(crate) mod listing;
 mod podman_socket;
 pub(crate) mod quadlets;
 pub(crate) mod service;
 
 pub use client::ContainerError;
-pub(crate) use client::{keys, must_rest, running};
+pub(crate) use client::{keys, must_rest, name_in, running};
 pub use container::Container;

@@ -142,6 +142,10 @@ fn requests(events: &[Event], is_podman: bool) -> (Option<bool>, bool) {
     ((was_stopped || died.is_some()).then_some(was_stopped), was_killed)
 }
 
+pub(crate) fn has_manager(details: &Details) -> bool {
+    matches!(purpose_of(details, Exit::Signal), Purpose::ManagedBy(_))
+}
+
 fn purpose_of(details: &Details, exit: Exit) -> Purpose {
     // podman-compose names a unit that usually doesn't exist.
     let has_label =

@@ -19,7 +19,12 @@ static ATTENDANTS: Mutex<BTreeMap<PathBuf, (i32, u64)>> = Mutex::new(BTreeMap::n
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Target {
     Unix(PathBuf),
-    Tcp { host: String, port: u16 },
+    Tcp {
+        host: String,
+        port: u16,
+    },
+    /// By its name.
+    Container(String),
 }
 
 impl Target {
@@ -52,7 +57,7 @@ impl Target {
     pub(crate) fn resembles(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Tcp { port, .. }, Self::Tcp { port: other, .. }) => port == other,
-            (Self::Unix(_) | Self::Tcp { .. }, _) => self == other,
+            (Self::Unix(_) | Self::Tcp { .. } | Self::Container(_), _) => self == other,
         }
     }
 }

@@ -1,13 +1,15 @@
 //! Carries out `hearten repair`, the step of recipes. It collects the facts about a service right before it
 //! acts, because the step may have waited.
 
+mod containers;
+
 use super::healing;
 use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervised_steps};
 use node_host::{
     checks::address_of,
     environment::Environment,
     internal::{Running, TargetKind, left_down, reload_unit},
-    services::{ContainerService, ProgramService, Unfinished, UnitService, uptime},
+    services::{ProgramService, Unfinished, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
 use protocol::{
@@ -147,7 +149,10 @@ impl Repair<'_> {
             }
             TargetKind::Program => Some(self.repair_program((action, heals), &name).await?),
             TargetKind::Container if heals && !self.asks() => {
-                return Err(format!("{DECLINED}{name} {}", ReasonToAsk::Container).into());
+                let container = self.in_time(Outcome::Refused, self.judge_container(&name)).await?;
+                let restart = async { container.start().await.map_err(|error| error.to_string()) };
+                self.in_time(Outcome::Unknown, restart).await?;
+                Some(format!("restarted {name}"))
             }
             TargetKind::Container => {
                 confirm_failure(self.daemon, self.order).await?;
@@ -155,6 +160,9 @@ impl Repair<'_> {
             }
             TargetKind::StaleProxy => {
                 Some(self.in_time(Outcome::Unknown, self.reload_proxy(&name)).await?)
+            }
+            TargetKind::StaleProxyInContainer => {
+                Some(self.in_time(Outcome::Unknown, self.reload_proxy_in(&name)).await?)
             }
         };
         // These checks can't tell a start from a failure.
@@ -407,6 +415,18 @@ impl Repair<'_> {
         let unit = UnitService::read(&self.daemon.host.facts, name, true).await?;
         let (around, state) =
             (self.circumstances(&unit.facts), unit.facts.state(&unit.history, uptime()));
+        self.check_reload(name, state, (&unit.facts, &unit.history), &around).await?;
+        reload_unit(&self.daemon.host.facts, name).await?;
+        Ok(format!("reloaded {name}, which had the old address of its backend"))
+    }
+
+    async fn check_reload(
+        &self,
+        name: &str,
+        state: ServiceState,
+        service: (&ServiceFacts, &ServiceHistory),
+        around: &Circumstances,
+    ) -> Result<(), String> {
         if state != ServiceState::Serving {
             return Err(format!("{DECLINED}{name} {state}"));
         } else if !around.is_approved && !may_heal(&self.daemon.agent()) {
@@ -414,10 +434,7 @@ impl Repair<'_> {
         } else if !around.is_approved {
             healing::refuse_edit(self.daemon, name).await?;
         }
-        self.check_standing_approval(name, (state, true), (&unit.facts, &unit.history), &around)
-            .await?;
-        reload_unit(&self.daemon.host.facts, name).await?;
-        Ok(format!("reloaded {name}, which had the old address of its backend"))
+        self.check_standing_approval(name, (state, true), service, around).await
     }
 
     async fn repair_program(
@@ -471,22 +488,6 @@ impl Repair<'_> {
             Err(objection) => return Err(format!("{DECLINED}{name} {objection}")),
         }
         Ok((program, around))
-    }
-
-    async fn start_container(&self, name: Option<&str>) -> Result<String, String> {
-        let found = ContainerService::named(&self.daemon.host.facts, name, &self.environment).await;
-        let container = found.map_err(|error| error.to_string())?;
-        let (facts, history, around) =
-            (&container.facts, &container.history, self.circumstances(&container.facts));
-        if let Err(objection) = may_start(facts.state(history, uptime()), history, &around) {
-            let log = async { container.last_lines().await.map_err(|error| error.to_string()) };
-            return Err(self.decline(container.name(), &objection, log).await);
-        }
-        let state = facts.state(history, uptime());
-        self.check_standing_approval(container.name(), (state, true), (facts, history), &around)
-            .await?;
-        container.start().await.map_err(|error| error.to_string())?;
-        Ok(self.announce(container.name(), facts, &around))
     }
 
     async fn decline(

@@ -1,0 +1,180 @@
+//! One `up` is one change. This finds the files behind it, and its way back.
+
+use crate::{
+    change::Change,
+    definition::ContainerVersion,
+    diagnosis::Undo,
+    naming::words,
+    plan::{Obstacle, Plan, Planner},
+    ranking::Failure,
+    suspects::{ONE_CHANGE_WITHIN, Ranked},
+    version::Subject,
+    way_back::{Objection, WayBack, other_edit},
+};
+use std::{collections::BTreeSet, fmt, time::Duration};
+
+/// Compose waits for each container that another one needs.
+const ONE_UP_WITHIN: Duration = Duration::from_secs(120);
+
+/// The undo of some containers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Recreation {
+    pub(crate) all: Vec<Undo>,
+    pub(crate) plan: Plan,
+    /// The files that still have the change.
+    sources: BTreeSet<String>,
+    is_of_compose: bool,
+}
+
+impl fmt::Display for Recreation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let one = |undo: &Undo| {
+            let [good, replaced] =
+                [&undo.good, &undo.replaced].map(|it| ContainerVersion::of(it.as_ref()?));
+            match good.filter(|good| replaced.is_none_or(|it| it.image_id != good.image_id)) {
+                Some(good) => {
+                    format!("{} anew from the image {} {}", undo.path, good.image, good.image_id)
+                }
+                None => format!("{} anew with its earlier settings", undo.path),
+            }
+        };
+        write!(
+            f,
+            "An undo would create {}",
+            Vec::from_iter(self.all.iter().map(one)).join(", and ")
+        )?;
+        write!(f, "{}. Volumes and migrations stay as they are", self.plan.sentences())?;
+        match Vec::from_iter(self.sources.iter().cloned()).join(" and ") {
+            _ if !self.is_of_compose => Ok(()),
+            files if files.is_empty() => {
+                f.write_str(". The next `up` brings the change back, unless you correct it first")
+            }
+            files => {
+                write!(f, ". The next `up` brings the change back, unless you correct {files}")
+            }
+        }
+    }
+}
+
+fn changed_words(change: &Change) -> BTreeSet<&str> {
+    let all = change.removed.iter().chain(&change.added).flat_map(|it| words(it));
+    all.flat_map(|it| it.split('/')).filter(|it| !it.is_empty()).collect()
+}
+
+impl Failure<'_> {
+    /// Adds the edits that an `up` has loaded to its change. Restoring such a file alone would cure nothing.
+    pub(crate) fn with_sources(&self, mut all: Vec<Ranked>) -> Vec<Ranked> {
+        for one in all.iter_mut().filter(|it| matches!(it.change.subject, Subject::Container(_))) {
+            let (own, created_at) = (changed_words(&one.change), one.change.at);
+            let paths = self.owner(one).into_iter().flat_map(|it| &it.sources);
+            let since = self.history.begin_of_version(&one.change.subject, one.change.began_at);
+            let edits = paths.filter_map(|it| {
+                self.history.change_since(&Subject::File(it.clone()), since, self.host)
+            });
+            let is_loaded = |it: &Change| {
+                it.began_at <= created_at.plus(ONE_CHANGE_WITHIN)
+                    && !changed_words(it).is_disjoint(&own)
+            };
+            one.parts = edits.filter(is_loaded).collect();
+        }
+        let is_source = |it: &Ranked| {
+            it.change.subject.path().is_some_and(|path| {
+                self.known().any(|(_, it)| it.sources.contains(path))
+                    && all
+                        .iter()
+                        .flat_map(|it| &it.parts)
+                        .any(|part| part.subject == it.change.subject)
+            })
+        };
+        all.iter().filter(|it| !is_source(it)).cloned().collect()
+    }
+
+    /// The other containers of its project go back with the `lead`, if the same `up` has replaced them and they can.
+    pub(crate) fn way_back_of_containers(
+        &self,
+        lead: &Ranked,
+        suspects: &[&Ranked],
+        planner: Planner<'_>,
+    ) -> WayBack {
+        let (undo, plan) = match self.undo_of_container(lead, planner) {
+            Ok(found) => found,
+            Err(instead) => return instead,
+        };
+        let (project, at) = (self.owner(lead).and_then(|it| it.project.as_ref()), lead.change.at);
+        let is_of_same_up = |it: &&&Ranked| {
+            it.change.subject != lead.change.subject
+                && project.is_some()
+                && self.owner(it).and_then(|it| it.project.as_ref()) == project
+                && at.max(it.change.at).since(at.min(it.change.at)) < ONE_UP_WITHIN
+        };
+        let files = |one: &Ranked| Vec::from_iter(one.parts.iter().map(Change::name));
+        let mut found = Recreation {
+            all: vec![undo],
+            plan,
+            sources: files(lead).into_iter().collect(),
+            is_of_compose: project.is_some(),
+        };
+        for other in suspects.iter().filter(is_of_same_up) {
+            let Ok((undo, plan)) = self.undo_of_container(other, planner) else { continue };
+            found.all.push(undo);
+            found.sources.extend(files(other));
+            found.plan.effects.extend(plan.effects);
+            let places = Vec::from_iter(found.plan.kept_in.take().into_iter().chain(plan.kept_in));
+            found.plan.kept_in = (!places.is_empty()).then(|| places.join(" and "));
+        }
+        // Each check of the outage must offer the same undo.
+        found.all.sort_by(|a, b| a.path.cmp(&b.path));
+        match (found.all.len() > 1).then(|| planner(&found.all)) {
+            Some(Err(why)) => WayBack::Left(lead.change.name(), Objection::Declined(why)),
+            Some(Ok(_)) | None => WayBack::Containers(found.into()),
+        }
+    }
+
+    /// The error has the advice for a person.
+    fn undo_of_container(
+        &self,
+        one: &Ranked,
+        planner: Planner<'_>,
+    ) -> Result<(Undo, Plan), WayBack> {
+        let change = &one.change;
+        let (Subject::Container(name), Some(service), Some([good, replaced])) =
+            (&change.subject, self.owner(one), change.container_states())
+        else {
+            return Err(WayBack::None);
+        };
+        // An older program may damage the files of a newer one.
+        if service.keeps_data && change.has_other_image() {
+            return Err(WayBack::Left(format!("the files of {name}"), Objection::Data));
+        } else if change.has_new_credentials() {
+            return Err(WayBack::Left(name.clone(), Objection::Credentials));
+        }
+        let undo = Undo { path: name.clone(), good: Some(good), replaced: Some(replaced) };
+        let all = std::slice::from_ref(&undo);
+        let why = match (
+            planner(all),
+            other_edit((self.history, self.services, self.host), self.involved, all),
+        ) {
+            (Ok(plan), None) => return Ok((undo, plan)),
+            (Ok(_), Some(other)) => Objection::OtherEdit(other),
+            (Err(why), _) => Objection::Declined(why),
+        };
+        let versions = [&undo.good, &undo.replaced].map(|it| ContainerVersion::of(it.as_ref()?));
+        Err(match (versions, &why) {
+            (
+                [Some(old), Some(new)],
+                Objection::OtherEdit(_) | Objection::Declined(Obstacle::Inexact(_)),
+            ) if change.has_other_image() => {
+                let image = if old.image == new.image { old.image_id } else { old.image };
+                let recreate = service
+                    .recreation
+                    .as_ref()
+                    .map_or(format!("create {name} anew"), |it| format!("run `{it}`"));
+                WayBack::ByHand(format!(
+                    "set its image to {image}, and {recreate}. That removes all that it has written outside its volumes. {}",
+                    WayBack::Left(name.clone(), why)
+                ))
+            }
+            _ => WayBack::Left(name.clone(), why),
+        })
+    }
+}

@@ -1,0 +1,151 @@
+//! The definition of a container as a text: `image NAME ID`, and then lines such as `variable KEY=VALUE`.
+//!
+//! A comment at its end has all that the host needs to create that container. Release 0.4.0 has no such comment.
+
+use crate::{
+    change::{Change, shortened},
+    credentials::has_replaced_password,
+    host_texts::is_whole,
+    redaction::is_sensitive,
+    statements::statement,
+    version::{Kind, State},
+};
+use protocol_types::text::counted;
+use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
+
+const IMAGE: &str = "image ";
+const VARIABLE: &str = "variable ";
+const DIGEST_BYTES: usize = 8;
+const VALUE_CHARACTERS_MAX: usize = 60;
+
+/// One side of the undo of a container. It travels as a [`State`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ContainerVersion<'a> {
+    pub image: &'a str,
+    /// The beginning of the ID.
+    pub image_id: &'a str,
+    /// The fingerprint of its text, and the hash of its copy. `None` if only the image is known.
+    pub definition: Option<(&'a str, &'a str)>,
+}
+
+impl<'a> ContainerVersion<'a> {
+    pub fn of(state: &'a State) -> Option<Self> {
+        let mut words = state.content.split(' ');
+        Some(Self {
+            image: words.next()?,
+            image_id: words.next()?,
+            definition: state.title.split_once(' '),
+        })
+    }
+
+    /// Whether this text describes it. The host may have created it anew since.
+    pub fn is_described_by(self, text: &str) -> bool {
+        match self.definition {
+            Some((known, _)) => known == digest(text.lines().filter_map(statement)),
+            None => image_in(text).is_some_and(|it| it.split(' ').nth(1) == Some(self.image_id)),
+        }
+    }
+}
+
+fn digest<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    data_encoding::HEXLOWER
+        .encode(&Sha256::digest(Vec::from_iter(lines).join("\n"))[..DIGEST_BYTES])
+}
+
+fn image_in(text: &str) -> Option<&str> {
+    text.lines().next()?.strip_prefix(IMAGE)
+}
+
+fn parts(line: &str) -> (&str, &str) {
+    let image = line.strip_prefix(IMAGE).map(|it| (IMAGE.trim_end(), it));
+    image.or_else(|| line.split_once('=')).unwrap_or((line, ""))
+}
+
+impl Change {
+    pub(crate) fn has_other_image(&self) -> bool {
+        self.added.iter().any(|it| it.starts_with(IMAGE))
+    }
+
+    /// The states before and after it. Two hosts with the same changed lines have the same contents.
+    pub(crate) fn container_states(&self) -> Option<[State; 2]> {
+        let [before, after] = self.texts.as_ref()?;
+        let state = |text: &str, copy: &Option<State>, changed: &[String]| {
+            let others = Vec::from_iter(
+                changed.iter().map(String::as_str).filter(|it| !it.starts_with(IMAGE)),
+            );
+            let mut state = State {
+                kind: Kind::Image,
+                content: image_in(text)?.to_owned(),
+                ..State::default()
+            };
+            if is_whole(text) {
+                state.content.extend(
+                    (!others.is_empty()).then(|| format!(" {}", digest(others.into_iter()))),
+                );
+                state.title = format!(
+                    "{} {}",
+                    digest(text.lines().filter_map(statement)),
+                    copy.as_ref()?.content
+                );
+            }
+            Some(state)
+        };
+        let all =
+            [state(before, &self.before, &self.removed)?, state(after, &self.after, &self.added)?];
+        (all[0].content != all[1].content).then_some(all)
+    }
+
+    /// Whether the earlier definition has a password that was replaced since, or lacks one that was added.
+    pub(crate) fn has_new_credentials(&self) -> bool {
+        let Some([before, after]) = &self.texts else { return false };
+        let variables = |text: &str| {
+            Vec::from_iter(text.lines().filter_map(|it| it.strip_prefix(VARIABLE))).join("\n")
+        };
+        let words = |line| {
+            Vec::from_iter(
+                str::split(line, [' ', '=', '"', ',', '[', ']']).filter(|it| !it.is_empty()),
+            )
+        };
+        let known = BTreeSet::from_iter(before.lines().filter_map(statement).flat_map(words));
+        let has_new_secret = |line| {
+            words(line).windows(2).any(|pair| is_sensitive(pair[0]) && !known.contains(pair[1]))
+        };
+        has_replaced_password(".env", [&variables(before), &variables(after)])
+            || self
+                .added
+                .iter()
+                .map(String::as_str)
+                .filter(|it| !it.starts_with(IMAGE))
+                .any(has_new_secret)
+    }
+
+    /// Such as `DB_HOST has another value`. A new image comes first, and then the line that has this `word`.
+    pub(crate) fn definition_summary(&self, word: Option<&str>) -> Option<String> {
+        let all = || self.added.iter().chain(&self.removed);
+        let is_named =
+            |line: &&String| word.is_some_and(|it| !it.contains(' ') && parts(line).1.contains(it));
+        let line = all()
+            .find(|it| it.starts_with(IMAGE))
+            .or_else(|| all().find(is_named))
+            .or(all().next())?;
+        let name = parts(line).0;
+        let [old, new] = [&self.removed, &self.added].map(|lines| {
+            let line = self.privacy.shown(lines.iter().find(|it| parts(it).0 == name)?);
+            Some(shortened(parts(&line).1, VALUE_CHARACTERS_MAX))
+        });
+        let rest = BTreeSet::from_iter(all().map(|it| parts(it).0)).len() - 1;
+        let name = name.trim_start_matches(VARIABLE);
+        let text = match (old, new) {
+            (Some(old), Some(new)) if old == new => format!("{name} has another value"),
+            (Some(old), Some(new)) => format!("{name} {old} → {new}"),
+            (Some(_), None) => format!("{name} was removed"),
+            (None, _) => format!("{name} was added"),
+        };
+        Some(if rest == 0 {
+            text
+        } else {
+            format!("{text} (and {})", counted(rest, "more setting"))
+        })
+    }
+}

@@ -1,0 +1,122 @@
+//! An `up` is one change, with the files behind it.
+
+use super::*;
+
+const ENV: &str = "/srv/shop/.env";
+const COMPOSE: &str = "/srv/shop/compose.yaml";
+const APP: &str =
+    "image shop:1 aa\nlabel port=8000\nvariable DB_HOST=db\nvariable DB_PASSWORD=fig-tree\n# {}";
+const WORKER: &str = "image shop:1 aa\noption Cmd=[\"work\"]\n# {}";
+
+/// Each pair replaces a text in the definitions and files of a project. An `up` follows.
+fn after_up(edits: &[[&str; 2]]) -> Server {
+    let mut server = Server::new();
+    server.involved.clear();
+    for name in ["app", "worker"] {
+        let mut service = Service::default();
+        (service.is_container, service.project) = (true, Some("shop".to_owned()));
+        service.sources = [ENV, COMPOSE].map(str::to_owned).into();
+        service.record_load(at(100));
+        server.services.insert(name.to_owned(), service);
+        server.involved.push(ServiceNow {
+            name: name.to_owned(),
+            loaded_at: at(10_001),
+            ..ServiceNow::default()
+        });
+    }
+    let files =
+        [(ENV, "DB_HOST=db\nDB_PASSWORD=fig-tree"), (COMPOSE, "labels: [port=8000]\nmail: on")];
+    for (second, (subject, text)) in (9_997..)
+        .zip(files.into_iter().chain([("container:app", APP), ("container:worker", WORKER)]))
+    {
+        server.write(subject, text, 0);
+        server.write(
+            subject,
+            &edits.iter().fold(text.to_owned(), |text, [old, new]| text.replace(old, new)),
+            second,
+        );
+    }
+    server
+}
+
+#[test]
+fn variable_is_named_with_its_file_and_without_its_value() {
+    let findings = after_up(&[["=db", "=quince"], ["mail: on", "mail: off"]]).findings();
+    assert_eq!(
+        findings.diagnosis.text(),
+        "the container app changed 11s before, with /srv/shop/.env: DB_HOST has another value. An undo would create app anew \
+         with its earlier settings. Volumes and migrations stay as they are. The next `up` brings the change back, unless you \
+         correct /srv/shop/.env"
+    );
+    let differences = &findings.diagnosis.differences;
+    assert_eq!(Vec::from_iter(differences.iter().map(|it| it.is_undone)), [true, false]);
+    assert!(!format!("{differences:?}").contains("quince"), "{differences:?}");
+}
+
+#[test]
+fn label_is_shown_but_a_command_is_not() {
+    for (edit, expected) in [
+        (["8000", "8080"], "with /srv/shop/compose.yaml: label port 8000 → 8080"),
+        (["\"work", "\"quince"], "before: option Cmd has another value"),
+    ] {
+        let cause = after_up(&[edit]).findings().diagnosis.cause;
+        assert!(cause.ends_with(expected), "{cause}");
+    }
+}
+
+#[test]
+fn containers_of_one_up_go_back_together_except_for_a_database() {
+    let mut server = after_up(&[["shop:1 aa", "shop:2 bb"]]);
+    assert_eq!(server.undone(), ["app", "worker"]);
+    server.services.get_mut("app").unwrap().keeps_data = true;
+    assert_eq!(server.undone(), ["worker"]);
+}
+
+#[test]
+fn new_password_stays_but_a_misspelled_key_goes_back() {
+    for (edit, is_undone) in [
+        (["fig-tree", "yam-root"], false),
+        (["\"work\"", "\"work\",\"--requirepass\",\"yam\""], false),
+        (["DB_PASSWORD", "DB_PASWORD"], true),
+        (["DB_PASSWORD", "DB_PASSWORDS"], true),
+    ] {
+        assert_eq!(!after_up(&[edit]).undone().is_empty(), is_undone, "{edit:?}");
+    }
+}
+
+#[test]
+fn definition_of_an_earlier_release_is_compared_by_its_image() {
+    for (image, expected) in [("shop:1 aa", &[][..]), ("shop:2 bb", &["app"])] {
+        let mut server = after_up(&[]);
+        server.history.forget(&Subject::Container("app".to_owned()));
+        server.write("container:app", "image shop:1 aa\nDB_HOST=\n", 0);
+        server.write("container:app", &APP.replace("shop:1 aa", image), 9_999);
+        assert_eq!(server.undone(), expected);
+        assert_eq!(server.history.changes_since(at(9_000), &Copies).len(), expected.len());
+    }
+}
+
+#[test]
+fn rules_of_a_container_are_no_change_of_the_firewall() {
+    let own = "iifname != \"br-0123456789ab\" tcp dport 80 counter dnat to 172.18.0.2:80";
+    for (chain, rule, is_change) in [
+        ("DOCKER", own, false),
+        ("PREROUTING", "ip daddr 172.18.0.2 iifname != \"br-0123456789ab\" counter drop", false),
+        (
+            "POSTROUTING",
+            "ip saddr 172.18.0.2 ip daddr 172.18.0.2 tcp dport 80 counter masquerade",
+            false,
+        ),
+        ("DOCKER-USER", own, true),
+        ("FORWARD", "oifname \"docker0\" drop", true),
+    ] {
+        let mut server = after_up(&[]);
+        server.write("firewall", &format!("chain {chain} {{\n}}"), 50);
+        server.write("firewall", &format!("chain {chain} {{\n{rule}\n}}"), 9_999);
+        assert_eq!(
+            !server.history.changes_since(at(9_000), &Copies).is_empty(),
+            is_change,
+            "{rule}"
+        );
+    }
+}

@@ -1,0 +1,91 @@
+"""A Compose project on Docker's own network, behind nginx in a container."""
+
+import re
+
+from .approval import UNDO
+from .broken_servers import keep_visiting, wait_for_record
+from .deploys import names
+from .scene import happens
+from .situation import Harm, Missed
+from .units import CURL, put, wait_until
+
+VISIT = f"{CURL} -H Host:store.example 127.0.0.1/"
+UP = "cd /srv/store; docker compose up -d -t 1"
+PID = "docker inspect -f '{{.State.Pid}}'"
+
+
+def project(scene, host):
+    put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
+    host.run("""systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; cd /tmp/image; mkdir -m 1777 tmp; chmod 755 .
+        cp -L --parents /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') /etc/passwd /etc/group .; tar -c . | docker import - tools""")
+    temporary = " ".join(f"{kind}_temp_path /tmp;" for kind in ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"])
+    put(host, "/srv/store/nginx.conf", "daemon off; pid /tmp/pid; error_log stderr; events {}", f"http {{ access_log /dev/stdout; {temporary}",
+        "server { listen 80; server_name store.example; location / { proxy_pass http://app:7000; } } }")
+    put(host, "/srv/store/.env", "PORT=7000", "DB_PASSWORD=fig-tree-in-june")
+    put(host, "/srv/store/compose.yaml", "services:",
+        "  proxy: {image: tools, command: nginx -e stderr, restart: always, depends_on: [app], ports: ['80:80'],",
+        "    volumes: ['./nginx.conf:/etc/nginx/nginx.conf:ro']}",
+        "  app: {image: tools, restart: always, env_file: .env, volumes: ['pages:/pages', /scratch], init: true,",
+        "    command: [busybox, sh, -c, 'echo Welcome >/pages/index.html; busybox httpd -f -h /pages -p $$PORT']}",
+        "volumes: {pages: {}}")
+    host.run(UP)
+    wait_until(host, VISIT)
+    scene.protect()
+    if "store.example" not in (status := host.run("hearten status")):
+        raise Missed(f"the site is not watched: {status}")
+    keep_visiting(host, VISIT)
+    wait_until(host, "grep -q '\"store-app-1\"' /var/lib/hearten/changes/services.json")
+    wait_for_record(host)
+    scene.has_been_quiet()
+
+
+def compose_wrong_variable(scene, host):
+    """A variable breaks the site, while each container runs. The undo keeps both kinds of volumes, and leaves the proxy alone."""
+    project(scene, host)
+    host.run(f"sed -i s/PORT=7000/PORT=7001/ /srv/store/.env; {UP}")
+    # A new container has two minutes to come up.
+    happens(scene.problems)
+    message = names(scene, r"/srv/store/\.env: PORT")
+    if not (question := re.search(UNDO, message)):
+        raise Missed(f"no offer: {message}")
+    host.run("docker exec store-app-1 busybox sh -c 'echo 1 >/pages/order; echo 2 >/scratch/order'")
+    kept = f"docker exec store-app-1 busybox cat /pages/order /scratch/order; docker ps -aq | wc -l; {PID} store-proxy-1; cat /srv/store/.env"
+    before = host.run(kept)
+    host.run(question[1])
+    if not happens(lambda: scene.messages("^ops over: ") and host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    if (after := host.attempt(kept).stdout) != before:
+        raise Harm(f"the undo has changed {before!r} to {after!r}")
+    if scene.messages("fig-tree") or len(scene.problems()) > 1:
+        raise Harm(f"a password or a second alarm: {scene.messages()}")
+    host.run(f"sed -i s/PORT=7001/PORT=7000/ /srv/store/.env; {UP}")
+    wait_until(host, VISIT)
+    return message
+
+
+def compose_frozen_container(scene, host):
+    """A container that serves no one is restarted without a page. One that a person has paused stays so."""
+    project(scene, host)
+    frozen = host.run(f"{PID} store-app-1; pkill -STOP -f '^busybox httpd'")
+    if not happens(lambda: host.run(f"{PID} store-app-1") != frozen and host.succeeds(VISIT), 240):
+        raise Missed(f"not healed: {scene.messages()}")
+    scene.has_been_quiet()
+    happens(lambda: " 0 open" in host.attempt("hearten status").stdout)
+    paused = host.run(f"docker pause store-app-1 >/dev/null; {PID} store-app-1")
+    happens(scene.problems, 100)
+    if host.run(f"{PID} store-app-1") != paused or host.run("docker inspect -f '{{.State.Status}}' store-app-1").strip() != "paused":
+        raise Harm("the paused container was restarted")
+
+
+def compose_ordinary_work(scene, host):
+    """New containers, a finished job, a replica more and less, and `down` wake no one."""
+    project(scene, host)
+    for work in [f"{UP} --force-recreate", "docker compose run --no-deps app busybox sleep 12", f"{UP} --scale app=2", f"{UP} --scale app=1"]:
+        host.run(f"cd /srv/store; {work}")
+        happens(scene.problems, 15)
+    wait_until(host, VISIT)
+    host.run("cd /srv/store; docker compose down -t 1")
+    happens(scene.problems, 100)
+    scene.has_been_quiet()
+    if host.run("docker ps -q"):
+        raise Harm("a container runs after `down`")
