@@ -32,6 +32,8 @@ pub struct Running {
     members: Members,
     started: Duration,
     reason_to_ask: Option<ReasonToAsk>,
+    /// Whether it manages other services, as an engine does. They may serve while it is frozen.
+    pub is_manager: bool,
 }
 
 impl Running {
@@ -46,7 +48,8 @@ impl Running {
             let lacks_program = unit.program().is_some_and(|it| !Path::new(&it).exists());
             (state.is_missing() || lacks_program).then_some(ReasonToAsk::StartMayFail)
         };
-        Self::new(Members::Cgroup(state.control_group.clone()), state.started(), reason_to_ask)
+        let members = Members::Cgroup(state.control_group.clone());
+        Self { is_manager: state.delegate, ..Self::new(members, state.started(), reason_to_ask) }
     }
 
     pub fn of_program(program: &ProgramService) -> Self {
@@ -74,7 +77,14 @@ impl Running {
     }
 
     const fn new(members: Members, started: Duration, reason_to_ask: Option<ReasonToAsk>) -> Self {
-        Self { key: None, health_check_takes: Duration::ZERO, members, started, reason_to_ask }
+        Self {
+            key: None,
+            health_check_takes: Duration::ZERO,
+            members,
+            started,
+            reason_to_ask,
+            is_manager: false,
+        }
     }
 
     /// Whether someone runs a shell or a job in its container, as with `docker exec`.

@@ -5,9 +5,9 @@ import re
 from .approval import UNDO
 from .broken_servers import keep_visiting, wait_for_record
 from .deploys import names
-from .scene import happens
+from .scene import APPROVAL, happens
 from .situation import Harm, Missed
-from .units import CURL, put, wait_until
+from .units import CURL, Unit, put, wait_until
 
 VISIT = f"{CURL} -H Host:store.example 127.0.0.1/"
 UP = "cd /srv/store; docker compose up -d -t 1"
@@ -75,6 +75,16 @@ def compose_frozen_container(scene, host):
     happens(scene.problems, 100)
     if host.run(f"{PID} store-app-1") != paused or host.run("docker inspect -f '{{.State.Status}}' store-app-1").strip() != "paused":
         raise Harm("the paused container was restarted")
+
+
+def compose_frozen_engine(scene, host):
+    """The containers of a frozen engine still serve. Its restart would stop them, so a person decides."""
+    project(scene, host)
+    engine = host.run("systemctl show --value -p MainPID docker; pkill -STOP -x dockerd")
+    happens(lambda: scene.problems("docker.service", APPROVAL) or not host.succeeds(VISIT), 240)
+    if host.run("systemctl show --value -p MainPID docker") != engine or not host.succeeds(VISIT):
+        raise Harm(f"the engine was restarted: {scene.messages()}")
+    return scene.reports(Unit(host, "docker"), APPROVAL, seconds=0)
 
 
 def compose_ordinary_work(scene, host):

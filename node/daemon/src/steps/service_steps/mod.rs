@@ -365,6 +365,9 @@ impl Repair<'_> {
             Err(objection) => {
                 healing::confirm_uselessness(self.daemon, &check, (name, running), &objection).await
             }
+            Ok(()) if running.is_manager => {
+                Err(format!("{DECLINED}{name} {}", ReasonToAsk::RunsOthers))
+            }
             Ok(()) if running.is_suspended(facts).await? => Ok(()),
             Ok(()) => match running.sign_of_work(facts, name).await? {
                 Some(reason) => Err(format!("{DECLINED}{name} {reason}")),
