@@ -23,6 +23,7 @@ pub(super) static PAGES: &[Page] = &pages![
     "guides/notifications.md"
     "guides/services.md"
     "guides/applications.md"
+    "guides/compose.md"
     "guides/healing.md"
     "guides/changes.md"
     "guides/bad-changes.md"
@@ -70,6 +71,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("containers", "check-kinds", Some("Check and restart containers")),
     ("crashes", "checks", Some("Repair a crash at once")),
     ("discovery", "services", None),
+    ("docker", "compose", None),
     ("evidence", "runbooks", Some("Collect evidence")),
     ("exit-codes", "settings", Some("Exit codes")),
     ("fencing", "silent-hosts", None),
@@ -100,6 +102,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("silences", "alerts", Some("Silence problems with amtool")),
     ("silent-host", "silent-hosts", None),
     ("storms", "silent-hosts", Some("Storms")),
+    ("traefik", "compose", None),
     ("variables", "settings", Some("Variables")),
     ("without-quorum", "limits-and-maintenance", Some("Repair a host without a quorum")),
 ];
