@@ -87,6 +87,18 @@ def compose_frozen_engine(scene, host):
     return scene.reports(Unit(host, "docker"), APPROVAL, seconds=0)
 
 
+def compose_broken_engine(scene, host):
+    """An edit keeps Docker from starting, so its socket fails too. The undo must bring both back."""
+    project(scene, host)
+    host.attempt("sed -i 's/{//' /etc/docker/daemon.json; systemctl restart docker")
+    wait_until(host, "systemctl -q is-failed docker.socket")
+    message = scene.reports(Unit(host, "docker"), "daemon.json", UNDO)
+    host.run(re.search(UNDO, message)[1])
+    if not happens(lambda: host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
 def compose_ordinary_work(scene, host):
     """New containers, a finished job, a replica more and less, and `down` wake no one."""
     project(scene, host)

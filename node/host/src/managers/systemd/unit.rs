@@ -232,7 +232,7 @@ impl UnitState {
     }
 
     /// The units without which it doesn't start.
-    pub(super) fn requirements(&self) -> impl Iterator<Item = &String> {
+    pub(crate) fn requirements(&self) -> impl Iterator<Item = &String> {
         let all = self.requires.iter().chain(&self.requisite).chain(&self.binds_to);
         all.filter(|unit| !unit.ends_with(".slice"))
     }
