@@ -98,7 +98,7 @@ impl Backend for Daemon {
     }
 
     async fn first_web_url_up(&self, urls: Vec<String>) -> Option<String> {
-        crate::notifications::web_addresses::first_up(urls).await
+        crate::notifications::web_addresses::next_for_sign_in(urls).await
     }
 
     async fn history(
