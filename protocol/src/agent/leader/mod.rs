@@ -36,6 +36,7 @@ pub(crate) mod outages;
 pub(super) mod proposals;
 mod recovery;
 mod remote_checks;
+mod repair_text;
 mod repeated_outages;
 mod replacing;
 mod shared_causes;

@@ -3,28 +3,21 @@
 //! It begins with the effect, the host and the cause. Then it says what was tried and why it did not
 //! help, or what holds the repair back.
 
-use super::{message::Message, notification_facts::RAN_MAX};
+use super::message::Message;
 use crate::{
     agent::{
         context::AgentContext,
         output::{Notification, OtherNotice},
     },
-    document::{
-        Notifier,
-        internal::{heals_unasked, is_for_backend},
-    },
+    document::Notifier,
     explain::{self, cause},
     ledger::{
         incident::{Fact, Incident, Notice, NotificationKind},
-        internal::has_restarted_unasked,
         shared_check::spec_of_others,
     },
     record::{Trigger, Unhandled},
     trigger::{Problem, description::shortened},
     types::{
-        incident_state::IncidentState,
-        outcome::{Outcome, Part},
-        refusal::Refusal,
         time::{Timestamp, format_span},
         verdict::Verdict,
     },
@@ -335,174 +328,6 @@ impl AgentContext {
         state.is_some_and(|state| state.verdict != Verdict::Pass)
     }
 
-    /// What was tried, and why the repair does not continue. Begins with a space.
-    fn state_of_repair(&self, incident: &Incident, quotes: bool, at: Timestamp) -> String {
-        if incident.trigger.is_storm() {
-            let calm = format_span(self.ledger.settings().storm_calm);
-            if let Trigger::Storm { silent, .. } = &incident.trigger
-                && self.ledger.waits_for_silent_places()
-                && !self.ledger.in_silent_places(&silent.iter().copied().collect()).is_empty()
-            {
-                return " If a whole site or zone is unreachable, only its line may be broken, so neighbors wait for you. `hearten unfreeze` lets them act.".to_owned();
-            }
-            return format!(
-                " Neighbors do not act on these hosts until no other host has fallen silent for {calm}. Look for the cause; `hearten unfreeze` lets them act at once."
-            );
-        }
-        if let Trigger::NotifierFailed { .. }
-        | Trigger::VoterLost { .. }
-        | Trigger::Unhandled { .. } = incident.trigger
-        {
-            return String::new();
-        }
-        if incident.is_uncovered() {
-            return self.why_not_repaired(incident);
-        }
-        let tried = self.tried(incident, quotes);
-        let next = if !self.persists(incident)
-            && incident.is_in_rollout()
-            && let Some(reason) = handed_over_because(incident)
-        {
-            format!(" The rollout has stopped: {reason}.")
-        } else if incident.is_on_hold() {
-            let waiting = explain::waiting(&self.ledger, incident, Some(self.info.id), at);
-            let reason = waiting.map_or_else(String::new, |waiting| waiting.text);
-            format!(" The repair is on hold: {reason}.")
-        } else if let Some(
-            refusal @ (Refusal::UnknownOutcome { .. } | Refusal::UndoFailed { .. }),
-        ) = &incident.held
-        {
-            format!(" The repair has stopped: {refusal}.")
-        } else {
-            match incident.next_step() {
-                Some(step) if incident.state != IncidentState::HandedOver => {
-                    format!(" Next step: \"{}\".", step.name)
-                }
-                // Someone refused to approve the next step, or no one answered.
-                Some(_) => handed_over_because(incident).map_or_else(String::new, |reason| {
-                    format!(" The repair has stopped: {reason}.")
-                }),
-                None if incident.has_only_skipped_undo() => String::new(),
-                None if incident.ended_half_way() => " The sequence has ended half-way.".to_owned(),
-                None if self.details_of(incident).has_failed_start
-                    && self.ledger.next_start_at(incident, false).is_some() =>
-                {
-                    " The start is tried again for six hours, unless you stop the service."
-                        .to_owned()
-                }
-                None => match why_not_offered(incident).filter(|it| !tried.contains(*it)) {
-                    // People were told that the start is tried again.
-                    Some(why) if self.details_of(incident).has_failed_start => {
-                        format!(" No step is left. No restart is offered, because {why}.")
-                    }
-                    Some(why) => format!(" No restart is offered, because {why}."),
-                    None => " No step is left.".to_owned(),
-                },
-            }
-        };
-        let left =
-            explain::still_in_effect(incident).map(|steps| format!(" Still in effect: {steps}."));
-        let has_undo = incident.plan.iter().flat_map(|it| &it.steps).any(|step| step.is_undo());
-        let undo = if self.details_of(incident).can_undo && !has_undo {
-            " This runbook has no step for an undo: see `hearten help undo`."
-        } else {
-            ""
-        };
-        format!("{tried}{next}{undo}{}", left.unwrap_or_default())
-    }
-
-    /// Why an incident has no runbook. Begins with a space.
-    fn why_not_repaired(&self, incident: &Incident) -> String {
-        let labels = self.ledger.roster().labels_of(incident);
-        if let Trigger::Check { verdict: Verdict::Unknown, .. } = incident.trigger {
-            " Nothing is repaired without a clear result.".to_owned()
-        } else if let Trigger::Check { verdict: Verdict::Fail, check, .. } = &incident.trigger
-            && let Some(ladder) = self.ledger.documents().ladder_for(check, &labels)
-        {
-            format!(" Ladder \"{}\" waits for a person because of an earlier failure.", ladder.name)
-        } else if self.ledger.is_recurring_gap(incident) {
-            " It was silent for a moment several times within an hour: look at its network and its load.".to_owned()
-        } else if incident.trigger.job().is_some()
-            && spec_of_others(&self.ledger, incident).is_none()
-            && self.ledger.incidents.is_silent(incident.peer)
-        {
-            " Its host is silent.".to_owned()
-        } else if incident.trigger.is_shutdown() {
-            " Hearten does not start a host that was shut down.".to_owned()
-        } else {
-            " No runbook covers this problem.".to_owned()
-        }
-    }
-
-    /// The latest steps, and why each one did not solve the problem. Begins with a space.
-    fn tried(&self, incident: &Incident, quotes: bool) -> String {
-        let cause = cause::of_failed_step(incident).map(|(_, cause)| cause);
-        let name = |place: u32| incident.step(place).map_or("", |step| &step.name);
-        let mut tried: Vec<String> = Vec::new();
-        for line in &incident.timeline {
-            if let Fact::Reported(number) | Fact::Lost(number, _) = &line.fact {
-                tried.extend(self.attempt_in_words(incident, *number, quotes, cause.as_deref()));
-            } else if let Fact::Skipped(place, refusal) = &line.fact
-                && !incident.step(*place).is_some_and(|step| {
-                    let details = self.details_of(incident);
-                    let loops = details.status == Some(crate::internal::ServiceStatus::Looping);
-                    let is_by_host = matches!(refusal, Refusal::LocalPolicy { .. });
-                    step.is_undo()
-                        || (is_by_host && (heals_unasked(step) || is_for_backend(step)))
-                        || (step.is_restart() && has_restarted_unasked(incident))
-                        || (step.is_restart() && details.fails_visitors)
-                        || (self.ledger.may_skip_start(step)
-                            && (loops || details.is_broken_by_change))
-                })
-            {
-                tried.push(format!("\"{}\" was skipped ({refusal})", name(*place)));
-            }
-        }
-        let latest = tried.split_off(tried.len().saturating_sub(RAN_MAX));
-        if latest.is_empty() { String::new() } else { format!(" Tried: {}.", latest.join("; ")) }
-    }
-
-    /// The message begins with `cause`, so it is not repeated.
-    fn attempt_in_words(
-        &self,
-        incident: &Incident,
-        number: u32,
-        quotes: bool,
-        cause: Option<&str>,
-    ) -> Option<String> {
-        let attempt = incident.attempts.iter().find(|attempt| attempt.number == number)?;
-        let step = incident.step(attempt.step).filter(|_| attempt.part == Part::Act)?;
-        let output = attempt.report.as_ref().map_or("", |report| &report.output);
-        let output = cause::redacted(incident, output);
-        if let Some(reason) = cause::why_declined(&output) {
-            // Why a start would not help says nothing about the undo.
-            if incident.asks_for_undo() && !step.is_undo() {
-                return None;
-            }
-            let reason =
-                if quotes { format!(", because {}", one_line(reason)) } else { String::new() };
-            return Some(format!("\"{}\" did nothing{reason}", step.name));
-        }
-        let lines = cause::lines(&output);
-        let is_repeated = lines.is_some() && lines.as_deref() == cause;
-        let output = one_line(&lines.unwrap_or(output));
-        let why = |alone: &str| if output.is_empty() { alone.to_owned() } else { output.clone() };
-        let ended = match attempt.outcome()? {
-            // In a workflow, only all steps together solve the problem.
-            Outcome::Succeeded if incident.is_staged() => "succeeded".to_owned(),
-            Outcome::Succeeded => "ran, but the problem remained".to_owned(),
-            Outcome::Failed if is_repeated || !quotes => "failed".to_owned(),
-            Outcome::Failed => format!("failed ({})", why("without an output")),
-            Outcome::TimedOut => format!("took longer than {}", format_span(step.timeout)),
-            Outcome::Refused => format!("was refused ({})", why("without a reason")),
-            Outcome::Unknown => "has an unknown outcome".to_owned(),
-        };
-        let is_elsewhere = attempt.worker != incident.target_of(step);
-        let worker = self.ledger.roster().name(attempt.worker);
-        let by = if is_elsewhere { format!(" on {worker}") } else { String::new() };
-        Some(format!("\"{}\"{by} {ended}", step.name))
-    }
-
     /// The zone and the name of the affected host, or the name of the affected job.
     fn place_of(&self, incident: &Incident) -> (&str, String) {
         if let Some(job) = incident.trigger.job() {
@@ -538,16 +363,6 @@ impl AgentContext {
     }
 }
 
-/// Why the last step, which asks for a start or a restart, was skipped.
-fn why_not_offered(incident: &Incident) -> Option<&str> {
-    let facts = incident.timeline.iter().rev().map(|line| &line.fact);
-    facts.take_while(|it| !matches!(it, Fact::Assigned(_))).find_map(|fact| {
-        let Fact::Skipped(place, Refusal::LocalPolicy { why }) = fact else { return None };
-        let step = incident.step(*place)?;
-        (step.approve.is_some() && !step.is_undo()).then_some(why.as_str())
-    })
-}
-
 /// Ends a sentence, and adds one with the duration of the problem.
 fn lasted(incident: &Incident) -> String {
     let is_problem = !matches!(incident.trigger, Trigger::Operator { .. });
@@ -577,11 +392,6 @@ fn ended_because(incident: &Incident) -> String {
         if let Fact::Resolved(reason) | Fact::Closed(reason) = fact { Some(reason) } else { None }
     });
     reason.cloned().unwrap_or_default()
-}
-
-fn handed_over_because(incident: &Incident) -> Option<&String> {
-    let mut facts = incident.timeline.iter().rev().map(|line| &line.fact);
-    facts.find_map(|fact| if let Fact::HandedOver(reason) = fact { Some(reason) } else { None })
 }
 
 /// The first line of a text with content, without a final period.
