@@ -45,7 +45,6 @@ pub mod internal {
             contract::{check_undo, record_useless_undo},
             internal::{save_explanations, unloaded_edit},
             leftovers::move_aside,
-            restart_findings::{RestartFindings, TargetKind},
         },
         checks::watched::{count_crashes, record_result},
         fence::internal::{FenceQuestion, ask_fence_agent},

@@ -8,6 +8,7 @@
 //! - `service` applies the rules, and returns the `health` of a service.
 //! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
+//! - `search` says where to look for the cause, and whose restart could help.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
 //! - `healing` says whether a restart needs no question. `progress` and `hanging_requests` find the signs of work.
 //! - `past` remembers how earlier outages have ended.
@@ -32,6 +33,7 @@ mod requests;
 mod results;
 mod rules;
 mod sample;
+mod search;
 mod service;
 #[cfg(test)]
 mod tests;
@@ -49,12 +51,20 @@ pub mod internal {
         logged::{Logged, Shape},
         progress::{Look, Progress, Sign},
         released::ReleasedService,
-        repair::{Evidence, fit_repair},
+        repair::{Evidence, fit_repair, fit_restart},
         results::Times,
         rules::{site::NextVisit, timers::Timer},
         sample::{
             Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
             PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,
+        },
+        search::{
+            Search,
+            leads::Leads,
+            lines::{LogText, LogTimes},
+            restart::{Causes, Conditions, Lookups, RestartFindings, TargetKind},
+            routes::{Backend, ServerKind, SiteRoute},
+            trail::Dependency,
         },
         undo::{Decision, Harm, Proof, Recovery},
         watch::Watch,

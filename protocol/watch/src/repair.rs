@@ -1,7 +1,15 @@
-//! Decides whether a start can help, once the cause of a failure is known. `protocol::service` has the guards of each step.
+//! Decides whether a start or a restart can help, once the cause of a failure is known. `protocol::service` has the guards of each step.
 
-use protocol::internal::{CheckDetails, ServiceStatus, SharedCause};
+use crate::{healing::ReasonToAsk, search::restart::RestartFindings};
+use protocol::{
+    document::spec::ProbeSpec,
+    internal::{CheckDetails, ServiceStatus, SharedCause},
+};
 use protocol_changes::internal::Basis;
+use std::time::Duration;
+
+/// A new agent has run each check of the recipes by then.
+const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
 
 #[derive(Debug, Clone, Copy)]
 pub struct Evidence {
@@ -29,4 +37,24 @@ pub fn fit_repair(
         starts_fail && is_own && has_differences && basis > Basis::Nothing;
     // A loop can end when a backend returns, but not if the service's own change has caused it.
     loops && details.is_broken_by_change
+}
+
+/// Names the service whose restart could end the errors of a check, which has failed for `lasted`.
+pub fn fit_restart(
+    details: &mut CheckDetails,
+    probe: &ProbeSpec,
+    found: Option<&RestartFindings>,
+    lasted: Duration,
+) {
+    let is_unhealthy = matches!(probe, ProbeSpec::Container(_))
+        && details.status == Some(ServiceStatus::AnswersWrongly);
+    let has_only_errors =
+        details.fails_visitors || is_unhealthy || matches!(probe, ProbeSpec::Site(_));
+    let found = found.filter(|_| has_only_errors);
+    details.is_searching |= lasted < FIRST_RESULTS_WITHIN
+        && found.is_some_and(|it| it.reason_to_ask == Some(ReasonToAsk::NotYet));
+    // The step looks at a starting backend again.
+    let fits =
+        found.filter(|it| matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_))));
+    details.restart_of = fits.map(|it| it.suspect.key.clone()).unwrap_or_default();
 }

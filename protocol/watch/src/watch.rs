@@ -16,6 +16,7 @@ use crate::{
         visitors,
     },
     sample::{CheckKind, Input, Loads, Sample},
+    search::{Search, restart::Conditions},
     service,
     undo::Harm,
 };
@@ -28,7 +29,7 @@ use protocol::{
         time::{Now, Timestamp},
     },
 };
-use protocol_changes::internal::earlier;
+use protocol_changes::{ServiceNow, internal::earlier};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -383,6 +384,24 @@ impl Watch {
     /// For a check that fails.
     pub fn earlier_outages(&self, check: &Name, now: Timestamp) -> Option<EarlierOutages> {
         self.checks.0.get(check).filter(|it| it.failed_at.is_some())?.past.earlier(now)
+    }
+
+    pub fn conditions(
+        &self,
+        search: &Search<'_>,
+        involved: &[ServiceNow],
+        now: Duration,
+    ) -> Conditions {
+        let those = |holds: &dyn Fn(&str) -> bool| {
+            involved.iter().map(|it| &it.name).filter(|it| holds(it)).cloned().collect()
+        };
+        Conditions {
+            has_server_error: search.site().is_some_and(|it| self.has_server_error(&it.url)),
+            open: those(&|it| self.is_open_to_restart(it, now)),
+            awaited: those(&|it| self.awaits_state_of(it)),
+            interrupted: those(&|it| self.is_interrupted(it, now)),
+            starting: those(&|it| self.is_starting(it, now)),
+        }
     }
 
     /// Whether a site fails with 5xx, or gives no answer.

@@ -5,15 +5,12 @@ use super::host_names;
 use crate::{context::Daemon, outgoing};
 use futures::future::join_all;
 use node_api::internal::{ClientFailure, DiagnoseRequest};
-use node_host::{
-    changes::{Basis, Diagnosis, Explanation, Symptom},
-    internal::RestartFindings,
-};
+use node_host::changes::{Basis, Diagnosis, Explanation, Symptom};
 use protocol::{
     internal::{Server, SharedCause},
     types::time::Timestamp,
 };
-use protocol_watch::internal::ReasonToAsk;
+use protocol_watch::internal::{ReasonToAsk, RestartFindings};
 use std::time::Duration;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);

@@ -6,10 +6,7 @@ use node_api::{
     Failure,
     internal::{DiagnoseRequest, NewRequest, NewResponse},
 };
-use node_host::{
-    changes::{Basis, Diagnosis, Difference, Explanation},
-    internal::RestartFindings,
-};
+use node_host::changes::{Basis, Diagnosis, Difference, Explanation};
 use protocol::{
     internal::{Envelope, SharedCause},
     ledger::incident::Incident,
@@ -21,6 +18,7 @@ use protocol::{
         verdict::Verdict,
     },
 };
+use protocol_watch::internal::RestartFindings;
 use std::time::{Duration, Instant};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);

@@ -18,7 +18,7 @@ use protocol::{
     record::Trigger,
     types::verdict::Verdict,
 };
-use protocol_watch::internal::{Cause, Evidence, Input, ReasonToAsk, fit_repair};
+use protocol_watch::internal::{Cause, Evidence, Input, fit_repair, fit_restart};
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -29,9 +29,6 @@ const INVESTIGATE_WITHIN: Duration = Duration::from_secs(15);
 
 /// A slower search goes on in the background, and the undo waits for it this long.
 const SEARCH_WITHIN: Duration = Duration::from_secs(180);
-
-/// A new agent has run each check of the recipes by then.
-const FIRST_RESULTS_WITHIN: Duration = Duration::from_secs(90);
 
 /// An outage can last for days, so the pause between two investigations grows with it.
 const PAUSE_MIN: Duration = Duration::from_secs(8);
@@ -179,22 +176,7 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);
-        let is_unhealthy = matches!(check.probe, ProbeSpec::Container(_))
-            && details.status == Some(ServiceStatus::AnswersWrongly);
-        let has_only_errors =
-            details.fails_visitors || is_unhealthy || matches!(check.probe, ProbeSpec::Site(_));
-        details.is_searching |= has_only_errors
-            && began.elapsed() < FIRST_RESULTS_WITHIN
-            && found
-                .restart
-                .as_ref()
-                .is_some_and(|it| it.reason_to_ask == Some(ReasonToAsk::NotYet));
-        // The step looks at a starting backend again.
-        let restart = found.restart.as_ref().filter(|it| {
-            has_only_errors
-                && matches!(it.reason_to_ask, None | Some(ReasonToAsk::StartingBackend(_)))
-        });
-        details.restart_of = restart.map(|it| it.suspect.key.clone()).unwrap_or_default();
+        fit_restart(details, &check.probe, found.restart.as_ref(), began.elapsed());
         details.leftover = found.leftover.clone().unwrap_or_default();
         details.is_plain_edit = found.is_plain_edit;
         (details.edit, details.packages) = (found.edit, found.packages.clone());

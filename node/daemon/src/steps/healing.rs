@@ -3,7 +3,7 @@
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_host::{
     checks::forget_page_errors,
-    internal::{Running, TargetKind, has_served_since, memory_hog, move_aside, unloaded_edit},
+    internal::{Running, has_served_since, memory_hog, move_aside, unloaded_edit},
     services::uptime,
 };
 use protocol::{
@@ -15,7 +15,7 @@ use protocol::{
     service::{Circumstances, Objection, ServiceHistory, ServiceState},
     types::verdict::Verdict,
 };
-use protocol_watch::internal::ReasonToAsk;
+use protocol_watch::internal::{ReasonToAsk, TargetKind};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 

@@ -1,10 +1,10 @@
 //! All that the search for a cause has read, so that a test can repeat it without the host.
 
-use super::logs::Logged;
 use crate::{recording, system::service_memory::wall_clock};
 use parking_lot::Mutex;
 use protocol::types::time::Timestamp;
 use protocol_changes::{Failure, History, Host, Service, Services, State, Undo};
+use protocol_watch::internal::LogText;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +30,7 @@ struct Involved {
     name: String,
     down_since: Option<Timestamp>,
     loaded_at: Timestamp,
-    logged: Logged,
+    logged: LogText,
     #[serde(default)]
     starts: Vec<Timestamp>,
     #[serde(default)]
@@ -111,7 +111,7 @@ impl Host for Listener<'_> {
 }
 
 /// Leaves out the environments and arguments of the services, which only serve to hide passwords.
-pub(super) fn record(check: &str, failure: &Failure, mut logs: BTreeMap<String, Logged>) {
+pub(super) fn record(check: &str, failure: &Failure, mut logs: BTreeMap<String, LogText>) {
     if !recording::is_on() {
         return;
     }

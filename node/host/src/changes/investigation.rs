@@ -1,19 +1,15 @@
-//! Collects the facts about a failure that `protocol_changes` ranks.
+//! Collects the facts about a failure that `protocol_watch` asks for, and that `protocol_changes` ranks.
 
 use super::{
-    contract, exhaustion,
-    given::Runs,
-    holders, inputs,
-    involved::INVOLVED_MAX,
-    leftovers,
-    logs::{LogSizes, Logged},
-    lookup::Lookup,
-    restart_findings::{Causes, RestartFindings},
-    store::Store,
-    waits,
+    contract, exhaustion, given::Runs, holders, inputs, involved::INVOLVED_MAX, leftovers,
+    logs::LogSizes, lookup::Lookup, site_routes::HostLookups, store::Store, waits,
 };
 use crate::{
-    managers::engines::listing,
+    managers::{
+        engines::listing::{self, Containers},
+        programs,
+    },
+    services::uptime,
     system::{FRESH, Facts, filesystems::Filesystem, processes, sockets},
 };
 use node_disk::blocking::run_blocking;
@@ -24,14 +20,14 @@ use protocol::{
 };
 use protocol_changes::internal::HostNames;
 use protocol_changes::{
-    Diagnosis, Failure, History, Kind, Mentions, Role, ServiceNow, Services, Undo,
+    Diagnosis, Failure, History, ServiceNow, Services, Undo,
     internal::{Basis, findings_with_plans, other_edit},
-    log_lines::{ports_in, server_in},
 };
+use protocol_watch::internal::{Causes, Leads, LogText, RestartFindings, Search, SiteRoute};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
+    path::Path,
 };
 
 const WORKERS_MAX: usize = 256;
@@ -105,7 +101,7 @@ pub(super) struct Investigation {
     /// Whether to search a full disk for its largest file.
     pub(super) is_thorough: bool,
     /// The logs that it has read, by service.
-    pub(super) logs: Mutex<BTreeMap<String, Logged>>,
+    pub(super) logs: Mutex<BTreeMap<String, LogText>>,
     /// The processes that it has found, by service.
     pub(super) pids: Mutex<BTreeMap<String, Vec<i32>>>,
 }
@@ -155,68 +151,49 @@ impl Investigation {
         run_blocking(find).await.map_err(|error| error.to_string())
     }
 
+    pub(super) fn search<'a>(&'a self, sites: &'a [SiteRoute]) -> Search<'a> {
+        let Symptom { check, summary, service, .. } = &self.symptom;
+        let (services, passed_at) = (&self.services, self.passed_at);
+        Search { services, sites, check, summary, service: service.as_deref(), passed_at }
+    }
+
+    /// `sites` has the names of the sites.
     pub(super) async fn explain(
         self,
         facts: &Facts,
         mut involved: Vec<ServiceNow>,
+        (routes, sites): (Vec<SiteRoute>, BTreeSet<String>),
         runs: &Runs,
     ) -> Result<Explanation, String> {
         involved.iter_mut().for_each(|one| one.given = runs.of(&one.name).to_vec());
-        let (all_sites, host) = (crate::sites::all(facts).await, facts.clone());
-        let (filesystems, proc) = (facts.filesystems().await, facts.places().proc.clone());
-        let is_killed =
-            |line: &String| ["oom", "OOM", "out of memory"].iter().any(|it| line.contains(it));
-        let lacks_memory = involved.iter().flat_map(|one| &one.lines).any(is_killed);
-        let memory = if lacks_memory { holders::of_memory(facts).await } else { None };
+        let leads = self.search(&routes).leads(&involved, programs::is_program);
+        let (filesystems, host) = (facts.filesystems().await, facts.clone());
+        let memory = if leads.lacks_memory { holders::of_memory(facts).await } else { None };
         let containers = listing::all(facts, FRESH).await;
         let rank = move || {
+            let (search, proc) = (self.search(&routes), &host.places().proc);
             let containers = containers.as_ref().as_ref().ok();
-            let all_sites = all_sites.as_ref().as_ref().map_or(&[][..], |it| &it.sites);
-            let sites = BTreeSet::from_iter(all_sites.iter().filter_map(|site| site.name.clone()));
             let filesystems = filesystems.as_ref().as_deref().unwrap_or_default();
-            let full = self.full_disk(filesystems, &involved);
-            let space = full.and_then(|full| {
-                let holder = self
-                    .is_thorough
-                    .then(|| holders::of_space(&proc, filesystems, full, &without_space(&involved)))
-                    .flatten()
-                    .map(|text| holders::with_containers(text, containers));
-                match (&self.symptom.disk, holder) {
-                    (Some(_), holder) => holder,
-                    (None, Some(holder)) => Some(format!("{} is full: {holder}", full.mount)),
-                    (None, None)
-                        if full.space.is_some_and(|it| it.inodes_percent > it.used_percent) =>
-                    {
-                        Some(format!("{} has no free inodes", full.mount))
-                    }
-                    (None, None) => Some(format!("{} is full", full.mount)),
-                }
-            });
-            let lacks_port = |one: &&ServiceNow| {
-                // A program that loops holds its own port now and then, within the unit of its manager.
-                (one.down_since.is_some() && !crate::managers::programs::is_program(&one.name))
-                    || one.lines.iter().any(|it| it.contains("in use"))
-            };
-            let down = involved.iter().filter(lacks_port);
-            let port = down.rev().find_map(|one| {
-                let service = self.services.get(&one.name).filter(|it| !it.is_container)?;
-                let in_use = one.lines.iter().filter(|line| line.contains("in use"));
-                let ports =
-                    in_use.flat_map(|line| ports_in(line)).chain(service.ports.clone()).collect();
-                holders::of_port(&proc, &one.name, &ports)
-            });
+            let full = self.full_disk(filesystems, &leads);
+            let space =
+                full.and_then(|it| self.what_fills(proc, (filesystems, it), &leads, containers));
+            let mut wanted = leads.wanted_ports.iter();
+            let port = wanted.find_map(|(unit, ports)| holders::of_port(proc, unit, ports));
             let failed = involved.first().filter(|it| {
                 // The lock of a database may be that of a server on another host.
                 it.down_since.is_some()
                     && self.services.get(&it.name).is_none_or(|it| !it.is_container)
                     && !host.services().get(&it.name).is_database
             });
-            let leftover = failed.and_then(|it| leftovers::named_in(&proc, &it.lines));
+            let leftover = failed.and_then(|it| leftovers::named_in(proc, &it.lines));
             let left = leftover
                 .iter()
                 .map(|it| format!("{it} is from before the boot, and no process holds it"));
-            let (stuck, spent) = self.examine_processes(&proc, &mut involved).unzip();
-            let (spent, closed_ports) = (spent.flatten(), self.closed_ports(&proc, &involved));
+            let (stuck, spent) = self.examine_processes(proc, &mut involved).unzip();
+            let (spent, mut closed_ports) = (spent.flatten(), leads.refused_ports);
+            for (socket, _) in sockets::listeners(proc) {
+                closed_ports.remove(&socket.local.port());
+            }
             let has_shortage = space.is_some()
                 || port.is_some()
                 || memory.is_some()
@@ -241,36 +218,26 @@ impl Investigation {
                 findings_with_plans(&failure, &|all| contract::plan_offer(&self.store, all));
             inputs::record(&self.symptom.check, &failure, std::mem::take(&mut self.logs.lock()));
             let shared_cause = full.map(|full| SharedCause::Disk(full.mount.clone()));
-            let mut quotes = involved.iter().rev().filter_map(|one| one.quote.as_deref());
             let is_inside = |it: &Server| containers.is_some_and(|all| all.is_inside(&it.host));
-            let named = quotes.find_map(server_in).filter(|it| !is_inside(it));
-            let lost = involved
-                .first()
-                .and_then(|it| it.lines.iter().rev().find_map(|it| server_in(it)))
-                .filter(is_inside);
+            let named = leads.named_server.filter(|it| !is_inside(it));
             let causes = Causes {
                 has_change: findings.has_change,
                 has_shortage,
                 spent: spent.as_deref(),
                 server: named.as_ref(),
-                container: lost.as_ref().zip(containers),
+                container: leads.lost_server.as_ref().filter(|it| is_inside(it)),
             };
-            let restart = self.restart_findings(&host, all_sites, &involved, &causes);
-            // If no change explains the failure, the service may have lost its server. A backend can hang without a word.
-            let backend = restart
-                .as_ref()
-                .map(|it| &it.suspect.key)
-                .filter(|it| self.symptom.service.as_ref() != Some(*it));
-            let failing = deepest_failure(&involved)
-                .map(|it| &it.name)
-                .or(backend)
+            let conditions = host.services().ask(|it| it.conditions(&search, &involved, uptime()));
+            let restart =
+                search.restart(&involved, (&causes, &conditions), &HostLookups(containers));
+            // If no change explains the failure, the service may have lost its server.
+            let mentioned = search
+                .only_server(&involved, restart.as_ref().map(|it| &it.suspect.key))
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
-            let mentioned = failing.and_then(|it| self.services.get(it)?.only_server());
             Explanation {
                 restart,
                 leftover: leftover.filter(|_| !findings.has_change),
-                is_plain_edit: !findings.undo.is_empty()
-                    && findings.undo.iter().all(|it| self.is_plain_edit(it)),
+                is_plain_edit: search.is_plain_edit(&findings.undo),
                 server: named.or(mentioned),
                 servers: involved
                     .iter()
@@ -330,18 +297,6 @@ impl Investigation {
         rank.await.map_err(|error| error.to_string())
     }
 
-    /// Whether it changes neither access nor code, and is no release.
-    fn is_plain_edit(&self, undo: &Undo) -> bool {
-        let is_setting = undo.path.starts_with("/etc/")
-            || self.services.values().any(|it| it.role_of(&undo.path) == Some(Role::Environment));
-        let mut states = undo.good.iter().chain(&undo.replaced);
-        let has_same_access =
-            undo.good.as_ref().zip(undo.replaced.as_ref()).is_none_or(|(a, b)| {
-                (a.uid, a.gid, a.mode, &a.attributes) == (b.uid, b.gid, b.mode, &b.attributes)
-            });
-        is_setting && has_same_access && states.all(|it| matches!(it.kind, Kind::File | Kind::Link))
-    }
-
     /// Returns what keeps the processes from working, with their service if that lies in them alone. Also notes what
     /// they wait for. This call blocks.
     fn examine_processes(
@@ -373,73 +328,39 @@ impl Investigation {
     }
 
     /// The full disk of the check, or one on which an involved service has files.
-    fn full_disk<'a>(
-        &self,
-        all: &'a [Filesystem],
-        involved: &[ServiceNow],
-    ) -> Option<&'a Filesystem> {
+    fn full_disk<'a>(&self, all: &'a [Filesystem], leads: &Leads) -> Option<&'a Filesystem> {
         if let Some(path) = &self.symptom.disk {
             let is_short = |it: &&Filesystem| {
                 it.space.is_some_and(|it| it.used_percent.max(it.inodes_percent) >= 90)
             };
             return holders::filesystem_of(all, path).filter(is_short);
         }
-        let known = involved.iter().filter_map(|one| self.services.get(&one.name));
-        let paths = known.flat_map(|it| it.roots.iter().map(|root| &root.path).chain(&it.logs));
-        let mut used = paths.filter_map(|path| holders::filesystem_of(all, path));
-        let lacks_space =
-            involved.iter().flat_map(|one| &one.lines).any(|it| it.contains("No space left"));
+        let mut used = leads.paths.iter().filter_map(|path| holders::filesystem_of(all, path));
         used.find(|it| holders::is_full(it))
-            .or(all.iter().find(|it| lacks_space && holders::is_full(it)))
+            .or(all.iter().find(|it| leads.lacks_space && holders::is_full(it)))
     }
 
-    /// The local ports that an error names, and that no service has had.
-    fn closed_ports(&self, proc: &Path, involved: &[ServiceNow]) -> BTreeSet<u16> {
-        let is_local = |line: &&str| {
-            line.contains("refused")
-                && ["127.0.0.1", "localhost"].iter().any(|it| line.contains(it))
+    /// This call blocks.
+    fn what_fills(
+        &self,
+        proc: &Path,
+        (all, full): (&[Filesystem], &Filesystem),
+        leads: &Leads,
+        containers: Option<&Containers>,
+    ) -> Option<String> {
+        let search = || {
+            let folders = leads.unwritten.iter();
+            let folders = folders.filter_map(|it| Path::new(it).parent()?.canonicalize().ok());
+            holders::of_space(proc, all, full, &Vec::from_iter(folders))
         };
-        let quotes = involved.iter().filter_map(|one| one.quote.as_deref()).filter(is_local);
-        let mut ports: BTreeSet<u16> = quotes.flat_map(ports_in).collect();
-        let open: Vec<u16> =
-            sockets::listeners(proc).iter().map(|(socket, _)| socket.local.port()).collect();
-        ports.retain(|port| {
-            !open.contains(port) && self.services.values().all(|it| !it.ports.contains(port))
-        });
-        ports
-    }
-}
-
-/// A service that has ended, or else a backend that waits or logs an error. The first one may be a server, whose
-/// settings name its clients.
-fn deepest_failure(involved: &[ServiceNow]) -> Option<&ServiceNow> {
-    let ended = involved.iter().rfind(|one| one.down_since.is_some());
-    ended.or_else(|| {
-        involved.iter().skip(1).rfind(|one| one.quote.is_some() || one.waiting.is_some())
-    })
-}
-
-/// The folders of the files that could not be written.
-fn without_space(involved: &[ServiceNow]) -> Vec<PathBuf> {
-    let lines = involved.iter().flat_map(|one| &one.lines).filter(|it| it.contains("space left"));
-    let paths = lines.take(1).flat_map(|line| Mentions::of(line).paths);
-    paths.filter_map(|(path, _)| Path::new(&path).parent()?.canonicalize().ok()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn error_of_a_running_backend_can_point_to_its_server() {
-        let service = |name: &str, quote: Option<&str>| ServiceNow {
-            name: name.to_owned(),
-            quote: quote.map(str::to_owned),
-            ..ServiceNow::default()
-        };
-        let found = |all: &[ServiceNow]| deepest_failure(all).map(|it| it.name.clone());
-        let (proxy, error) = (service("proxy", Some("bad gateway")), Some("no server available"));
-        assert_eq!(found(&[proxy.clone(), service("shop", error)]).as_deref(), Some("shop"));
-        assert_eq!(found(&[proxy, service("shop", None)]), None);
+        let holder = self.is_thorough.then(search).flatten();
+        match (&self.symptom.disk, holder.map(|text| holders::with_containers(text, containers))) {
+            (Some(_), holder) => holder,
+            (None, Some(holder)) => Some(format!("{} is full: {holder}", full.mount)),
+            (None, None) if full.space.is_some_and(|it| it.inodes_percent > it.used_percent) => {
+                Some(format!("{} has no free inodes", full.mount))
+            }
+            (None, None) => Some(format!("{} is full", full.mount)),
+        }
     }
 }

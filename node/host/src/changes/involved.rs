@@ -3,12 +3,11 @@
 use super::{
     investigation::Investigation,
     loads::{RUNS_FOR, before_now, loaded},
-    logs::{Logged, recent_since},
+    logs,
     service_files::{logs_of, logs_of_program},
 };
 use crate::{
     containers::Container,
-    managers::systemd::activation::Target,
     managers::{
         engines::service::age,
         program_service::ProgramService,
@@ -16,18 +15,15 @@ use crate::{
         systemd::{ActiveState, journal},
     },
     services::{members::Members, uptime},
-    sites::Site,
     system::{Facts, service_memory::wall_clock},
 };
 use node_disk::blocking::run_blocking;
-use protocol::types::time::Timestamp;
-use protocol_changes::{Failure, Service, ServiceNow, internal::earlier, log_lines::ports_in};
-use std::{collections::BTreeSet, time::Duration};
+use protocol_changes::{Service, ServiceNow};
+use protocol_watch::internal::{LogText, LogTimes, SiteRoute};
+use std::time::Duration;
 
 pub(super) const INVOLVED_MAX: usize = 10;
 
-/// The errors of a running service count from this long before the last pass of the check.
-const ERRORS_WITHIN: Duration = Duration::from_secs(30);
 const ORDERS_WITHIN: Duration = Duration::from_secs(300);
 
 /// The state of a service according to its manager.
@@ -38,105 +34,34 @@ struct Managed {
     members: Option<Members>,
     /// The process that writes the logs of a program.
     manager: Option<i32>,
-    logged: Logged,
+    logged: LogText,
 }
 
 impl Investigation {
-    /// Follows the errors from one service to the next. Without an error that names a port, its files lead the way.
-    pub(super) async fn involved(&self, facts: &Facts) -> Vec<ServiceNow> {
-        let mut all = Vec::new();
+    pub(super) async fn involved(&self, facts: &Facts, sites: &[SiteRoute]) -> Vec<ServiceNow> {
+        let (search, mut all, mut next) = (self.search(sites), Vec::new(), 0);
         if let Some(name) = &self.symptom.service {
             all.extend(self.look_at(facts, name).await);
         }
-        let (mut next, began_at) = (0, Failure::began_at(self.passed_at));
-        let found = crate::sites::all(facts).await;
-        let sites = found.as_ref().as_ref().map_or(&[][..], |it| &it.sites);
-        let mut backends = self.backends_of_site(sites);
-        while let Some(user) = all.get(next).cloned().filter(|_| all.len() < INVOLVED_MAX) {
+        while let Some(user) = all.get(next) {
             next += 1;
-            let (own, quote) = (self.services.get(&user.name), user.quote.unwrap_or_default());
-            let is_foreign = |port: &u16| own.is_none_or(|own| !own.ports.contains(port));
-            let ports: BTreeSet<u16> = ports_in(&quote).into_iter().filter(is_foreign).collect();
-            let has_moved = !self.services.values().any(|it| it.is_named(&ports, &quote));
-            let is_named = |other: &Service| {
-                other.is_named(&ports, &quote) || (has_moved && other.was_named(&ports, &quote))
-            };
-            // If a service can't start and its error is about no connection, other services don't matter.
-            let may_need_others =
-                user.down_since.is_none() || quote.is_empty() || quote.contains("onnect");
-            let has_lead = !ports.is_empty() || self.services.values().any(is_named);
-            // The other sites of a server have backends of their own.
-            let backends = backends
-                .take()
-                .filter(|all| self.services.iter().any(|it| all.iter().any(|at| is_at(it, at))));
-            let uses = |other: (&String, &Service)| match &backends {
-                Some(all) => all.iter().any(|target| is_at(other, target)),
-                None => own.is_some_and(|own| own.uses(other.1)),
-            };
-            // A port in an error says nothing here, because each container has its own ports.
-            let needs = |name: &String| match &backends {
-                Some(all) if !all.contains(&Target::Container(user.name.clone())) => {
-                    all.contains(&Target::Container(name.clone()))
+            let manager = facts.services().get(&user.name).expected.manager_unit;
+            for one in search.dependencies_of(user, manager.as_ref()) {
+                if all.len() < INVOLVED_MAX && all.iter().all(|it| it.name != one.name) {
+                    let found = self.look_at(facts, one.name).await;
+                    all.extend(found.filter(|it| search.is_involved(one, it)));
                 }
-                Some(_) | None => {
-                    let mut routed = sites
-                        .iter()
-                        .filter(|it| it.unit == user.name)
-                        .flat_map(Site::backend_containers);
-                    own.is_some_and(|own| own.needs.contains(name)) || routed.any(|it| it == name)
-                }
-            };
-            let manager = own
-                .and_then(|it| it.manager.clone())
-                .or_else(|| facts.services().get(&user.name).expected.manager_unit);
-            for (name, other) in &self.services {
-                let is_used = (may_need_others
-                    && (needs(name) || (!has_lead && uses((name, other)))))
-                    || manager.as_ref() == Some(name)
-                    || own.is_some_and(|own| own.shares_code_with(other));
-                let is_inside = other.is_container && other.manager.as_ref() == Some(&user.name);
-                if is_inside
-                    || all.iter().any(|one| one.name == *name)
-                    || !(is_named(other) || is_used)
-                    || all.len() >= INVOLVED_MAX
-                {
-                    continue;
-                }
-                let found = self.look_at(facts, name).await;
-                all.extend(
-                    found.filter(|it| {
-                        is_named(other) || it.down_since.is_none_or(|at| at >= began_at)
-                    }),
-                );
             }
         }
         all
     }
 
-    /// Where the server of a failing site passes its requests on to.
-    fn backends_of_site(&self, sites: &[Site]) -> Option<Vec<Target>> {
-        let url = self.symptom.summary.split(' ').next()?;
-        let site = sites.iter().find(|site| site.url == url)?;
-        Some(site.backends.clone()).filter(|all| !all.is_empty())
+    fn log_times(&self, service: &Service, is_down: bool) -> LogTimes {
+        LogTimes::of(service, is_down, self.well_since, self.passed_at)
     }
 
-    /// From when lines are usual, and from when they are recent.
-    fn lines_since(&self, service: &Service, is_down: bool) -> [Timestamp; 2] {
-        let began_at = if is_down {
-            Failure::began_at(self.passed_at)
-        } else {
-            earlier(self.passed_at, ERRORS_WITHIN)
-        };
-        [self.well_since, recent_since(began_at, service.good_load(self.passed_at))]
-    }
-
-    async fn journal(&self, source: &str, service: &Service, is_down: bool) -> Logged {
-        Logged::of_journal(
-            source,
-            self.lines_since(service, is_down),
-            service.good_load(self.passed_at),
-        )
-        .await
+    async fn journal(&self, source: &str, service: &Service, is_down: bool) -> LogText {
+        logs::of_journal(source, self.log_times(service, is_down)).await
     }
 
     async fn of_unit(&self, facts: &Facts, name: &str, service: &Service) -> Option<Managed> {
@@ -188,7 +113,7 @@ impl Investigation {
         let is_down = !found.program.runs() || found.history.crash_loop(uptime()).is_some();
         let ended_for =
             found.history.seen_ended_at.map_or(loaded_for, |at| uptime().saturating_sub(at));
-        let mut logged = Logged::default();
+        let mut logged = LogText::default();
         if name.starts_with("systemd/") && !service.cgroup.is_empty() {
             logged = self
                 .journal(&format!("_SYSTEMD_CGROUP={}", service.cgroup), service, is_down)
@@ -218,7 +143,7 @@ impl Investigation {
             loaded_for: started,
             members: (!is_down).then_some(Members::Container(container.details.state.pid)),
             manager: None,
-            logged: Logged::of_container(&container, self.lines_since(service, is_down)).await,
+            logged: logs::of_container(&container, self.log_times(service, is_down)).await,
         })
     }
 
@@ -243,7 +168,7 @@ impl Investigation {
         // A manager runs, whether its program does or not.
         starts.retain(|_| unit == Some(name));
         let (since, has_programs) =
-            (self.lines_since(&service, down_for.is_some()), self.has_programs(name));
+            (self.log_times(&service, down_for.is_some()), self.has_programs(name));
         if has_programs {
             let others = || self.services.values().filter(|it| it.manager.is_some());
             service.logs.retain(|log| others().all(|it| !it.logs.contains(log)));
@@ -280,21 +205,5 @@ impl Investigation {
             orders,
             ..ServiceNow::default()
         })
-    }
-}
-
-pub(super) fn is_at((name, service): (&String, &Service), target: &Target) -> bool {
-    match target {
-        Target::Container(own) => own == name,
-        Target::Tcp { port, .. } => {
-            service.ports.contains(port) || service.former_ports.contains(port)
-        }
-        Target::Unix(path) => {
-            let real = path.canonicalize().unwrap_or_else(|_gone| path.clone());
-            service
-                .sockets
-                .union(&service.former_sockets)
-                .any(|it| real.ends_with(it.trim_start_matches('/')))
-        }
     }
 }

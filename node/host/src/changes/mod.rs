@@ -1,13 +1,13 @@
 //! Remembers the last good state of each service, says what has changed since, and goes back to it.
 //!
-//! `protocol_changes` has the rules. All copies stay on this host.
+//! `protocol_changes` and `protocol_watch` have the rules. All copies stay on this host.
 //!
 //! - `loads`, `service_files`, `compose_files` and `roots` find the files of each service. `recorder`, `scan`, `identity` and
 //!   `host_texts` put their versions into the `store`, and `listing` reads it.
 //! - `watcher` hears through `fanotify` which `actor` writes and opens them, and `touches` sorts that.
 //! - `investigation` explains a failure of the `involved` services, with `logs`, `holders`, `exhaustion` and `waits`.
 //!   `incidents` remembers the result, and `inputs` records what it has read.
-//!   `restart_findings` says which restart could help, and `leftovers` which file from before the boot is in the way.
+//!   `site_routes` says where the sites lead, and `leftovers` which file from before the boot is in the way.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
@@ -52,11 +52,11 @@ mod recorder;
 mod release_link;
 pub(crate) mod reload;
 mod replacement;
-pub(crate) mod restart_findings;
 mod restore;
 mod roots;
 mod scan;
 mod service_files;
+mod site_routes;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -284,12 +284,19 @@ impl Changes {
         });
         let investigation =
             Investigation { symptom, is_thorough, ..self.investigation(facts, times).await? };
-        let involved = investigation.involved(facts).await;
+        let sites = crate::sites::all(facts).await;
+        let routes = run_blocking(move || {
+            let all = sites.as_ref().iter().flat_map(|it| &it.sites);
+            let names = all.clone().filter_map(|it| it.name.clone()).collect();
+            (Vec::from_iter(all.map(site_routes::route_of)), names)
+        });
+        let (routes, names) = routes.await.map_err(|error| error.to_string())?;
+        let involved = investigation.involved(facts, &routes).await;
         self.recorder.lock().await.record_tries(&involved);
         let runs = self
             .with_latest_runs(facts, involved.iter().map(|one| one.name.clone()).collect())
             .await;
-        investigation.explain(facts, involved, &runs).await
+        investigation.explain(facts, involved, (routes, names), &runs).await
     }
 
     /// Describes the changes and failures of the services on a port, for a client on another host. It may be empty.

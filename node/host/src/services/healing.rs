@@ -4,14 +4,13 @@ use super::{
     ContainerService, ProgramService, UnitService, members::Members, progress, threads, uptime,
 };
 use crate::{
-    changes::restart_findings::RestartFindings,
     managers::systemd::JobKind,
     sites::{self, Routing},
     system::{Facts, processes, service_memory::watch_time},
 };
 use node_disk::blocking::run_blocking;
 use protocol::{service::Purpose, types::id::Name};
-use protocol_watch::internal::{ReasonToAsk, Stall, Suspect};
+use protocol_watch::internal::{ReasonToAsk, RestartFindings, Stall, Suspect};
 use rustix::process::{Pid, Signal, kill_process};
 use std::{path::Path, time::Duration};
 use tokio::time::{Instant, sleep};

@@ -209,7 +209,7 @@ mod tests {
             (site.url.as_str(), site.address.to_string().as_str()),
             ("http://localhost:8300", "127.0.0.1:8300")
         );
-        assert!(site.is_direct());
+        assert!(site.backend_containers().any(|it| *it == site.unit));
         assert!(
             matches!(&found.problems[..], [gap] if gap.contains("git-forge-1: port 2222 is not asked")),
             "{found:?}"

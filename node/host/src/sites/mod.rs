@@ -137,11 +137,6 @@ impl Site {
         let all = self.backends.iter();
         all.filter_map(|it| if let Target::Container(name) = it { Some(name) } else { None })
     }
-
-    /// Whether its server is no proxy, but an application that has published its port.
-    pub(crate) fn is_direct(&self) -> bool {
-        self.backend_containers().any(|it| *it == self.unit)
-    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod corpus;
 mod healing;
 mod host;
 mod outages;
+mod search;
 mod services;
 mod sites;
 mod successors;

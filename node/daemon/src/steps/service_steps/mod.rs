@@ -8,7 +8,7 @@ use crate::{changes::undo, checks::check_runner, context::Daemon, steps::supervi
 use node_host::{
     checks::address_of,
     environment::Environment,
-    internal::{Running, TargetKind, left_down, reload_unit},
+    internal::{Running, left_down, reload_unit},
     services::{ProgramService, Unfinished, UnitService, uptime},
     steps::supervisor::StepOrder,
 };
@@ -26,7 +26,7 @@ use protocol::{
     },
     types::{outcome::Outcome, verdict::Verdict},
 };
-use protocol_watch::internal::ReasonToAsk;
+use protocol_watch::internal::{ReasonToAsk, TargetKind};
 use std::time::Duration;
 
 /// The outcome and the output of a step that has not succeeded.
