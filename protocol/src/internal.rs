@@ -3,7 +3,7 @@
 pub use crate::{
     document::{internal::StandingApproval, spec::guard::Guard},
     record::{
-        internal::{AnyEntry, AnyRecord},
+        internal::{AnyEntry, AnyRecord, Declined},
         local_start::LocalStart,
     },
     types::internal::{
@@ -139,4 +139,4 @@ pub use crate::agent::service_steps::internal::{is_free_to_act, may_heal, warn_o
 pub use crate::agent::standing_approvals::{approvals_in_place_of_a_person, repair_claim};
 pub use crate::service::history::forget_restarts_of_boot;
 pub use crate::service::ports::KnownPorts;
-pub use crate::service::repair::may_use_standing_approval;
+pub use crate::service::repair::{may_be_useless, may_use_standing_approval};

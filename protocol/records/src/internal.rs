@@ -1,7 +1,8 @@
 //! The entries of the log in all formats. Only Hearten's own crates use this module.
 
-pub use crate::updates::{
-    HoldReview, HoldStage, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress,
+pub use crate::{
+    declined::{AT_FAILURE, Declined},
+    updates::{HoldReview, HoldStage, TRIALS_MAX, Trial, Trials, Unloaded, UpdateProgress},
 };
 
 use crate::{Author, Entry, Record, local_start::LocalStart};

@@ -4,6 +4,7 @@ pub mod alert_silence;
 pub mod attempt_report;
 pub mod budget;
 pub mod check_request;
+mod declined;
 pub mod epoch;
 pub mod evidence_request;
 #[doc(hidden)]

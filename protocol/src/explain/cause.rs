@@ -4,6 +4,7 @@ use crate::document::redaction::without_passwords;
 use crate::{
     document::redaction::Redaction,
     ledger::incident::{Attempt, Incident},
+    record::internal::Declined,
     types::outcome::{Outcome, Part},
 };
 
@@ -13,7 +14,7 @@ pub const DECLINED: &str = crate::record::attempt_report::DECLINED;
 
 /// A second line may follow that quotes the log of the service.
 #[doc(hidden)]
-pub const AT_FAILURE: &str = "\nat the failure: ";
+pub const AT_FAILURE: &str = crate::record::internal::AT_FAILURE;
 
 /// A phone shows little more.
 const LINES_MAX: usize = 3;
@@ -114,7 +115,7 @@ pub fn is_error(line: &str) -> bool {
 /// The reason why a step of `hearten repair` has done nothing.
 #[doc(hidden)]
 pub fn why_declined(output: &str) -> Option<&str> {
-    output.strip_prefix(DECLINED)?.lines().next()
+    Declined::parse(output).map(|it| it.reason).filter(|it| !it.is_empty())
 }
 
 /// The part of a service's own log that says why it has ended, as one line.
@@ -182,8 +183,7 @@ pub fn of_failed_step(incident: &Incident) -> Option<(&Attempt, String)> {
     let report = attempt.report.as_ref().filter(|report| report.outcome == Outcome::Failed)?;
     let output = redacted(incident, &report.output);
     // The reason why a step has done nothing is not that of the failure.
-    let output =
-        if why_declined(&output).is_some() { output.split_once(AT_FAILURE)?.1 } else { &output };
+    let output = Declined::parse(&output).map_or(Some(output.as_str()), |it| it.log)?;
     Some((attempt, lines(output)?))
 }
 

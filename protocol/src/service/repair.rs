@@ -105,6 +105,17 @@ pub fn may_restart(
     }
 }
 
+/// Whether it is frozen, or only the lack of proof speaks against the restart of a service that runs.
+pub const fn may_be_useless(decision: &Result<(), Objection>, around: &Circumstances) -> bool {
+    use ServiceState::{AnswersWrongly, Busy, Idle, ListensElsewhere, Serving};
+    !around.is_approved
+        && matches!(
+            decision,
+            Ok(())
+                | Err(Objection::State(AnswersWrongly | Busy | Idle | ListensElsewhere | Serving))
+        )
+}
+
 /// A standing approval is for the usual case. `is_stopped` says that a person may have ended the service.
 pub fn may_use_standing_approval(
     state: ServiceState,

@@ -2,7 +2,7 @@
 //! unless the service then serves, and all that has passed before still does.
 
 use super::diagnoses;
-use crate::{checks::check_runner, context::Daemon};
+use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
 use futures::{StreamExt, stream};
 use node_disk::blocking::run_blocking;
 use node_host::{
@@ -14,7 +14,6 @@ use node_host::{
 use protocol::{
     agent::{Observation, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
-    explain::cause::DECLINED,
     internal::EditId,
     types::{id::IncidentId, verdict::Verdict},
 };
@@ -59,10 +58,10 @@ pub(crate) async fn run(
     incident: IncidentId,
     approved: Option<String>,
     check: &Check,
-) -> Result<String, String> {
+) -> Result<String, StepError> {
     let (changes, facts) = (&daemon.host.changes, &daemon.host.facts);
     let approved = approved
-        .ok_or(format!("{DECLINED}no approval names a change, and the step needs `approve`"))?;
+        .ok_or(StepError::declined("no approval names a change, and the step needs `approve`"))?;
     let shared = EditId::parse(&approved);
     let is_approved = |it: &Explanation| {
         !it.undo.is_empty()
@@ -76,27 +75,29 @@ pub(crate) async fn run(
         None if shared.is_some() => present().await?,
         known => known,
     };
-    let mut offer = offer
-        .ok_or(format!("{DECLINED}change {approved} is not the one that this host offers now"))?;
+    let mut offer = offer.ok_or(StepError::declined(format!(
+        "change {approved} is not the one that this host offers now"
+    )))?;
     if let Some(path) = changes.changed_again(&offer.undo).await? {
-        return Err(format!("{DECLINED}{path} has changed again since the question"));
+        return Err(StepError::declined(format!("{path} has changed again since the question")));
     }
     if !offer.is_careful {
-        offer = present().await?.ok_or(format!(
-            "{DECLINED}an earlier release has offered change {approved}, which may hold data or other edits"
-        ))?;
+        offer = present().await?.ok_or(StepError::declined(format!(
+            "an earlier release has offered change {approved}, which may hold data or other edits"
+        )))?;
     }
     let Explanation { undo, involved, .. } = offer;
     let (store, all) = (Store::of(&daemon.data), undo.clone());
     let checked = run_blocking(move || check_undo(&store, &all)).await;
-    checked.map_err(|error| error.to_string())?.map_err(|why| format!("{DECLINED}{why}"))?;
-    changes.compare_passwords(&undo).await.map_err(|why| format!("{DECLINED}{why}"))?;
+    checked.map_err(|error| error.to_string())?.map_err(StepError::declined)?;
+    changes.compare_passwords(&undo).await.map_err(StepError::declined)?;
     if let Some(path) = changes.other_edit(facts, &involved, &undo).await? {
-        return Err(format!("{DECLINED}that would also load the edit of {path}"));
+        return Err(StepError::declined(format!("that would also load the edit of {path}")));
     }
     let others = passing_checks(daemon, &check.0);
     let kept = changes.keep_versions(incident, &undo).await;
-    let kept = kept.map_err(|why| format!("{DECLINED}the present files can't be saved: {why}"))?;
+    let kept = kept
+        .map_err(|why| StepError::declined(format!("the present files can't be saved: {why}")))?;
     let kept = format!("Both versions are in {}", kept.display());
     let edited_at = changes.edited_at(&undo).await;
 
@@ -112,7 +113,7 @@ pub(crate) async fn run(
     };
     withdraw_offer(daemon, undo).await;
     if restored.is_empty() {
-        return Err(format!("nothing was restored: {why}"));
+        return Err(format!("nothing was restored: {why}").into());
     }
     let reversed: Vec<Undo> = restored.iter().rev().map(Undo::reversed).collect();
     let other_edit = changes.other_edit(facts, &involved, &restored).await;
@@ -129,7 +130,7 @@ pub(crate) async fn run(
     let end = error.map_or("the replaced version is back".to_owned(), |why| {
         format!("not all is put back ({why})")
     });
-    Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}"))
+    Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}").into())
 }
 
 async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {

@@ -1,5 +1,6 @@
 //! The parts of `hearten repair` that need no person: `heal`, and the limits of a standing approval.
 
+use super::step_error::StepError;
 use crate::{changes::diagnoses, checks::check_runner, context::Daemon};
 use node_host::{
     checks::forget_page_errors,
@@ -9,7 +10,6 @@ use node_host::{
 use protocol::{
     agent::{WorkOrder, output::Variables},
     document::spec::{CheckSpec, ProbeSpec},
-    explain::cause::DECLINED,
     internal::{RepairClaim, RepairKind, SharedCause, StandingApproval, may_heal},
     record::Trigger,
     service::{Circumstances, Objection, ServiceHistory, ServiceState},
@@ -30,7 +30,7 @@ pub(super) async fn target(
     daemon: &Daemon,
     order: &WorkOrder,
     check: &CheckSpec,
-) -> Result<(TargetKind, String), String> {
+) -> Result<(TargetKind, String), StepError> {
     let found = if let ProbeSpec::Memory(_) = check.probe {
         let hog = memory_hog(&daemon.host.facts).await.map(|(name, _)| name);
         // Another service may have grown since the question.
@@ -43,7 +43,7 @@ pub(super) async fn target(
     } else {
         diagnoses::find_restart(daemon, &check.name).await?.map(|it| (it.kind, it.suspect.key))
     };
-    found.ok_or(format!("{DECLINED}nothing points to the processes of a service on this host"))
+    found.ok_or(StepError::declined("nothing points to the processes of a service on this host"))
 }
 
 /// Refuses the restart of a service that may serve someone, or may be at work.
@@ -52,8 +52,8 @@ pub(super) async fn confirm_uselessness(
     check: &CheckSpec,
     (name, running): (&str, Running),
     otherwise: &Objection,
-) -> Result<(), String> {
-    let declined = |why: &dyn std::fmt::Display| Err(format!("{DECLINED}{name} {why}"));
+) -> Result<(), StepError> {
+    let declined = |why: &dyn std::fmt::Display| Err(StepError::spares(name, why));
     if !may_heal(&daemon.agent()) {
         return declined(&ReasonToAsk::AsksFirst);
     }
@@ -85,15 +85,15 @@ pub(super) async fn move_leftover(
     Ok(Some(format!("moved {reported} to {}", kept.display())))
 }
 
-pub(super) async fn refuse_edit(daemon: &Daemon, name: &str) -> Result<(), String> {
+pub(super) async fn refuse_edit(daemon: &Daemon, name: &str) -> Result<(), StepError> {
     match unloaded_edit(&daemon.host.changes, &daemon.host.facts, name).await? {
         Some(path) => Err(would_load(name, &path)),
         None => Ok(()),
     }
 }
 
-pub(super) fn would_load(name: &str, path: &str) -> String {
-    format!("{DECLINED}{name} would then load the change of {path}")
+pub(super) fn would_load(name: &str, path: &str) -> StepError {
+    StepError::declined(format!("{name} would then load the change of {path}"))
 }
 
 /// Ends when the check passes or the service has a client, so that a slow start wakes no one.
@@ -119,7 +119,7 @@ pub(super) fn check_covered_restart(
     name: &str,
     (state, is_stopped): (ServiceState, bool),
     (history, around): (&ServiceHistory, &Circumstances),
-) -> Result<(), String> {
+) -> Result<(), StepError> {
     let claim = RepairClaim {
         service: name.to_owned(),
         repair: RepairKind::Restart,
@@ -127,10 +127,10 @@ pub(super) fn check_covered_restart(
         prevents_start: false,
     };
     if !approvals.iter().any(|it| it.covers(&claim)) {
-        return Err(format!("{DECLINED}no standing approval covers {name}"));
+        return Err(StepError::declined(format!("no standing approval covers {name}")));
     }
     protocol::internal::may_use_standing_approval(state, is_stopped, history, around)
-        .map_err(|objection| format!("{DECLINED}{name} {objection}"))
+        .map_err(|objection| StepError::spares(name, objection))
 }
 
 /// The difference that one of these approvals lets this host take back now.
@@ -138,7 +138,7 @@ pub(super) async fn covered_undo(
     daemon: &Daemon,
     approvals: &[StandingApproval],
     check: &CheckSpec,
-) -> Result<String, String> {
+) -> Result<String, StepError> {
     let found = diagnoses::investigate_check(daemon, &check.name).await?.unwrap_or_default();
     let details = daemon.agent().view().details(daemon.me, &check.name);
     let claim = RepairClaim {
@@ -153,5 +153,5 @@ pub(super) async fn covered_undo(
     let edit =
         found.edit.filter(|_| found.is_plain_edit && approvals.iter().any(|it| it.covers(&claim)));
     edit.map(|it| it.to_string())
-        .ok_or(format!("{DECLINED}no standing approval covers this change"))
+        .ok_or(StepError::declined("no standing approval covers this change"))
 }

@@ -1,7 +1,7 @@
 //! Executes the steps of runbooks.
 //!
 //! - `run_step` executes one attempt. `run_plugin` and `service_steps` do so for plugins and recipes.
-//! - `healing` has the parts of `hearten repair` that need no person.
+//! - `healing` has the parts of `hearten repair` that need no person, and `step_error` the ways in which it fails.
 //! - `supervised_steps` outlive the agent, and `step_output` finds what they have printed.
 //! - `replacement_token` lets a new machine join in place of a host.
 //! - `local_pause` keeps the pauses of this host, and `local_starts` its starts without a quorum.
@@ -13,5 +13,6 @@ pub(crate) mod replacement_token;
 pub(crate) mod run_plugin;
 pub(crate) mod run_step;
 pub(crate) mod service_steps;
+pub(crate) mod step_error;
 pub(crate) mod step_output;
 pub(crate) mod supervised_steps;

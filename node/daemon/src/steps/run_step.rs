@@ -20,7 +20,7 @@ use protocol::{
     document::{
         Argument, HttpCall, careful_steps::start_program, command::Command, privileges::StepSecrets,
     },
-    explain::cause::DECLINED,
+    internal::Declined,
     record::attempt_report::AttemptReport,
     service::ServiceStep,
     types::{id::Name, outcome::Outcome, refusal::Refusal},
@@ -40,7 +40,7 @@ pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> 
         Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
     };
     // The check that verifies the step must not use facts from before it.
-    if report.output.starts_with(DECLINED) {
+    if Declined::parse(&report.output).is_some() {
         refresh_facts(&daemon.host.facts);
     } else {
         daemon.host.facts.forget();
@@ -66,7 +66,8 @@ async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptR
             if program.is_some()
                 && let Err(why) = Box::pin(service_steps::confirm_failure(daemon, order)).await
             {
-                return Ok(Some(supervised_steps::own_report(daemon, Outcome::Failed, why)));
+                let (outcome, output) = why.into_report();
+                return Ok(Some(supervised_steps::own_report(daemon, outcome, output)));
             }
             let command = program.as_ref().unwrap_or(command);
             // The time limit already runs while the token is stored.

@@ -6,7 +6,7 @@ use crate::{
     incident::{Attempt, Incident},
     outcome::Context,
 };
-use protocol_records::attempt_report::DECLINED;
+use protocol_records::internal::Declined;
 use protocol_types::{
     id::IncidentId,
     incident_state::IncidentState,
@@ -59,7 +59,7 @@ impl<'a> Asked<'a> {
     fn has_helped(self) -> Option<bool> {
         let attempt = self.attempt()?;
         let has_declined =
-            attempt.report.as_ref().is_some_and(|it| it.output.starts_with(DECLINED));
+            attempt.report.as_ref().is_some_and(|it| Declined::parse(&it.output).is_some());
         let outcome = attempt.outcome().filter(|it| *it != Outcome::Refused && !has_declined);
         outcome.map(|it| it == Outcome::Succeeded)
     }

@@ -1,15 +1,12 @@
 //! The repairs of a container. They have the same conditions as those of a unit.
 
 use super::{Repair, check_of};
-use crate::steps::healing;
+use crate::steps::{healing, step_error::StepError};
 use node_host::{
     internal::{Running, reload_container},
     services::{ContainerService, uptime},
 };
-use protocol::{
-    explain::cause::DECLINED,
-    service::{Objection, ServiceState, may_start},
-};
+use protocol::service::{Objection, ServiceState, may_start};
 
 impl Repair<'_> {
     async fn container(&self, name: Option<&str>) -> Result<ContainerService, String> {
@@ -17,7 +14,7 @@ impl Repair<'_> {
         found.map_err(|error| error.to_string())
     }
 
-    pub(super) async fn start_container(&self, name: Option<&str>) -> Result<String, String> {
+    pub(super) async fn start_container(&self, name: Option<&str>) -> Result<String, StepError> {
         let container = self.container(name).await?;
         let (facts, history, around) =
             (&container.facts, &container.history, self.circumstances(&container.facts));
@@ -33,12 +30,12 @@ impl Repair<'_> {
     }
 
     /// Returns the container if it serves no one, and makes no progress.
-    pub(super) async fn judge_container(&self, name: &str) -> Result<ContainerService, String> {
+    pub(super) async fn judge_container(&self, name: &str) -> Result<ContainerService, StepError> {
         let (before, (check, _)) =
             (self.container(Some(name)).await?, check_of(self.daemon, self.order)?);
         let state = before.facts.state(&before.history, uptime());
         if state != ServiceState::Serving {
-            return Err(format!("{DECLINED}{name} {state}"));
+            return Err(StepError::spares(name, state));
         }
         let running = Running::of_container(&before);
         healing::confirm_uselessness(
@@ -54,7 +51,7 @@ impl Repair<'_> {
         Ok(now)
     }
 
-    pub(super) async fn reload_proxy_in(&self, name: &str) -> Result<String, String> {
+    pub(super) async fn reload_proxy_in(&self, name: &str) -> Result<String, StepError> {
         let ContainerService { facts, history, .. } = &self.container(Some(name)).await?;
         let (around, state) = (self.circumstances(facts), facts.state(history, uptime()));
         self.check_reload(name, state, (facts, history), &around).await?;

@@ -1,0 +1,44 @@
+//! Why a step of `hearten repair` has not succeeded.
+
+use protocol::{internal::Declined, types::outcome::Outcome};
+use std::fmt::Display;
+
+#[derive(Debug)]
+pub(crate) enum StepError {
+    /// It has changed nothing. `log` is what the service has logged when it failed.
+    Declined {
+        reason: String,
+        log: Option<String>,
+    },
+    Failed(String),
+    /// It has no result of its own, because its time was over or the agent has stopped.
+    Unfinished(Outcome, String),
+}
+
+impl StepError {
+    pub(crate) fn declined(reason: impl Display) -> Self {
+        Self::Declined { reason: reason.to_string(), log: None }
+    }
+
+    /// The `objection` follows the name of the service.
+    pub(crate) fn spares(service: &str, objection: impl Display) -> Self {
+        Self::declined(format_args!("{service} {objection}"))
+    }
+
+    /// The outcome and the output of the step.
+    pub(crate) fn into_report(self) -> (Outcome, String) {
+        match self {
+            Self::Declined { reason, log } => {
+                (Outcome::Failed, Declined { reason: &reason, log: log.as_deref() }.to_string())
+            }
+            Self::Failed(why) => (Outcome::Failed, why),
+            Self::Unfinished(outcome, why) => (outcome, why),
+        }
+    }
+}
+
+impl From<String> for StepError {
+    fn from(why: String) -> Self {
+        Self::Failed(why)
+    }
+}
