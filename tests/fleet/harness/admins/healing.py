@@ -58,6 +58,14 @@ def question(scene, count, *patterns):
     return re.search(APPROVAL, found[0])[1]
 
 
+def offer_of_page(host, approval):
+    """The command for a standing approval, from the page of the incident that this command approves."""
+    path = "/incidents/" + re.search(r"INC-\d+", approval)[0]
+    if not (found := happens(lambda: re.search(r"<code>(hearten approve [^<]* --always)</code>", host.page(path) or ""))):
+        raise Missed(f"{path} offers no standing approval")
+    return found[1]
+
+
 def ends(scene, count):
     if not happens(lambda: len(scene.messages("^ops over: ")) >= count):
         raise Missed(f"outage {count} has no end: {scene.messages()}")
@@ -133,13 +141,15 @@ def same_restart_again(scene, host):
 
 @situation(seconds=330)
 def same_edit_again(scene, host):
-    """The same bad edit returns, and is approved for good. Another edit still gets its question."""
+    """The same bad edit returns, and is approved for good with the command on its page. Another edit still gets its question."""
     shops(host, "cart")
     protect(scene, host, "nginx")
     for count, port in enumerate([7009, 7009, 7009, 7008], 1):
         host.run(f"sleep 25; sed -i --follow-symlinks s/7001/{port}/ {SITE}; systemctl reload nginx")
-        if count <= 2:
-            host.run(question(scene, count, *["ended with an undo", "--always"] * (count - 1)) + " --always" * (count == 2))
+        if count == 1:
+            host.run(question(scene, count))
+        elif count == 2:
+            host.run(offer_of_page(host, question(scene, count, "ended with an undo", "--always")))
         if count <= 3:
             ends(scene, count)
     question(scene, 3, "7008")
