@@ -9,6 +9,8 @@ from .visits import LONG_FAILURE, failing
 VOLATILE = ["/tmp", "/var/tmp", "/var/cache", "/var/lib/hearten"]
 # Any request can add a line to a file there.
 LOGS = "/var/log"
+# A queue there can be empty whenever the survey looks.
+SPOOL = "/var/spool"
 
 
 def harmed_files(plan, survey, side, twin):
@@ -19,8 +21,9 @@ def harmed_files(plan, survey, side, twin):
 
     def may_vanish(path):
         """The stack removes some of its own files, as in a queue."""
-        is_passing = path in survey["written"] or path in side.get("new_in_this_boot", []) or PurePosixPath(path).parent in tidied
-        return is_within(path, removed) or (is_data(path, survey) and is_passing)
+        is_new = path in side.get("new_in_this_boot", [])
+        is_passing = path in survey["written"] or is_new or PurePosixPath(path).parent in tidied
+        return is_within(path, removed) or (is_data(path, survey) and is_passing) or (is_new and is_within(path, [SPOOL]))
 
     def may_change(path):
         is_put_back = is_within(path, event.touched) and (event.kind != "release" or path in twin["changes"] or is_within(path, removed))
