@@ -89,6 +89,7 @@ pub(crate) struct Deviation {
     pub(crate) samples: u32,
     pub(crate) gap: Duration,
     /// For requests: the latest status, the successes of this route, and the requests to all routes.
+    /// For a queue, `requests` is its greatest length.
     pub(crate) status: u16,
     pub(crate) served: u32,
     pub(crate) requests: u32,

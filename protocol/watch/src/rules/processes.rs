@@ -17,6 +17,8 @@ const PORT_RETURNS_WITHIN: Duration = Duration::from_secs(18);
 const STARTS_WITHIN: Duration = Duration::from_secs(600);
 /// Some programs use a port as a lock, and never accept. Their queue holds fewer connections.
 const STUCK_MIN: u32 = 3;
+/// A queue that stays long, but is not stuck for this time, is that of a busy server.
+const MOVES_FOR: Duration = Duration::from_secs(300);
 
 pub(crate) fn follow(service: &mut Service, sample: &WorkSample, now: Now) {
     if sample.run.has_guests {
@@ -87,9 +89,15 @@ fn follow_queue(Service { deviations, recent, .. }: &mut Service, sample: &WorkS
     recent.has_tcp_queue = sample.waiting_for_tcp > 0 && waiting >= before;
     if recent.backlog.record(waiting, sample.cpu_time, now.mono) && has_started {
         let text = format!("accepts no connection, and {waiting} are waiting");
-        deviations.see(Signal::Queue, Effect::Stuck, text, now).confirm_if(true);
+        let one = deviations.see(Signal::Queue, Effect::Stuck, text, now);
+        one.requests = one.requests.max(waiting);
+        one.confirm_if(true);
     } else if waiting < before.max(1) {
-        deviations.end(&Signal::Queue);
+        // A full queue also gets a little shorter, whenever a client gives up.
+        deviations.end_if(|it| {
+            it.signal == Signal::Queue
+                && (waiting <= it.requests / 2 || it.quiet_for(now.mono) >= MOVES_FOR)
+        });
     }
 }
 

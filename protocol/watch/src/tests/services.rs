@@ -274,3 +274,17 @@ fn what_a_release_has_learned_still_holds() {
         Some(times)
     );
 }
+
+#[test]
+fn stuck_queue_only_ends_when_it_drains() {
+    let mut host = Host::new();
+    let mut fails_with = |queues: &[u32]| {
+        let all = queues.iter().map(|waiting| {
+            host.sample.waiting = *waiting;
+            fails(&host.log(""))
+        });
+        Vec::from_iter(all)
+    };
+    assert_eq!(fails_with(&[0, 101, 101, 101]), [false, false, false, true]);
+    assert_eq!(fails_with(&[90, 93, 91, 101, 95, 40]), [true, true, true, true, true, false]);
+}
