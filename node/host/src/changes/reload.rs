@@ -7,7 +7,7 @@ use crate::{
     managers::{
         program_service::ProgramService,
         programs,
-        systemd::{ActiveState, JobKind, UnitState},
+        systemd::{JobKind, UnitState},
     },
     process::{self, CommandResult, RunOptions},
     services::{UnitService, uptime},
@@ -185,23 +185,13 @@ pub(super) async fn load(
         runs && !has_started_since && role == Some(Role::Configuration) && unit.state.can_reload;
     if !reloads {
         facts.systemd().reset_failed(name).await?;
-        start_failed_sockets(facts, &unit.state).await?;
+        unit.start_failed_sockets().await?;
         unit.record_start();
     }
     let (job, verb) =
         if reloads { (JobKind::Reload, "reload") } else { (JobKind::Restart, "restart") };
     facts.systemd().run(job, name).await?;
     Ok(Some(format!("{verb}ed {name}")))
-}
-
-/// A socket fails when its service has used up its starts, and our jobs start nothing that a unit requires.
-async fn start_failed_sockets(facts: &Facts, service: &UnitState) -> Result<(), String> {
-    for socket in Vec::from_iter(service.requirements().filter(|it| it.ends_with(".socket"))) {
-        if facts.systemd().unit(socket).await?.active_state == ActiveState::Failed {
-            facts.systemd().run(JobKind::Start, socket).await?;
-        }
-    }
-    Ok(())
 }
 
 fn is_left_alone(state: ServiceState, history: &ServiceHistory) -> bool {

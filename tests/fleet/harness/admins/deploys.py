@@ -133,6 +133,27 @@ def deploy_without_a_way_back(scene, host):
     return message
 
 
+@situation(seconds=130)
+def deploy_that_fails_its_socket(scene, host):
+    """A broken deploy uses up the starts of a service, so its socket fails too. The undo must bring both back."""
+    store(host, "/srv/store/current", "mkdir -p releases/41; cp /opt/app.py releases/41; ln -s releases/41 current")
+    as_deployer(host, """sed -i '$d' current/app.py; echo 'import socket
+server = http.server.ThreadingHTTPServer(None, Handler, False)
+server.socket = socket.socket(fileno=3) if "LISTEN_FDS" in os.environ else socket.create_server(("127.0.0.1", 7001))
+server.serve_forever()' >>current/app.py""")
+    put(host, "/etc/systemd/system/store.socket", "[Socket]", "ListenStream=127.0.0.1:7000")
+    put(host, "/etc/systemd/system/store.service.d/limit.conf", "[Unit]", "StartLimitIntervalSec=60", "StartLimitBurst=4")
+    host.run("systemctl stop store; systemctl daemon-reload; systemctl start store.socket store")
+    protect(scene, host)
+    as_deployer(host, "mkdir releases/42; echo import leftpad >releases/42/app.py; ln -sfn releases/42 current")
+    host.attempt("systemctl restart store")
+    wait_until(host, "systemctl -q is-failed store.socket")
+    host.run(re.search(UNDO, message := scene.reports(Unit(host, "store"), UNDO))[1])
+    if not happens(lambda: host.succeeds(VISIT), 60):
+        raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
 @situation(seconds=200)
 def change_that_is_taken_back_by_hand(scene, host):
     """nginx has lost the folder of its logs, and crashes. No start is offered, but one follows when the folder is back."""

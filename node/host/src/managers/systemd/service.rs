@@ -2,6 +2,7 @@
 
 use super::{
     client::JobKind,
+    error::SystemdError,
     facts::{EXITED, Surroundings},
     journal, left_down,
     unit::{ActiveState, UnitState},
@@ -267,6 +268,7 @@ impl UnitService {
             if end.was_retried {
                 systemd.reset_failed(name).await?;
             }
+            self.start_failed_sockets().await?;
             let job = systemd.queue(JobKind::Start, name).await?;
             for companion in &self.companions {
                 systemd.queue(JobKind::Start, companion).await?;
@@ -282,6 +284,19 @@ impl UnitService {
             return Err(Unfinished::Continues(Command::Argv(words.into())));
         };
         ended.map_err(|error| Unfinished::Failed(error.into()))
+    }
+
+    /// A socket fails when its service has used up its starts. Without it, the service would run, but get no client.
+    pub(crate) async fn start_failed_sockets(&self) -> Result<(), SystemdError> {
+        let systemd = self.host.systemd();
+        // systemd refuses the socket of a service that runs.
+        let own = self.state.triggered_by.iter().filter(|_| !self.state.is_active());
+        for socket in Vec::from_iter(own.filter(|it| it.ends_with(".socket"))) {
+            if systemd.unit(socket).await?.active_state == ActiveState::Failed {
+                systemd.run(JobKind::Start, socket).await?;
+            }
+        }
+        Ok(())
     }
 
     /// The same with `systemctl`.
