@@ -9,7 +9,7 @@ pub const AT_FAILURE: &str = "\nat the failure: ";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Declined<'a> {
     pub reason: &'a str,
-    /// What the service has logged when it failed.
+    /// The last lines of the failed service.
     pub log: Option<&'a str>,
 }
 

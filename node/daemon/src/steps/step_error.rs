@@ -11,7 +11,7 @@ pub(crate) enum StepError {
         log: Option<String>,
     },
     Failed(String),
-    /// It has no result of its own, because its time was over or the agent has stopped.
+    /// It has timed out, or the agent has stopped.
     Unfinished(Outcome, String),
 }
 

@@ -8,7 +8,7 @@ use protocol_changes::{
 };
 use std::collections::BTreeSet;
 
-/// What the host should look at.
+/// The things that the host should look at.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Leads {
     /// The kernel may have killed one of them.

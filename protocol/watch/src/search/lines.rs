@@ -22,7 +22,7 @@ const NOTED_WITHIN: Duration = Duration::from_secs(2);
 pub struct LogTimes {
     /// The lines of an earlier outage are not usual.
     pub well_since: Timestamp,
-    /// From here on, lines belong to the failure. Those of a good start never do.
+    /// From here on, lines belong to the failure. The lines of a good start are left out.
     pub recent_since: Timestamp,
     good_load: Option<Timestamp>,
 }
@@ -51,7 +51,7 @@ impl LogTimes {
     }
 }
 
-/// What a service has logged since a failure began, and before that. The corpus has it as JSON.
+/// The log of a service since a failure began, and before that. The corpus has it as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct LogText {
     pub recent: String,

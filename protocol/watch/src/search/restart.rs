@@ -30,7 +30,7 @@ pub struct RestartFindings {
     pub reason_to_ask: Option<ReasonToAsk>,
 }
 
-/// What the search for the cause has found.
+/// The findings of the search for the cause.
 #[derive(Debug, Default)]
 pub struct Causes<'a> {
     pub has_change: bool,
@@ -43,7 +43,7 @@ pub struct Causes<'a> {
     pub container: Option<&'a Server>,
 }
 
-/// What the checks say about the site and the involved services.
+/// The results of the checks of the site and the involved services.
 #[derive(Debug, Default)]
 pub struct Conditions {
     pub(crate) has_server_error: bool,
