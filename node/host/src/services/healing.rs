@@ -17,8 +17,8 @@ use tokio::time::{Instant, sleep};
 
 /// A site confirms its failure within this time.
 const CONFIRMED_WITHIN: Duration = Duration::from_secs(40);
-/// The default timeout of Docker, and some slack.
-const HEALTH_CHECK_TAKES: Duration = Duration::from_secs(32);
+/// An engine needs this long to end a health check after its timeout.
+const ENDED_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A service that runs, whichever manager it has.
@@ -66,11 +66,10 @@ impl Running {
             (&container.details, Members::OwnOfContainer(container.details.state.pid));
         Self {
             key: Some(container.key()),
-            health_check_takes: if details.health_test().is_empty() {
-                Duration::ZERO
-            } else {
-                HEALTH_CHECK_TAKES
-            },
+            health_check_takes: details
+                .health_timeout()
+                .map(|it| it + ENDED_WITHIN)
+                .unwrap_or_default(),
             ..Self::new(members, container.started(), reason_to_ask)
         }
     }

@@ -5,7 +5,11 @@ use serde::Deserialize;
 use std::{
     collections::BTreeMap,
     net::{Ipv4Addr, SocketAddr},
+    time::Duration,
 };
+
+/// The default of Docker and Podman.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The end of the name of the file with which an undo of release 0.4.0 has given Compose another image.
 pub(crate) const IMAGE_OF_UNDO: &str = ".hearten-undo.json";
@@ -85,6 +89,8 @@ pub(crate) struct Config {
 #[serde(default, rename_all = "PascalCase")]
 struct HealthCheck {
     test: Option<Vec<String>>,
+    /// In nanoseconds. 0 is the default.
+    timeout: u64,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -221,6 +227,12 @@ impl Details {
     pub(crate) fn health_test(&self) -> &[String] {
         let test = self.config.healthcheck.as_ref().and_then(|it| it.test.as_deref());
         test.and_then(|words| words.get(1..)).unwrap_or_default()
+    }
+
+    /// How long its engine lets one health check run. `None` if it has none.
+    pub(crate) fn health_timeout(&self) -> Option<Duration> {
+        let check = self.config.healthcheck.as_ref().filter(|_| !self.health_test().is_empty())?;
+        Some(if check.timeout == 0 { HEALTH_TIMEOUT } else { Duration::from_nanos(check.timeout) })
     }
 
     pub(crate) fn project(&self) -> Option<&str> {
