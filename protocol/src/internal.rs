@@ -137,6 +137,7 @@ pub use crate::agent::leader::outages::internal::leading_incident;
 pub use crate::agent::protection::first_host::internal::{UNNOTED_KEY, key_remark};
 pub use crate::agent::service_steps::internal::{is_free_to_act, may_heal, warn_of_crashes};
 pub use crate::agent::standing_approvals::{approvals_in_place_of_a_person, repair_claim};
+pub use crate::service::expectations::ContainerOrigin;
 pub use crate::service::history::forget_restarts_of_boot;
 pub use crate::service::ports::KnownPorts;
 pub use crate::service::repair::{may_be_useless, may_use_standing_approval};

@@ -21,6 +21,7 @@ const BROKEN_BY_CHANGE: &str = "its start has failed with a change that is still
 const BLOCKED: &str = "a restart can't help, because connections don't reach the service";
 const OTHER_CAUSE: &str = "that would not remove the cause";
 const NO_BACKEND: &str = "nothing points to the processes of a service on this host";
+const NO_CONTAINER: &str = "it has no container that could be started";
 const RESTARTED: &str = "one has just been tried";
 const ASKS_FIRST: &str = "the mesh has ask_before_healing";
 
@@ -49,7 +50,9 @@ impl AgentContext {
         let loops = details.status == Some(ServiceStatus::Looping)
             && !details.is_given_up
             && (details.leftover.is_empty() || !moves_leftover(step));
-        let why = if step.is_restart() && asks && details.is_blocked {
+        let why = if details.lacks_container && (may_skip || heals) {
+            NO_CONTAINER
+        } else if step.is_restart() && asks && details.is_blocked {
             BLOCKED
         } else if step.is_restart() && asks && has_restarted_unasked(incident) {
             RESTARTED

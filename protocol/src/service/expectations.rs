@@ -34,10 +34,32 @@ pub struct Expectations {
     pub errors: KnownErrors,
     /// For a program, the unit that runs its manager.
     pub manager_unit: Option<String>,
+    /// For a container, what is needed to judge its removal.
+    pub origin: ContainerOrigin,
     /// The probes that have passed, each with its address.
     probes: BTreeSet<String>,
     /// The latest incident about it that an operator has closed.
     accepted: u64,
+}
+
+/// Stored on the host as JSON, so a new field needs a default.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ContainerOrigin {
+    pub created: Timestamp,
+    /// The name of its image, without the tag.
+    pub repository: String,
+    /// Its project in Compose, and its service there.
+    pub compose: Option<(String, String)>,
+    /// The files from which Compose has made it.
+    pub files: Vec<String>,
+    pub networks: Vec<String>,
+    /// The command that creates it anew.
+    pub command: Option<String>,
+    /// It has published a port, or has stood behind a site.
+    pub has_visitors: bool,
+    /// It is gone, although nothing shows that this was planned.
+    pub is_lost: bool,
 }
 
 impl Expectations {

@@ -14,7 +14,7 @@
 
 mod activity;
 mod backlog;
-mod expectations;
+pub(crate) mod expectations;
 pub(crate) mod history;
 mod landing;
 pub(crate) mod ports;

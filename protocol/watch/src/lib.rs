@@ -7,6 +7,7 @@
 //! - `rules` compare a sample with that state. Each difference is a `deviation`, which only evidence of health ends.
 //! - `service` applies the rules, and returns the `health` of a service.
 //! - `absence` says whether a unit or a program that doesn't run is missed, and `left_down` why a unit is down.
+//!   `removal` says the same about a container that is gone, and `swarm` about a service of Swarm.
 //! - `results` follows the checks, and holds back doubtful all-clears. `outage` finds the failures that belong together.
 //! - `search` says where to look for the cause, and whose restart could help.
 //! - `repair` says which repair fits a cause, and `undo` whether an undo has helped.
@@ -28,6 +29,7 @@ mod outage;
 mod past;
 mod progress;
 mod released;
+mod removal;
 mod repair;
 mod requests;
 mod results;
@@ -35,6 +37,7 @@ mod rules;
 mod sample;
 mod search;
 mod service;
+mod swarm;
 #[cfg(test)]
 mod tests;
 mod undo;
@@ -51,6 +54,7 @@ pub mod internal {
         logged::{Logged, Shape},
         progress::{Look, Progress, Sign},
         released::ReleasedService,
+        removal::{Files, Removal, RemovalLook},
         repair::{Evidence, fit_repair, fit_restart},
         results::Times,
         rules::{site::NextVisit, timers::Timer},
@@ -66,6 +70,7 @@ pub mod internal {
             routes::{Backend, ServerKind, SiteRoute},
             trail::Dependency,
         },
+        swarm::{SwarmTask, TaskState, judge_replicas},
         undo::{Decision, Harm, Proof, Recovery},
         watch::Watch,
     };

@@ -175,8 +175,14 @@ impl Check {
 
 impl Results {
     /// Whether that of another check has begun around this time, and goes on.
+    /// The stop of its own service explains nothing.
     pub(crate) fn has_interruption(&self, own: &Name, since: Duration, now: Duration) -> bool {
-        self.0.iter().any(|(name, it)| {
+        let work = self.0.get(own).filter(|it| it.kind == CheckKind::Work);
+        let is_own_stop = |it: &Check| {
+            it.latest.status == Some(ServiceStatus::Stopped)
+                && work.is_some_and(|own| own.service == it.service)
+        };
+        self.0.iter().filter(|(_, it)| !is_own_stop(it)).any(|(name, it)| {
             it.latest.interrupted_at.is_some_and(|at| at.abs_diff(since) < NOTICED_WITHIN)
                 && it.is_current(now)
                 && name != own

@@ -315,6 +315,12 @@ impl Watch {
         self.services.get(key).into_iter().flat_map(addresses::lost).map(|it| it.port()).collect()
     }
 
+    /// Whether it is confirmed that clients ask for such a port.
+    pub fn is_missed_by_clients(&self, key: &str) -> bool {
+        let mut all = self.services.get(key).into_iter().flat_map(|it| it.deviations.confirmed());
+        all.any(|it| matches!(it.signal, Signal::Address(_)))
+    }
+
     pub fn rejected_file(&self, key: &str) -> Option<String> {
         settings::rejected_file(self.services.get(key)?).map(str::to_owned)
     }
@@ -360,6 +366,12 @@ impl Watch {
 impl Watch {
     pub const fn loss(&self) -> Option<&(Timestamp, String)> {
         self.loss.as_ref()
+    }
+
+    /// Whether any service of the host fails.
+    pub fn has_outage(&self, now: Duration) -> bool {
+        let mut all = self.checks.0.values().filter(|it| it.is_current(now));
+        all.any(|it| it.failed_at.is_some() && !it.service.is_empty())
     }
 
     pub fn times(&self, check: &Name, now: Timestamp) -> Option<Times> {

@@ -38,7 +38,10 @@ pub(super) async fn probe(
             }
             for key in &keys {
                 facts.services().record_absence(key);
-                facts.services().record_removal(key);
+                // With `service`, the removal may count as a stop.
+                if check.watched_service().is_none() {
+                    facts.services().record_removal(key);
+                }
             }
             CheckRun::new(if is_item { Verdict::Pass } else { Verdict::Fail }, error.to_string())
         }

@@ -12,7 +12,7 @@ use crate::{
     system::{Facts, mounts},
 };
 use protocol::{
-    document::spec::{ItemsSpec, ProbeSpec},
+    document::spec::{CheckSpec, ItemsSpec, ProbeSpec},
     types::{id::Name, verdict::Verdict},
 };
 
@@ -22,6 +22,7 @@ const WRITTEN_MAX: u32 = 300;
 /// The check itself never fails, because a repair needs an item.
 pub(super) async fn list(
     facts: &Facts,
+    check: &CheckSpec,
     items: ItemsSpec<'_>,
 ) -> Result<(CheckRun, Vec<String>), String> {
     let mut problems = String::new();
@@ -51,6 +52,13 @@ pub(super) async fn list(
             points.map_err(|error| format!("the mount table cannot be read: {error}"))?,
         )
     };
+    if matches!(items.probe, ProbeSpec::Container(it) if it.socket.is_none())
+        && check.service.is_some()
+    {
+        names.extend(engines::swarm::services(facts).await.as_ref().as_ref()?.names().cloned());
+        names.sort();
+        names.dedup();
+    }
     names.retain(|name| items.covers(name));
     if items.pattern == "*" && matches!(items.probe, ProbeSpec::Unit(_)) && !names.is_empty() {
         names = one_offs::without(facts.systemd(), names).await?;

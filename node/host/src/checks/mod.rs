@@ -38,6 +38,7 @@ mod log_copies;
 mod log_file;
 mod log_position;
 mod masking;
+mod missing_container;
 pub(crate) mod processes;
 mod program;
 mod resting;
@@ -126,15 +127,15 @@ pub async fn run_with_details(
     let mask = secrets.filter(|_| may_quote).map(Secrets::mask_without_warning).unwrap_or_default();
     let judged = async {
         match check.items() {
-            Some(items) => {
-                Judged::from(match time::timeout(check.timeout, items::list(facts, items)).await {
+            Some(items) => Judged::from(
+                match time::timeout(check.timeout, items::list(facts, check, items)).await {
                     Ok(Ok((run, names))) => (run, Some(Observation::Items(names))),
                     Ok(Err(why)) => (CheckRun::new(Verdict::Unknown, why), None),
                     Err(_elapsed) => {
                         (CheckRun::new(Verdict::Unknown, timed_out(check.timeout)), None)
                     }
-                })
-            }
+                },
+            ),
             None => Box::pin(judge(check, environment, tools, &mask)).await,
         }
     };

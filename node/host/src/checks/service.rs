@@ -2,6 +2,7 @@
 
 use super::{
     bound_probe::{BoundRun, Probed},
+    missing_container,
     result::CheckRun,
 };
 use crate::{
@@ -316,10 +317,11 @@ pub(super) async fn of_container(
     let socket =
         if let ProbeSpec::Container(probe) = &check.probe { probe.socket.as_deref() } else { None };
     let container = match Container::find(name, socket).await {
-        Err(ContainerError::Missing(_)) if probed.0.verdict == Verdict::Pass => {
-            return Ok(Judged::absent(probed.0.summary, name));
+        Err(ContainerError::Missing(_)) => {
+            let judged =
+                missing_container::judge(facts, (check, name, socket), environment, probed);
+            return Box::pin(judged).await;
         }
-        Err(ContainerError::Missing(_)) => return Ok(Judged::new(probed, name, None)),
         found => found?,
     };
     accept(facts, &container.key(), environment);

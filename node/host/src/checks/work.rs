@@ -139,7 +139,7 @@ pub(super) async fn probe(
     Ok(judged)
 }
 
-/// No other check speaks for a container that someone has removed.
+/// Only this check sees the clients of a container that someone has removed.
 async fn ended_container(
     facts: &Facts,
     check: &CheckSpec,
@@ -150,7 +150,8 @@ async fn ended_container(
         return Ok(Judged::absent(format!("{name} doesn't run"), name));
     };
     service::accept(facts, &key, environment);
-    let is_removed = facts.services().get(&key).expected.uninstalled_at.is_some();
+    let expected = facts.services().get(&key).expected;
+    let is_removed = expected.uninstalled_at.is_some() || expected.origin.is_lost;
     let health = work::examine_ended(facts, check, &key, is_removed).await?;
     if is_removed && !facts.services().ask(|it| it.lost_ports(&key)).is_empty() {
         facts.shared::<RecentContainers>().keep(name);

@@ -18,7 +18,7 @@ use crate::{
     },
     system::service_memory::ServiceMemory,
 };
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, net::SocketAddr, path::Path};
 
 /// This call blocks.
 pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &ServiceMemory) {
@@ -45,6 +45,11 @@ pub(super) fn add(found: &mut Sites, all: &Containers, proc: &Path, memory: &Ser
     }
     for (one, ports) in others {
         add_application(found, one, &ports, memory);
+    }
+    for key in all.iter().filter(|it| is_backend(found, it.name())).map(|it| it.key()) {
+        if memory.get(&key).expected.should_run {
+            memory.expect(&key, |it| it.origin.has_visitors = true);
+        }
     }
     unreached.retain(|name| !is_backend(found, name));
     found.problems.extend(
@@ -99,6 +104,10 @@ fn add_server(
     }
     if written.is_empty() && files.problems.is_empty() {
         files.complain("none is found in its settings".to_owned());
+    } else if let Ports::Published(published) = ports {
+        for port in without_site(published, &written) {
+            files.skip(&format!("port {port}"), "no site in its settings has that port");
+        }
     }
     found.container_pids.push(pid);
     found.add(
@@ -107,6 +116,13 @@ fn add_server(
         &files,
         ports,
     );
+}
+
+/// The ports of the host that lead to a server, but to none of its sites. Beside 443, port 80 usually only redirects.
+fn without_site(published: &[(u16, SocketAddr)], sites: &[WrittenSite]) -> BTreeSet<u16> {
+    let used = BTreeSet::from_iter(sites.iter().flat_map(|it| &it.ports).map(|it| it.number));
+    let is_used = |port: u16| used.contains(&port) || (port == 80 && used.contains(&443));
+    published.iter().filter(|it| !is_used(it.0)).map(|it| it.1.port()).collect()
 }
 
 /// Translates an address in the settings of a server into targets on this host.
@@ -214,6 +230,16 @@ mod tests {
             matches!(&found.problems[..], [gap] if gap.contains("git-forge-1: port 2222 is not asked")),
             "{found:?}"
         );
+    }
+
+    #[test]
+    fn port_of_a_server_without_a_site_is_a_gap() {
+        let published = [80, 443, 8080].map(|it| (it, SocketAddr::from(([0, 0, 0, 0], it + 1))));
+        let site = WrittenSite {
+            ports: vec![Port { number: 443, ..Port::HTTP }],
+            ..WrittenSite::default()
+        };
+        assert_eq!(without_site(&published, &[site]), [8081].into());
     }
 
     #[test]

@@ -487,6 +487,7 @@ impl ScheduledCheck {
                 self.details.earlier.clone(),
                 self.details.crashes,
                 self.details.leftover.clone(),
+                self.details.lacks_container,
             ),
         ))
     }

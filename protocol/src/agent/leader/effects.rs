@@ -43,6 +43,7 @@ impl AgentContext {
                 "is down"
             }
             ServiceStatus::Stopped if details.left_down.is_some() => "is down",
+            ServiceStatus::Stopped if details.lacks_container => "was removed",
             ServiceStatus::Stopped => "was stopped",
             ServiceStatus::Looping => "keeps crashing",
             ServiceStatus::Frozen => "doesn't answer",

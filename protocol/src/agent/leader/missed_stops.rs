@@ -37,7 +37,7 @@ impl AgentContext {
             is_plain.then(|| self.view.details(peer, name)).filter(CheckDetails::is_stopped)?;
         let is_missed = self.has_local_client(peer, &details.service)
             || missed.iter().any(|it| self.is_host(peer, &it.host) && has_port(&details, it.port));
-        if !is_missed {
+        if !is_missed || details.lacks_container {
             return None;
         }
         // It speaks for an outage, so it is as urgent as one. Its runbook must also be that of the warning.
@@ -48,7 +48,7 @@ impl AgentContext {
             .then_some(trigger)
     }
 
-    /// Whether another service of its host fails for its stop, and has no repair of its own for that.
+    /// Whether its stop breaks another service of its host, whose own message offers no repair.
     fn has_local_client(&self, peer: PeerId, service: &str) -> bool {
         let cause = Some(SharedCause::Service(service.to_owned()));
         let all = Vec::from_iter(self.failures_on(peer).filter(|it| it.shared_cause == cause));

@@ -139,6 +139,7 @@ impl AgentContext {
                     let loops = details.status == Some(crate::internal::ServiceStatus::Looping);
                     let is_by_host = matches!(refusal, Refusal::LocalPolicy { .. });
                     step.is_undo()
+                        || (is_by_host && details.lacks_container)
                         || (is_by_host && (heals_unasked(step) || is_for_backend(step)))
                         || (step.is_restart() && has_restarted_unasked(incident))
                         || (step.is_restart() && details.fails_visitors)

@@ -78,6 +78,8 @@ numbered! {
         26 => crashes: u32, since since::HEALING;
         /// The pid, lock or socket file from before the boot over which its start stumbles.
         27 => leftover: String, since since::HEALING;
+        /// The service has no container any more, so no step could start it.
+        28 => lacks_container: bool, since since::HEALING;
     }
 }
 

@@ -3,15 +3,19 @@
 use super::{Repair, check_of};
 use crate::steps::{healing, step_error::StepError};
 use node_host::{
+    containers::ContainerError,
     internal::{Running, reload_container},
     services::{ContainerService, uptime},
 };
 use protocol::service::{Objection, ServiceState, may_start};
 
 impl Repair<'_> {
-    async fn container(&self, name: Option<&str>) -> Result<ContainerService, String> {
+    async fn container(&self, name: Option<&str>) -> Result<ContainerService, StepError> {
         let found = ContainerService::named(&self.daemon.host.facts, name, &self.environment).await;
-        found.map_err(|error| error.to_string())
+        found.map_err(|error| {
+            let is_missing = matches!(error, ContainerError::Missing(_));
+            if is_missing { StepError::declined(error) } else { error.to_string().into() }
+        })
     }
 
     pub(super) async fn start_container(&self, name: Option<&str>) -> Result<String, StepError> {

@@ -47,6 +47,11 @@ pub(super) fn engines(socket: Option<&str>) -> Result<Vec<Engine>, ContainerErro
     Ok(all.into_iter().map(|path| Engine(path.into())).collect())
 }
 
+/// The engine on the usual socket of Docker.
+pub(super) fn docker() -> Option<Engine> {
+    Some(Engine(SOCKETS[0].into())).filter(|it| it.0.exists())
+}
+
 /// The key of a container of this name, on each engine.
 pub(crate) fn keys(name: &str, socket: Option<&str>) -> Vec<String> {
     engines(socket).into_iter().flatten().map(|engine| engine.key(name)).collect()

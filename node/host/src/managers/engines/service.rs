@@ -4,6 +4,7 @@ use super::{
     answers::{Details, Event},
     client::ContainerError,
     container::Container,
+    origin,
     quadlets::{self, LOGGED_WITHIN},
 };
 use crate::{
@@ -65,11 +66,12 @@ pub(crate) async fn record(
             .await
             .map_err(|why| container.error(why))?;
     }
-    let id = run.id.clone();
+    let (id, origin) = (run.id.clone(), origin::refreshed(known.expected.origin, details).await);
     let history = memory.update(&key, |history| {
         history.record(run, clean_exits.try_into().unwrap_or(0), uptime());
         history.was_seen_running |= runs;
         if runs {
+            history.expected.origin = origin;
             history.expected.should_run = purpose_of(details, Exit::Error) == Purpose::Permanent;
         }
         if details.state.status == "stopping" {
