@@ -12,6 +12,7 @@
 //! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
 //!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
+//!   `kept_images` saves the images for that from a prune.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
@@ -27,6 +28,7 @@ mod events;
 mod history;
 mod host_names;
 mod host_texts;
+mod kept_images;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
@@ -57,6 +59,7 @@ pub mod internal {
         definition::ContainerVersion,
         events::{Event, EventKind, TimelineEvent, loads_text},
         host_names::HostNames,
+        kept_images::{Image, ImageHost, KeptImages},
         passwords::{Given, places_of_parts},
         plan::{Obstacle, Operation, Plan, Planner},
         pointers::is_read_by_all,

@@ -21,7 +21,7 @@ use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
 
-/// Records the changes on this host, and warns of edits that a service couldn't load.
+/// Records the changes on this host, keeps the images for an undo, and warns of edits that a service couldn't load.
 pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
     let recording = async {
         loop {
@@ -31,7 +31,9 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
             }
         }
     };
-    daemon.shutdown.stop.run_until_cancelled(Box::pin(recording)).await;
+    let images = node_host::internal::keep_earlier_images(&daemon.host.facts);
+    let both = futures::future::join(Box::pin(recording), Box::pin(images));
+    daemon.shutdown.stop.run_until_cancelled(both).await;
 }
 
 async fn scan(daemon: &Daemon) -> Result<(), String> {

@@ -15,9 +15,11 @@ use std::{
     path::PathBuf,
     time::Duration,
 };
-use tokio::task::JoinHandle;
+use tokio::{sync::Notify, task::JoinHandle};
 
 const ABOUT_ENDS: [&str; 6] = ["kill", "stop", "die", "died", "restart", "cleanup"];
+/// An image may have lost its name. A build can do that without an event, but a new container follows.
+const ABOUT_DEPLOYS: [&str; 5] = ["pull", "tag", "load", "import", "create"];
 const KEPT_MAX: usize = 512;
 const LINE_BYTES_MAX: usize = 1 << 20;
 
@@ -28,6 +30,8 @@ const AFTER_FAILURE: Duration = Duration::from_secs(600);
 const STREAM_LASTS: Duration = Duration::from_secs(3_600);
 
 static STREAMS: Mutex<BTreeMap<PathBuf, Stream>> = Mutex::new(BTreeMap::new());
+
+static DEPLOY: Notify = Notify::const_new();
 
 #[derive(Default)]
 struct Stream {
@@ -50,8 +54,13 @@ pub(super) fn follow(engine: &Engine) {
     }
 }
 
+/// Ends at once if there was one since the last call.
+pub(super) async fn next_deploy() {
+    DEPLOY.notified().await;
+}
+
 async fn listen(engine: &Engine) -> anyhow::Result<()> {
-    let path = r#"/events?filters={"type":["container"]}"#;
+    let path = r#"/events?filters={"type":["container","image"]}"#;
     let (mut response, mut unread) =
         (engine.request(Method::GET, path).await?.error_for_status()?, Vec::new());
     // An engine that stops just breaks the connection.
@@ -59,7 +68,9 @@ async fn listen(engine: &Engine) -> anyhow::Result<()> {
         unread.extend_from_slice(&chunk);
         while let Some(end) = memchr::memchr(b'\n', &unread) {
             let event: Event = serde_json::from_slice(unread.drain(..=end).as_slice())?;
-            if ABOUT_ENDS.contains(&event.action.as_str()) {
+            if ABOUT_DEPLOYS.contains(&event.action.as_str()) {
+                DEPLOY.notify_one();
+            } else if ABOUT_ENDS.contains(&event.action.as_str()) {
                 let mut streams = STREAMS.lock();
                 let heard = &mut streams.entry(engine.0.clone()).or_default().heard;
                 heard.push_front(event);

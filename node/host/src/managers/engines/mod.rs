@@ -13,6 +13,7 @@ mod client;
 mod container;
 pub(crate) mod definition;
 mod events;
+pub(crate) mod kept_images;
 pub(crate) mod listing;
 pub(crate) mod origin;
 mod podman_socket;

@@ -1,0 +1,137 @@
+//! Decides which images get a tag of ours, so that `docker image prune` leaves the way back.
+//!
+//! An image only gets it when it has lost its own name. The tag goes when the next version has worked for a while.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// An outage that a new version causes shows within this time. The question about its undo lasts a week.
+const TRIAL: Duration = Duration::from_secs(3_600);
+const OUTAGE_MAX: Duration = Duration::from_secs(7 * 86_400);
+
+/// For all images that no container uses any more. Shared layers count for each.
+const BYTES_MAX: u64 = 5 << 30;
+/// On a fuller disk, a prune must free all that it can.
+const USED_PERCENT_MAX: u32 = 85;
+
+#[derive(Debug, Clone, Default)]
+pub struct Image {
+    pub id: String,
+    pub bytes: u64,
+    pub has_name: bool,
+    pub has_our_tag: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct ImageHost {
+    pub now: Duration,
+    pub has_outage: bool,
+    /// Of the disk with the images.
+    pub used_percent: u32,
+}
+
+/// A new agent knows no times, so it keeps the images with our tag for one more trial.
+#[derive(Debug, Default)]
+pub struct KeptImages {
+    in_use: BTreeSet<String>,
+    unused_since: BTreeMap<String, Duration>,
+}
+
+impl KeptImages {
+    /// `in_use` has the images of the containers that have a way back.
+    pub fn record_use(&mut self, in_use: BTreeSet<String>, now: Duration) {
+        self.unused_since.extend(self.in_use.difference(&in_use).map(|id| (id.clone(), now)));
+        self.unused_since.retain(|id, _| !in_use.contains(id));
+        self.in_use = in_use;
+    }
+
+    /// Whether time alone can change the choice.
+    pub fn has_trial(&self) -> bool {
+        !self.unused_since.is_empty()
+    }
+
+    /// The images that should have our tag.
+    pub fn choose(&mut self, all: &[Image], host: ImageHost) -> BTreeSet<String> {
+        for one in all.iter().filter(|it| it.has_our_tag && !self.in_use.contains(&it.id)) {
+            self.unused_since.entry(one.id.clone()).or_insert(host.now);
+        }
+        let lasts = if host.has_outage { OUTAGE_MAX } else { TRIAL };
+        self.unused_since
+            .retain(|id, at| host.now < *at + lasts && all.iter().any(|it| it.id == *id));
+        let nameless =
+            || all.iter().filter(|it| !it.has_name && host.used_percent <= USED_PERCENT_MAX);
+        let mut unused =
+            Vec::from_iter(nameless().filter_map(|it| Some((self.unused_since.get(&it.id)?, it))));
+        // During an outage, the oldest one is most likely the good one.
+        unused.sort_by_key(|(at, _)| **at);
+        if !host.has_outage {
+            unused.reverse();
+        }
+        let mut room = BYTES_MAX;
+        let fitting = unused
+            .into_iter()
+            .map(|(_, it)| it)
+            .filter(|it| room.checked_sub(it.bytes).map(|left| room = left).is_some());
+        let used = nameless().filter(|it| self.in_use.contains(&it.id));
+        fitting.chain(used).map(|it| it.id.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each image has so many GiB as its ID says. Only `9` has a name.
+    fn choose(
+        kept: &mut KeptImages,
+        in_use: &str,
+        minutes: u64,
+        has_outage: bool,
+        used_percent: u32,
+    ) -> String {
+        let now = Duration::from_secs(60 * minutes);
+        let image = |gib: u64| Image {
+            id: gib.to_string(),
+            bytes: gib << 30,
+            has_name: gib == 9,
+            has_our_tag: false,
+        };
+        kept.record_use([in_use.to_owned()].into(), now);
+        kept.choose(&[1, 2, 4, 9].map(image), ImageHost { now, has_outage, used_percent })
+            .into_iter()
+            .collect()
+    }
+
+    #[test]
+    fn image_is_kept_from_the_loss_of_its_name_until_the_next_one_has_worked() {
+        for (has_outage, late) in [(false, ""), (true, "1")] {
+            let kept = &mut KeptImages::default();
+            assert_eq!(choose(kept, "1", 0, false, 50), "1");
+            assert_eq!(choose(kept, "9", 1, false, 50), "1");
+            assert_eq!(choose(kept, "9", 62, has_outage, 50), late);
+        }
+    }
+
+    #[test]
+    fn space_is_limited_and_a_full_disk_keeps_nothing() {
+        let kept = &mut KeptImages::default();
+        for (minute, image) in (0..).zip(["2", "4", "9"]) {
+            choose(kept, image, minute, false, 50);
+        }
+        assert_eq!(choose(kept, "9", 3, false, 50), "4");
+        assert_eq!(choose(kept, "9", 3, true, 50), "2");
+        assert_eq!(choose(kept, "9", 3, true, 95), "");
+    }
+
+    #[test]
+    fn new_agent_keeps_a_tagged_image_for_one_more_trial() {
+        let (mut kept, all) =
+            (KeptImages::default(), [Image { has_our_tag: true, ..Image::default() }]);
+        let counts = [Duration::ZERO, TRIAL].map(|now| {
+            kept.choose(&all, ImageHost { now, has_outage: false, used_percent: 0 }).len()
+        });
+        assert_eq!(counts, [1, 0]);
+    }
+}
