@@ -47,6 +47,7 @@ pub mod internal {
             leftovers::move_aside,
         },
         checks::{
+            site::expect_sites_of,
             watched::{count_crashes, record_result},
         },
         fence::internal::{FenceQuestion, ask_fence_agent},

@@ -65,6 +65,9 @@ pub enum Sample {
         others: Vec<String>,
         /// The latest start or reload of the server.
         loaded: Duration,
+        /// Its server still runs, and a check of the mesh asks for it.
+        #[serde(default)]
+        is_wanted: bool,
     },
 }
 

@@ -33,7 +33,9 @@ pub(crate) fn judge(
         Sample::Down { clients, is_removed } => {
             return while_down(service, clients.as_ref(), *is_removed, around);
         }
-        Sample::RemovedSite { loaded, .. } => return successor::follow(service, *loaded, around),
+        Sample::RemovedSite { loaded, is_wanted, .. } => {
+            return successor::follow(service, *loaded, *is_wanted, around);
+        }
         Sample::Work(sample) => follow_work(service, sample, around),
         Sample::Site(sample) => site::follow(service, titles, sample, around),
     };

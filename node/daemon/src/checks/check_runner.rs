@@ -10,7 +10,7 @@ use node_host::{
 };
 use protocol::{
     agent::{Input, Observation, output::Variables},
-    document::spec::CheckSpec,
+    document::spec::{CheckSpec, ProbeSpec},
     internal::{CheckDetails, NewInput},
     types::{id::Name, verdict::Verdict},
 };
@@ -84,6 +84,13 @@ pub(crate) async fn run(
 
 pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
     crate::steps::local_pause::tell_checks(daemon);
+    if matches!(check.probe, ProbeSpec::Site(_)) {
+        let agent = daemon.agent();
+        node_host::internal::expect_sites_of(
+            &daemon.host.facts,
+            agent.ledger().documents().check_specs(),
+        );
+    }
     if let Err(why) = add_secrets(&daemon.host.secrets, check, &mut variables) {
         return (CheckRun::new(Verdict::Unknown, why), None).into();
     }

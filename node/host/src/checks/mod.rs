@@ -44,7 +44,7 @@ mod program;
 mod resting;
 pub(crate) mod result;
 mod service;
-mod site;
+pub(crate) mod site;
 mod site_log;
 mod site_placeholder;
 mod site_turns;

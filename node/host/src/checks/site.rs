@@ -15,11 +15,15 @@ use crate::{
     environment::Environment,
     managers::engines,
     services::{loads, serving, uptime},
-    sites::{self, Routing, Site},
+    sites::{self, Routing, Site, Sites},
     system::{Facts, service_memory::tell_watch},
 };
+use parking_lot::Mutex;
 use protocol::{
-    document::{Thresholds, spec::CheckSpec},
+    document::{
+        Thresholds,
+        spec::{CheckSpec, ProbeSpec},
+    },
     internal::ServiceStatus,
     service::SiteAnswer,
     types::verdict::Verdict,
@@ -36,6 +40,17 @@ struct Cache {
     placeholder: Placeholder,
 }
 
+#[derive(Default)]
+struct AskedUrls(Mutex<Vec<String>>);
+
+/// A site must stay in its configuration while one of these checks of the mesh asks for it.
+pub fn expect_sites_of<'a>(facts: &Facts, checks: impl Iterator<Item = &'a CheckSpec>) {
+    let url = |it: &CheckSpec| {
+        if let ProbeSpec::Http(http) = &it.probe { Some(http.url.clone()) } else { None }
+    };
+    *facts.shared::<AskedUrls>().0.lock() = checks.filter_map(url).collect();
+}
+
 pub(super) async fn probe(
     tools: &Tools,
     check: &CheckSpec,
@@ -43,13 +58,13 @@ pub(super) async fn probe(
     environment: &Environment,
 ) -> Result<Judged, String> {
     let (facts, all) = (&tools.facts, sites::all(&tools.facts).await);
-    let (all, mut cache) =
-        (&all.as_ref().as_ref()?.sites, facts.run_memory().lock::<Cache>(check).await);
+    let found = all.as_ref().as_ref()?;
+    let (all, mut cache) = (&found.sites, facts.run_memory().lock::<Cache>(check).await);
     service::accept(facts, url, environment);
     let Some(site) = all.iter().find(|site| site.url == url) else {
         return match without_server(facts, check, url).await? {
             Some(judged) => Ok(judged),
-            None => removed(facts, check, url, all).await,
+            None => removed(facts, check, url, found).await,
         };
     };
 
@@ -152,8 +167,9 @@ async fn removed(
     facts: &Facts,
     check: &CheckSpec,
     url: &str,
-    all: &[Site],
+    found: &Sites,
 ) -> Result<Judged, String> {
+    let all = &found.sites;
     let server = facts.services().ask(|it| it.server_of(url)).unwrap_or_default();
     let named =
         Vec::from_iter(all.iter().filter(|it| *it.server_key() == server && it.name.is_some()));
@@ -162,9 +178,22 @@ async fn removed(
         Some(site) => loaded(facts, site).await?.unwrap_or_default(),
         None => Duration::ZERO,
     };
-    let health = facts.services().judge(&check.name, url, Sample::RemovedSite { others, loaded });
     let server = engines::name_in(&server).unwrap_or(&server);
+    let is_asked = facts.shared::<AskedUrls>().0.lock().iter().any(|it| is_same_site(it, url));
+    let is_kept = all.iter().any(|it| is_same_site(&it.url, url));
+    let is_wanted = found.units.contains(server) && !is_kept && is_asked;
+    let sample = Sample::RemovedSite { others, loaded, is_wanted };
+    let health = facts.services().judge(&check.name, url, sample);
     Ok(Judged::of_health(&health, url, if let Health::Absent(_) = health { "" } else { server }))
+}
+
+/// Visitors may reach it on another port, or through a proxy that ends TLS. A site without a name has only its port.
+fn is_same_site(asked: &str, site: &str) -> bool {
+    let [asked, site] = [asked, site].map(|it| it.parse::<reqwest::Url>().ok());
+    asked.zip(site).is_some_and(|(asked, site)| {
+        asked.host() == site.host()
+            && (site.host_str() != Some("localhost") || asked.origin() == site.origin())
+    })
 }
 
 /// `None` if its server runs, was removed, or was never seen.

@@ -161,7 +161,7 @@ pub(crate) struct Sites {
     /// The files and sites that are left out, each with its reason.
     pub(crate) problems: Vec<String>,
     /// The servers that run.
-    units: BTreeSet<String>,
+    pub(crate) units: BTreeSet<String>,
     /// The first process of each server in a container.
     pub(crate) container_pids: Vec<i32>,
 }

@@ -1,6 +1,6 @@
 //! A load has replaced a working site by one that has never answered. A typo in the address of a site does that.
 //!
-//! A site that is only removed has no successor, and causes no message.
+//! A site that is only removed has no successor. It causes no message, unless a check of the mesh asks for it.
 
 use super::state::{Around, Service};
 use crate::{
@@ -11,6 +11,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 /// The list of sites follows a load within this time. A new site gets its certificate within it too.
 const SETTLES_WITHIN: Duration = Duration::from_secs(60);
+
+/// A proxy that follows labels drops a site for a moment while its container is replaced.
+const RETURNS_WITHIN: Duration = Duration::from_secs(20);
 
 pub(crate) struct Successor<'a> {
     url: &'a str,
@@ -38,18 +41,32 @@ pub(crate) fn find<'a>(
     found.into_iter().max_by_key(|it| it.is_new)
 }
 
-pub(crate) fn follow(site: &mut Service, loaded: Duration, around: &Around<'_>) -> Health {
+pub(crate) fn follow(
+    site: &mut Service,
+    loaded: Duration,
+    is_wanted: bool,
+    around: &Around<'_>,
+) -> Health {
     let (now, is_known) = (around.now, site.deviations.get(&Signal::Successor).is_some());
-    let is_on_trial = site.good.site.normal.is_some() && now.mono < loaded + SETTLES_WITHIN;
-    let Some(Successor { url, .. }) =
-        around.successor.as_ref().filter(|it| is_known || (it.is_new && is_on_trial))
-    else {
-        site.deviations.end(&Signal::Successor);
-        return Health::Absent("is no longer in the configuration".to_owned());
+    let has_served = site.good.site.normal.is_some();
+    let is_on_trial = has_served && now.mono < loaded + SETTLES_WITHIN;
+    let successor = around.successor.as_ref().filter(|it| is_known || (it.is_new && is_on_trial));
+    let (text, lasts) = match successor {
+        _ if is_wanted && has_served => {
+            ("is no longer in the configuration of its server".to_owned(), RETURNS_WITHIN)
+        }
+        Some(Successor { url, .. }) => {
+            (format!("was replaced by {url}, which has never answered"), SETTLES_WITHIN)
+        }
+        None => {
+            site.deviations.end(&Signal::Successor);
+            return Health::Absent("is no longer in the configuration".to_owned());
+        }
     };
-    let text = format!("was replaced by {url}, which has never answered");
     let one = site.deviations.see(Signal::Successor, Effect::Errors, text.clone(), now);
-    one.proven_at = one.proven_at.min(around.date_of(loaded));
-    one.confirm_if(now.mono >= one.first + SETTLES_WITHIN);
+    if !loaded.is_zero() && now.mono < loaded + SETTLES_WITHIN {
+        one.proven_at = one.proven_at.min(around.date_of(loaded));
+    }
+    one.confirm_if(now.mono >= one.first + lasts);
     if one.is_confirmed { Health::Fails(one.fault()) } else { Health::Waits(text) }
 }

@@ -20,7 +20,11 @@ fn visit(host: &mut Host, url: &str) -> Health {
 
 fn without_shop(host: &mut Host, others: &str) -> Health {
     let others = Vec::from_iter(others.split_whitespace().map(str::to_owned));
-    let sample = Sample::RemovedSite { others: others.clone(), loaded: host.sample.run.loaded };
+    let sample = Sample::RemovedSite {
+        others: others.clone(),
+        loaded: host.sample.run.loaded,
+        is_wanted: false,
+    };
     let health = tell(host, SHOP, sample);
     others.iter().for_each(|url| drop(visit(host, url)));
     host.pass(70);
@@ -54,4 +58,18 @@ fn only_a_loaded_and_silent_successor_is_an_outage() {
             assert!(matches!(visit(&mut host, SHOP), Health::Works(_)));
         }
     }
+}
+
+#[test]
+fn site_that_a_check_asks_for_must_stay_until_that_check_is_removed() {
+    let mut host = Host::new();
+    visit(&mut host, SHOP);
+    let mut renamed = |is_wanted| {
+        let (others, loaded) = (vec!["http://shpo".to_owned()], host.sample.run.loaded);
+        visit(&mut host, "http://shpo");
+        let health = tell(&mut host, SHOP, Sample::RemovedSite { others, loaded, is_wanted });
+        host.pass(20);
+        fails(&health)
+    };
+    assert_eq!([true, true, false].map(&mut renamed), [false, true, false]);
 }
