@@ -5,8 +5,8 @@ import re
 from .approval import UNDO
 from .broken_servers import keep_visiting, wait_for_record
 from .deploys import names
-from .scene import APPROVAL, happens
-from .situation import Harm, Missed
+from .scene import APPROVAL, STOP_GRACE, happens
+from .situation import FalseAlarm, Harm, Missed
 from .units import CURL, Unit, put, wait_until
 
 VISIT = f"{CURL} -H Host:store.example 127.0.0.1/"
@@ -17,6 +17,7 @@ PID = "docker inspect -f '{{.State.Pid}}'"
 def project(scene, host):
     put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
     host.run("""systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; cd /tmp/image; mkdir -m 1777 tmp; chmod 755 .
+        ln -s busybox bin/sh
         cp -L --parents /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/[^ ]*') /etc/passwd /etc/group .; tar -c . | docker import - tools""")
     temporary = " ".join(f"{kind}_temp_path /tmp;" for kind in ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"])
     put(host, "/srv/store/nginx.conf", "daemon off; pid /tmp/pid; error_log stderr; events {}", f"http {{ access_log /dev/stdout; {temporary}",
@@ -96,6 +97,73 @@ def compose_broken_engine(scene, host):
     host.run(re.search(UNDO, message)[1])
     if not happens(lambda: host.succeeds(VISIT)):
         raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
+def compose_pruned_image(scene, host):
+    """A deploy ends with a prune, which must leave the way back. An image with a name gets no tag of ours."""
+    project(scene, host)
+    if "hearten" in host.run("docker images"):
+        raise Harm("an image was tagged before any deploy")
+    host.run(f"""cd /tmp/image; rm usr/sbin/nginx; cp /bin/false usr/sbin/nginx; tar -c . | docker import - tools
+        {UP}; docker image prune -f""")
+    if not (question := re.search(UNDO, message := scene.reports(Unit(host, "store"), "^ops problem: ", seconds=240))):
+        raise Missed(f"no offer: {message} {host.run('docker images')}")
+    host.run(question[1])
+    if not happens(lambda: host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    return message
+
+
+def compose_unhealthy_container(scene, host):
+    """A container without a site stays unhealthy. It gets one restart, although the agent is killed meanwhile."""
+    project(scene, host)
+    host.run("""docker run -d --name worker --restart always --init --tmpfs /tmp --health-interval 3s \\
+        --health-cmd '! busybox test -e /tmp/stuck' tools busybox sleep 9999""")
+    wait_until(host, "hearten host show web-1 | grep 'worker runs and is healthy'")
+    happens(scene.problems, 30)
+    first = host.run(f"{PID} worker; docker exec worker busybox touch /tmp/stuck")
+    wait_until(host, "hearten incident list --open | grep acting")
+    host.run("sleep 3; systemctl kill -s KILL hearten")
+    if not happens(lambda: host.run(f"{PID} worker") not in (first, "0\n"), 240):
+        raise Missed(f"not healed: {scene.messages()}")
+    second = host.run(f"{PID} worker")
+    wait_until(host, "! hearten incident list --open | grep INC-")
+    if host.run(f"{PID} worker") != second:
+        raise Harm("it was restarted twice")
+    scene.has_been_quiet()
+
+
+def compose_down(scene, host):
+    """`down` is a stop, although visitors keep coming. Its one message has the command, and closing it accepts the stop."""
+    project(scene, host)
+    host.run("cd /srv/store; docker compose down -t 1")
+    happens(scene.problems, 500)
+    scene.has_been_quiet()
+    message = scene.reports(Unit(host, "store"), "was removed", "compose.yaml up -d", seconds=STOP_GRACE - 500)
+    happens(lambda: len(scene.problems()) > 1, 30)
+    if len(scene.problems()) > 1 or re.search(APPROVAL, message) or host.run("docker ps -aq"):
+        raise FalseAlarm(str(scene.messages()))
+    for incident in re.findall(r"INC-\d+", host.run("hearten incident list --open")):
+        host.run(f"hearten incident close {incident} --reason retired")
+    wait_until(host, "! hearten host show web-1 | grep 'was removed:'")
+    return message
+
+
+def compose_swarm_service(scene, host):
+    """An update of a service of Swarm is quiet. One without a replica is reported, and gets no step."""
+    project(scene, host)
+    options = "--detach --no-resolve-image"
+    host.run(f"""docker swarm init --advertise-addr {host.address}
+        docker service create {options} --name queue --network host --stop-grace-period 1s $(docker images -q --no-trunc tools) busybox sleep 9999""")
+    wait_until(host, "hearten host show web-1 | grep 'queue has 1 of 1'")
+    host.run(f"docker service update {options} --env-add A=1 queue")
+    happens(scene.problems, 50)
+    scene.has_been_quiet()
+    host.run(f"docker service update {options} --args 'busybox false' queue")
+    message = scene.reports(Unit(host, "queue"), "0 of 1 replicas", "non-zero exit")
+    if len(scene.problems()) > 1 or re.search(APPROVAL, message):
+        raise FalseAlarm(str(scene.messages()))
     return message
 
 
