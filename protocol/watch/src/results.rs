@@ -91,7 +91,9 @@ impl Check {
         }
         latest.status = result.status;
         latest.failures_in_row = if fails { latest.failures_in_row.saturating_add(1) } else { 0 };
-        let is_interrupted = !result.service.is_empty() && (fails || is_stop || result.is_starting);
+        // A container that is gone won't return by itself, so it excuses no errors of others.
+        let is_interrupted = !result.service.is_empty()
+            && (fails || (is_stop && !result.lacks_container) || result.is_starting);
         latest.interrupted_at = is_interrupted.then(|| latest.interrupted_at.unwrap_or(now.mono));
         let evidence_until = latest.evidence_until.take().unwrap_or(now.wall);
         if result.verdict != Verdict::Pass && !is_stop {
@@ -175,14 +177,8 @@ impl Check {
 
 impl Results {
     /// Whether that of another check has begun around this time, and goes on.
-    /// The stop of its own service explains nothing.
     pub(crate) fn has_interruption(&self, own: &Name, since: Duration, now: Duration) -> bool {
-        let work = self.0.get(own).filter(|it| it.kind == CheckKind::Work);
-        let is_own_stop = |it: &Check| {
-            it.latest.status == Some(ServiceStatus::Stopped)
-                && work.is_some_and(|own| own.service == it.service)
-        };
-        self.0.iter().filter(|(_, it)| !is_own_stop(it)).any(|(name, it)| {
+        self.0.iter().any(|(name, it)| {
             it.latest.interrupted_at.is_some_and(|at| at.abs_diff(since) < NOTICED_WITHIN)
                 && it.is_current(now)
                 && name != own

@@ -257,6 +257,8 @@ pub struct CheckResult {
     pub is_starting: bool,
     #[serde(default)]
     pub is_absent: bool,
+    #[serde(default)]
+    pub lacks_container: bool,
     /// The start of the latest run of its service.
     pub started: Option<Duration>,
     /// When the open incident about its failure was opened.

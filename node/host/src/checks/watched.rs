@@ -23,7 +23,8 @@ pub fn record_result(
     judged: &mut Judged,
     incident: Option<Timestamp>,
 ) {
-    let CheckDetails { ref service, status, is_starting, is_absent, .. } = judged.details;
+    let CheckDetails { ref service, status, is_starting, is_absent, lacks_container, .. } =
+        judged.details;
     let keys = incident
         .into_iter()
         .flat_map(|_| engines::keys(service, None).into_iter().chain([service.clone()]));
@@ -37,6 +38,7 @@ pub fn record_result(
         status,
         is_starting,
         is_absent,
+        lacks_container,
         incident,
     };
     if let Some(held) =

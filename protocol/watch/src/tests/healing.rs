@@ -178,6 +178,7 @@ fn backend_that_is_down_stays_open_to_a_start_when_its_own_check_fails() {
         status: Some(ServiceStatus::Stopped),
         is_starting: false,
         is_absent: false,
+        lacks_container: false,
         started: None,
         incident: None,
     };

@@ -121,6 +121,7 @@ impl Host {
             status: Some(status),
             is_starting: status == ServiceStatus::Starting,
             is_absent: false,
+            lacks_container: false,
             started: Some(self.sample.run.started),
             incident: self.incident,
         };
