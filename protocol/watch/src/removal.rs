@@ -64,10 +64,11 @@ impl RemovalLook<'_> {
         } else if self.running.iter().any(|it| is_of_project(&it)) {
             is(self.files == Files::Same, Removal::Lost)
         } else {
-            // The containers that visitors miss speak for the others.
+            // One container speaks for its project, and best one that visitors miss.
+            let rank = |it: &ContainerOrigin| (it.has_visitors, it.compose.clone(), it.created);
             let mut all = self.expected.iter().filter(is_of_project);
             let removal = if self.has_lost_network { Removal::Stopped } else { Removal::Lost };
-            is(own.has_visitors || !all.any(|it| it.has_visitors), removal)
+            is(all.all(|it| rank(it) <= rank(own)), removal)
         }
     }
 }
@@ -98,6 +99,7 @@ mod tests {
             ("shop/proxy:80", Edited, "", "", Stopped),
             ("shop/proxy:80", Gone, "", "", Retired),
             ("shop/db", Same, "", "shop/proxy:80", Retired),
+            ("shop/app:80", Same, "", "shop/proxy:80", Retired),
             ("bot/worker", Same, "", "shop/proxy:80", Stopped),
             ("shop/worker", Same, "shop/db", "", Lost),
             ("shop/worker", Edited, "shop/db", "", Retired),

@@ -277,6 +277,11 @@ impl Details {
         .ok()
     }
 
+    /// The command with which a person creates all containers that its project lacks.
+    pub(crate) fn start_of_project(&self) -> Option<String> {
+        shlex::try_join([self.compose()?.0, vec!["up", "-d"]].concat()).ok()
+    }
+
     /// Docker also mounts its init program, but doesn't list that.
     pub(crate) fn mount_points(&self) -> impl Iterator<Item = &str> {
         let init = ["/sbin/docker-init", "/usr/sbin/docker-init", "/usr/bin/docker-init"];

@@ -24,7 +24,7 @@ fn of(details: &Details) -> ContainerOrigin {
         repository: repository_of(&details.config.image).to_owned(),
         compose: compose.map(|(project, service)| (project.to_owned(), service.to_owned())),
         networks: details.networks().map(|(name, _)| name.clone()).collect(),
-        command: details.recreation(),
+        command: details.start_of_project(),
         has_visitors: !details.published_ports().is_empty(),
         ..ContainerOrigin::default()
     }
