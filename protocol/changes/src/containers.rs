@@ -2,16 +2,18 @@
 
 use crate::{
     change::Change,
-    definition::ContainerVersion,
+    definition::{ContainerVersion, VARIABLE},
     diagnosis::Undo,
     naming::words,
     plan::{Obstacle, Plan, Planner},
     ranking::Failure,
     suspects::{ONE_CHANGE_WITHIN, Ranked},
+    touch::{Touch, TouchKind},
     version::Subject,
     way_back::{Objection, WayBack, other_edit},
 };
-use std::{collections::BTreeSet, fmt, time::Duration};
+use protocol_types::time::Timestamp;
+use std::{collections::BTreeSet, fmt, ops::RangeInclusive, time::Duration};
 
 /// Compose waits for each container that another one needs.
 const ONE_UP_WITHIN: Duration = Duration::from_secs(120);
@@ -61,6 +63,10 @@ fn changed_words(change: &Change) -> BTreeSet<&str> {
     all.flat_map(|it| it.split('/')).filter(|it| !it.is_empty()).collect()
 }
 
+fn has_other_variable(change: &Change) -> bool {
+    change.removed.iter().chain(&change.added).any(|line| line.starts_with(VARIABLE))
+}
+
 impl Failure<'_> {
     /// Adds the edits that an `up` has loaded to its change. Restoring such a file alone would cure nothing.
     pub(crate) fn with_sources(&self, mut all: Vec<Ranked>) -> Vec<Ranked> {
@@ -75,7 +81,11 @@ impl Failure<'_> {
                 it.began_at <= created_at.plus(ONE_CHANGE_WITHIN)
                     && !changed_words(it).is_disjoint(&own)
             };
-            one.parts = edits.filter(is_loaded).collect();
+            let mut parts = Vec::from_iter(edits.filter(is_loaded));
+            if parts.is_empty() && has_other_variable(&one.change) {
+                parts = self.unread_sources(one, since..=created_at.plus(ONE_CHANGE_WITHIN));
+            }
+            one.parts = parts;
         }
         let is_source = |it: &Ranked| {
             it.change.subject.path().is_some_and(|path| {
@@ -87,6 +97,22 @@ impl Failure<'_> {
             })
         };
         all.iter().filter(|it| !is_source(it)).cloned().collect()
+    }
+
+    /// The files of variables that were written in this time, and that the agent may not read.
+    fn unread_sources(&self, one: &Ranked, time: RangeInclusive<Timestamp>) -> Vec<Change> {
+        let is_unread = |path: &&String| {
+            let state = self.history.current(&Subject::File((*path).clone()));
+            self.host.is_environment(path) && state.is_some_and(|it| it.content.is_empty())
+        };
+        let paths = self.owner(one).into_iter().flat_map(|it| &it.sources).filter(is_unread);
+        let edits = paths.filter_map(|path| {
+            let touch = self.history.touches.get(path)?;
+            let edit = Touch { kind: TouchKind::Written, ..touch.clone() };
+            (touch.kind != TouchKind::Access && time.contains(&touch.at))
+                .then(|| Change::of_touch(path, &edit, self.host))
+        });
+        edits.collect()
     }
 
     /// The other containers of its project go back with the `lead`, if the same `up` has replaced them and they can.

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
 const IMAGE: &str = "image ";
-const VARIABLE: &str = "variable ";
+pub(crate) const VARIABLE: &str = "variable ";
 const DIGEST_BYTES: usize = 8;
 const VALUE_CHARACTERS_MAX: usize = 60;
 

@@ -54,6 +54,22 @@ fn variable_is_named_with_its_file_and_without_its_value() {
 }
 
 #[test]
+fn file_that_only_root_can_read_is_named_by_the_time_of_its_edit() {
+    for (edit, touched_at, is_named) in [
+        (["=db", "=quince"], 9_990, true),
+        (["=db", "=quince"], 10_008, false),
+        (["\"work", "\"quince"], 9_990, false),
+    ] {
+        let mut server = after_up(&[edit]);
+        server.history.forget(&Subject::File(ENV.to_owned()));
+        server.write(ENV, "", 0);
+        server.touch(ENV, TouchKind::Created, touched_at);
+        let cause = server.findings().diagnosis.cause;
+        assert_eq!(cause.contains("with /srv/shop/.env"), is_named, "{cause}");
+    }
+}
+
+#[test]
 fn label_is_shown_but_a_command_is_not() {
     for (edit, expected) in [
         (["8000", "8080"], "with /srv/shop/compose.yaml: label port 8000 → 8080"),

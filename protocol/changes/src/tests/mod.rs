@@ -32,8 +32,8 @@ impl Host for Copies {
         state.uid.to_string()
     }
 
-    fn is_environment(&self, _path: &str) -> bool {
-        false
+    fn is_environment(&self, path: &str) -> bool {
+        path.ends_with("/.env")
     }
 
     fn can_undo(&self, undo: &Undo) -> bool {
