@@ -7,7 +7,8 @@ use crate::{
     naming::words,
     plan::{Obstacle, Plan, Planner},
     ranking::Failure,
-    suspects::{ONE_CHANGE_WITHIN, Ranked},
+    service::Service,
+    suspects::{ONE_CHANGE_WITHIN, Ranked, earlier},
     touch::{Touch, TouchKind},
     version::Subject,
     way_back::{Objection, WayBack, other_edit},
@@ -122,17 +123,12 @@ impl Failure<'_> {
         suspects: &[&Ranked],
         planner: Planner<'_>,
     ) -> WayBack {
-        let (undo, plan) = match self.undo_of_container(lead, planner) {
+        let Some(service) = self.owner(lead) else { return WayBack::None };
+        let (undo, plan) = match self.undo_of_container(&lead.change, service, planner) {
             Ok(found) => found,
             Err(instead) => return instead,
         };
-        let (project, at) = (self.owner(lead).and_then(|it| it.project.as_ref()), lead.change.at);
-        let is_of_same_up = |it: &&&Ranked| {
-            it.change.subject != lead.change.subject
-                && project.is_some()
-                && self.owner(it).and_then(|it| it.project.as_ref()) == project
-                && at.max(it.change.at).since(at.min(it.change.at)) < ONE_UP_WITHIN
-        };
+        let project = service.project.as_ref();
         let files = |one: &Ranked| Vec::from_iter(one.parts.iter().map(Change::name));
         let mut found = Recreation {
             all: vec![undo],
@@ -140,10 +136,30 @@ impl Failure<'_> {
             sources: files(lead).into_iter().collect(),
             is_of_compose: project.is_some(),
         };
-        for other in suspects.iter().filter(is_of_same_up) {
-            let Ok((undo, plan)) = self.undo_of_container(other, planner) else { continue };
+        for (name, service) in self
+            .services
+            .iter()
+            .filter(|(_, it)| project.is_some() && it.project.as_ref() == project)
+        {
+            let subject = Subject::Container(name.clone());
+            let suspect = suspects.iter().find(|it| it.change.subject == subject);
+            // The search only follows what a failing service needs. Compose creates its clients after it.
+            let later = || {
+                let since = earlier(lead.change.began_at, ONE_CHANGE_WITHIN);
+                self.history.change_since(&subject, since, self.host).filter(Change::is_significant)
+            };
+            let is_of_same_up = |it: &Change| {
+                let apart = it.at.since(lead.change.at).max(lead.change.at.since(it.at));
+                it.subject != lead.change.subject && apart < ONE_UP_WITHIN
+            };
+            let change = suspect.map(|it| it.change.clone()).or_else(later).filter(is_of_same_up);
+            let Some(Ok((undo, plan))) =
+                change.map(|it| self.undo_of_container(&it, service, planner))
+            else {
+                continue;
+            };
             found.all.push(undo);
-            found.sources.extend(files(other));
+            found.sources.extend(suspect.into_iter().flat_map(|it| files(it)));
             found.plan.effects.extend(plan.effects);
             let places = Vec::from_iter(found.plan.kept_in.take().into_iter().chain(plan.kept_in));
             found.plan.kept_in = (!places.is_empty()).then(|| places.join(" and "));
@@ -159,12 +175,12 @@ impl Failure<'_> {
     /// The error has the advice for a person.
     fn undo_of_container(
         &self,
-        one: &Ranked,
+        change: &Change,
+        service: &Service,
         planner: Planner<'_>,
     ) -> Result<(Undo, Plan), WayBack> {
-        let change = &one.change;
-        let (Subject::Container(name), Some(service), Some([good, replaced])) =
-            (&change.subject, self.owner(one), change.container_states())
+        let (Subject::Container(name), Some([good, replaced])) =
+            (&change.subject, change.container_states())
         else {
             return Err(WayBack::None);
         };

@@ -47,7 +47,7 @@ pub struct ServiceNow {
     /// When it has started lately, and when someone has stopped, restarted or reloaded it. Oldest first.
     pub starts: Vec<Timestamp>,
     pub orders: Vec<Timestamp>,
-    /// A sentence about what its workers wait for, if the check hangs.
+    /// A sentence about what its workers wait for, or about the job that has stopped it.
     pub waiting: Option<String>,
 }
 

@@ -89,6 +89,18 @@ fn containers_of_one_up_go_back_together_except_for_a_database() {
 }
 
 #[test]
+fn client_of_the_same_up_goes_back_although_the_search_has_not_met_it() {
+    for (created_at, expected) in [(10_000, &["app", "worker"][..]), (9_950, &["app"])] {
+        let mut server = after_up(&[["shop:1 aa", "shop:2 bb"]]);
+        server.involved.truncate(1);
+        server.history.forget(&Subject::Container("worker".to_owned()));
+        server.write("container:worker", WORKER, 0);
+        server.write("container:worker", &WORKER.replace("1 aa", "2 bb"), created_at);
+        assert_eq!(server.undone(), expected);
+    }
+}
+
+#[test]
 fn new_password_stays_but_a_misspelled_key_goes_back() {
     for (edit, is_undone) in [
         (["fig-tree", "yam-root"], false),
