@@ -75,7 +75,8 @@ impl Settings {
     fn add_files(&mut self, files: &mut Files, pattern: &Path) {
         for (path, text) in files.read(pattern, 0) {
             let text = text.trim_start_matches('\u{feff}');
-            let parsed: Option<Value> = match path.extension().and_then(|it| it.to_str()) {
+            let ending = path.extension().map(|it| it.to_string_lossy().to_ascii_lowercase());
+            let parsed: Option<Value> = match ending.as_deref() {
                 Some("toml") => toml::from_str(text).ok(),
                 Some("yaml" | "yml") => serde_yaml_ng::from_str(text).ok(),
                 Some(_) | None => continue,
@@ -301,11 +302,11 @@ mod tests {
     fn each_router_is_asked_or_named() {
         let root = tempfile::tempdir().unwrap();
         let main = "\u{feff}entryPoints: {web: {address: ':80'}, secure: {address: ':443', http: {tls: {}}}}\n\
-            providers: {docker: {exposedByDefault: false}, file: {filename: /routes.toml}}";
+            providers: {docker: {exposedByDefault: false}, file: {filename: /routes.TOML}}";
         let routes = "[http.routers.nas]\nrule = 'Host(`nas.example`)'\nentryPoints = ['web']\nservice = 'nas'\n\
             [http.services.nas.loadBalancer]\nservers = [{url = 'http://10.0.0.9:5000'}]";
         std::fs::write(root.path().join("traefik.yml"), main).unwrap();
-        std::fs::write(root.path().join("routes.toml"), routes).unwrap();
+        std::fs::write(root.path().join("routes.TOML"), routes).unwrap();
         let app = |name: &str, enable: &str, more: Value, status: &str| {
             let mut labels = json!({ enable: "true", "traefik.http.routers.a.rule": format!("Host(`{name}.example`)") });
             labels.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap_or_default());
