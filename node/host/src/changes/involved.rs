@@ -12,7 +12,7 @@ use crate::{
         engines::service::age,
         program_service::ProgramService,
         programs,
-        systemd::{ActiveState, journal},
+        systemd::{ActiveState, journal, stopping_job::stopping_job},
     },
     services::{members::Members, uptime},
     system::{Facts, service_memory::wall_clock},
@@ -35,6 +35,8 @@ struct Managed {
     /// The process that writes the logs of a program.
     manager: Option<i32>,
     logged: LogText,
+    /// The time from the boot until someone has stopped it.
+    stopped: Option<Duration>,
 }
 
 impl Investigation {
@@ -89,6 +91,7 @@ impl Investigation {
             }),
             manager: None,
             logged: self.journal(&format!("--unit={name}"), service, is_down).await,
+            stopped: (state.active_state == ActiveState::Inactive).then_some(state.active_exit),
         })
     }
 
@@ -126,6 +129,7 @@ impl Investigation {
             members,
             manager: Some(found.manager.pid),
             logged,
+            stopped: None,
         })
     }
 
@@ -136,7 +140,9 @@ impl Investigation {
             return self.gone(service).filter(|_| self.symptom.service.as_deref() == Some(name));
         };
         let [started, finished] = container.details.state.times().map(age);
-        let loops = facts.services().get(&container.key()).crash_loop(uptime()).is_some();
+        let history = facts.services().get(&container.key());
+        let loops = history.crash_loop(uptime()).is_some();
+        let was_stopped = container.has_ended() && history.was_stopped == Some(true);
         let is_down = loops || container.details.state.status != "running";
         Some(Managed {
             down_for: is_down.then_some(finished),
@@ -144,6 +150,7 @@ impl Investigation {
             members: (!is_down).then_some(Members::Container(container.details.state.pid)),
             manager: None,
             logged: logs::of_container(&container, self.log_times(service, is_down)).await,
+            stopped: was_stopped.then(|| uptime().saturating_sub(finished)),
         })
     }
 
@@ -157,7 +164,13 @@ impl Investigation {
         } else {
             (self.of_container(facts, name, &service).await, service.manager.as_deref())
         };
-        let Managed { down_for, loaded_for, members, manager, mut logged } = managed?;
+        let Managed { down_for, loaded_for, members, manager, mut logged, stopped } = managed?;
+        let job = match stopped {
+            Some(at) if self.symptom.service.as_deref() != Some(name) => {
+                stopping_job(facts, name, at).await
+            }
+            Some(_) | None => None,
+        };
         let [mut starts, orders] = match unit {
             Some(unit) => {
                 journal::starts_and_orders(unit, wall_clock().since(self.passed_at) + ORDERS_WITHIN)
@@ -196,6 +209,7 @@ impl Investigation {
         let loaded_at = if down_for.is_some() { wall_clock() } else { before_now(loaded_for) };
         let (name, down_since) = (name.to_owned(), down_for.map(before_now));
         Some(ServiceNow {
+            waiting: job.map(|job| format!("{name} was stopped, {job}")),
             name,
             down_since,
             loaded_at,

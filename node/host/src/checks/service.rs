@@ -231,7 +231,7 @@ pub(super) async fn of_unit(
     let mut judged = Judged::of(probed, name, sample).in_phase(&unit.facts.phase);
     if sample.state == ServiceState::Stopped
         && judged.run.verdict == Verdict::Warn
-        && let Some(job) = stopping_job(facts, &unit.state).await
+        && let Some(job) = stopping_job(facts, &unit.state.name, unit.state.active_exit).await
     {
         judged.run.summary = format!("{name} was stopped, {job}");
     }

@@ -1,6 +1,7 @@
 """A Compose project on Docker's own network, behind nginx in a container."""
 
 import re
+import time
 
 from .approval import UNDO
 from .broken_servers import keep_visiting, wait_for_record
@@ -144,9 +145,21 @@ def compose_down(scene, host):
     happens(lambda: len(scene.problems()) > 1, 30)
     if len(scene.problems()) > 1 or re.search(APPROVAL, message) or host.run("docker ps -aq"):
         raise FalseAlarm(str(scene.messages()))
-    for incident in re.findall(r"INC-\d+", host.run("hearten incident list --open")):
-        host.run(f"hearten incident close {incident} --reason retired")
+    # The end of one incident can end the others of its outage.
+    while incident := re.search(r"INC-\d+", host.run("hearten incident list --open")):
+        host.run(f"hearten incident close {incident[0]} --reason retired || test $? = 5; sleep 2")
     wait_until(host, "! hearten host show web-1 | grep 'was removed:'")
+    return message
+
+
+def compose_backup_stops_container(scene, host):
+    """A job stops the application for its backup. The message about the site names that job, and nothing is started."""
+    project(scene, host)
+    put(host, "/etc/systemd/system/backup.service", "[Service]", "Type=oneshot", "ExecStart=docker stop -t 1 store-app-1", "ExecStart=sleep 999")
+    host.run("systemctl daemon-reload; systemctl start --no-block backup")
+    message = scene.reports(Unit(host, "store"), "^ops problem: ", "probably by backup.service")
+    if host.run("docker ps -qf name=store-app-1"):
+        raise Harm("the container was started during its backup")
     return message
 
 
@@ -179,3 +192,35 @@ def compose_ordinary_work(scene, host):
     scene.has_been_quiet()
     if host.run("docker ps -q"):
         raise Harm("a container runs after `down`")
+
+
+def percent_of_a_core(host, seconds):
+    """All processes of the host count, also those of the engine."""
+    def microseconds():
+        return int((host.units_folder() / "cpu.stat").read_text().split()[1])
+
+    before = microseconds()
+    time.sleep(seconds)
+    return (microseconds() - before) / seconds / 1e4
+
+
+def compose_cost_of_fifty(scene, host):
+    """Measures what the agent and the engine pay for watching fifty idle containers. It needs an optimized build."""
+    put(host, "/etc/docker/daemon.json", '{"dns": ["10.0.0.254"]}')
+    host.run("systemctl -q enable --now docker; install -D /bin/busybox /tmp/image/bin/busybox; tar -C /tmp/image -c . | docker import - tools")
+    put(host, "/srv/idle/compose.yaml", "services:", *(f"  s{it}: {{image: tools, restart: always, command: busybox sleep 9999}}" for it in range(50)))
+    scene.protect()
+    without_containers = percent_of_a_core(host, 120)
+    host.run("cd /srv/idle; docker compose up -d")
+    wait_until(host, "test $(hearten host show web-1 | grep -c 'idle-s.* runs') -ge 50")
+    # A service is examined a second time after two minutes.
+    time.sleep(160)
+    both = percent_of_a_core(host, 180)
+    host.run("systemctl stop hearten")
+    without_agent = percent_of_a_core(host, 60)
+    scene.has_been_quiet()
+    added = both - without_agent - without_containers
+    figures = f"{added:.2f} % more: {both:.2f} % in all, {without_agent:.2f} % without the agent, {without_containers:.2f} % without the containers"
+    if added > 0.5:
+        raise Missed(figures)
+    return figures

@@ -1,6 +1,5 @@
-//! Finds the script that has stopped a unit, and still runs. systemd doesn't record who has asked for a stop.
+//! Finds the job that has stopped a unit or a container, and still runs. No manager records who has asked for a stop.
 
-use super::unit::UnitState;
 use crate::system::{
     Facts,
     processes::{self, Process},
@@ -12,10 +11,28 @@ use std::{fs, path::Path, time::Duration};
 const BEGUN_WITHIN: Duration = Duration::from_secs(3_600);
 const SCRIPT_BYTES_MAX: u64 = 64 << 10;
 
-/// Words that follow "was stopped".
-pub(crate) async fn stopping_job(facts: &Facts, state: &UnitState) -> Option<String> {
+/// Words that follow "was stopped". `stopped` is the time from the boot to the stop.
+pub(crate) async fn stopping_job(facts: &Facts, name: &str, stopped: Duration) -> Option<String> {
+    match running_script(facts, name.to_owned(), stopped).await {
+        None if facts.places().systemd.exists() => running_unit(facts, name).await,
+        found => found,
+    }
+}
+
+/// The stop may be a command of its own, which has ended.
+async fn running_unit(facts: &Facts, name: &str) -> Option<String> {
+    let all = facts.systemd().list().await.ok()?;
+    for job in all.iter().filter(|it| it.sub == "start" && it.name != name) {
+        let Ok(state) = facts.systemd().unit(&job.name).await else { continue };
+        if state.commands().any(|it| has_stop(&it.words.join(" "), name)) {
+            return Some(format!("probably by {}, which still runs", job.name));
+        }
+    }
+    None
+}
+
+async fn running_script(facts: &Facts, name: String, stopped: Duration) -> Option<String> {
     let (all, proc) = (facts.processes().await, facts.places().proc.clone());
-    let (name, stopped) = (state.name.clone(), state.active_exit);
     let begun = stopped.saturating_sub(BEGUN_WITHIN).as_secs()..=stopped.as_secs();
     let search = move || {
         let mut recent = all
