@@ -66,10 +66,22 @@ def podman_health_check(scene, host):
     scene.reports(Unit(host, "cache"), "unhealthy")
 
 
+def rootless_container(scene, host):
+    """The containers of a user's own engine are listed as not watched."""
+    put(host, "/etc/containers/containers.conf", "[containers]", "pids_limit = 0")
+    host.run("""useradd -m -K SUB_UID_COUNT=0 -K SUB_GID_COUNT=0 robin; install -D /bin/busybox ~robin/image/busybox; chown -R robin: ~robin; cd /
+        runuser -u robin -- podman --cgroup-manager cgroupfs --storage-driver vfs \\
+            run -d --cgroups disabled --network host --rootfs ~robin/image /busybox sleep 9999
+        pgrep -u robin -x busybox""")
+    scene.protect()
+    if "the containers of robin" not in (listing := host.run("hearten discover")):
+        raise Missed(listing)
+
+
 SITUATIONS = {play.__name__.replace("_", "-"): play for play in [
     managers.every_ending, managers.dependency_stays_down, managers.failed_connections, stops.stop_after_reexec, stops.unheard_stop,
     stops.reexec_is_no_stop, stops.try_restart_is_no_stop, podman_without_socket, quadlet_stop, podman_health_check,
-    programs.supervisord_programs, programs.pm2_programs, programs.user_programs,
+    rootless_container, programs.supervisord_programs, programs.pm2_programs, programs.user_programs,
     deploys.deploy_by_image, deploys.image_with_another_password, deploys.deploy_of_a_program,
     kept_data.image_saves_data_at_its_stop, kept_data.image_saves_a_temporary_file, kept_data.image_undo_is_killed,
     compose.compose_wrong_variable, compose.compose_frozen_container, compose.compose_frozen_engine,

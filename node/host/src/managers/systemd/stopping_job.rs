@@ -19,7 +19,7 @@ pub(crate) async fn stopping_job(facts: &Facts, name: &str, stopped: Duration) -
     }
 }
 
-/// The stop may be a command of its own, which has ended.
+/// A unit may have several commands, so the process of the stop may have ended.
 async fn running_unit(facts: &Facts, name: &str) -> Option<String> {
     let all = facts.systemd().list().await.ok()?;
     for job in all.iter().filter(|it| it.sub == "start" && it.name != name) {
