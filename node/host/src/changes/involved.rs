@@ -139,7 +139,8 @@ impl Investigation {
         let Ok(container) = found else {
             return self.gone(service).filter(|_| self.symptom.service.as_deref() == Some(name));
         };
-        let [started, finished] = container.details.state.times().map(age);
+        let [started, finished] =
+            [container.details.state.times()[0], container.details.down_since()].map(age);
         let history = facts.services().get(&container.key());
         let loops = history.crash_loop(uptime()).is_some();
         let was_stopped = container.has_ended() && history.was_stopped == Some(true);

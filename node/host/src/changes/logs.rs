@@ -1,6 +1,9 @@
 //! Reads what a service has logged since a failure began, and what it logged before while it was well.
 
-use crate::{containers::Container, evidence::safe_open, managers::systemd::journal};
+use crate::{
+    containers::Container, evidence::safe_open, managers::systemd::journal,
+    system::service_memory::wall_clock,
+};
 use protocol::types::time::Timestamp;
 use protocol_changes::{Service, Services};
 use protocol_watch::internal::{LogText, LogTimes};
@@ -110,6 +113,11 @@ pub(super) async fn of_container(container: &Container, times: LogTimes) -> LogT
         if let Ok(at) = Timestamp::from_rfc3339(time) {
             text.add(&times, at, line);
         }
+    }
+    if let Some(error) =
+        container.details.state.start_error().filter(|_| container.details.has_failed_start())
+    {
+        text.add(&times, wall_clock(), &format!("error: {error}"));
     }
     text
 }

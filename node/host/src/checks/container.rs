@@ -3,7 +3,10 @@
 use crate::{
     checks::result::CheckRun,
     containers::{Container, ContainerError},
-    managers::{engines, engines::service::record},
+    managers::engines::{
+        self,
+        service::{record, was_ended_by_engine},
+    },
     services::uptime,
     system::Facts,
 };
@@ -102,6 +105,18 @@ async fn judge(
             ),
             (status @ ("restarting" | "stopping" | "removing" | "initialized"), _) => {
                 return Ok(starting(format!("{name} is {status}")));
+            }
+            // A typo in `docker run` leaves such a container too, but under a name that no one misses.
+            _ if container.details.has_failed_start()
+                && (history.expected.should_run || !is_item) =>
+            {
+                (
+                    Verdict::Fail,
+                    format!("{name} can't start: {}", state.start_error().unwrap_or_default()),
+                )
+            }
+            _ if !was_stopped && was_ended_by_engine(facts, &container).await => {
+                (Verdict::Fail, format!("{name} was ended by a restart of Docker"))
             }
             _ if container.has_ended() => {
                 let memory = if state.is_out_of_memory { ", out of memory" } else { "" };

@@ -89,6 +89,37 @@ def compose_frozen_engine(scene, host):
     return scene.reports(Unit(host, "docker"), APPROVAL, seconds=0)
 
 
+def compose_killed_engine(scene, host):
+    """After its crash, Docker leaves containers with `unless-stopped` down. They are started, but not one that a person has stopped."""
+    project(scene, host)
+    host.run(f"""sed -i 's/restart: always/restart: unless-stopped/' /srv/store/compose.yaml; {UP}
+        docker run -d --name resting --restart unless-stopped --init tools busybox sleep 9999""")
+    wait_until(host, "hearten host show web-1 | grep 'resting runs'")
+    host.run("docker stop resting; pkill -KILL -x dockerd")
+    wait_until(host, f"! {VISIT}")
+    if not happens(lambda: host.succeeds(VISIT), 120):
+        raise Missed(f"not restored: {scene.messages()} {host.run('docker ps -a')}")
+    if host.run("docker ps -qf name=resting"):
+        raise Harm("a stopped container was started")
+    scene.has_been_quiet()
+
+
+def compose_failed_start(scene, host):
+    """A new container lacks its program, so it never runs. The same typo in `docker run` is no outage."""
+    project(scene, host)
+    host.attempt("docker run -d --restart always --name typo tools bussybox")
+    happens(scene.problems, 45)
+    scene.has_been_quiet()
+    host.attempt(f"sed -i 's/.busybox, sh/[bussybox, sh/; s/ init: true,//' /srv/store/compose.yaml; {UP}")
+    message = scene.reports(Unit(host, "store"), "compose.yaml", "executable file not found", UNDO, seconds=240)
+    host.run(re.search(UNDO, message)[1])
+    if not happens(lambda: host.succeeds(VISIT)):
+        raise Missed(f"not restored: {scene.messages()}")
+    if len(scene.problems()) > 1:
+        raise FalseAlarm(str(scene.messages()))
+    return message
+
+
 def compose_broken_engine(scene, host):
     """An edit keeps Docker from starting, so its socket fails too. The undo must bring both back."""
     project(scene, host)

@@ -51,6 +51,7 @@ pub(crate) struct State {
     pub(crate) status: String,
     pub(crate) pid: i32,
     pub(crate) exit_code: i32,
+    error: String,
     #[serde(rename = "OOMKilled")]
     pub(crate) is_out_of_memory: bool,
     /// Only in the answers of Podman's own API, and not in version 4.3.
@@ -210,6 +211,22 @@ impl Details {
         self.state.status == "running"
     }
 
+    /// Whether its engine could not carry out the latest order to start it.
+    pub(crate) fn has_failed_start(&self) -> bool {
+        let State { status, exit_code, error, .. } = &self.state;
+        !error.is_empty()
+            && matches!((status.as_str(), exit_code), ("created", _) | ("exited", 126..=128))
+    }
+
+    /// Its latest end, or its creation if it has never run.
+    pub(crate) fn down_since(&self) -> Timestamp {
+        self.state.times()[1].max(self.created.parse().unwrap_or_default())
+    }
+
+    pub(super) fn is_always_restarted(&self) -> bool {
+        matches!(self.restart_policy(), "always" | "unless-stopped")
+    }
+
     pub(crate) fn has_network_of_host(&self) -> bool {
         self.host_config.network_mode == "host"
     }
@@ -316,6 +333,12 @@ impl Details {
 }
 
 impl State {
+    /// Why its latest start has failed. Each layer of the engine puts its own words before the cause.
+    pub(crate) fn start_error(&self) -> Option<&str> {
+        let begin = self.error.rmatch_indices(": ").nth(3).map_or(0, |(at, it)| at + it.len());
+        self.error.get(begin..).filter(|it| !it.is_empty())
+    }
+
     /// The latest start and the latest end.
     pub(crate) fn times(&self) -> [Timestamp; 2] {
         [&self.started_at, &self.finished_at].map(|at| at.parse().unwrap_or_default())

@@ -2,7 +2,7 @@
 
 use super::{
     answers::{Details, Event},
-    client::ContainerError,
+    client::{ContainerError, docker},
     container::Container,
     origin,
     quadlets::{self, LOGGED_WITHIN},
@@ -83,7 +83,10 @@ pub(crate) async fn record(
     }
     let by_user = container.stopped_by_user().await?;
     let events = events(container, before_end(started, finished)).await;
-    let (was_stopped, was_killed) = requests(&events, by_user.is_some());
+    let (was_stopped, was_killed) = match was_ended_by_engine(facts, container).await {
+        true => (Some(false), false),
+        false => requests(&events, by_user.is_some()),
+    };
     Ok(memory.update(&key, |history| {
         if history.run().is_some_and(|run| run.id == id) {
             history.was_stopped = history.was_stopped.max(was_stopped).max(by_user.map(|_| false));
@@ -91,6 +94,17 @@ pub(crate) async fn record(
             history.was_killed |= was_killed || by_user == Some(true);
         }
     }))
+}
+
+/// After its own crash, Docker stops all containers while it starts, and may then take that for a person's stop.
+/// No person can have asked, because it takes no orders until it is ready.
+pub(crate) async fn was_ended_by_engine(facts: &Facts, container: &Container) -> bool {
+    let ended = uptime().saturating_sub(age(container.details.down_since()));
+    container.has_ended()
+        && container.details.is_always_restarted()
+        && docker().is_some_and(|it| it.0 == container.engine.0)
+        && facts.places().systemd.exists()
+        && facts.systemd().unit("docker.service").await.is_ok_and(|it| it.was_starting_at(ended))
 }
 
 /// A proxy of the socket may refuse them, and Podman can run without them.
@@ -152,13 +166,13 @@ fn purpose_of(details: &Details, exit: Exit) -> Purpose {
     // podman-compose names a unit that usually doesn't exist.
     let has_label =
         |label| details.label(label).is_some_and(|value| !value.starts_with("podman-compose@"));
-    let (config, is_permanent) =
-        (&details.config, matches!(details.restart_policy(), "always" | "unless-stopped"));
     if let Some((_, manager)) = MANAGERS.into_iter().find(|(label, _)| has_label(label)) {
         Purpose::ManagedBy(manager)
-    } else if details.label("com.docker.compose.oneoff") == Some("True") || config.attach_stdin {
+    } else if details.label("com.docker.compose.oneoff") == Some("True")
+        || details.config.attach_stdin
+    {
         Purpose::Job
-    } else if is_permanent {
+    } else if details.is_always_restarted() {
         Purpose::Permanent
     } else if exit == Exit::Error {
         // Migrations often share the image of the application, and so its ports.
@@ -203,11 +217,21 @@ impl ContainerService {
         tokio::time::sleep(LOGGED_WITHIN.saturating_sub(age(finished))).await;
         let container = find().await?;
         let (history, details) = (record(host, &container).await?, &container.details);
-        let ([started, finished], exit) =
-            (details.state.times(), Exit::of_code(details.state.exit_code));
+        let [started, finished] = details.state.times();
+        let exit = match was_ended_by_engine(host, &container).await {
+            true => Exit::Signal,
+            false => Exit::of_code(details.state.exit_code),
+        };
         let phase = match details.state.status.as_str() {
             "running" => Phase::Running(None),
             "paused" => Phase::Paused,
+            _ if details.has_failed_start() && history.expected.should_run => Phase::Ended(End {
+                was_requested: Some(false),
+                exit: Exit::Error,
+                ran_for: Duration::ZERO,
+                was_retried: false,
+                age: age(details.down_since()),
+            }),
             _ if container.has_ended() => Phase::Ended(End {
                 was_requested: if history.was_killed { Some(true) } else { history.was_stopped },
                 exit,

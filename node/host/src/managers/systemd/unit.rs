@@ -219,6 +219,11 @@ impl UnitState {
         }
     }
 
+    /// Whether its main process ran at this time from the boot, but was not ready yet.
+    pub(crate) fn was_starting_at(&self, time: Duration) -> bool {
+        (self.main_start..=self.active_enter).contains(&time)
+    }
+
     pub(crate) fn restarts(&self) -> u32 {
         self.n_restarts.unwrap_or(0)
     }
