@@ -161,6 +161,7 @@ impl Failure<'_> {
             found.all.push(undo);
             found.sources.extend(suspect.into_iter().flat_map(|it| files(it)));
             found.plan.effects.extend(plan.effects);
+            found.plan.starts.extend(plan.starts);
             let places = Vec::from_iter(found.plan.kept_in.take().into_iter().chain(plan.kept_in));
             found.plan.kept_in = (!places.is_empty()).then(|| places.join(" and "));
         }

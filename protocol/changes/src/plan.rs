@@ -36,6 +36,8 @@ pub struct Plan {
     pub effects: BTreeSet<PathEffect>,
     /// Where the replaced version stays, such as `the branch a`, if that is not obvious.
     pub kept_in: Option<String>,
+    /// The containers that a failed `up` has stopped, and has not started again.
+    pub starts: BTreeSet<String>,
 }
 
 /// Why an undo is declined.
@@ -94,7 +96,11 @@ impl Plan {
     /// Its effects, and where the present version stays. Each sentence begins with `. `.
     pub(crate) fn sentences(&self) -> String {
         let place = self.kept_in.iter().map(|it| format!(". The present version stays in {it}"));
-        self.summary().iter().map(|it| format!(". That {it}")).chain(place).collect()
+        let starts = (!self.starts.is_empty()).then(|| {
+            let names = Vec::from_iter(self.starts.iter().cloned()).join(", ");
+            format!(". It also starts {names}, which stopped with that `up`")
+        });
+        self.summary().iter().map(|it| format!(". That {it}")).chain(starts).chain(place).collect()
     }
 
     /// Such as `removes new.py, and changes app.py`. `None` without any effect.

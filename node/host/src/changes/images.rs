@@ -129,6 +129,16 @@ fn add_mounts(plan: &mut Plan, [present, earlier]: &[Definition; 2]) -> io::Resu
     }
 }
 
+fn stopped_clients(details: &Details) -> io::Result<BTreeSet<String>> {
+    let Some(project) = details.project() else { return Ok(BTreeSet::new()) };
+    let filter = format!("--filter=label=com.docker.compose.project={project}");
+    let names = docker(&["ps", "--all", "--format={{.Names}}", &filter])?;
+    let words = Vec::from_iter(["container", "inspect"].into_iter().chain(names.lines()));
+    let all: Vec<Details> = serde_json::from_str(&docker(&words)?)?;
+    let stopped = names.lines().zip(all).filter(|(_, it)| it.was_stopped_for(details));
+    Ok(stopped.map(|(name, _)| name.to_owned()).collect())
+}
+
 /// This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
     let (details, refuse) = (container(undo)?, |why: &str| Err(io::Error::other(why)));
@@ -162,7 +172,7 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> io::Result<Plan> {
     if has_other_secret(".env", [&earlier, &present]) {
         return refuse("the image has another password");
     }
-    Ok(plan)
+    Ok(Plan { starts: stopped_clients(&details)?, ..plan })
 }
 
 /// This call blocks.
@@ -207,7 +217,9 @@ pub(super) fn replace(store: &Store, undo: &Undo) -> io::Result<()> {
             .map_err(|why| io::Error::other(why.to_string()))?;
         plan.kept_in.map_or(Ok(()), |_| replacement::commit(&details.id, &kept_as(&details)))
     };
-    replacement::replace(store, (&undo.path, &details), keep, (&both[1], &image))
+    let clients = stopped_clients(&details)?;
+    replacement::replace(store, (&undo.path, &details), keep, (&both[1], &image))?;
+    clients.iter().try_for_each(|name| replacement::act(&["start", name]))
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(super) fn docker(words: &[&str]) -> io::Result<String> {
     Writer::Agent.output(ASK_SECONDS, &[&["docker"], words].concat())
 }
 
-fn act(words: &[&str]) -> io::Result<()> {
+pub(super) fn act(words: &[&str]) -> io::Result<()> {
     Writer::Agent.output(ACT_SECONDS, &[&["docker"], words].concat()).map(drop)
 }
 

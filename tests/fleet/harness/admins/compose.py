@@ -105,13 +105,13 @@ def compose_killed_engine(scene, host):
 
 
 def compose_failed_start(scene, host):
-    """A new container lacks its program, so it never runs. The same typo in `docker run` is no outage."""
+    """A new container lacks its program, so it never runs, and Compose leaves the proxy stopped. The same typo in `docker run` is no outage."""
     project(scene, host)
     host.attempt("docker run -d --restart always --name typo tools bussybox")
     happens(scene.problems, 45)
     scene.has_been_quiet()
     host.attempt(f"sed -i 's/.busybox, sh/[bussybox, sh/; s/ init: true,//' /srv/store/compose.yaml; {UP}")
-    message = scene.reports(Unit(host, "store"), "compose.yaml", "executable file not found", UNDO, seconds=240)
+    message = scene.reports(Unit(host, "store"), "compose.yaml", "executable file not found", "also starts store-proxy-1", UNDO, seconds=240)
     host.run(re.search(UNDO, message)[1])
     if not happens(lambda: host.succeeds(VISIT)):
         raise Missed(f"not restored: {scene.messages()}")

@@ -11,6 +11,9 @@ use std::{
 /// The default of Docker and Podman.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Compose gives each container ten seconds for its stop.
+const REPLACED_WITHIN: Duration = Duration::from_secs(30);
+
 /// The end of the name of the file with which an undo of release 0.4.0 has given Compose another image.
 pub(crate) const IMAGE_OF_UNDO: &str = ".hearten-undo.json";
 
@@ -254,6 +257,18 @@ impl Details {
 
     pub(crate) fn project(&self) -> Option<&str> {
         self.label("com.docker.compose.project")
+    }
+
+    /// Compose stops the clients of a container right before it replaces that. If its start fails, they stay down.
+    pub(crate) fn was_stopped_for(&self, other: &Self) -> bool {
+        let list = self.label("com.docker.compose.depends_on").unwrap_or_default();
+        let service = other.label("com.docker.compose.service");
+        let created: Timestamp = other.created.parse().unwrap_or_default();
+        self.project() == other.project()
+            && list.split(',').any(|it| it.split(':').next() == service)
+            && matches!(self.state.status.as_str(), "exited" | "created")
+            && self.is_always_restarted()
+            && created.duration_since(self.down_since()).unsigned_abs() < REPLACED_WITHIN
     }
 
     /// The files from which Compose has created it, as far as its labels name them.
