@@ -6,7 +6,7 @@ import re
 import shlex
 from pathlib import PurePosixPath
 
-from . import mistakes
+from . import mistakes, real_changes
 from .ailments import Ailments
 from .plan import Action, Condition, Event, Plan, escaped, is_within, path_names, word
 
@@ -35,7 +35,7 @@ class Generator:
 
     def plan(self, is_after_work=False):
         kinds = {self.edit: 30, self.file: 20, self.process: 13, self.shortage: 8, self.work: 14,
-                 self.release: 15 * bool(self.site.stack.deploy), self.elsewhere: 30 * bool(self.others)}
+                 self.release: 15 * bool(self.site.stack.deploy), self.elsewhere: 30 * bool(self.others)} | real_changes.kinds(self)
         if self.site.stack.bugs:
             kinds = Ailments(self.site, self.dice).kinds() | {self.rush: 4}
         event = self.dice.choices(list(kinds), list(kinds.values()))[0]()
@@ -90,11 +90,15 @@ class Generator:
         verb = "reload-or-restart" if way == "reload" else "restart"
         return f"{way} {unit}", [self.script(f"systemctl daemon-reload; systemctl {verb} {unit}")]
 
-    def edit(self):
+    def a_text(self):
+        """Returns the path of a text that the stack only reads."""
         files, written = self.survey["files"], set(self.survey["written"])
         texts = [path for path, file in files.items() if mistakes.statements(file.get("text", ""))]
-        path = self.draw(self.weights([path for path in texts if path not in written and not is_within(path, ["/var/log", "/var/cache"])]))
-        text, done, new_word = mistakes.make(self.dice, files[path]["text"])
+        return self.draw(self.weights([path for path in texts if path not in written and not is_within(path, ["/var/log", "/var/cache"])]))
+
+    def edit(self):
+        path = self.a_text()
+        text, done, new_word = mistakes.make(self.dice, self.survey["files"][path]["text"])
         # Some editors write in place, and others replace the file.
         save = self.dice.choice(['cat >"$file"', 'cp -a "$file" "$file~"; cat >"$file~"; mv "$file~" "$file"'])
         then, actions = self.load(path)

@@ -1,0 +1,55 @@
+"""Changes as teams make them: by a runner or a job, in several files, or with a new file. It is pure."""
+
+import dataclasses
+import shlex
+from pathlib import PurePosixPath
+
+from . import mistakes
+from .plan import Action, Event, path_names, word
+
+# Smaller seeds keep their events, so that a listed round can be repeated.
+FIRST_SEED = 2_000_000_000
+
+# Each runs a script that reads the new text from its input. Only Ansible lives long enough to be seen for sure.
+AUTHORS = {
+    "a runner": "systemd-run -q --wait --pipe --collect -u ci-runner sh -ec {}",
+    "a nightly job": "systemd-run -q --wait --pipe --collect -u cron-nightly sh -ec {}",
+    "Ansible": "systemd-run -q --wait --pipe --collect -u ansible-pull perl -e '$code = system(@ARGV); sleep 2; exit !!$code' sh -ec {}",
+}
+
+
+def by_another_author(dice, event: Event) -> Event:
+    """Its first action changes the files. The admin then loads them as before."""
+    author, (change, *rest) = dice.choice(sorted(AUTHORS)), event.actions
+    script = AUTHORS[author].format(shlex.quote(change.script))
+    return dataclasses.replace(event, text=f"by {author}: {event.text}", actions=[dataclasses.replace(change, script=script), *rest])
+
+
+def together(dice, first: Event, second: Event) -> Event:
+    """Both files change before either is loaded."""
+    if first.touched == second.touched:
+        return first
+    pause = Action("script", first.actions[0].host, f"sleep {dice.choice([0, 8])}")
+    return Event("edit", f"{first.text}; with it {second.text}", [first.actions[0], pause, *second.actions, *first.actions[1:]],
+                 first.names + second.names, first.touched + second.touched)
+
+
+def new_file(generator) -> Event:
+    """A copy of a file with a mistake, beside its original. A server that includes the whole folder loads it."""
+    original = PurePosixPath(generator.a_text())
+    path = str(original.with_stem(f"{original.stem}-copy"))
+    text, done, new_word = mistakes.make(generator.dice, generator.survey["files"][str(original)]["text"])
+    then, actions = generator.load(str(original))
+    script = f"cp -a {shlex.quote(str(original))} {shlex.quote(path)}; cat >{shlex.quote(path)}"
+    return Event("edit", f"add {path}, {done}; {then}", [generator.script(script, text), *actions],
+                 path_names(path) + [word(new_word)] * bool(new_word), [path])
+
+
+def kinds(generator) -> dict:
+    """The further kinds of events for this seed, with their weights."""
+    dice = generator.dice
+    if generator.seed < FIRST_SEED:
+        return {}
+    return {lambda: by_another_author(dice, dice.choice([generator.edit, generator.edit, generator.file])()): 20,
+            lambda: together(dice, generator.edit(), generator.edit()): 10,
+            lambda: new_file(generator): 8}
