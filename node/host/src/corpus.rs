@@ -59,8 +59,12 @@ impl Round {
             found.push(("no cause", first.clone()));
         }
         if let Some(touched) = &self.touched {
-            let mut paths = findings.iter().flat_map(|one| &one.undo).map(|undo| &undo.path);
-            let other = paths.find(|path| !touched.iter().any(|it| is_within(path, it)));
+            let is_touched = |path: &&String| touched.iter().any(|it| is_within(path, it));
+            // The others stay if the first try helps.
+            let whole =
+                findings.iter().filter(|one| one.first.as_ref().filter(is_touched).is_none());
+            let mut paths = whole.flat_map(|one| &one.undo).map(|undo| &undo.path);
+            let other = paths.find(|path| !is_touched(path));
             found.extend(other.map(|path| ("wrong undo", path.clone())));
         }
         let states = Vec::from_iter(self.units.iter().map(UnitInputs::replay));

@@ -45,6 +45,8 @@ pub mod internal {
             contract::{check_undo, record_useless_undo},
             internal::{save_explanations, unloaded_edit},
             leftovers::move_aside,
+            local_undo::{keep_versions_as, plan_local_undo, record_now},
+            package_files::keep_packages,
         },
         checks::{
             site::expect_sites_of,
@@ -66,6 +68,7 @@ pub mod internal {
             service_memory::{ask_watch, tell_watch, watch_time},
         },
     };
+    pub use protocol_changes::internal::{LocalUndo, UndoItem, UndoPreview, UndoRequest};
 }
 pub mod inventory;
 #[doc(hidden)]

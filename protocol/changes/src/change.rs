@@ -20,6 +20,14 @@ const QUOTE_CHARACTERS_MAX: usize = 80;
 const LINE_CHARACTERS_MAX: usize = 200;
 const LINES_MAX: usize = 20;
 
+/// Which things have changed as one. Only the host can look that up.
+pub trait Relations {
+    /// Whether the entries of this folder have got its new owner too.
+    fn has_given_entries_away(&self, undo: &Undo) -> bool;
+    /// Whether these installed packages have one source, or one needs an exact version of the other.
+    fn belong_together(&self, packages: [&str; 2]) -> bool;
+}
+
 /// The facts that only the host can look up.
 pub trait Host {
     /// The copy with this hash, if it is a text.
@@ -85,6 +93,8 @@ pub struct Change {
     pub(crate) unrecorded: Option<TouchKind>,
     /// It is now a link that leads to nothing.
     pub(crate) dangles: bool,
+    /// After `chown -R`, the entries that had another owner than their folder, or have got another mode.
+    pub(crate) exceptions: Vec<Undo>,
 }
 
 fn only_in(text: &str, other: &str) -> Vec<String> {
@@ -163,6 +173,7 @@ impl Change {
             is_by_hand: false,
             unrecorded: None,
             dangles,
+            exceptions: Vec::new(),
         }
     }
 

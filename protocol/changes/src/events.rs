@@ -4,7 +4,7 @@ use crate::{
     change::{Change, Host},
     history::History,
     service::Services,
-    touch::TouchKind,
+    touch::{Author, TouchKind},
     version::{Kind, Subject},
 };
 use protocol_types::{
@@ -17,7 +17,7 @@ use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 /// A longer pause ends an event.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// A timeline is made from so many changes, and has so many events.
 const TIMELINE_CHANGES_MAX: usize = 500;
@@ -93,7 +93,8 @@ impl History {
         all.retain(|it| it.author.is_some() && it.unrecorded != Some(TouchKind::Created));
         all.extend(self.changes_since(since, host));
         all.retain(|it| {
-            !services.values().any(|one| one.written.contains(&it.subject.to_string()))
+            it.undo().is_some_and(|it| it.is_of_same_file())
+                || !services.values().any(|one| one.written.contains(&it.subject.to_string()))
         });
         all.sort_by_key(|change| Reverse(change.at));
         let mut groups: Vec<Vec<Change>> = Vec::new();
@@ -143,6 +144,9 @@ impl History {
                 ("edit", format!("{name} and {}", counted(others.len(), "more file")))
             }
         };
+        let is_undo =
+            changes.iter().find_map(|it| it.author.as_ref()).is_some_and(Author::is_hearten);
+        let word = if is_undo { "undo" } else { word };
         let by = author.as_ref().map(|author| format!(", by {author}")).unwrap_or_default();
         let load = |name: &str, service: &crate::Service, change: &Change| {
             let path = change.subject.path().filter(|path| service.role_of(path).is_some())?;

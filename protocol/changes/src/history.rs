@@ -20,6 +20,9 @@ const KEPT_FOR: Duration = Duration::from_secs(30 * 86_400);
 /// The list of so many files is too long for an undo, so none takes back only a part of them.
 pub(crate) const FILES_COMPARED_MAX: usize = 60;
 
+/// A removed folder only returns if it had fewer entries.
+pub(crate) const ENTRIES_MAX: usize = 200;
+
 /// The time of an inode and that of its touch differ by less than this.
 const SAME_WRITE: Duration = Duration::from_secs(5);
 
@@ -34,6 +37,8 @@ pub struct History {
     pub incomplete: BTreeSet<String>,
     /// The folders of applications that are busy, or seem to have data.
     pub left_out: BTreeSet<String>,
+    /// The kernel reports no writes, so the service itself may have written any file.
+    pub lacks_fanotify: bool,
     entries: BTreeMap<Subject, Entry>,
     /// By path.
     pub touches: BTreeMap<String, Touch>,
@@ -131,6 +136,8 @@ impl History {
             entry.versions.push(Version { since, state, author });
         } else if state.as_ref().is_some_and(|state| !state.content.is_empty()) {
             last.state = state;
+        } else if let Some((known, seen)) = last.state.as_mut().zip(state) {
+            known.inode = seen.inode;
         }
     }
 
@@ -194,7 +201,7 @@ impl History {
             })?;
         let folder = top.subject.to_string();
         let inner = self.subjects().filter(|it| it.path().is_some_and(|it| is_below(it, &folder)));
-        Some([top].into_iter().chain(inner.filter_map(with_it).take(FILES_COMPARED_MAX)).collect())
+        Some([top].into_iter().chain(inner.filter_map(with_it).take(ENTRIES_MAX)).collect())
     }
 
     /// The time of the oldest one among so many of the latest changes.
@@ -270,6 +277,15 @@ impl History {
     pub(crate) fn versions_within(&self, subject: &Subject, [from, to]: [Timestamp; 2]) -> usize {
         let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);
         versions.filter(|version| from < version.since && version.since <= to).count()
+    }
+
+    /// The times at which a job or an unknown writer has changed it.
+    pub(crate) fn times_of_jobs(&self, subject: &Subject) -> impl Iterator<Item = Timestamp> {
+        let versions = self.entries.get(subject).into_iter().flat_map(|entry| &entry.versions);
+        let is_by_job = |it: &&Version| {
+            it.author.as_ref().is_none_or(|it| matches!(it, Author::Unit(_)) && !it.is_hearten())
+        };
+        versions.skip(1).filter(is_by_job).map(|it| it.since)
     }
 
     /// The difference between that time and now.

@@ -9,10 +9,11 @@
 //! - `values` says what may be a password, and `passwords` hides those of a service. `visitors` hides its clients.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
-//! - `way_back` decides what an undo takes back, and `credentials` what it must leave. `releases` does so for a deploy.
+//! - `way_back` decides what an undo takes back, with `writers`, `credentials` and `owners`, and `offer` words that.
+//!   `releases` does so for a deploy, and `local_undo` for root's own command. `installers` has the commands for a person.
 //!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
-//!   `kept_images` saves the images for that from a prune.
+//!   `kept_images` saves the images for that from a prune, and `kept_packages` the packages from apt.
 //! - `shared` names a change for other hosts, and `comparison` finds the lines in which a healthy host differs.
 //! - `lockout` decides when a change of the network has cut the host off, and what goes back.
 
@@ -28,10 +29,15 @@ mod events;
 mod history;
 mod host_names;
 mod host_texts;
+mod installers;
 mod kept_images;
+mod kept_packages;
+mod local_undo;
 pub mod lockout;
 pub mod log_lines;
 mod naming;
+mod offer;
+mod owners;
 mod password_parts;
 mod passwords;
 mod plan;
@@ -51,15 +57,20 @@ mod values;
 mod version;
 mod visitors;
 mod way_back;
+mod writers;
 
 /// Items for Hearten's own crates.
 pub mod internal {
     pub use crate::{
+        change::Relations,
         credentials::has_replaced_password,
         definition::ContainerVersion,
         events::{Event, EventKind, TimelineEvent, loads_text},
         host_names::HostNames,
         kept_images::{Image, ImageHost, KeptImages},
+        kept_packages::{KeptPackage, PackageDisk},
+        local_undo::{LocalUndo, NoWayBack, Record, UndoItem, UndoPreview, UndoRequest},
+        owners::{RECURSION_TAKES, is_of_same_file, is_recursive},
         passwords::{Given, places_of_parts},
         plan::{Obstacle, Operation, Plan, Planner},
         pointers::is_read_by_all,

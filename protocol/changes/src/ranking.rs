@@ -4,7 +4,7 @@
 //! then what the services wait for and log.
 
 use crate::{
-    change::{Host, shortened},
+    change::{Host, Relations, shortened},
     diagnosis::{Diagnosis, Difference, Undo},
     history::{FILES_COMPARED_MAX, History},
     host_names::HostNames,
@@ -55,6 +55,7 @@ pub struct Failure<'a> {
     pub history: &'a History,
     pub services: &'a Services,
     pub host: &'a dyn Host,
+    pub relations: &'a dyn Relations,
     /// The summary of the check.
     pub summary: &'a str,
     pub passed_at: Timestamp,
@@ -74,6 +75,10 @@ pub struct Failure<'a> {
 pub struct Findings {
     pub diagnosis: Diagnosis,
     pub undo: Vec<Undo>,
+    /// The path of the undo that is tried alone, before the others.
+    pub first: Option<String>,
+    /// The question names a risk or a choice, so no standing approval may answer it.
+    pub needs_person: bool,
     /// The service in which the cause lies.
     pub service: Option<String>,
     pub basis: Basis,
@@ -193,6 +198,10 @@ impl Failure<'_> {
         Findings {
             diagnosis,
             undo,
+            first: way_back.offer().and_then(|it| it.first.clone()),
+            needs_person: way_back
+                .offer()
+                .is_some_and(|it| it.first.is_some() || !it.risks.is_empty()),
             service,
             basis,
             has_change,

@@ -1,7 +1,7 @@
 //! The changes that replace a whole application: its release link, its commit or its package.
 
 use crate::{
-    change::{Change, shortened},
+    change::{Change, Host, Relations, shortened},
     credentials::has_replaced_password,
     diagnosis::Undo,
     history::target_of,
@@ -12,6 +12,7 @@ use crate::{
     version::{Kind, State, Subject},
     way_back::{Objection, WayBack, other_edit},
 };
+use std::collections::BTreeSet;
 
 const TITLE_CHARACTERS_MAX: usize = 40;
 pub(crate) const INSTALLS_WITHIN: std::time::Duration = std::time::Duration::from_secs(120);
@@ -69,6 +70,19 @@ impl Change {
         lines.filter_map(|line| line.split(' ').next())
     }
 
+    /// This undo of a package, and then those of the packages that must have the same version.
+    pub(crate) fn with_siblings(&self, undo: &Undo, relations: &dyn Relations) -> Vec<Undo> {
+        let is_sibling = |it: &Undo| {
+            it.path != undo.path
+                && (&it.good, &it.replaced) == (&undo.good, &undo.replaced)
+                && relations.belong_together([&undo.path, &it.path])
+        };
+        let names = BTreeSet::from_iter(self.packages());
+        let siblings =
+            names.into_iter().filter_map(|it| self.undo_of_package(it)).filter(is_sibling);
+        [undo.clone()].into_iter().chain(siblings).collect()
+    }
+
     /// `None` for a package that is new.
     pub(crate) fn undo_of_package(&self, name: &str) -> Option<Undo> {
         let [good, replaced] = [&self.removed, &self.added].map(|lines| {
@@ -78,6 +92,16 @@ impl Change {
         });
         Some(Undo { path: name.to_owned(), good: Some(good?), replaced })
     }
+}
+
+/// The command that installs the earlier versions of these packages.
+pub(crate) fn install_command(all: &[Undo], host: &dyn Host) -> Option<String> {
+    let mut each = all.iter().map(|it| host.install_command(&it.path, &it.good.as_ref()?.content));
+    let mut command = each.next()??;
+    for other in each {
+        command += &format!(" {}", other?.rsplit(' ').next()?);
+    }
+    Some(command)
 }
 
 impl Undo {
@@ -119,9 +143,14 @@ impl Failure<'_> {
         };
         let Some(undo) = undo else { return WayBack::None };
         let is_package = undo.kind() == Some(Kind::Package);
+        let all = if is_package {
+            change.with_siblings(&undo, self.relations)
+        } else {
+            vec![undo.clone()]
+        };
         let is_its = |it: &Service| {
             if is_package {
-                self.host.is_package_of(&undo.path, it)
+                all.iter().any(|undo| self.host.is_package_of(&undo.path, it))
             } else {
                 !it.only_accesses(&undo.path)
             }
@@ -132,18 +161,15 @@ impl Failure<'_> {
         {
             return WayBack::Left(format!("the files of {}", undo.path), Objection::Data);
         }
-        let plan = (!is_package || is_its(service)).then(|| planner(std::slice::from_ref(&undo)));
+        let plan = (!is_package || is_its(service)).then(|| planner(&all));
         let Some(plan) = plan.filter(|it| !(is_package && matches!(it, Err(Obstacle::Inexact(_)))))
         else {
-            let command =
-                undo.good.and_then(|it| self.host.install_command(&undo.path, &it.content));
-            return command.map_or(WayBack::None, |it| {
+            return install_command(&all, self.host).map_or(WayBack::None, |it| {
                 WayBack::ByHand(format!("run `{it}`. Migrations stay as they are"))
             });
         };
         let objection = self.objection_to_release(one, suspects).or_else(|| {
-            let all = std::slice::from_ref(&undo);
-            other_edit((self.history, self.services, self.host), self.involved, all)
+            other_edit((self.history, self.services, self.host), self.involved, &all)
                 .map(Objection::OtherEdit)
         });
         let users = self
@@ -152,7 +178,7 @@ impl Failure<'_> {
             .map(|(place, _)| self.involved[place].name.clone());
         let users = users.collect();
         match objection.map_or(plan.map_err(Objection::Declined), Err) {
-            Ok(plan) => WayBack::Release(undo.into(), users, plan),
+            Ok(plan) => WayBack::Release(all, users, plan.into()),
             Err(why) => WayBack::Left(change.name(), why),
         }
     }

@@ -6,6 +6,7 @@
 use crate::{
     change::Change,
     history::FILES_COMPARED_MAX,
+    owners::RECURSION_TAKES,
     pointers::{Naming, is_read_by_all},
     ranking::{Failure, ServiceNow},
     service::{Service, is_below},
@@ -23,7 +24,7 @@ pub(crate) const UNNAMED_WITHIN: Duration = Duration::from_secs(600);
 pub(crate) const ONE_CHANGE_WITHIN: Duration = Duration::from_secs(3);
 
 /// A script restarts a service within this time after its change.
-const RESTARTS_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const RESTARTS_WITHIN: Duration = Duration::from_secs(10);
 
 /// A cache can serve the earlier page for a while, so the last pass can follow the fault.
 const PAGES_FAIL_WITHIN: Duration = Duration::from_secs(15);
@@ -180,7 +181,7 @@ impl Failure<'_> {
             .min()
     }
 
-    /// Puts the files of a release, and of a removed folder, into one change. Leaves out the new name of a renamed file.
+    /// Puts the files of a release, a removed folder or a `chown -R` into one change. Leaves out the new name of a renamed file.
     fn joined(&self, mut all: Vec<Ranked>) -> Vec<Ranked> {
         let gone = all.iter().filter(|one| one.change.may_hide() && !one.change.keeps_content());
         let gone = Vec::from_iter(gone.filter_map(|one| one.change.before.clone()));
@@ -196,6 +197,7 @@ impl Failure<'_> {
             let is_known = |it: &Ranked| {
                 let paths = one.change.subject.path().zip(it.change.subject.path());
                 it.change.subject == one.change.subject
+                    || it.change.has_given_away(&one.change)
                     || (!it.parts.is_empty()
                         && paths.is_some_and(|(path, top)| is_below(path, top)))
             };
@@ -204,8 +206,13 @@ impl Failure<'_> {
                 release.has_path |= one.has_path;
                 release.parts.push(one.change);
             } else if !joined.iter().any(is_known) {
+                let since = earlier(one.change.at, RECURSION_TAKES);
                 if let Some(mut parts) = self.history.removed_with(&one.change, self.host) {
                     (one.change, one.parts) = (parts.remove(0), parts);
+                } else if let Some(top) =
+                    self.history.given_away_with(&one.change, since, (self.host, self.relations))
+                {
+                    one.change = top;
                 }
                 joined.push(one);
             }

@@ -92,6 +92,9 @@ pub struct State {
     /// The first line of the message of a commit.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub title: String,
+    /// Only in an undo: the entries of this folder get its owner too, as with `chown -R`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub with_entries: bool,
 }
 
 impl State {

@@ -1,37 +1,35 @@
 //! Decides what an undo takes back: one change, of settings or code only, that has caused the failure.
 //!
-//! If it is unsure, it names the file and leaves it. A person can still restore that, but can't bring back lost data.
+//! `writers` tells them from data. A risk that a person can judge is named in the question. Any other leaves the file alone.
 
 use crate::{
     change::{Change, Host, shortened},
     containers::Recreation,
     diagnosis::{Difference, Undo},
     history::History,
+    installers::command_for,
+    offer::{LIST_BYTES_MAX, Offer, Risk},
     plan::{Obstacle, Plan, Planner},
+    pointers::is_read_by_all,
     ranking::{Failure, ServiceNow},
     redaction::Privacy,
-    service::{Role, Scope, Service, Services, is_below},
+    service::{Services, is_below},
     suspects::{Link, ONE_CHANGE_WITHIN, Ranked},
     values::is_code,
     version::{Kind, Subject},
+    writers::{is_known_setting, is_written},
 };
-use protocol_types::time::Timestamp;
-use std::fmt;
+use std::{collections::BTreeSet, fmt};
 
-/// People load their edits. A file that changes more often while its service keeps running is written by a program.
-const UNLOADED_VERSIONS_MAX: usize = 2;
-
-/// The list of all files must fit into a message.
-const LIST_BYTES_MAX: usize = 400;
 const PATH_CHARACTERS_MAX: usize = 120;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WayBack {
     /// No change explains the failure.
     None,
-    Offered(Vec<Undo>),
-    /// With the services that would be restarted.
-    Release(Box<Undo>, Vec<String>, Plan),
+    Offered(Offer),
+    /// With the services that would be restarted. Only a package has further undos, for its siblings.
+    Release(Vec<Undo>, Vec<String>, Box<Plan>),
     Containers(Box<Recreation>),
     /// With the advice for a person.
     ByHand(String),
@@ -42,6 +40,8 @@ pub(crate) enum WayBack {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Objection {
     Data,
+    /// Likewise, on a host without fanotify.
+    UnknownWriter,
     Credentials,
     /// Another change may be the cause.
     Rival(String),
@@ -66,11 +66,15 @@ impl WayBack {
         }
     }
 
+    pub(crate) const fn offer(&self) -> Option<&Offer> {
+        if let Self::Offered(offer) = self { Some(offer) } else { None }
+    }
+
     pub(crate) fn undo(&self) -> Vec<Undo> {
         match self {
-            Self::Offered(all) => all.clone(),
+            Self::Offered(offer) => offer.all.clone(),
             Self::Containers(recreation) => recreation.all.clone(),
-            Self::Release(undo, ..) => vec![Undo::clone(undo)],
+            Self::Release(all, ..) => all.clone(),
             Self::None | Self::ByHand(_) | Self::Left(..) => Vec::new(),
         }
     }
@@ -81,9 +85,22 @@ impl fmt::Display for WayBack {
         let short = |path: &str| shortened(path, PATH_CHARACTERS_MAX);
         let (path, objection) = match self {
             Self::None => return Ok(()),
-            Self::Offered(all) => return write!(f, "An undo would {}", listed(all)),
-            Self::Release(undo, services, plan) => {
-                write!(f, "An undo would {}", undo.release_text().unwrap_or_default())?;
+            Self::Offered(offer) => return offer.fmt(f),
+            Self::Release(all, services, plan) => {
+                write!(
+                    f,
+                    "An undo would {}",
+                    all.first().and_then(Undo::release_text).unwrap_or_default()
+                )?;
+                if let [_, siblings @ ..] = &all[..]
+                    && !siblings.is_empty()
+                {
+                    write!(
+                        f,
+                        ", with {}",
+                        Vec::from_iter(siblings.iter().map(|it| it.path.as_str())).join(", ")
+                    )?;
+                }
                 if !services.is_empty() {
                     write!(f, ", and restart {}", short(&services.join(", ")))?;
                 }
@@ -98,6 +115,9 @@ impl fmt::Display for WayBack {
         f.write_str("No undo is offered, because ")?;
         match objection {
             Objection::Data => write!(f, "{path} may be data"),
+            Objection::UnknownWriter => {
+                write!(f, "{path} may be data: without fanotify, its writer is not known")
+            }
             Objection::Credentials => {
                 write!(f, "{path} may have got another password, key or list of users")
             }
@@ -123,18 +143,13 @@ impl fmt::Display for WayBack {
     }
 }
 
-/// Such as `restore /etc/a, /etc/b and remove /etc/c`.
-fn listed(all: &[Undo]) -> String {
-    let part = |verb: &str, is_restored: bool| {
-        let paths = all.iter().filter(|undo| undo.good.is_some() == is_restored);
-        let paths = Vec::from_iter(paths.map(|undo| shortened(&undo.path, usize::MAX)));
-        (!paths.is_empty()).then(|| format!("{verb} {}", paths.join(", ")))
-    };
-    Vec::from_iter(part("restore", true).into_iter().chain(part("remove", false))).join(" and ")
-}
-
 fn path_of(one: &Ranked) -> String {
     one.change.name()
+}
+
+fn installation_for(change: &Change) -> WayBack {
+    command_for(change)
+        .map_or_else(|| WayBack::Left(change.name(), Objection::Dependencies), WayBack::ByHand)
 }
 
 impl Failure<'_> {
@@ -156,34 +171,80 @@ impl Failure<'_> {
             return self.way_back_of_release(release, &suspects, planner);
         }
         let chosen = if leads { Ok(named_change(&suspects)) } else { self.only_change(&suspects) };
-        let chosen = match chosen {
-            Ok(chosen) if chosen.iter().any(|one| one.change.subject.path().is_none()) => {
-                return WayBack::None;
+        match chosen {
+            Ok(chosen) if chosen.iter().all(|one| one.change.subject.path().is_some()) => {
+                self.way_back_of_files(&chosen, !leads, planner)
             }
-            Ok(chosen) => chosen,
-            Err(left) => return left,
-        };
-        let Some(first) = chosen.first().map(|one| path_of(one)) else { return WayBack::None };
-        if let Some((one, objection)) =
-            chosen.iter().find_map(|one| Some((one, self.objection(one)?)))
-        {
-            return WayBack::Left(path_of(one), objection);
+            Ok(_) => WayBack::None,
+            Err(left) => left,
         }
-        let mut all = Vec::from_iter(
-            chosen
+    }
+
+    /// With `may_try`, no error tells which of them is wrong.
+    fn way_back_of_files(
+        &self,
+        chosen: &[&Ranked],
+        may_try: bool,
+        planner: Planner<'_>,
+    ) -> WayBack {
+        let Some(first) = chosen.first().map(|one| path_of(one)) else { return WayBack::None };
+        let mut risks = BTreeSet::new();
+        for one in chosen {
+            match self.objection(one) {
+                None => {}
+                Some(objection) if chosen.len() == 1 && self.is_for_a_person(one, &objection) => {
+                    risks.insert(if objection == Objection::Removal {
+                        Risk::Revoked
+                    } else {
+                        Risk::Keys
+                    });
+                }
+                Some(Objection::Dependencies) => return installation_for(&one.change),
+                Some(Objection::Data) if self.history.lacks_fanotify => {
+                    return WayBack::Left(path_of(one), Objection::UnknownWriter);
+                }
+                Some(objection) => return WayBack::Left(path_of(one), objection),
+            }
+            if one.change.author.is_none() && self.is_only_likely_code(one) {
+                risks.insert(Risk::UnknownWriter);
+            }
+        }
+        let changes = chosen.iter().flat_map(|one| one.parts.iter().chain([&one.change]));
+        let mut offer = Offer::of(changes, risks, self.host);
+        if may_try && chosen.len() > 1 && chosen.iter().all(|one| self.stands_alone(one)) {
+            offer.first = chosen
                 .iter()
-                .flat_map(|one| one.parts.iter().chain([&one.change]))
-                .filter_map(Change::undo),
-        );
-        all.sort_by(|a, b| a.path.cmp(&b.path));
-        match other_edit((self.history, self.services, self.host), self.involved, &all) {
+                .max_by_key(|one| one.change.at)
+                .map(|one| one.change.subject.to_string());
+        }
+        match other_edit((self.history, self.services, self.host), self.involved, &offer.all) {
             Some(other) => WayBack::Left(first, Objection::OtherEdit(other)),
-            None if listed(&all).len() > LIST_BYTES_MAX => WayBack::Left(first, Objection::TooMany),
-            None => match planner(&all) {
-                Ok(_) => WayBack::Offered(all),
+            None if !offer.fits_a_message() => WayBack::Left(first, Objection::TooMany),
+            None => match planner(&offer.all) {
+                Ok(_) => WayBack::Offered(offer),
                 Err(why) => WayBack::Left(first, Objection::Declined(why)),
             },
         }
+    }
+
+    /// Whether a question about this change alone may name the risk instead.
+    fn is_for_a_person(&self, one: &Ranked, objection: &Objection) -> bool {
+        let mut all = one.parts.iter().chain([&one.change]);
+        if *objection == Objection::Removal {
+            return !all.any(|it| it.after.is_none() && it.lists_logins());
+        }
+        *objection == Objection::Credentials
+            && one.link >= Link::InLog
+            && one.change.undo().is_some_and(|it| it.is_of_same_file() && !is_read_by_all(&it.path))
+    }
+
+    /// Whether it can go back with or without other changes, and surely holds no data.
+    fn stands_alone(&self, one: &Ranked) -> bool {
+        let is_single = |undo: Undo| {
+            let is_setting = self.owner(one).is_some_and(|it| is_known_setting(it, &undo.path));
+            !undo.is_recursive() && (is_setting || undo.is_of_same_file())
+        };
+        one.parts.is_empty() && one.change.undo().is_some_and(is_single)
     }
 
     /// If no error names a change, only the lack of any other one points to it.
@@ -203,11 +264,12 @@ impl Failure<'_> {
             !matches!(
                 self.objection(one),
                 Some(Objection::Data | Objection::Credentials | Objection::NotRecorded)
-            )
+            ) && !self.is_only_likely_code(one)
         };
-        let Some(only) = all.iter().copied().find(is_setting).or(all.first().copied()) else {
-            return Ok(Vec::new());
-        };
+        let is_likely = |one: &&Ranked| self.is_only_likely_code(one);
+        let best =
+            all.iter().copied().find(is_setting).or_else(|| all.iter().copied().find(is_likely));
+        let Some(only) = best.or(all.first().copied()) else { return Ok(Vec::new()) };
         // Data comes all the time. It only counts if it could be code that has come later.
         let is_rival = |other: &&Ranked| {
             let is_later = other.change.at.plus(ONE_CHANGE_WITHIN) >= only.change.at;
@@ -218,46 +280,21 @@ impl Failure<'_> {
         // A deploy that copies its files.
         let is_copied_with_it = |other: &&Ranked| {
             let Ranked { change, .. } = other;
-            change.is_by_hand
+            change.author.is_some()
                 && change.author == only.change.author
                 && change.began_at.plus(ONE_CHANGE_WITHIN) >= only.change.at
-                && self.is_program(other)
+                && (self.is_program(other) || is_likely(other))
         };
-        match all.iter().copied().find(is_rival).filter(|_| is_setting(&only)) {
-            Some(_) if all.iter().all(is_copied_with_it) => Ok(all),
-            Some(rival) => Err(WayBack::Left(path_of(only), Objection::Rival(path_of(rival)))),
-            None => Ok(vec![only]),
+        let rivals = all.iter().copied().filter(|one| best.is_some() && is_rival(one));
+        let group = Vec::from_iter([only].into_iter().chain(rivals));
+        let Some(rival) = group.get(1).map(|one| path_of(one)) else { return Ok(group) };
+        if group.iter().all(is_copied_with_it) {
+            Ok(all.iter().copied().filter(is_copied_with_it).collect())
+        } else if group.iter().all(|one| self.stands_alone(one) && self.objection(one).is_none()) {
+            Ok(group)
+        } else {
+            Err(WayBack::Left(path_of(only), Objection::Rival(rival)))
         }
-    }
-
-    /// A file outside of the settings that is new, or keeps changing, although no one is known to have written it.
-    pub(crate) fn is_new_data(&self, one: &Ranked) -> bool {
-        let (change, path) = (&one.change, one.change.subject.path().unwrap_or_default());
-        let is_new = change.before.is_none() && !self.is_program(one);
-        let is_setting =
-            path.is_empty() || self.owner(one).is_none_or(|it| is_known_setting(it, path));
-        !is_setting && (is_new || (change.author.is_none() && self.changes_by_itself(one)))
-    }
-
-    /// Whether a person has changed the code of the application. Its own writes would have been seen.
-    fn is_program(&self, one: &Ranked) -> bool {
-        let (change, path) = (&one.change, one.change.subject.path().unwrap_or_default());
-        let was_read =
-            self.involved.iter().any(|now| self.history.read_at(change, &now.name).is_some());
-        change.is_by_hand
-            && !path.starts_with("/etc/")
-            && (is_code(path) || change.privacy == Privacy::Environment)
-            && (was_read || change.may_hide())
-    }
-
-    pub(crate) fn changes_by_itself(&self, one: &Ranked) -> bool {
-        let (subject, owner) = (&one.change.subject, self.owner(one));
-        let since = owner.and_then(|it| it.good_load(self.passed_at)).unwrap_or_default();
-        let path = subject.path().unwrap_or_default();
-        // A deploy of pages needs no reload.
-        let is_deploy = (one.change.is_by_hand || self.is_release(one)) && self.is_served(subject);
-        self.services.values().any(|it| it.written.contains(path))
-            || (!is_deploy && is_written(self.history, owner, subject, [since, self.passed_at]))
     }
 
     fn objection(&self, one: &Ranked) -> Option<Objection> {
@@ -281,7 +318,7 @@ impl Failure<'_> {
             Some(Objection::Dependencies)
         } else if change.privacy == Privacy::Secret {
             Some(Objection::Credentials)
-        } else if self.changes_by_itself(one) || !self.is_setting(one, &undo) {
+        } else if self.may_be_data(one, &undo) {
             Some(Objection::Data)
         } else if parts.clone().any(has_credentials) {
             Some(Objection::Credentials)
@@ -296,67 +333,6 @@ impl Failure<'_> {
                 .then_some(Objection::CannotBeKept)
         }
     }
-
-    /// Whether all that was in this removed folder is recorded, and is no data.
-    fn is_whole_folder(&self, one: &Ranked, path: &str) -> bool {
-        let is_written = |it: &Service| it.written.iter().any(|file| is_below(file, path));
-        one.change.kinds() == [Some(Kind::Folder), None]
-            && self.history.roots.iter().any(|root| root.scope == Scope::Tree && root.covers(path))
-            && !self.history.incomplete.iter().any(|root| root == path || is_below(path, root))
-            && !self.services.values().any(is_written)
-    }
-
-    /// Whether there is evidence that restoring it loses no data.
-    fn is_setting(&self, one: &Ranked, undo: &Undo) -> bool {
-        let (path, change) = (undo.path.as_str(), &one.change);
-        let Some(service) = self.owner(one) else {
-            let is_of_folder = undo.keeps_content() && undo.kind() == Some(Kind::Folder);
-            return path.starts_with("/etc/")
-                && undo.good.is_some()
-                && (change.texts.is_some() || is_of_folder);
-        };
-        // Without the texts, a link may lead to a disk or a key.
-        let is_readable = undo.keeps_content() || change.texts.is_some();
-        if is_known_setting(service, path) {
-            return is_readable
-                || service.programs.contains(path)
-                || self.is_whole_folder(one, path);
-        } else if self.is_program(one) {
-            return is_readable;
-        }
-        let Some(good) = &undo.good else { return false };
-        if undo.keeps_content() {
-            return good.kind == Kind::Folder
-                || service.is_page(path)
-                || self.is_read_only(service, undo);
-        }
-        let was_read =
-            self.involved.iter().any(|now| self.history.read_at(change, &now.name).is_some());
-        let mut orders = self.involved.iter().flat_map(|now| &now.orders);
-        let is_deployed = change.author.is_none()
-            && orders.any(|at| (change.at..change.at.plus(ONE_CHANGE_WITHIN)).contains(at));
-        let is_named_root =
-            service.roots.iter().any(|root| root.path == path) && !service.read.contains(path);
-        let is_loaded = one.link >= Link::InLog
-            || is_named_root
-            || (was_read && (change.is_by_hand || is_deployed));
-        let is_page = self.is_served(&change.subject) && change.is_by_hand;
-        is_loaded
-            && is_readable
-            && (is_page || !service.only_accesses(path))
-            && self.is_read_only(service, undo)
-    }
-
-    fn is_read_only(&self, service: &Service, undo: &Undo) -> bool {
-        let mut states = undo.good.iter().chain(&undo.replaced);
-        let mut users = service.users.clone();
-        // The first process of a web server only starts its workers.
-        if users.len() > 1 && self.is_served(&Subject::File(undo.path.clone())) {
-            users.remove(&0);
-        }
-        !users.is_empty()
-            && !states.any(|state| self.host.is_writable_by(&users, &undo.path, state))
-    }
 }
 
 /// The latest change that the failure points to. A path in an error says more than a word.
@@ -365,24 +341,6 @@ fn named_change<'a>(suspects: &[&'a Ranked]) -> Vec<&'a Ranked> {
     let named = Vec::from_iter(suspects.iter().copied().filter(|one| one.has_path == has_path));
     let latest = named.iter().map(|one| one.change.at).max().unwrap_or_default();
     named.into_iter().filter(|one| one.change.at.plus(ONE_CHANGE_WITHIN) >= latest).collect()
-}
-
-/// Its manager loads it, or it lies where settings belong.
-fn is_known_setting(service: &Service, path: &str) -> bool {
-    path.starts_with("/etc/")
-        || service.programs.contains(path)
-        || service.protected.iter().any(|root| root == path || is_below(path, root))
-        || service.roots.iter().any(|root| root.role == Role::Environment && root.path == path)
-}
-
-fn is_written(
-    history: &History,
-    owner: Option<&Service>,
-    subject: &Subject,
-    time: [Timestamp; 2],
-) -> bool {
-    let is_open = owner.zip(subject.path()).is_some_and(|(it, path)| it.written.contains(path));
-    is_open || history.versions_within(subject, time) > UNLOADED_VERSIONS_MAX
 }
 
 /// Whether the latest move of this checkout has made the change.

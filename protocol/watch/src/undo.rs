@@ -5,6 +5,8 @@ use std::time::Duration;
 /// How long a service has to recover, and how long its check must then pass.
 const RECOVERS_WITHIN: Duration = Duration::from_secs(90);
 const PASSES_FOR: Duration = Duration::from_secs(10);
+/// The same for a first try with one of the files.
+const PART_RECOVERS_WITHIN: Duration = Duration::from_secs(25);
 /// Another check may fail for this long while the services settle.
 const HARM_LASTS: Duration = Duration::from_secs(20);
 
@@ -36,14 +38,21 @@ pub enum Decision {
 pub struct Proof {
     passes_since: Option<Duration>,
     harms_since: Option<Duration>,
+    is_of_part: bool,
 }
 
 impl Proof {
+    /// For a first try, after which more files can go back.
+    pub fn of_part() -> Self {
+        Self { is_of_part: true, ..Self::default() }
+    }
+
     /// `age` is the time since the files were loaded. `None` asks for another look.
     pub fn record(&mut self, age: Duration, recovery: Recovery) -> Option<Decision> {
         let (is_late, passes_since) = (age >= RECOVERS_WITHIN, self.passes_since.take());
         match recovery {
-            Recovery::Fails(why) => is_late.then_some(Decision::PutBack(why)),
+            Recovery::Fails(why) => (is_late || (self.is_of_part && age >= PART_RECOVERS_WITHIN))
+                .then_some(Decision::PutBack(why)),
             Recovery::Serves(Some(Harm::Confirmed(why)))
             | Recovery::Unproven(Some(Harm::Confirmed(why))) => (age
                 >= *self.harms_since.get_or_insert(age) + HARM_LASTS)
@@ -61,6 +70,17 @@ impl Proof {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn first_try_gives_up_earlier() {
+        let after = |mut proof: Proof| {
+            proof.record(Duration::from_secs(30), Recovery::Fails(String::new()))
+        };
+        assert_eq!(
+            [Proof::of_part(), Proof::default()].map(after),
+            [Some(Decision::PutBack(String::new())), None]
+        );
+    }
 
     #[test]
     fn undo_stays_unless_its_service_or_another_one_fails() {

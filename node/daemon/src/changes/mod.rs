@@ -5,7 +5,7 @@
 //! - `backends` asks the servers on other hosts for their changes.
 //! - `healthy_peer` compares a service that has never worked here with one that works elsewhere.
 //! - `evidence` masks the passwords of services in evidence.
-//! - `undo` carries out `hearten repair undo`.
+//! - `undo` carries out `hearten repair undo`, and `local_undo` does so for `hearten undo`. Both use `restoration`.
 
 pub(crate) mod backends;
 pub(crate) mod diagnoses;
@@ -13,6 +13,7 @@ pub(crate) mod evidence;
 pub(crate) mod failures;
 pub(crate) mod healthy_peer;
 mod host_names;
+mod restoration;
 pub(crate) mod state;
 pub(crate) mod undo;
 
@@ -21,7 +22,7 @@ use std::{sync::Arc, time::Duration};
 
 const SCAN_EVERY: Duration = Duration::from_secs(20);
 
-/// Records the changes on this host, keeps the images for an undo, and warns of edits that a service couldn't load.
+/// Records the changes on this host, keeps the images and packages for an undo, and warns of edits that a service couldn't load.
 pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
     let recording = async {
         loop {
@@ -32,8 +33,9 @@ pub(crate) async fn keep_recording(daemon: Arc<Daemon>) {
         }
     };
     let images = node_host::internal::keep_earlier_images(&daemon.host.facts);
-    let both = futures::future::join(Box::pin(recording), Box::pin(images));
-    daemon.shutdown.stop.run_until_cancelled(both).await;
+    let packages = node_host::internal::keep_packages(&daemon.host.changes);
+    let all = futures::future::join3(Box::pin(recording), Box::pin(images), Box::pin(packages));
+    daemon.shutdown.stop.run_until_cancelled(all).await;
 }
 
 async fn scan(daemon: &Daemon) -> Result<(), String> {

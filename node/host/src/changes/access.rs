@@ -14,7 +14,7 @@ use std::{
     collections::BTreeSet,
     fs::{self, File},
     io::{self, Read},
-    os::unix::fs::MetadataExt,
+    os::{fd::AsRawFd, unix::fs::MetadataExt},
     path::Path,
     process::{ChildStdout, Command, Stdio},
     time::Duration,
@@ -192,6 +192,22 @@ pub(super) fn open_with(path: &Path, access: OFlags) -> io::Result<File> {
     } else {
         Err(io::Error::other("it is no regular file"))
     }
+}
+
+/// Opens this very inode with the agent's rights. A link above it, or a second name, could make it any file.
+pub(super) fn open_inode(path: &Path, inode: u64) -> io::Result<File> {
+    let found = open_with(path, OFlags::PATH)?;
+    let file = found.metadata()?;
+    let has_one_name = file.is_dir() || file.nlink() == 1;
+    if file.ino() != inode || !has_one_name || fs::read_link(path_of(&found))? != path {
+        return Err(io::Error::other("it has changed again"));
+    }
+    File::open(path_of(&found))
+}
+
+/// A path that leads to an open file, wherever that lies now.
+pub(super) fn path_of(file: &File) -> String {
+    format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
 fn entries(database: &str) -> Vec<Vec<String>> {

@@ -14,7 +14,7 @@ use std::io;
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
     let plan = match undo.kind() {
-        Some(Kind::Package) => packages::plan(undo)?,
+        Some(Kind::Package) => packages::plan(store, std::slice::from_ref(undo))?,
         Some(Kind::Image) => images::plan(store, undo)?,
         Some(Kind::Commit) => checkout::plan(undo)?.0,
         _ if !exact_files::is_possible(store, undo) => {
@@ -31,7 +31,16 @@ pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
 /// The same for a whole undo. That is one release, or some files. This call blocks.
 pub(super) fn plan_all(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
     store.outdated_for(all)?;
-    all.iter().try_fold(Plan::default(), |_, undo| plan(store, undo))
+    let (packages, others): (Vec<Undo>, Vec<Undo>) =
+        all.iter().cloned().partition(|it| it.kind() == Some(Kind::Package));
+    let first =
+        if packages.is_empty() { Plan::default() } else { plan_packages(store, &packages)? };
+    others.iter().try_fold(first, |_, undo| plan(store, undo))
+}
+
+/// They need each other, so they only go back together. This call blocks.
+pub(super) fn plan_packages(store: &Store, all: &[Undo]) -> Result<Plan, Obstacle> {
+    packages::plan(store, all)?.without_loss(&store.load(SERVICES))
 }
 
 /// The same for a question. This call blocks.

@@ -3,22 +3,13 @@
 use super::{
     access::Writer,
     attributes::{self, CAPABILITIES},
+    owners,
     store::Store,
 };
-use crate::services::configuration::changed_at;
-use protocol_changes::{Kind, State, Undo};
-use std::{
-    fs::{self, Metadata},
-    os::unix::fs::MetadataExt,
-    path::Path,
-    time::Duration,
-};
+use protocol_changes::{Kind, State, Undo, internal::is_recursive};
+use std::{fs::Metadata, os::unix::fs::MetadataExt, path::Path};
 
 const SETUID_AND_SETGID: u32 = 0o6000;
-
-/// `chown -R` changes a folder and its entries within this time.
-const RECURSION_TAKES: Duration = Duration::from_secs(60);
-const ENTRIES_MAX: usize = 1_000;
 
 pub(super) fn without_setuid(state: &State) -> State {
     let dropped = if state.kind == Kind::File { SETUID_AND_SETGID } else { 0 };
@@ -39,7 +30,12 @@ pub(super) fn is_edit_of_root(undo: &Undo, writer: Writer) -> bool {
 /// Whether both versions can be written exactly as they were, and no other path would change. This call blocks.
 pub(super) fn is_possible(store: &Store, undo: &Undo) -> bool {
     let (path, both) = (Path::new(&undo.path), || undo.good.iter().chain(&undo.replaced));
+    if undo.good == undo.replaced {
+        return true;
+    }
+    let Ok(same) = owners::open_same(undo) else { return false };
     let is_writable = match Writer::above(path) {
+        _ if same.is_some() || is_recursive(undo) => same.is_some(),
         Writer::Agent => true,
         writer @ Writer::User(uid) => {
             let owns_folder =
@@ -58,9 +54,9 @@ pub(super) fn is_possible(store: &Store, undo: &Undo) -> bool {
         without_setuid(state) != *state
             || state.attributes.as_ref().is_some_and(|all| all.contains_key(CAPABILITIES))
     };
+    // A removed folder returns before its files.
     is_writable
-        // A removed folder returns before its files.
- && (undo.replaced.is_none() || path.parent().is_some_and(Path::is_dir))
+        && (undo.replaced.is_none() || path.parent().is_some_and(Path::is_dir))
         && (undo.keeps_content() || both().all(has_copy))
         && !both().any(is_privileged)
         && path.symlink_metadata().ok().is_none_or(|file| keeps_all_of(path, &file, undo))
@@ -76,21 +72,15 @@ fn keeps_all_of(path: &Path, file: &Metadata, undo: &Undo) -> bool {
         None if undo.keeps_content() => !attributes::has_acl(path),
         None => attributes::of_path(path).is_ok_and(|present| present.is_empty()),
     };
-    // The question can't list the other names of a file.
-    knows_attributes
-        && if file.is_dir() { !was_recursive(path, file, good) } else { file.nlink() == 1 }
-}
-
-/// Whether the entries of a folder have got its new owner or mode too. They are not all recorded.
-fn was_recursive(path: &Path, folder: &Metadata, good: &State) -> bool {
-    let has_changed_with_it = |entry: Metadata| {
-        let is_alike = (entry.uid() == folder.uid() && folder.uid() != good.uid)
-            || (entry.gid() == folder.gid() && folder.gid() != good.gid)
-            || (entry.mode() ^ folder.mode()) & 0o666 == 0 && folder.mode() & 0o7777 != good.mode;
-        // A write changes both times of an inode, and a new owner only one.
-        let is_touched = entry.modified().is_ok_and(|written| written < changed_at(&entry));
-        is_alike && is_touched && changed_at(&entry) + RECURSION_TAKES > changed_at(folder)
+    // The modes of the entries of a folder are not all recorded.
+    let has_mode_of_folder = |entry: &Metadata| {
+        (entry.mode() ^ file.mode()) & 0o666 == 0 && file.mode() & 0o7777 != good.mode
     };
-    let entries = fs::read_dir(path).into_iter().flatten().flatten().take(ENTRIES_MAX);
-    entries.filter_map(|entry| entry.metadata().ok()).any(has_changed_with_it)
+    let is_whole = || {
+        is_recursive(undo)
+            || !(owners::has_given_entries_away(undo)
+                || owners::any_entry(path, file, has_mode_of_folder))
+    };
+    // The question can't list the other names of a file.
+    knows_attributes && if file.is_dir() { is_whole() } else { file.nlink() == 1 }
 }

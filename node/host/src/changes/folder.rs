@@ -56,6 +56,7 @@ impl WatchedFolder {
             history: &history,
             services,
             host: &Lookup(store, services),
+            relations: &Lookup(store, services),
             summary: "",
             passed_at: now,
             failed_at: now,

@@ -147,6 +147,17 @@ mod replay {
     use super::*;
     use protocol_changes::{Findings, ServiceNow};
 
+    /// The corpus has no answers to these questions.
+    impl protocol_changes::internal::Relations for Answers {
+        fn has_given_entries_away(&self, _undo: &Undo) -> bool {
+            false
+        }
+
+        fn belong_together(&self, _packages: [&str; 2]) -> bool {
+            false
+        }
+    }
+
     impl Host for Answers {
         fn text(&self, hash: &str) -> Option<String> {
             self.texts.get(hash).cloned()
@@ -209,6 +220,7 @@ mod replay {
                 history: &self.history,
                 services: &self.services,
                 host: &self.answers,
+                relations: &self.answers,
                 summary: &self.summary,
                 passed_at: self.passed_at,
                 failed_at: self.failed_at,

@@ -52,6 +52,8 @@ pub struct Symptom {
 pub struct Explanation {
     pub diagnosis: Diagnosis,
     pub undo: Vec<Undo>,
+    /// The path of the undo that is tried alone, before the others.
+    pub first: Option<String>,
     /// The service of the check, and then those that it uses.
     pub involved: Vec<String>,
     /// Whether `undo` is only one change, of settings. Release 0.3.0 has offered more.
@@ -203,6 +205,7 @@ impl Investigation {
                 history: &self.history,
                 services: &self.services,
                 host: &Lookup(&self.store, &self.services),
+                relations: &Lookup(&self.store, &self.services),
                 summary: &self.symptom.summary,
                 passed_at: self.passed_at,
                 failed_at: self.failed_at,
@@ -237,7 +240,7 @@ impl Investigation {
             Explanation {
                 restart,
                 leftover: leftover.filter(|_| !findings.has_change),
-                is_plain_edit: search.is_plain_edit(&findings.undo),
+                is_plain_edit: !findings.needs_person && search.is_plain_edit(&findings.undo),
                 server: named.or(mentioned),
                 servers: involved
                     .iter()
@@ -250,6 +253,7 @@ impl Investigation {
                 times: (self.passed_at, self.failed_at),
                 diagnosis: findings.diagnosis,
                 undo: findings.undo,
+                first: findings.first,
                 is_careful: true,
                 edit: findings.edit,
                 packages: findings.packages,
@@ -283,6 +287,7 @@ impl Investigation {
                 history: &self.history,
                 services: &self.services,
                 host: &Lookup(&self.store, &self.services),
+                relations: &Lookup(&self.store, &self.services),
                 summary: "",
                 passed_at: self.passed_at,
                 failed_at: self.failed_at,

@@ -2,14 +2,24 @@
 
 use super::{
     access::{self, Writer, name_in},
-    compose_files, contract, packages,
+    compose_files, contract, owners, package_files, packages,
     store::Store,
 };
-use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo};
+use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo, internal::Relations};
 use std::{collections::BTreeSet, fs, io, path::Path};
 
 /// The store, together with the services of this host.
 pub(super) struct Lookup<'a>(pub(super) &'a Store, pub(super) &'a Services);
+
+impl Relations for Lookup<'_> {
+    fn has_given_entries_away(&self, undo: &Undo) -> bool {
+        owners::has_given_entries_away(undo)
+    }
+
+    fn belong_together(&self, packages: [&str; 2]) -> bool {
+        package_files::belong_together(packages)
+    }
+}
 
 impl Host for Lookup<'_> {
     fn text(&self, hash: &str) -> Option<String> {

@@ -10,10 +10,11 @@
 //!   `site_routes` says where the sites lead, and `leftovers` which file from before the boot is in the way.
 //! - `lookup` answers the questions of the rules, and `file_kinds` has the guesses from names.
 //! - `given` finds the environment and the arguments of a service, so that its passwords can be hidden.
+//! - `local_undo` finds the way back for root's own command.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
-//! - `restore` writes earlier versions with their `attributes`, and `reload` makes the services use them.
+//! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
-//!   `replacement` swaps a container.
+//!   `replacement` swaps a container, and `package_files` keeps the files for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
 //! - `access` keeps other users from directing any of this.
@@ -45,8 +46,11 @@ pub(crate) mod leftovers;
 pub mod listing;
 mod loaded_code;
 mod loads;
+pub(crate) mod local_undo;
 mod logs;
 mod lookup;
+mod owners;
+pub(crate) mod package_files;
 pub(crate) mod packages;
 mod recorder;
 mod release_link;
@@ -452,8 +456,10 @@ impl Changes {
 
     /// Fails if the files of an earlier package or image have a password that was replaced since.
     pub async fn compare_passwords(&self, all: &[Undo]) -> Result<(), String> {
-        let all = all.to_vec();
-        let compared = run_blocking(move || all.iter().try_for_each(restore::compare_passwords));
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let compared = run_blocking(move || {
+            all.iter().try_for_each(|it| restore::compare_passwords(&store, it))
+        });
         compared.await.map_err(|error| error.to_string())?.map_err(|why| why.to_string())
     }
 
@@ -499,9 +505,7 @@ impl Changes {
         incident: IncidentId,
         all: &[Undo],
     ) -> Result<PathBuf, String> {
-        let (store, all) = (self.store.clone(), all.to_vec());
-        let kept = run_blocking(move || store.keep_versions(&incident.to_string(), &all)).await;
-        kept.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string())
+        local_undo::keep_versions_as(self, incident.to_string(), all).await
     }
 
     /// Returns the paths that it has replaced, and the error that has stopped it.

@@ -1,28 +1,32 @@
-//! Finds the package of a service, and installs its earlier version from the cache of apt.
+//! Finds the package of a service, and installs its earlier version.
 
-use super::{access::Writer, archives, attributes, host_texts};
+use super::{access::Writer, archives, attributes, host_texts, package_files, store::Store};
 use crate::{inventory, system::package_managers::PackageManager};
 use parking_lot::Mutex;
 use protocol_changes::{
-    Service, State, Undo,
+    Service, Undo,
     internal::{Operation, Plan},
 };
-use std::{collections::BTreeSet, fs, io, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs, io,
+    path::Path,
+};
 
-const CACHE: &str = "/var/cache/apt/archives";
 const LISTS: &str = "/var/lib/dpkg/info";
 const PLAN_SECONDS: u32 = 20;
 const INSTALL_SECONDS: u32 = 400;
 
 /// This call blocks.
 pub(super) fn is_of(package: &str, service: &Service) -> bool {
+    !service.is_container && has_part_of(&files_of(package), service)
+}
+
+pub(super) fn has_part_of(files: &[String], service: &Service) -> bool {
     // Each package lists the folders above its files.
     let is_its_folder =
         |path: &str| service.folders.contains(path) && path.matches('/').count() > 1;
-    !service.is_container
-        && files_of(package)
-            .iter()
-            .any(|path| service.programs.contains(path) || is_its_folder(path))
+    files.iter().any(|path| service.programs.contains(path) || is_its_folder(path))
 }
 
 /// A library has one list for each architecture. This call blocks.
@@ -58,14 +62,6 @@ pub(super) fn install_command(name: &str, version: &str) -> Option<String> {
     })
 }
 
-fn cached(name: &str, state: Option<&State>) -> Option<String> {
-    let start = format!("{CACHE}/{name}_{}_", state?.content.replace(':', "%3a"));
-    let found =
-        Vec::from_iter(inventory::paths(&format!("{}*.deb", glob::Pattern::escape(&start))));
-    let [file] = &found[..] else { return None };
-    Writer::is_trusted(file).then(|| file.to_string_lossy().into_owned())
-}
-
 /// Whether the version is installed that the undo replaces. This call blocks.
 pub(super) fn is_unchanged(undo: &Undo) -> bool {
     let status = fs::read(host_texts::PACKAGES).unwrap_or_default();
@@ -75,11 +71,12 @@ pub(super) fn is_unchanged(undo: &Undo) -> bool {
         .any(|it| Some(it) == line.as_deref())
 }
 
-/// Fails unless both versions are at hand, and no other package would change. This call blocks.
-pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
+/// Fails unless both versions of each are at hand, and no other package would change. This call blocks.
+pub(super) fn plan(store: &Store, all: &[Undo]) -> io::Result<Plan> {
     let mut plan = Plan::in_folder("/".as_ref());
-    let verified =
-        Writer::Agent.output(INSTALL_SECONDS, &["dpkg", "--verify", "--", &undo.path])?;
+    let names = all.iter().map(|it| it.path.as_str());
+    let verify = Vec::from_iter(["dpkg", "--verify", "--"].into_iter().chain(names.clone()));
+    let verified = Writer::Agent.output(INSTALL_SECONDS, &verify)?;
     // A line is `??5?????? c /etc/a`. dpkg keeps an edited file only if it has that `c`.
     let edited = verified.lines().filter(|it| it.get(2..3) == Some("5"));
     let edited = BTreeSet::from_iter(edited.filter_map(|it| it.get(10..)?.split_at_checked(2)));
@@ -89,13 +86,16 @@ pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
     if !plan.effects.is_empty() {
         return Ok(plan);
     }
-    let files = [earlier_file(undo)?, earlier_file(&undo.reversed())?];
-    let simulate = ["apt-get", "--simulate", "--no-install-recommends", "install", &files[0]];
+    let files = all.iter().map(|it| both_files(store, it)).collect::<io::Result<Vec<_>>>()?;
+    let simulate = ["apt-get", "--simulate", "--no-install-recommends", "install"];
+    let simulate =
+        Vec::from_iter(simulate.into_iter().chain(files.iter().map(|it| it[0].as_str())));
     let is_action = |line: &&str| line.starts_with("Inst ") || line.starts_with("Remv ");
-    if Writer::Agent.output(PLAN_SECONDS, &simulate)?.lines().filter(is_action).count() != 1 {
+    if Writer::Agent.output(PLAN_SECONDS, &simulate)?.lines().filter(is_action).count() != all.len()
+    {
         return Err(io::Error::other("other packages would change too"));
     }
-    let own = BTreeSet::from_iter(files_of(&undo.path));
+    let own = BTreeSet::from_iter(names.flat_map(files_of));
     if let Some(path) = own
         .iter()
         .map(Path::new)
@@ -115,15 +115,20 @@ pub(super) fn plan(undo: &Undo) -> io::Result<Plan> {
 type Differences = Vec<(Operation, String)>;
 
 /// A failure is investigated again and again, so the latest result is kept.
-fn differences(files: [String; 2]) -> io::Result<Differences> {
-    static LATEST: Mutex<Option<([String; 2], Differences)>> = Mutex::new(None);
+fn differences(files: Vec<[String; 2]>) -> io::Result<Differences> {
+    static LATEST: Mutex<Option<(Vec<[String; 2]>, Differences)>> = Mutex::new(None);
     let mut latest = LATEST.lock();
     if let Some((_, known)) = latest.as_ref().filter(|(of, _)| *of == files) {
         return Ok(known.clone());
     }
-    let read = |file: &str| archives::digests(&["dpkg-deb", "--fsys-tarfile", file]);
-    let (mut earlier, mut all) = (read(&files[0])?, Vec::new());
-    for (path, digest) in read(&files[1])? {
+    let read = |side: usize| {
+        let each =
+            files.iter().map(|it| archives::digests(&["dpkg-deb", "--fsys-tarfile", &it[side]]));
+        each.collect::<io::Result<Vec<_>>>()
+            .map(|all| BTreeMap::from_iter(all.into_iter().flatten()))
+    };
+    let (mut earlier, mut all) = (read(0)?, Vec::new());
+    for (path, digest) in read(1)? {
         match earlier.remove(&path) {
             Some(other) => all.extend((other != digest).then_some((Operation::Change, path))),
             None => all.push((Operation::Remove, path)),
@@ -134,22 +139,27 @@ fn differences(files: [String; 2]) -> io::Result<Differences> {
 }
 
 /// This call blocks.
-pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
-    let (earlier, present) = (earlier_file(undo)?, earlier_file(&undo.reversed())?);
+pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<()> {
+    let [earlier, present] = both_files(store, undo)?;
     let [earlier, present] =
         [&earlier, &present].map(|file| ["dpkg-deb", "--fsys-tarfile", file.as_str()]);
     archives::compare([&earlier, &present], |_| true)
 }
 
-fn earlier_file(undo: &Undo) -> io::Result<String> {
-    cached(&undo.path, undo.good.as_ref())
-        .ok_or_else(|| io::Error::other("the package is no longer in the cache"))
+fn earlier_file(store: &Store, undo: &Undo) -> io::Result<String> {
+    let good = undo.good.as_ref().ok_or(io::ErrorKind::InvalidData)?;
+    package_files::file_of(store, &undo.path, &good.content)
+}
+
+/// The earlier version comes first.
+fn both_files(store: &Store, undo: &Undo) -> io::Result<[String; 2]> {
+    Ok([earlier_file(store, undo)?, earlier_file(store, &undo.reversed())?])
 }
 
 /// Settings that someone has edited stay. This call blocks.
-pub(super) fn install(undo: &Undo) -> io::Result<()> {
-    let file = earlier_file(undo)?;
-    let words =
-        ["env", "DEBIAN_FRONTEND=noninteractive", "dpkg", "--force-confold", "--install", &file];
+pub(super) fn install(store: &Store, all: &[Undo]) -> io::Result<()> {
+    let files = all.iter().map(|it| earlier_file(store, it)).collect::<io::Result<Vec<_>>>()?;
+    let words = ["env", "DEBIAN_FRONTEND=noninteractive", "dpkg", "--force-confold", "--install"];
+    let words = Vec::from_iter(words.into_iter().chain(files.iter().map(String::as_str)));
     Writer::Agent.run_to_its_end(INSTALL_SECONDS, &words)
 }

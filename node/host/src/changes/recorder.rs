@@ -139,6 +139,16 @@ impl Recorder {
         watcher.watch(all.collect(), self.services.values().map(|it| it.cgroup.clone()).collect());
     }
 
+    /// A database runs in the folder of its data.
+    fn roots_of_code(&self) -> BTreeSet<String> {
+        let paths = |keeps_data: bool| {
+            let all = self.services.values().filter(|it| it.keeps_data == keeps_data);
+            let roots = all.flat_map(|it| &it.roots).filter(|it| it.scope == Scope::Application);
+            BTreeSet::from_iter(roots.map(|it| it.path.clone()))
+        };
+        &paths(false) - &paths(true)
+    }
+
     pub(super) fn add_texts(&mut self, texts: Texts) {
         for (subject, text) in texts {
             let hash = hash_of(text.0.as_bytes());
@@ -178,8 +188,10 @@ impl Recorder {
             role: Role::Configuration,
         });
         let roots: BTreeSet<Root> = own.chain(&self.roots).cloned().chain(sources).collect();
-        let (walk, mut hasher) =
-            (Walk::around(data, &roots, private), std::hash::DefaultHasher::new());
+        let (walk, mut hasher) = (
+            Walk::around([data, self.roots_of_code()], &roots, private),
+            std::hash::DefaultHasher::new(),
+        );
         walk.fingerprint(&mut hasher);
         if let Some(watcher) = &watcher {
             self.watch(watcher, &walk, private);
@@ -204,6 +216,7 @@ impl Recorder {
         let error = self.record(store, &mut history, &walk, now);
         history.add_late_authors();
         (history.scanned_at, history.roots) = (now, roots);
+        history.lacks_fanotify = watcher.is_none();
         (history.incomplete, history.left_out) = (walk.incomplete, walk.left_out);
         let saved = error.map_or_else(|| self.save(store, &history), Err);
         self.fingerprint = saved.is_ok().then(|| hasher.finish());

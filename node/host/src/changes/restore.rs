@@ -7,15 +7,14 @@ use super::{
     access::{self, Writer},
     attributes, checkout, contract,
     exact_files::{is_edit_of_root, without_setuid},
-    images, packages, replacement, scan,
+    images, owners, packages, replacement, scan,
     store::{Store, WRITING},
 };
-use protocol_changes::{Kind, State, Undo};
+use protocol_changes::{Kind, State, Undo, internal::is_recursive};
 use rustix::fs::OFlags;
 use std::{
     fs::{self, File, Permissions},
     io::{self, Read},
-    os::fd::AsRawFd,
     os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, PermissionsExt, fchown, lchown, symlink},
     path::Path,
 };
@@ -36,7 +35,7 @@ fn open_in_place(undo: &Undo) -> io::Result<(File, Writer)> {
         return Ok((writer.run(|| access::open_with(path, OFlags::RDWR))?, writer));
     }
     let seen = writer.run(|| access::open(path))?;
-    let (file, link) = (seen.metadata()?, format!("/proc/self/fd/{}", seen.as_raw_fd()));
+    let (file, link) = (seen.metadata()?, access::path_of(&seen));
     let is_known = undo.good.iter().chain(&undo.replaced).any(|it| it.inode == file.ino());
     if !is_known || file.nlink() != 1 || fs::read_link(&link)? != path {
         return Err(io::Error::other("it has changed again"));
@@ -63,9 +62,9 @@ pub(super) fn is_unchanged(undo: &Undo) -> bool {
 }
 
 /// This call blocks.
-pub(super) fn compare_passwords(undo: &Undo) -> io::Result<()> {
+pub(super) fn compare_passwords(store: &Store, undo: &Undo) -> io::Result<()> {
     match undo.kind() {
-        Some(Kind::Package) => packages::compare_passwords(undo),
+        Some(Kind::Package) => packages::compare_passwords(store, undo),
         Some(Kind::Image) => images::compare_passwords(undo),
         _ => Ok(()),
     }
@@ -76,15 +75,34 @@ pub(super) fn all(store: &Store, all: &[Undo]) -> (usize, Option<String>) {
     let failure = all.iter().enumerate().find_map(|(done, undo)| {
         let was_due =
             matches!(undo.kind(), Some(Kind::Package | Kind::Image)) && is_unchanged(undo);
-        let error = one(store, undo).err()?;
+        let error = one(store, undo, all).err()?;
         // A package whose script has failed is unpacked anyway, and a container that can't start is created.
         let is_half_done = was_due && is_unchanged(&undo.reversed());
-        Some((done + usize::from(is_half_done), Some(format!("{}: {error}", undo.path))))
+        let is_sibling =
+            |it: &&Undo| undo.kind() == Some(Kind::Package) && it.kind() == undo.kind();
+        let siblings = all[done + 1..].iter().take_while(is_sibling).count();
+        let begun = if is_half_done { 1 + siblings } else { 0 };
+        Some((done + begun, Some(format!("{}: {error}", undo.path))))
     });
     failure.unwrap_or((all.len(), None))
 }
 
-fn one(store: &Store, undo: &Undo) -> io::Result<()> {
+/// The first one takes its siblings along. After a failure, only some of them may have to be put back.
+fn package(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
+    let mut all = all.iter().filter(|it| it.kind() == Some(Kind::Package));
+    let (due, others): (Vec<Undo>, Vec<Undo>) = all.clone().cloned().partition(is_unchanged);
+    if !others.iter().all(|it| is_unchanged(&it.reversed()))
+        || (due.is_empty() && all.next() == Some(undo))
+    {
+        return Err(io::Error::other("it has changed again"));
+    } else if due.is_empty() {
+        return Ok(());
+    }
+    contract::plan_packages(store, &due).map_err(|why| io::Error::other(why.to_string()))?;
+    packages::install(store, &due)
+}
+
+fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
     let path = Path::new(&undo.path);
     let (folder, writer) = (path.parent().unwrap_or(path), Writer::above(path));
     let content =
@@ -94,14 +112,22 @@ fn one(store: &Store, undo: &Undo) -> io::Result<()> {
         || if is_unchanged(undo) { Ok(()) } else { Err(io::Error::other("it has changed again")) };
     // Data can come at any moment, also before a useless undo is put back.
     let is_release_link = undo.kind() == Some(Kind::Link) && path.is_dir();
-    if is_release_link || matches!(undo.kind(), Some(Kind::Package | Kind::Image | Kind::Commit)) {
+    if is_release_link || matches!(undo.kind(), Some(Kind::Image | Kind::Commit)) {
         check()?;
         contract::plan(store, undo).map_err(|why| io::Error::other(why.to_string()))?;
     }
     if undo.kind() == Some(Kind::Package) {
-        return check().and_then(|()| packages::install(undo));
+        return package(store, undo, all);
     } else if undo.kind() == Some(Kind::Image) {
         return check().and_then(|()| images::replace(store, undo));
+    } else if undo.good == undo.replaced {
+        return Ok(());
+    } else if let Some((file, good)) = owners::open_same(undo)?.zip(undo.good.as_ref()) {
+        if is_recursive(undo) {
+            owners::give_entries_back(&file, &undo.path, good, all)?;
+        }
+        set_access(Writer::Agent, &file, good)?;
+        return file.sync_all();
     } else if writer == Writer::Unclear {
         return Err(io::Error::other("several users can change a folder above it"));
     } else if undo.kind() == Some(Kind::Commit) {

@@ -66,6 +66,8 @@ impl Found {
             self.identity.iter().for_each(|at| at.hash(&mut hasher));
             if self.has_content && !file.is_dir() {
                 (file.ino(), file.nlink(), file.len(), changed_at(file)).hash(&mut hasher);
+            } else {
+                file.ino().hash(&mut hasher);
             }
         }
         hasher.finish()
@@ -79,21 +81,23 @@ pub(super) struct Walk {
     pub(super) left_out: BTreeSet<String>,
     /// The busy folders, and the files that services write.
     data: BTreeSet<String>,
+    /// The roots in which a small file of any name and owner may be code.
+    of_code: BTreeSet<String>,
 }
 
 impl Walk {
     /// Nothing in or below the `private` paths is visited.
     pub(super) fn of(roots: &BTreeSet<Root>, private: &[PathBuf]) -> Self {
-        Self::around(BTreeSet::new(), roots, private)
+        Self::around(Default::default(), roots, private)
     }
 
-    /// Keeps out of the `data` of applications.
+    /// Keeps out of the `data` of applications. Finds all small files in the roots `of_code`.
     pub(super) fn around(
-        data: BTreeSet<String>,
+        [data, of_code]: [BTreeSet<String>; 2],
         roots: &BTreeSet<Root>,
         private: &[PathBuf],
     ) -> Self {
-        let mut walk = Self { data, ..Self::default() };
+        let mut walk = Self { data, of_code, ..Self::default() };
         let trees = roots.iter().filter(|it| it.scope == Scope::Tree);
         let trees = BTreeSet::from_iter(trees.map(|it| it.path.as_str()));
         let is_in_tree = |root: &Root| {
@@ -173,7 +177,9 @@ impl Walk {
                     || is_setting(&name)
                     || is_code(&name);
                 // Root installs code of any kind.
-                let is_installed = file.uid() == 0 && file.len() <= OTHER_BYTES_MAX;
+                let may_be_code = self.of_code.contains(&root.path) && !is_data;
+                let is_installed =
+                    (file.uid() == 0 || may_be_code) && file.len() <= OTHER_BYTES_MAX;
                 if root.scope != Scope::Application || is_known || is_installed || file.is_symlink()
                 {
                     let size = if file.is_file() && has_content { file.len() } else { 0 };
@@ -311,8 +317,8 @@ impl<'a> Copies<'a> {
 
 /// The state of a path, and the content of a small file.
 pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, Option<Vec<u8>>) {
-    let mut state =
-        State { uid: file.uid(), gid: file.gid(), mode: file.mode() & 0o7777, ..State::default() };
+    let (uid, gid, inode) = (file.uid(), file.gid(), file.ino());
+    let mut state = State { uid, gid, inode, mode: file.mode() & 0o7777, ..State::default() };
     if identity::is_folder(path, file) {
         state.kind = identity::kind_of(path).unwrap_or(Kind::Folder);
         let list =
@@ -340,7 +346,6 @@ pub(super) fn read(path: &Path, file: &Metadata, has_content: bool) -> (State, O
     });
     let content = content.inspect_err(|error| tracing::debug!(path = %path.display(), %error, "only the mode of a file is watched"));
     let (hash, attributes, bytes) = content.unwrap_or_default();
-    (state.attributes, state.inode) = (attributes, file.ino());
-    state.content = hash;
+    (state.attributes, state.content) = (attributes, hash);
     (state, bytes)
 }

@@ -76,6 +76,11 @@ impl Store {
         Self(data.join("changes"))
     }
 
+    /// It has a limit of its own, so it lies beside the record.
+    pub(super) fn folder_of_packages(&self) -> PathBuf {
+        self.0.with_file_name("packages")
+    }
+
     pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {
         let Some(bytes) = read_if_present(&self.0.join(name))? else { return Ok(None) };
         let Stored { version, value } = serde_json::from_slice(&bytes)?;

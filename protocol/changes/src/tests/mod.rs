@@ -1,12 +1,15 @@
 mod containers;
+mod local_undo;
 mod other_hosts;
+mod owners;
 mod passwords;
 mod releases;
 mod times;
 mod way_back;
+mod writers;
 
 use crate::{
-    internal::{Author, Touch, TouchKind},
+    internal::{Author, Relations, Touch, TouchKind},
     log_lines::*,
     redaction::Privacy,
     *,
@@ -22,6 +25,16 @@ const REFUSED: &str =
 
 /// The hash of a text is the text itself.
 struct Copies;
+
+impl Relations for Copies {
+    fn has_given_entries_away(&self, undo: &Undo) -> bool {
+        undo.path.contains("/tree")
+    }
+
+    fn belong_together(&self, [a, b]: [&str; 2]) -> bool {
+        a.split('-').next() == b.split('-').next()
+    }
+}
 
 impl Host for Copies {
     fn text(&self, hash: &str) -> Option<String> {
@@ -165,6 +178,22 @@ impl Server {
         self.history.record(&Subject::from(path.to_owned()), seen, at(second));
     }
 
+    /// The shop runs the code in `/srv/shop`, and could write all of it.
+    fn with_application() -> Self {
+        let mut server = Self::new();
+        let root = Root { scope: Scope::Application, role: Role::Program, ..tree("/srv/shop") };
+        server.shop().roots.insert(root.clone());
+        server.history.roots.insert(root);
+        server
+    }
+
+    /// The shop opens it a second later.
+    fn write_as(&mut self, author: Option<Author>, path: &str, text: &str, second: u64) {
+        self.touch(path, TouchKind::Written, second);
+        self.history.touches.get_mut(path).unwrap().author = author;
+        self.write(path, text, second);
+    }
+
     fn with_harmless_changes() -> Self {
         let mut server = Self::new();
         server.write(MAIN, "gzip on;", 9_995);
@@ -189,6 +218,7 @@ impl Server {
             history: &self.history,
             services: &self.services,
             host: &Copies,
+            relations: &Copies,
             summary: "http://shop answers 502",
             passed_at: at(10_000),
             failed_at: at(10_010),

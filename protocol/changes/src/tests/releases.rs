@@ -95,6 +95,24 @@ fn package_returns_if_it_is_at_hand_and_keeps_no_data() {
 }
 
 #[test]
+fn package_goes_back_with_those_of_its_source_and_no_others() {
+    let versions = ["less 1\norders 1\norders-common 1", "less 2\norders 2\norders-common 2"];
+    let Findings { diagnosis, undo, .. } = deployed("packages", Kind::File, versions).findings();
+    assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), ["orders", "orders-common"]);
+    assert!(
+        diagnosis.hint.contains("install orders 1 again, with orders-common, and"),
+        "{diagnosis:?}"
+    );
+}
+
+#[test]
+fn command_for_a_package_has_those_of_its_source() {
+    let versions = ["less 1\norders lost\norders-common lost", "less 2\norders 2\norders-common 2"];
+    let hint = deployed("packages", Kind::File, versions).findings().diagnosis.hint;
+    assert!(hint.contains("`install orders=lost orders-common=lost`"), "{hint}");
+}
+
+#[test]
 fn two_authors_at_one_time_make_two_events() {
     let mut server = Server::new();
     for path in [SITE, MAIN, ENVIRONMENT] {

@@ -57,28 +57,6 @@ fn quiet_backend_leads_if_it_has_loaded_a_change() {
 }
 
 #[test]
-fn code_that_the_service_could_write_only_returns_if_a_person_was_seen_to_edit_it() {
-    for (file, is_seen, is_written, is_undone) in [
-        ("/srv/shop/app.py", true, false, true),
-        ("/srv/shop/app.py", false, false, false),
-        ("/srv/shop/app.py", true, true, false),
-        ("/srv/shop/orders.yml", true, false, false),
-    ] {
-        let mut server = Server::new();
-        server.shop().roots.insert(Root { scope: Scope::Application, ..tree("/srv/shop") });
-        server.shop().written.extend(is_written.then(|| file.to_owned()));
-        server.write(file, "total = 1", 0);
-        if is_seen {
-            server.touch(file, TouchKind::Written, 9_999);
-        }
-        server.write(file, "totl = 1", 9_999);
-        server.restart_shop(&[10_000]);
-        assert!(server.findings().diagnosis.cause.starts_with(file));
-        assert_eq!(!server.undone().is_empty(), is_undone, "{file} {is_seen} {is_written}");
-    }
-}
-
-#[test]
 fn renamed_folder_is_one_change_and_returns_with_its_files() {
     let mut server = Server::new();
     server.put("/etc/nginx/parts", Some(Kind::Folder), "", 0);

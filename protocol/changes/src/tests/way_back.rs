@@ -90,11 +90,16 @@ fn change_that_has_worked_stays_even_if_an_error_names_it() {
 }
 
 #[test]
-fn of_two_edits_only_the_named_one_is_undone_and_without_a_name_none() {
+fn of_two_edits_only_the_named_one_is_undone_and_without_a_name_the_later_one_first() {
     let mut server = Server::restarted();
-    server.write(MAIN, "gzip on;", 9_990);
+    server.write(MAIN, "gzip on;", 9_980);
     server.write(SITE, "lisen 80;\nproxy_pass http://127.0.0.1:9000;", 9_990);
-    server.assert_leaves("have changed");
+    let Findings { diagnosis, first, needs_person, .. } = server.findings();
+    assert!(
+        diagnosis.hint.ends_with(&format!("restore {MAIN}, {SITE}. It first tries {SITE} alone")),
+        "{diagnosis:?}"
+    );
+    assert_eq!((first.as_deref(), needs_person), (Some(SITE), true));
     server.logs(0, TYPO);
     assert_eq!(server.undone(), [SITE]);
 }
@@ -181,14 +186,17 @@ fn value_that_the_question_cannot_show_stays_unless_it_is_plainly_harmless() {
 }
 
 #[test]
-fn removal_only_returns_if_an_error_asks_for_it_or_it_names_no_one() {
+fn removal_that_may_name_someone_only_returns_with_a_question_of_its_own() {
     let mut server = Server::restarted();
     server.write(SITE, "proxy_pass http://127.0.0.1:9000;", 9_990);
-    server.assert_leaves("no error asks for what was removed");
+    let Findings { diagnosis, needs_person, .. } = server.findings();
+    assert!(needs_person && diagnosis.hint.ends_with("that access returns"), "{diagnosis:?}");
+    server.write(MAIN, "gzip on;", 9_990);
+    server.assert_leaves("have changed");
     let mut server = Server::restarted();
     server.write(SITE, "port = 1\nlisten_addresses = '*'", 50);
     server.write(SITE, "port = 1", 9_990);
-    assert_eq!(server.undone(), [SITE]);
+    assert_eq!((server.undone(), server.findings().needs_person), (vec![SITE.to_owned()], false));
 }
 
 #[test]
@@ -215,5 +223,25 @@ fn settings_with_a_password_return_if_the_start_misses_them_but_a_list_of_users_
         server.put(SITE, None, "", 9_990);
         server.logs(0, TYPO);
         assert_eq!(server.undone().len(), usize::from(is_undone), "{text}");
+    }
+}
+
+#[test]
+fn large_folder_returns_as_a_whole() {
+    for (count, is_undone) in [(100, true), (300, false)] {
+        let mut server = Server::restarted();
+        let files = Vec::from_iter((0..count).map(|it| format!("/etc/nginx/parts/{it}.conf")));
+        for (kinds, second) in [([Some(Kind::Folder), Some(Kind::File)], 0), ([None; 2], 9_999)] {
+            server.put("/etc/nginx/parts", kinds[0], "", second);
+            files.iter().for_each(|it| server.put(it, kinds[1], "gzip on;", second));
+        }
+        server.logs(0, "[emerg] open() /etc/nginx/parts/1.conf failed");
+        let Findings { diagnosis, undo, .. } = server.findings();
+        assert_eq!(undo.len(), if is_undone { count + 1 } else { 0 });
+        assert_eq!(
+            diagnosis.hint.ends_with("restore /etc/nginx/parts with all in it"),
+            is_undone,
+            "{diagnosis:?}"
+        );
     }
 }

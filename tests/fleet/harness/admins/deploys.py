@@ -216,6 +216,35 @@ def deploy_by_package(scene, host):
     return message
 
 
+def publish_orders(host, version, code):
+    """The archive only has this version of two packages that need each other."""
+    host.run("rm -rf /tmp/new /opt/archive; mkdir -p /opt/archive /var/lib/apt/lists/partial")
+    for name, path, needs in [("orders", "orders/app.py", f"Depends: orders-common (= {version})"), ("orders-common", "doc/orders/app.py", "Section: web")]:
+        put(host, f"/tmp/new/{name}/usr/share/{path}", code)
+        put(host, f"/tmp/new/{name}/DEBIAN/control", f"Package: {name}", f"Version: {version}", "Architecture: all", "Maintainer: Dev", "Description: a", needs)
+        host.run(f"""cd /opt/archive; dpkg-deb -b /tmp/new/{name} {name}.deb; dpkg-deb -f {name}.deb >>Packages
+            printf 'Filename: ./{name}.deb\\nSize: %s\\nSHA256: %s\\n\\n' $(stat -c %s {name}.deb) $(sha256sum {name}.deb | cut -c -64) >>Packages""")
+    put(host, "/etc/apt/sources.list", "deb [trusted=yes] copy:/opt/archive ./")
+    host.run("rm -f /etc/apt/sources.list.d/*; apt-get -qq update; apt-get -qq install orders; apt-get clean")
+
+
+@situation(seconds=480)
+def deploy_of_two_packages(scene, host):
+    """Neither the cache of apt nor the archive still has the earlier version. The next upgrade works."""
+    publish_orders(host, 1, APPLICATION)
+    store(host, "/usr/share/orders", "true")
+    protect(scene, host)
+    if not happens(lambda: host.succeeds("cd /var/lib/hearten/packages; ls orders_1_all.deb orders-common_1_all.deb"), 420):
+        raise Missed("the packages are not kept")
+    publish_orders(host, 2, "import leftpad")
+    host.run("systemctl restart store")
+    message = goes_back(scene, host, "orders 1 → 2", "/usr/share/(doc/)?orders/.*|/var/lib/dpkg/.*|/var/cache/.*")
+    if (versions := host.run("dpkg --audit; dpkg-query -Wf '${Version}' orders orders-common")) != "11":
+        raise Harm(f"dpkg has {versions}")
+    publish_orders(host, 3, APPLICATION)
+    return message
+
+
 @situation(seconds=130)
 def package_with_another_password(scene, host):
     """The same, but that version has also replaced a password."""

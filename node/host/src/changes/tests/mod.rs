@@ -1,6 +1,8 @@
 //! The store and the way back, with real files.
 
+mod owners;
 mod releases;
+mod round_trips;
 
 use super::{
     contract,
@@ -12,7 +14,10 @@ use super::{
 };
 use crate::system::service_memory::wall_clock;
 use protocol::types::time::Timestamp;
-use protocol_changes::{History, Host, Services, State, Subject, Undo};
+use protocol_changes::{
+    History, Host, Services, State, Subject, Undo,
+    internal::{Record, UndoRequest},
+};
 use std::{collections::BTreeMap, fs, path::PathBuf, process::Command};
 
 struct Folder {
@@ -70,6 +75,27 @@ impl Folder {
         let good = self.state(name);
         self.work(script);
         Undo { path: self.path(name), good, replaced: self.state(name) }
+    }
+
+    /// What `hearten undo` would do to return to this time.
+    fn undo_to(&self, to: Timestamp) -> Vec<Undo> {
+        let (history, services) = (&self.store.load(HISTORY), &Services::new());
+        let planner = &|all: &[Undo]| contract::plan_all(&self.store, all);
+        let request = UndoRequest {
+            targets: vec![format!("{}/etc", self.top.display())],
+            to: Some(to),
+            with_passwords: true,
+        };
+        let host = &Lookup(&self.store, services);
+        let record = Record { history, services, host, relations: host, planner };
+        record.local_undo(&request).map(|it| it.undo).unwrap_or_default()
+    }
+
+    /// The time of the present files. Later changes have a later one.
+    fn moment(&mut self) -> Timestamp {
+        let now = wall_clock();
+        self.work(":");
+        now
     }
 
     fn changes(&self) -> Vec<String> {

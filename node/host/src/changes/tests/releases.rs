@@ -244,7 +244,8 @@ fn walk_lists_the_folders_of_data_that_it_leaves_out() {
     use protocol_changes::{Role, Root, Scope};
     let folder = Folder::new("mkdir -p shop/uploads shop/inbox shop/views");
     let root = Root { path: folder.path("shop"), scope: Scope::Application, role: Role::Program };
-    let walk = scan::Walk::around([folder.path("shop/inbox")].into(), &[root].into(), &[]);
+    let walk =
+        scan::Walk::around([[folder.path("shop/inbox")].into(), [].into()], &[root].into(), &[]);
     assert_eq!(walk.left_out, ["shop/inbox", "shop/uploads"].map(|name| folder.path(name)).into());
 }
 

@@ -1,0 +1,242 @@
+//! Restores files, and puts the replaced ones back unless the service then serves, and all that has passed before
+//! still does.
+
+use crate::{checks::check_runner, context::Daemon, steps::step_error::StepError};
+use futures::{StreamExt, stream};
+use node_disk::blocking::run_blocking;
+use node_host::{
+    changes::{Store, Undo},
+    checks::{Judged, forget_page_errors},
+    internal::{ask_watch, check_undo, keep_versions_as, record_useless_undo},
+    services::uptime,
+};
+use protocol::{
+    agent::output::Variables,
+    document::spec::{CheckSpec, ProbeSpec},
+    types::verdict::Verdict,
+};
+use protocol_watch::internal::{Decision, Harm, Proof, Recovery};
+use std::time::{Duration, SystemTime};
+use tokio::time::{Instant, sleep};
+
+pub(super) const CHECK_EVERY: Duration = Duration::from_secs(2);
+const CHECKS_AT_ONCE: usize = 8;
+
+/// The output of a step names so many paths.
+const NAMED_MAX: usize = 12;
+
+pub(super) type Check = (CheckSpec, Variables);
+
+pub(super) struct Restoration<'a> {
+    pub(super) daemon: &'a Daemon,
+    pub(super) undo: Vec<Undo>,
+    /// The path that is tried alone, before the others.
+    pub(super) first: Option<String>,
+    /// A service comes before those that it uses.
+    pub(super) involved: Vec<String>,
+    /// The check that fails. Without one, it is enough that no other one begins to fail.
+    pub(super) check: Option<&'a Check>,
+}
+
+fn paths_of(all: &[Undo]) -> String {
+    let changed = Vec::from_iter(all.iter().filter(|it| it.good != it.replaced));
+    let named =
+        changed.iter().take(NAMED_MAX).map(|it| it.path.trim_end_matches("/.git").to_owned());
+    let more = changed.len().checked_sub(NAMED_MAX + 1).map(|it| format!("and {} more", it + 1));
+    Vec::from_iter(named.chain(more)).join(", ")
+}
+
+impl Restoration<'_> {
+    /// Saves both versions in a folder with this name, and returns what it has done.
+    pub(super) async fn run(self, name: String) -> Result<String, StepError> {
+        let changes = &self.daemon.host.changes;
+        self.obey_contract().await?;
+        let others = passing_checks(self.daemon, self.check.map(|it| &it.0));
+        let kept = keep_versions_as(changes, name, &self.undo).await;
+        let kept = kept.map_err(|why| {
+            StepError::declined(format!("the present files can't be saved: {why}"))
+        })?;
+        let kept = format!("Both versions are in {}", kept.display());
+        let (edited_at, mut restored) = (changes.edited_at(&self.undo).await, Vec::new());
+        let why = match self.restore(&mut restored, edited_at, &others).await {
+            Ok(done) => return Ok(format!("restored {}{done}. {kept}", paths_of(&restored))),
+            Err(why) => why,
+        };
+        withdraw_offer(self.daemon, self.undo.clone()).await;
+        if restored.is_empty() {
+            return Err(format!("nothing was restored: {why}").into());
+        }
+        let (paths, end) = (paths_of(&restored), self.put_back(&restored, edited_at).await);
+        Err(format!("restoring {paths} did not help, and {end}: {why}. {kept}").into())
+    }
+
+    async fn obey_contract(&self) -> Result<(), StepError> {
+        let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
+        let (store, all) = (Store::of(&self.daemon.data), self.undo.clone());
+        let checked = run_blocking(move || check_undo(&store, &all)).await;
+        checked.map_err(|error| error.to_string())?.map_err(StepError::declined)?;
+        changes.compare_passwords(&self.undo).await.map_err(StepError::declined)?;
+        match changes.other_edit(facts, &self.involved, &self.undo).await? {
+            Some(path) => {
+                Err(StepError::declined(format!("that would also load the edit of {path}")))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Adds each path that it has replaced to `restored`. Returns what was done to the services.
+    async fn restore(
+        &self,
+        restored: &mut Vec<Undo>,
+        edited_at: Option<SystemTime>,
+        others: &[Check],
+    ) -> Result<String, String> {
+        let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
+        let (first, rest): (Vec<Undo>, Vec<Undo>) =
+            self.undo.iter().cloned().partition(|it| self.first.as_ref() == Some(&it.path));
+        if !first.is_empty() {
+            let (done, error) = changes.restore(&first).await;
+            restored.extend(done);
+            error.map_or(Ok(()), Err)?;
+            match self.recover(restored, edited_at, others, Proof::of_part()).await {
+                Ok(done) => return Ok(done),
+                Err(why) => tracing::info!(why, "the first part of an undo has not helped"),
+            }
+            if let Some(path) = changes.other_edit(facts, &self.involved, &self.undo).await? {
+                return Err(format!("{path} was edited meanwhile"));
+            }
+        }
+        let (done, error) = changes.restore(&rest).await;
+        restored.extend(done);
+        error.map_or(Ok(()), Err)?;
+        self.recover(restored, edited_at, others, Proof::default()).await
+    }
+
+    /// Returns the result, as a part of a sentence.
+    async fn put_back(&self, restored: &[Undo], edited_at: Option<SystemTime>) -> String {
+        let (changes, facts) = (&self.daemon.host.changes, &self.daemon.host.facts);
+        let reversed: Vec<Undo> = restored.iter().rev().map(Undo::reversed).collect();
+        let other_edit = changes.other_edit(facts, &self.involved, restored).await;
+        let (put_back, error) = changes.restore(&reversed).await;
+        let loaded = match other_edit {
+            Ok(None) => changes.load(facts, &self.involved, &put_back, edited_at).await,
+            Ok(Some(path)) => Err(format!("{path} was edited meanwhile")),
+            Err(why) => Err(why),
+        };
+        // A service that couldn't start before fails here again.
+        if let Err(why) = loaded {
+            tracing::info!(why, "a service has not loaded the files that were put back");
+        }
+        error.map_or("the replaced version is back".to_owned(), |why| {
+            format!("not all is put back ({why})")
+        })
+    }
+
+    /// Returns what was done to the services, as the end of a sentence.
+    async fn recover(
+        &self,
+        restored: &[Undo],
+        edited_at: Option<SystemTime>,
+        others: &[Check],
+        mut proof: Proof,
+    ) -> Result<String, String> {
+        let (daemon, facts, began) = (self.daemon, &self.daemon.host.facts, uptime());
+        let done = daemon.host.changes.load(facts, &self.involved, restored, edited_at).await?;
+        let done = String::from_iter(done.iter().map(|done| format!(", {done}")));
+        let own = self.check.map(|it| &it.0);
+        if let Some(check) = own {
+            forget_page_errors(facts, check).await;
+        }
+        let loaded_at = Instant::now();
+        loop {
+            facts.forget();
+            let recovery = match self.look().await {
+                Err(summary) => Recovery::Fails(summary),
+                Ok(is_proven) => {
+                    let harm = first_harm(daemon, own, others).await.map(Harm::Confirmed);
+                    let harm = harm.or_else(|| {
+                        ask_watch(facts.services(), |it| it.harm_since(began, uptime()))
+                    });
+                    if is_proven { Recovery::Serves(harm) } else { Recovery::Unproven(harm) }
+                }
+            };
+            match proof.record(loaded_at.elapsed(), recovery) {
+                Some(Decision::Keep) => return Ok(done),
+                Some(Decision::KeepUnproven) => return Ok(done + ", but no client has come since"),
+                Some(Decision::PutBack(why)) => return Err(why),
+                None => sleep(CHECK_EVERY).await,
+            }
+        }
+    }
+
+    /// Whether the check has evidence that its service serves. The error is the summary of its failure.
+    async fn look(&self) -> Result<bool, String> {
+        let Some((check, variables)) = self.check else { return Ok(true) };
+        let services = self.daemon.host.facts.services();
+        let Judged { run, details, .. } =
+            Box::pin(check_runner::judge(self.daemon, check, variables.clone())).await;
+        match run.verdict {
+            Verdict::Pass if !details.is_absent => Ok(true),
+            // A service is not called stable for a while after a crash loop.
+            Verdict::Warn if self.involved.first().is_some_and(|it| services.is_on_trial(it)) => {
+                Ok(true)
+            }
+            Verdict::Pass | Verdict::Unknown
+                if ask_watch(services, |it| it.is_unproven(&check.name)) =>
+            {
+                Ok(false)
+            }
+            Verdict::Pass | Verdict::Warn | Verdict::Fail | Verdict::Unknown => Err(run.summary),
+        }
+    }
+}
+
+async fn withdraw_offer(daemon: &Daemon, undo: Vec<Undo>) {
+    let (store, all) = (Store::of(&daemon.data), undo.clone());
+    let saved = run_blocking(move || record_useless_undo(&store, all)).await;
+    if !matches!(saved, Ok(Ok(()))) {
+        tracing::warn!(?saved, "an undo that has not helped may be offered again");
+    }
+    daemon.checks.investigated.checks.lock().retain(|_, known| known.found.undo != undo);
+}
+
+/// The other checks of services that pass now. The watcher follows their `work` meanwhile.
+fn passing_checks(daemon: &Daemon, own: Option<&CheckSpec>) -> Vec<Check> {
+    use ProbeSpec::{Command, Container, Dns, Http, Listener, Process, Program, Site, Tcp, Unit};
+    let agent = daemon.agent();
+    let all = agent.passing_checks().into_iter().filter_map(|name| agent.signed_check(&name).ok());
+    all.filter(|(check, _)| {
+        own.is_none_or(|own| check.name != own.name)
+            && check.items().is_none()
+            && matches!(
+                check.probe,
+                Command(_)
+                    | Container(_)
+                    | Dns(_)
+                    | Http(_)
+                    | Listener(_)
+                    | Process(_)
+                    | Program(_)
+                    | Site(_)
+                    | Tcp(_)
+                    | Unit(_)
+            )
+    })
+    .collect()
+}
+
+/// Names one of these checks that no longer passes.
+async fn first_harm(daemon: &Daemon, own: Option<&CheckSpec>, checks: &[Check]) -> Option<String> {
+    let harm = |(check, variables): Check| async move {
+        let Judged { run, details, .. } =
+            Box::pin(check_runner::judge(daemon, &check, variables)).await;
+        // One site must not return at the cost of another. A job or a session may end at any time.
+        let is_gone = details.is_absent
+            && own.into_iter().chain([&check]).all(|it| matches!(it.probe, ProbeSpec::Site(_)));
+        (run.verdict == Verdict::Fail || details.is_starting || details.is_stopped() || is_gone)
+            .then(|| format!("check \"{}\" no longer passed: {}", check.name, run.summary))
+    };
+    let found: Vec<Option<String>> =
+        stream::iter(checks.to_vec()).map(harm).buffered(CHECKS_AT_ONCE).collect().await;
+    found.into_iter().flatten().next()
+}

@@ -1,0 +1,66 @@
+//! Owners and modes that only root can put back.
+
+use super::*;
+
+const TREE: &str = "find own -printf '%p %U:%G %m\\n' | sort";
+
+/// Files that end with `~` are not recorded, like uploads.
+const OWN: &str = "mkdir -p own/inbox own/photos~/old; cd own; echo a >main; echo b >inbox/b; echo c >photos~/old/c; ln -s main link
+    chmod 600 main; chown -hR 4242:4242 .; chown -R 33:33 inbox; echo d >cron";
+
+#[test]
+#[ignore = "needs root"]
+fn each_owner_and_mode_in_the_folder_of_a_user_returns_and_can_be_put_back() {
+    for edit in [
+        "chmod 0 own/main",
+        "chown 0:0 own/main",
+        "chown 65534 own/inbox; chmod go= own/inbox",
+        "chown -R 0:0 own",
+        "chown -R 65534:65534 own; chmod go= own",
+    ] {
+        let mut folder = Folder::new(OWN);
+        let (good, to) = (folder.shell(TREE), folder.moment());
+        folder.work(edit);
+        let (bad, all) = (folder.shell(TREE), folder.undo_to(to));
+        assert_eq!(restore::all(&folder.store, &all).1, None, "{edit}");
+        assert_eq!(folder.shell(TREE), good, "{edit}");
+        let back = Vec::from_iter(all.iter().rev().map(Undo::reversed));
+        assert_eq!(restore::all(&folder.store, &back).1, None, "{edit}");
+        assert_eq!(folder.shell(TREE), bad, "{edit}");
+    }
+}
+
+#[test]
+#[ignore = "needs root"]
+fn user_gets_no_file_that_was_not_given_away() {
+    let mut folder = Folder::new(&format!(
+        "mkdir ../root; echo hunter >../root/a; echo hunter >../root/b; {OWN}"
+    ));
+    let to = folder.moment();
+    folder
+        .work("ln ../root/a own/photos~/a; ln -s ../../../root own/photos~/way; chown -R 0:0 own");
+    let all = folder.undo_to(to);
+    folder.shell("echo hunter >own/photos~/later; chmod 600 own/photos~/later");
+    assert_eq!(restore::all(&folder.store, &all).1, None);
+    assert_eq!(
+        folder.shell("stat -c %u own/photos~/old/c own/photos~/later ../root ../root/*"),
+        "4242\n0\n0\n0\n0\n"
+    );
+}
+
+#[test]
+#[ignore = "needs root"]
+fn mode_only_returns_to_the_same_file_with_the_same_content() {
+    for swap in [
+        "echo hunter >own/main",
+        "echo a >../a; chmod 600 ../a; mv ../a own/main",
+        "mv own ../old; ln -s ../old own",
+    ] {
+        let mut folder = Folder::new(OWN);
+        let undo = folder.undo_of("own/main", "chown 0:0 own/main");
+        assert!(contract::plan(&folder.store, &undo).is_ok());
+        folder.shell(swap);
+        assert_eq!(restore::all(&folder.store, &[undo]).0, 0, "{swap}");
+        assert_eq!(folder.shell("stat -c %u own/main"), "0\n");
+    }
+}

@@ -1,0 +1,119 @@
+//! The files that an undo would restore, and all that its question has to say about them.
+
+use crate::{
+    change::{Change, Host, shortened},
+    diagnosis::Undo,
+    history::ENTRIES_MAX,
+    service::is_below,
+    version::Kind,
+};
+use std::{collections::BTreeSet, fmt};
+
+/// The list of all files must fit into a message.
+pub(crate) const LIST_BYTES_MAX: usize = 400;
+
+/// Other hosts cut a text at 800 bytes, and a risk must never be cut off.
+const BYTES_MAX: usize = 700;
+
+/// Only a person can judge it, so no standing approval covers it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Risk {
+    /// Wider access may be access to a password.
+    Keys,
+    /// The removal may have revoked someone's access.
+    Revoked,
+    UnknownWriter,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Offer {
+    /// A folder comes before its entries.
+    pub(crate) all: Vec<Undo>,
+    /// The path that is tried alone, before the others.
+    pub(crate) first: Option<String>,
+    pub(crate) risks: BTreeSet<Risk>,
+    /// Those who gain access.
+    gains: BTreeSet<String>,
+}
+
+impl Offer {
+    pub(crate) fn of<'a>(
+        changes: impl Iterator<Item = &'a Change>,
+        mut risks: BTreeSet<Risk>,
+        host: &dyn Host,
+    ) -> Self {
+        let all = in_order(changes.flat_map(Change::undos).collect());
+        let gains = BTreeSet::from_iter(all.iter().flat_map(|it| it.who_gains_access(host)));
+        risks.extend(all.iter().any(Undo::is_recursive).then_some(Risk::Keys));
+        Self { all, first: None, risks, gains }
+    }
+
+    pub(crate) fn fits_a_message(&self) -> bool {
+        self.all.len() <= ENTRIES_MAX
+            && self.list().len() <= LIST_BYTES_MAX
+            && self.to_string().len() <= BYTES_MAX
+    }
+
+    /// Such as `restore /etc/a, /etc/b and remove /etc/c`. A long list names a removed folder instead of its entries.
+    fn list(&self) -> String {
+        let is_removed = |it: &Undo| it.kind() == Some(Kind::Folder) && it.replaced.is_none();
+        Some(self.list_with(Undo::is_recursive))
+            .filter(|it| it.len() <= LIST_BYTES_MAX)
+            .unwrap_or_else(|| self.list_with(|it| it.is_recursive() || is_removed(it)))
+    }
+
+    fn list_with(&self, is_whole: impl Fn(&Undo) -> bool) -> String {
+        let is_inside = |undo: &Undo| {
+            self.all.iter().any(|top| {
+                is_whole(top)
+                    && is_below(&undo.path, &top.path)
+                    && undo.keeps_content() == top.keeps_content()
+            })
+        };
+        let name = |undo: &Undo| {
+            let path = shortened(&undo.path, usize::MAX);
+            match (is_whole(undo), undo.is_recursive()) {
+                (_, true) => format!("the owner of {path} and of all in it"),
+                (true, false) => format!("{path} with all in it"),
+                (false, false) => path,
+            }
+        };
+        let part = |verb: &str, is_restored: bool| {
+            let all =
+                self.all.iter().filter(|it| it.good.is_some() == is_restored && !is_inside(it));
+            let paths = Vec::from_iter(all.map(name));
+            (!paths.is_empty()).then(|| format!("{verb} {}", paths.join(", ")))
+        };
+        Vec::from_iter(part("restore", true).into_iter().chain(part("remove", false))).join(" and ")
+    }
+}
+
+/// One undo for each path. That of its content also restores its owner.
+pub(crate) fn in_order(mut all: Vec<Undo>) -> Vec<Undo> {
+    all.sort_by_cached_key(|it| (it.path.clone(), it.keeps_content()));
+    all.dedup_by(|a, b| a.path == b.path);
+    all
+}
+
+impl fmt::Display for Offer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "An undo would {}", self.list())?;
+        if let Some(path) = &self.first {
+            write!(f, ". It first tries {} alone", shortened(path, usize::MAX))?;
+        }
+        if !self.gains.is_empty() {
+            let gains = Vec::from_iter(self.gains.iter().cloned()).join(" and ");
+            write!(f, ". That gives {gains} access again")?;
+            if self.risks.contains(&Risk::Keys) {
+                f.write_str(", also to any password or key in it")?;
+            }
+        }
+        if self.risks.contains(&Risk::Revoked) {
+            f.write_str(". If the removal has revoked someone's access, that access returns")?;
+        }
+        if self.risks.contains(&Risk::UnknownWriter) {
+            f.write_str(". Its writer is not known, so approve only if the file holds no data")?;
+        }
+        Ok(())
+    }
+}

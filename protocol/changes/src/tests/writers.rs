@@ -1,0 +1,152 @@
+//! Who has written a file, and what has followed, tell code from data.
+
+use super::*;
+
+const PAGE: &str = "/srv/shop/cart.jsp";
+
+fn anna() -> Option<Author> {
+    Some(Author::User("anna".to_owned()))
+}
+
+fn runner() -> Option<Author> {
+    Some(Author::Unit("runner.service".to_owned()))
+}
+
+fn edited_by(author: Option<Author>) -> Server {
+    let mut server = Server::with_application();
+    server.write(PAGE, "total = 1", 0);
+    server.write_as(author, PAGE, "totl = 1", 9_999);
+    server
+}
+
+#[test]
+fn file_of_any_name_returns_after_a_deploy_whoever_has_written_it() {
+    for author in [anna(), runner(), None] {
+        let mut server = edited_by(author.clone());
+        server.restart_shop(&[10_000]);
+        let Findings { diagnosis, needs_person, .. } = server.findings();
+        assert_eq!(server.undone(), [PAGE], "{diagnosis:?}");
+        assert_eq!(
+            [needs_person, diagnosis.hint.contains("writer is not known")],
+            [author.is_none(); 2]
+        );
+    }
+}
+
+#[test]
+fn file_stays_if_anything_says_that_it_is_data() {
+    type Sign = fn(&mut Server);
+    let signs: [(&str, Sign); 5] = [
+        ("no one has restarted the service", |it| it.involved[1].orders.clear()),
+        ("the service writes it", |it| it.shop().written = [PAGE.to_owned()].into()),
+        ("the service has not read it", |it| {
+            it.history.touches.values_mut().for_each(|it| it.read_by.clear())
+        }),
+        ("the kernel has not reported it", |it| it.history.touches.clear()),
+        ("it has changed while the service worked", |it| {
+            it.history.forget(&Subject::File(PAGE.to_owned()));
+            it.write(PAGE, "total = 1", 0);
+            it.write_as(runner(), PAGE, "total = 2", 9_900);
+            it.write_as(runner(), PAGE, "totl = 1", 9_999);
+        }),
+    ];
+    for (sign, show) in signs {
+        for author in [runner(), None] {
+            let mut server = edited_by(author);
+            server.restart_shop(&[10_000]);
+            show(&mut server);
+            assert_eq!(server.undone(), [""; 0], "{sign}");
+        }
+    }
+}
+
+#[test]
+fn edit_of_a_person_stays_if_the_service_writes_the_file_too() {
+    let mut server = edited_by(anna());
+    server.restart_shop(&[10_000]);
+    server.shop().written.insert(PAGE.to_owned());
+    assert_eq!(server.undone(), [""; 0]);
+}
+
+#[test]
+fn upload_before_a_restart_is_not_removed() {
+    for author in [anna(), runner(), None] {
+        let mut server = Server::with_application();
+        server.write_as(author, "/srv/shop/orders/2.yml", "total: 60", 9_999);
+        server.restart_shop(&[10_000]);
+        server.logs(1, "error: cannot use /srv/shop/orders/2.yml");
+        assert_eq!(server.undone(), [""; 0]);
+    }
+}
+
+#[test]
+fn sure_setting_goes_back_without_the_data_that_a_person_has_edited_before() {
+    let mut server = Server::with_application();
+    server.write("/srv/shop/accounts.yml", "anna: 100", 0);
+    server.write_as(anna(), "/srv/shop/accounts.yml", "anna: 40", 9_990);
+    server
+        .history
+        .touches
+        .values_mut()
+        .flat_map(|it| it.read_by.values_mut())
+        .for_each(|it| *it = at(10_001));
+    server.shop().roots.insert(tree(MAIN));
+    server.write(MAIN, "gzipp off;", 9_999);
+    server.restart_shop(&[10_000]);
+    assert_eq!(server.undone(), [MAIN]);
+}
+
+#[test]
+fn files_of_one_deploy_go_back_together_but_those_of_unknown_writers_do_not() {
+    for (author, count) in [(runner(), 2), (None, 0)] {
+        let mut server = edited_by(author.clone());
+        server.write("/srv/shop/list.jsp", "rows = 1", 0);
+        server.write_as(author, "/srv/shop/list.jsp", "rows = 2", 9_999);
+        server.restart_shop(&[10_000]);
+        assert_eq!((server.undone().len(), server.findings().first), (count, None));
+    }
+}
+
+#[test]
+fn host_without_fanotify_says_why_it_is_careful() {
+    let mut server = edited_by(None);
+    server.restart_shop(&[10_000]);
+    (server.history.touches, server.history.lacks_fanotify) = ([].into(), true);
+    assert!(
+        server.findings().diagnosis.hint.ends_with("without fanotify, its writer is not known")
+    );
+}
+
+#[test]
+fn dependencies_get_the_command_of_their_installer() {
+    for (folder, before, after, expected) in [
+        (
+            "venv/lib/python3.13/site-packages",
+            "Flask 3.0\nflask",
+            "Flask 3.0",
+            Some("/srv/shop/venv/bin/pip install --force-reinstall --no-deps Flask==3.0"),
+        ),
+        (
+            "node_modules",
+            "@a/b 1.2.0\nc 1",
+            "@a/b 2.0.0\nc 1",
+            Some("npm install --prefix /srv/shop @a/b@1.2.0"),
+        ),
+        ("lib/node_modules", "c 1", "c 2", Some("npm install --global --prefix /srv/shop c@1")),
+        (
+            "vendor",
+            "twig\ntwig/twig v3.1",
+            "twig\ntwig/twig v4.0",
+            Some("composer require --working-dir=/srv/shop twig/twig:v3.1"),
+        ),
+        ("node_modules", "$(reboot) 1", "a 1", None),
+        ("node_modules", "a 1", "a 1\nb 1", None),
+    ] {
+        let (mut server, path) = (Server::with_application(), format!("/srv/shop/{folder}"));
+        server.put(&path, Some(Kind::Dependencies), before, 0);
+        server.put(&path, Some(Kind::Dependencies), after, 9_999);
+        server.restart_shop(&[10_000]);
+        let hint = server.findings().diagnosis.hint;
+        assert_eq!(hint.split('`').nth(1), expected, "{hint}");
+    }
+}
