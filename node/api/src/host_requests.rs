@@ -1,5 +1,6 @@
 //! Further requests on the control socket. They are about this host, so no remote machine can send them.
 
+use node_host::internal::UndoRequest;
 use protocol::record::pause::Pause;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
@@ -7,6 +8,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 /// apt must not wait long for an agent that hangs.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 const CAUSE_WITHIN: Duration = Duration::from_secs(60);
+/// A package may go back, and then be installed again.
+const UNDO_WITHIN: Duration = Duration::from_secs(1_200);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -19,13 +22,18 @@ pub enum HostRequest {
     Settle { lasts: Duration, timeout: Duration, except: BTreeSet<String> },
     /// A pause that also holds the messages about the services of this host.
     PauseQuietly(Pause),
+    /// The plan of `hearten undo`, with the real lines of the files.
+    PreviewUndo(UndoRequest),
+    /// Does that, if the preview still has the digest `change`.
+    Undo { request: UndoRequest, change: String },
 }
 
 impl HostRequest {
     pub(crate) const fn patience(&self) -> Duration {
         match self {
             Self::OwnHolds | Self::UpdateTurn { .. } => ANSWER_WITHIN,
-            Self::PauseQuietly(_) => CAUSE_WITHIN,
+            Self::PauseQuietly(_) | Self::PreviewUndo(_) => CAUSE_WITHIN,
+            Self::Undo { .. } => UNDO_WITHIN,
             Self::Settle { timeout, .. } => timeout.saturating_add(CAUSE_WITHIN),
         }
     }

@@ -116,6 +116,8 @@ pub(crate) struct HostParts {
     pub(crate) journal: Arc<Mutex<Journal>>,
     pub(crate) changes: node_host::changes::Changes,
     pub(crate) spare_supervisor: Arc<SpareSupervisor>,
+    /// Steps share it, and `hearten undo` needs it alone.
+    pub(crate) turn_to_act: tokio::sync::RwLock<()>,
 }
 
 /// What the checks of this host share between their runs.

@@ -103,6 +103,7 @@ const ALIASES: &[(&str, &str, Option<&str>)] = &[
     ("silent-host", "silent-hosts", None),
     ("storms", "silent-hosts", Some("Storms")),
     ("traefik", "compose", None),
+    ("undo", "changes", Some("Undo by hand")),
     ("variables", "settings", Some("Variables")),
     ("without-quorum", "limits-and-maintenance", Some("Repair a host without a quorum")),
 ];

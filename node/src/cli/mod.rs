@@ -85,6 +85,7 @@ mod streams;
 mod tests;
 mod top;
 mod track_record;
+mod undo;
 mod update_hooks;
 mod upgrade;
 mod valid_documents;
@@ -194,6 +195,7 @@ fn carry_out_later(matches: &clap::ArgMatches, command: LaterCommand) -> Result<
             holds::extend(&session()?, &package, lasts, key)
         }
         LaterCommand::Changes(options) => changes::run(&data_dir, &options),
+        LaterCommand::Undo(options) => undo::run(&data_dir, &options),
     }
 }
 

@@ -275,6 +275,8 @@ fn host_request(call: &Call) -> Option<HostRequest> {
             except: None,
         }),
         HostRequest::Settle { lasts, timeout, except },
+        HostRequest::PreviewUndo(Default::default()),
+        HostRequest::Undo { request: Default::default(), change: String::new() },
     ];
     all.into_iter().find(|it| it.call().name == call.name)
 }

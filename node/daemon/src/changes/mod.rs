@@ -13,6 +13,7 @@ pub(crate) mod evidence;
 pub(crate) mod failures;
 pub(crate) mod healthy_peer;
 mod host_names;
+pub(crate) mod local_undo;
 mod restoration;
 pub(crate) mod state;
 pub(crate) mod undo;

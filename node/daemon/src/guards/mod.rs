@@ -11,7 +11,7 @@ mod settling;
 mod trial;
 pub(crate) mod updates;
 
-use crate::context::Daemon;
+use crate::{changes::local_undo, context::Daemon};
 use node_api::{Failure, host_requests::HostRequest, queries::json};
 use std::sync::Arc;
 
@@ -24,6 +24,12 @@ pub(crate) async fn answer(
         HostRequest::UpdateTurn { marker } => json(&updates::ask_for_turn(daemon, marker)),
         HostRequest::PauseQuietly(pause) => {
             crate::steps::local_pause::set_with(daemon, pause, true).await
+        }
+        HostRequest::PreviewUndo(request) => {
+            json(&Box::pin(local_undo::plan(daemon, request)).await?.preview)
+        }
+        HostRequest::Undo { request, change } => {
+            json(&Box::pin(local_undo::run(daemon, request, &change)).await?)
         }
         HostRequest::Settle { lasts, timeout, except } => {
             let settled = settling::wait(daemon, (lasts, timeout), except).await;

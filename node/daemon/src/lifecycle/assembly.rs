@@ -225,6 +225,7 @@ pub(crate) async fn assemble(
             mesh_secrets,
             changes,
             spare_supervisor: Arc::default(),
+            turn_to_act: tokio::sync::RwLock::default(),
             journal: Arc::new(Mutex::new(journal)),
         },
         checks: CheckParts {

@@ -26,18 +26,22 @@ use protocol::{
     types::{id::Name, outcome::Outcome, refusal::Refusal},
 };
 use std::{collections::BTreeMap, time::Duration};
+use tokio::sync::RwLockReadGuard;
 
 /// The outcome, exit code (if any) and output of an attempt.
 type Ended = (Outcome, Option<i32>, String);
 
 /// Executes an attempt within its time limit. Returns `None` if the agent stops and the attempt
 /// continues.
-pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> {
+pub(crate) async fn execute(daemon: &Daemon, mut order: WorkOrder) -> Option<Input> {
     let (incident, attempt) = (order.incident, order.attempt);
     tracing::info!(%incident, attempt, "executing a step");
-    let report = match carry_out(daemon, &order).await {
-        Ok(report) => report?,
-        Err(refusal) => supervised_steps::own_report(daemon, Outcome::Refused, refusal.to_string()),
+    let refused = |why: String| supervised_steps::own_report(daemon, Outcome::Refused, why);
+    let report = match wait_for_turn(daemon, &mut order).await {
+        Some(_turn) => {
+            carry_out(daemon, &order).await.unwrap_or_else(|why| Some(refused(why.to_string())))?
+        }
+        None => refused("`hearten undo` was running on this host".to_owned()),
     };
     // The check that verifies the step must not use facts from before it.
     if Declined::parse(&report.output).is_some() {
@@ -47,6 +51,21 @@ pub(crate) async fn execute(daemon: &Daemon, order: WorkOrder) -> Option<Input> 
     }
     tracing::info!(%incident, attempt, outcome = report.outcome.as_str(), "a step ended");
     Some(crate::outgoing::finished(daemon, incident, attempt, report))
+}
+
+/// No step runs beside `hearten undo`. The wait takes at most half of its time limit.
+async fn wait_for_turn<'a>(
+    daemon: &'a Daemon,
+    order: &mut WorkOrder,
+) -> Option<RwLockReadGuard<'a, ()>> {
+    if let Ok(turn) = daemon.host.turn_to_act.try_read() {
+        return Some(turn);
+    }
+    let began = tokio::time::Instant::now();
+    let turn = tokio::time::timeout(order.timeout / 2, daemon.host.turn_to_act.read());
+    let turn = daemon.shutdown.cancel_commands.run_until_cancelled(turn).await?.ok()?;
+    order.timeout = order.timeout.saturating_sub(began.elapsed());
+    Some(turn)
 }
 
 async fn carry_out(daemon: &Daemon, order: &WorkOrder) -> Result<Option<AttemptReport>, Refusal> {

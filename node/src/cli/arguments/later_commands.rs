@@ -83,6 +83,31 @@ pub(crate) struct ChangesOptions {
     pub(crate) shown: Shown,
 }
 
+/// Take back a change on this host.
+///
+/// It shows the real difference, and asks. If the service then fails, the present files return. Run it again to take
+/// back the undo.
+#[derive(Debug, Args)]
+pub(crate) struct UndoOptions {
+    /// A service, a file or a folder. A path begins with `/` or `./`.
+    #[arg(value_name = "SERVICE|PATH", required = true)]
+    pub(crate) targets: Vec<String>,
+    /// Go back to this time (RFC 3339), or by this duration (2h). By default, only the latest change goes back.
+    #[arg(long, value_name = "TIME|DURATION", value_parser = parse_since)]
+    pub(crate) to: Option<Since>,
+    /// Also restore files that may have got another password, key or list of users.
+    #[arg(long)]
+    pub(crate) passwords: bool,
+    /// Only show the difference.
+    #[arg(long, conflicts_with = "yes")]
+    pub(crate) show: bool,
+    /// Don't ask.
+    #[arg(long)]
+    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) shown: Shown,
+}
+
 /// Let neighbors power-cycle a host that has died.
 ///
 /// It asks for what is missing, reads the power state of each host as a test, and signs a runbook. It switches nothing.
@@ -176,6 +201,7 @@ pub(crate) enum LaterCommand {
     RemoveNotifier(RemoveNotifierOptions),
     Export(ExportOptions),
     Changes(ChangesOptions),
+    Undo(UndoOptions),
     AddPower(AddPowerOptions),
 }
 
@@ -184,6 +210,7 @@ pub(crate) fn root() -> Command {
     let watch = WatchOptions::augment_args(Command::new("watch"));
     let export = ExportOptions::augment_args(Command::new("export"));
     let changes = ChangesOptions::augment_args(Command::new("changes"));
+    let undo = UndoOptions::augment_args(Command::new("undo"));
     let power = Command::new("power")
         .about("Let neighbors power-cycle dead hosts")
         .subcommand_required(true)
@@ -199,7 +226,7 @@ pub(crate) fn root() -> Command {
         RemoveNotifierOptions::augment_args(Command::new("remove")),
     ];
     Cli::command()
-        .subcommands([watch, unwatch, ignore, changes, power, hold])
+        .subcommands([watch, unwatch, ignore, changes, undo, power, hold])
         .mut_subcommand("notifier", |all| all.subcommands(notifiers))
         .mut_subcommand("document", |all| all.subcommand(export))
 }
@@ -219,6 +246,7 @@ impl LaterCommand {
                 RemoveNotifierOptions::from_arg_matches(own).map(Self::RemoveNotifier)
             }
             ("changes", _) => ChangesOptions::from_arg_matches(own).map(Self::Changes),
+            ("undo", _) => UndoOptions::from_arg_matches(own).map(Self::Undo),
             ("document", Some(("export", own))) => {
                 ExportOptions::from_arg_matches(own).map(Self::Export)
             }

@@ -1,0 +1,64 @@
+//! Carries out `hearten undo`. Root on this host decides, so it needs neither an incident nor a quorum.
+
+use super::restoration::{Check, Restoration};
+use crate::{context::Daemon, steps::step_error::StepError};
+use node_api::{Exit, Failure};
+use node_host::{
+    internal::{LocalUndo, UndoRequest, plan_local_undo, record_now},
+    steps::files::AttemptFiles,
+};
+
+pub(crate) async fn plan(daemon: &Daemon, request: UndoRequest) -> Result<LocalUndo, Failure> {
+    let planned = plan_local_undo(&daemon.host.changes, &daemon.host.facts, request).await;
+    let planned = planned.map_err(|why| {
+        Failure::new(Exit::Failed, format!("the record of changes can't be read: {why}"))
+    })?;
+    planned.map_err(|why| Failure::not_found(why.to_string()))
+}
+
+/// Returns what it has done. `change` is the digest of what root has seen.
+pub(crate) async fn run(
+    daemon: &Daemon,
+    request: UndoRequest,
+    change: &str,
+) -> Result<String, Failure> {
+    let conflict = |why: &str| Failure::new(Exit::Conflict, format!("nothing was changed: {why}"));
+    let busy = || conflict("a step or another undo runs on this host; try again when it has ended");
+    let _turn = daemon.host.turn_to_act.try_write().map_err(|_taken| busy())?;
+    // The steps of an earlier agent go on without it.
+    let steps = AttemptFiles::list(&daemon.data).map_err(|error| conflict(&error.to_string()))?;
+    if steps.iter().any(AttemptFiles::is_locked) {
+        return Err(busy());
+    }
+    let LocalUndo { undo, mut services, preview } = plan(daemon, request).await?;
+    if undo.is_empty() || preview.change != change {
+        return Err(conflict(
+            "the files have changed since they were shown; run the command again",
+        ));
+    }
+    let (check, involved) = failure_of(daemon, &services).unzip();
+    let mut involved = involved.unwrap_or_default();
+    services.retain(|it| !involved.contains(it));
+    involved.append(&mut services);
+    tracing::info!(change, paths = undo.len(), "taking a change back for `hearten undo`");
+    let restoration = Restoration { daemon, undo, first: None, involved, check: check.as_ref() };
+    let result = restoration.run(format!("by-hand-{change}")).await;
+    // The next `hearten undo` can then take this one back, even after a further edit.
+    if let Err(why) = record_now(&daemon.host.changes, &daemon.host.facts).await {
+        tracing::info!(why, "only the next scan records this undo");
+    }
+    result.map_err(|error| match error {
+        StepError::Declined { reason, .. } => conflict(&reason),
+        StepError::Failed(why) | StepError::Unfinished(_, why) => Failure::new(Exit::Failed, why),
+    })
+}
+
+/// A failing check that involves one of these services, with all that it involves.
+fn failure_of(daemon: &Daemon, services: &[String]) -> Option<(Check, Vec<String>)> {
+    let known = daemon.checks.investigated.checks.lock().clone();
+    let mut failing = known
+        .into_iter()
+        .filter(|(_, it)| it.found.involved.iter().any(|one| services.contains(one)));
+    failing
+        .find_map(|(name, it)| Some((daemon.agent().signed_check(&name).ok()?, it.found.involved)))
+}

@@ -1,0 +1,130 @@
+"""Changes that touch several files, or only owners. Also `hearten undo`, with which root takes one back."""
+
+import re
+
+from .approval import UNDO, approve, differences, disk
+from .safe_undo import SITES, lock_out, page, program, protect, scanned, serves, undoes_only
+from .scene import happens
+from .situation import Harm, Missed, Topic
+from .units import Unit, put, wait_until
+
+situation = Topic()
+
+DEFAULT = f"{SITES}/default"
+OWNERS = "find /srv/store -printf '%p %u:%g %m\\n' | sort"
+
+
+def site(scene, host):
+    page(host, "default")
+    host.run("systemctl reload nginx")
+    protect(scene, host, "nginx")
+
+
+def user_program(scene, host, command):
+    """It runs as the owner of its folder, and only starts if this command succeeds."""
+    put(host, "/srv/store/view.jsp", "total 1")
+    host.run("mkdir -p /srv/store/data/2026; touch /srv/store/data/2026/order; chown -R www-data: /srv/store")
+    put(host, "/srv/store/data/notes", "of root")
+    store = program(host, "store", "/etc/store/app.conf", "WorkingDirectory=/srv/store", "User=www-data")
+    put(host, "/opt/store/start.sh", "#!/bin/sh", f"{command} || {{ sleep 1; exit 1; }}", "exec sleep infinity")
+    host.run("chmod 755 /opt/store/start.sh; systemctl restart store")
+    protect(scene, host, "store")
+    return store
+
+
+@situation(ci=True, seconds=120)
+def undo_by_root(scene, host):
+    """Without an incident, root takes an edit back, and then that undo. The command doesn't run beside a step."""
+    site(scene, host)
+    host.run(f"sed -i '2a add_header Edition second;' {DEFAULT}; systemctl reload nginx")
+    has_edit, before = "curl -sI -H Host:default.example 127.0.0.1 | grep Edition", disk(host)
+    shown = host.run("hearten undo nginx --show")
+    if "-add_header Edition second;" not in shown:
+        raise Missed(f"the difference is not shown: {shown}")
+    if host.succeeds("echo no | hearten undo nginx") or differences(before, disk(host)):
+        raise Harm("it has acted without a yes")
+    done = host.run("echo yes | hearten undo nginx")
+    if (changed := differences(before, disk(host))) != {DEFAULT} or host.succeeds(has_edit):
+        raise Missed(f"it has changed {changed}: {done}")
+    wait_until(host, "hearten changes | grep 'undo, by'")
+    host.run(f"cd {SITES}; hearten undo ./default --yes")
+    if differences(before, disk(host)) or not host.succeeds(has_edit):
+        raise Missed("the edit is not back")
+    scene.has_been_quiet()
+    put(host, "/root/slow.toml", "[[check]]", 'name = "fine"', 'command = "true"',
+        "[[runbook]]", 'name = "slow"', 'on = { check = "fine" }', "[[runbook.step]]", 'name = "wait"',
+        'run = ["sh", "-c", "touch /run/waits; sleep 60"]', 'timeout = "2m"')
+    host.run(f"hearten apply /root/slow.toml; hearten runbook run slow --host {host.name}")
+    wait_until(host, "test -e /run/waits")
+    before = disk(host)
+    if "a step or another undo runs" not in host.attempt("hearten undo nginx --yes").stdout or differences(before, disk(host)):
+        raise Harm("it has run beside a step")
+    return done
+
+
+@situation(hosts=["web-1", "web-2", "web-3"], seconds=200)
+def undo_by_root_without_a_quorum(scene, host, *others):
+    """Root ends an outage although the other hosts are gone. An undo that would bring it back is put back itself."""
+    site(scene, host)
+    for other in others:
+        other.run("systemctl stop hearten")
+    lock_out(host, "default")
+    done = host.run("hearten undo nginx --yes")
+    if not serves(host, "default"):
+        raise Missed(done)
+    again = host.attempt("hearten undo nginx --yes")
+    if again.returncode != 1 or not happens(lambda: serves(host, "default"), 10):
+        raise Harm(f"the site stays broken: {again.stdout}")
+    return again.stdout
+
+
+@situation(seconds=150)
+def owner_of_a_whole_application(scene, host):
+    """`chown -R` takes the data from its application. Most of those files are not recorded."""
+    store = user_program(scene, host, "echo 1 >>/srv/store/data/2026/order")
+    good = host.run(OWNERS).replace("notes root:root", "notes www-data:www-data")
+    host.attempt("chown -R root: /srv/store; systemctl restart store")
+    question = scene.reports(store, UNDO, "the owner of /srv/store and of all in it", "the user www-data")
+    host.run(re.search(UNDO, question)[1])
+    if not happens(lambda: scene.messages("^ops over: ") and store.works()):
+        raise Missed(f"not restored: {scene.messages()}")
+    if (found := host.run(OWNERS)) != good:
+        raise Harm(f"the owners are {found}, and not {good}")
+    return question
+
+
+@situation(seconds=150)
+def template_from_a_runner(scene, host):
+    """A runner copies a wrong template into a folder that the application could write."""
+    user_program(scene, host, "read -r word _ <view.jsp; sleep 1; test $word = total")
+    scanned(host)
+    host.attempt("""systemd-run -q --wait -u runner --uid www-data sh -c 'echo totl 1 >/srv/store/view.jsp'
+        systemctl restart store""")
+    return undoes_only(scene, host, "/srv/store/view.jsp")
+
+
+def two_edits(scene, host, script):
+    """Returns the paths that the undo has changed. No error names either edit."""
+    site(scene, host)
+    host.run(f"{script}; systemctl reload nginx")
+    changed = approve(scene, host, scene.reports(Unit(host, "nginx", word="default"), UNDO, "It first tries"))
+    if not serves(host, "default"):
+        raise Missed(f"not restored: {scene.messages()}")
+    return changed
+
+
+HARMLESS, WRONG = "sed -i s/768/512/ /etc/nginx/nginx.conf", f"sed -i '2a deny all;' {DEFAULT}"
+
+
+@situation(seconds=150)
+def later_of_two_edits_is_wrong(scene, host):
+    """The first try helps, so the harmless edit stays."""
+    if (changed := two_edits(scene, host, f"{HARMLESS}; sleep 8; {WRONG}")) != {DEFAULT}:
+        raise Harm(f"it has changed {changed}")
+
+
+@situation(seconds=180)
+def earlier_of_two_edits_is_wrong(scene, host):
+    """The first try doesn't help, so both go back."""
+    two_edits(scene, host, f"{WRONG}; sleep 8; {HARMLESS}")
+    return scene.messages()[-1]
