@@ -192,7 +192,10 @@ impl Failure<'_> {
         for one in chosen {
             match self.objection(one) {
                 None => {}
-                Some(objection) if chosen.len() == 1 && self.is_for_a_person(one, &objection) => {
+                Some(objection)
+                    if (chosen.len() == 1 || self.is_one_removal(chosen))
+                        && self.is_for_a_person(one, &objection) =>
+                {
                     risks.insert(if objection == Objection::Removal {
                         Risk::Revoked
                     } else {
@@ -211,7 +214,11 @@ impl Failure<'_> {
         }
         let changes = chosen.iter().flat_map(|one| one.parts.iter().chain([&one.change]));
         let mut offer = Offer::of(changes, risks, self.host);
-        if may_try && chosen.len() > 1 && chosen.iter().all(|one| self.stands_alone(one)) {
+        if may_try
+            && chosen.len() > 1
+            && !self.is_one_removal(chosen)
+            && chosen.iter().all(|one| self.stands_alone(one))
+        {
             offer.first = chosen
                 .iter()
                 .max_by_key(|one| one.change.at)
@@ -236,6 +243,20 @@ impl Failure<'_> {
         *objection == Objection::Credentials
             && one.link >= Link::InLog
             && one.change.undo().is_some_and(|it| it.is_of_same_file() && !is_read_by_all(&it.path))
+    }
+
+    /// Whether one command has removed these settings, as when it disables a module.
+    fn is_one_removal(&self, all: &[&Ranked]) -> bool {
+        let is_with = |one: &Ranked, other: &Ranked| {
+            one.change.author == other.change.author
+                && other.change.at.since(one.change.at) <= ONE_CHANGE_WITHIN
+        };
+        all.iter().all(|one| {
+            one.change.after.is_none()
+                && self.stands_alone(one)
+                && matches!(self.objection(one), None | Some(Objection::Removal))
+                && all.iter().all(|other| is_with(one, other))
+        })
     }
 
     /// Whether it can go back with or without other changes, and surely holds no data.
@@ -290,7 +311,9 @@ impl Failure<'_> {
         let Some(rival) = group.get(1).map(|one| path_of(one)) else { return Ok(group) };
         if group.iter().all(is_copied_with_it) {
             Ok(all.iter().copied().filter(is_copied_with_it).collect())
-        } else if group.iter().all(|one| self.stands_alone(one) && self.objection(one).is_none()) {
+        } else if self.is_one_removal(&group)
+            || group.iter().all(|one| self.stands_alone(one) && self.objection(one).is_none())
+        {
             Ok(group)
         } else {
             Err(WayBack::Left(path_of(only), Objection::Rival(rival)))

@@ -150,3 +150,19 @@ fn dependencies_get_the_command_of_their_installer() {
         assert_eq!(hint.split('`').nth(1), expected, "{hint}");
     }
 }
+
+#[test]
+fn settings_that_one_command_has_removed_return_together() {
+    const MODULE: [&str; 2] = ["/etc/nginx/modules/a.conf", "/etc/nginx/modules/a.load"];
+    for (second, expected) in [(9_999, &MODULE[..]), (9_900, &[])] {
+        let mut server = Server::new();
+        for (path, second) in MODULE.into_iter().zip([second, 9_999]) {
+            server.write(path, "load_module modules/a.so;", 0);
+            server.put(path, None, "", second);
+        }
+        server.involved[0].loaded_at = at(10_001);
+        let Findings { undo, first, needs_person, .. } = server.findings();
+        assert_eq!(Vec::from_iter(undo.iter().map(|it| &it.path)), expected);
+        assert_eq!((first, needs_person), (None, !expected.is_empty()));
+    }
+}
