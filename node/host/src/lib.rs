@@ -46,7 +46,7 @@ pub mod internal {
             internal::{save_explanations, unloaded_edit},
             leftovers::move_aside,
             local_undo::{keep_versions_as, plan_local_undo, record_now},
-            package_files::keep_packages,
+            package_keeper::keep_packages,
         },
         checks::{
             site::expect_sites_of,

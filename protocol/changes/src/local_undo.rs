@@ -191,8 +191,8 @@ impl<'a> Choice<'a> {
     fn before_latest_change(&self) -> Option<Timestamp> {
         let mut all = self.record.history.changes_since(Timestamp::default(), self.record.host);
         all.retain(|it| self.covers(&it.subject) && !self.undos_of(it).is_empty());
-        if all.iter().any(|it| self.doubt_about(it).is_none()) {
-            all.retain(|it| self.doubt_about(it).is_none());
+        if all.iter().any(|it| self.reason_to_keep(it).is_none()) {
+            all.retain(|it| self.reason_to_keep(it).is_none());
         }
         let (mut first, mut seen) = (all.first()?, BTreeSet::new());
         for change in &all {
@@ -261,7 +261,7 @@ impl<'a> Choice<'a> {
     }
 
     /// Why the earlier content of a file could lose data.
-    fn doubt_about(&self, change: &Change) -> Option<&'static str> {
+    fn reason_to_keep(&self, change: &Change) -> Option<&'static str> {
         let Record { history, services, .. } = self.record;
         let path = change.subject.path().filter(|_| !change.keeps_content())?;
         if services.values().any(|it| it.written.contains(path)) {
@@ -306,8 +306,8 @@ impl<'a> Choice<'a> {
                     _ => false,
                 }
         };
-        if let Some(doubt) = self.doubt_about(change) {
-            return Err(doubt.to_owned());
+        if let Some(reason) = self.reason_to_keep(change) {
+            return Err(reason.to_owned());
         } else if services.iter().any(keeps_data) {
             return Err("an older program can damage the data of a newer one".to_owned());
         } else if change.kinds().contains(&Some(Kind::Dependencies)) && !change.keeps_content() {

@@ -37,7 +37,5 @@ pub async fn keep_versions_as(
     name: String,
     all: &[Undo],
 ) -> Result<PathBuf, String> {
-    let (store, all) = (changes.store.clone(), all.to_vec());
-    let kept = run_blocking(move || store.keep_versions(&name, &all)).await;
-    kept.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string())
+    changes.keep_versions_as(name, all).await
 }

@@ -14,7 +14,7 @@
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
-//!   `replacement` swaps a container, and `package_files` keeps the files for dpkg.
+//!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
 //!   `loaded_code` says whether the services run the new versions.
 //! - `access` keeps other users from directing any of this.
@@ -50,7 +50,8 @@ pub(crate) mod local_undo;
 mod logs;
 mod lookup;
 mod owners;
-pub(crate) mod package_files;
+mod package_files;
+pub(crate) mod package_keeper;
 pub(crate) mod packages;
 mod recorder;
 mod release_link;
@@ -505,7 +506,13 @@ impl Changes {
         incident: IncidentId,
         all: &[Undo],
     ) -> Result<PathBuf, String> {
-        local_undo::keep_versions_as(self, incident.to_string(), all).await
+        self.keep_versions_as(incident.to_string(), all).await
+    }
+
+    async fn keep_versions_as(&self, name: String, all: &[Undo]) -> Result<PathBuf, String> {
+        let (store, all) = (self.store.clone(), all.to_vec());
+        let kept = run_blocking(move || store.keep_versions(&name, &all)).await;
+        kept.map_err(std::io::Error::other).flatten().map_err(|error| error.to_string())
     }
 
     /// Returns the paths that it has replaced, and the error that has stopped it.

@@ -1,28 +1,25 @@
 //! The files from which dpkg can install a version again. They come from the cache of apt, or from its archives.
 //!
-//! Each is kept in the folder `packages` of the data directory. All calls here block, except for `keep_packages`.
+//! Each is kept in the folder `packages` of the data directory. All calls here block.
 
 use super::{
-    Changes,
     access::{self, Writer},
-    host_texts, packages,
+    packages,
     store::Store,
 };
 use crate::{inventory, system::filesystems};
 use data_encoding::HEXLOWER;
-use node_disk::blocking::run_blocking;
 use protocol_changes::{
     Services,
     internal::{KeptPackage, PackageDisk},
 };
 use sha2::{Digest, Sha256};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     fs::{self, DirBuilder},
     io::{self, BufRead, BufReader, Read, Write},
     os::unix::fs::{DirBuilderExt, MetadataExt, chown},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 const CACHE: &str = "/var/cache/apt/archives";
@@ -31,10 +28,6 @@ const ASK_SECONDS: u32 = 20;
 /// A message waits for the first kind of download, and no one for the second.
 const URGENT_SECONDS: u32 = 30;
 const PATIENT_SECONDS: u32 = 600;
-
-const LOOK_EVERY: Duration = Duration::from_secs(300);
-/// A failed download is repeated after so many looks.
-const LOOKS_IN_A_DAY: u64 = 288;
 
 /// An installed package.
 #[derive(Debug)]
@@ -124,7 +117,7 @@ fn kept_in(folder: &Path) -> Vec<KeptPackage> {
     fs::read_dir(folder).into_iter().flatten().flatten().filter_map(one).collect()
 }
 
-fn disk_of(path: &Path) -> io::Result<PackageDisk> {
+pub(super) fn disk_of(path: &Path) -> io::Result<PackageDisk> {
     let space = filesystems::space(path).map_err(io::Error::other)?;
     Ok(PackageDisk { used_bytes: space.used_bytes, available_bytes: space.available_bytes })
 }
@@ -195,7 +188,7 @@ fn wanted_for(services: &Services) -> io::Result<BTreeMap<String, String>> {
     Ok(wanted.map(|it| (it.name.clone(), it.version.clone())).collect())
 }
 
-fn update(folder: &Path, services: &Services) -> io::Result<()> {
+pub(super) fn update(folder: &Path, services: &Services) -> io::Result<()> {
     let wanted = wanted_for(services)?;
     let kept = kept_in(folder);
     if !kept.is_empty() {
@@ -219,36 +212,6 @@ fn update(folder: &Path, services: &Services) -> io::Result<()> {
         tracing::info!(why, ?packages, "an update of these packages may have no way back");
     }
     Ok(())
-}
-
-/// Keeps the installed versions of the packages of services, while their archives still have them. It never returns.
-pub async fn keep_packages(changes: &Changes) {
-    let (folder, mut seen) = (changes.store.folder_of_packages(), None);
-    for look in 0_u64.. {
-        tokio::time::sleep(LOOK_EVERY).await;
-        let mut services = changes.services().await;
-        services.retain(|_, it| !it.is_container);
-        let installed_at = fs::metadata(host_texts::PACKAGES).and_then(|it| it.modified()).ok();
-        let is_full = disk_of(&folder).is_ok_and(|it| !it.has_room(&[], 0));
-        let now = (
-            installed_at,
-            BTreeSet::from_iter(services.keys().cloned()),
-            is_full,
-            look / LOOKS_IN_A_DAY,
-        );
-        if installed_at.is_none()
-            || services.is_empty()
-            || !rustix::process::geteuid().is_root()
-            || seen.replace(now.clone()) == Some(now)
-        {
-            continue;
-        }
-        let folder = folder.clone();
-        let updated = run_blocking(move || update(&folder, &services)).await;
-        if let Err(error) = updated.map_err(io::Error::other).flatten() {
-            tracing::info!(%error, "the packages of services are not kept");
-        }
-    }
 }
 
 #[cfg(test)]
