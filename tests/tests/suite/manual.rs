@@ -15,12 +15,13 @@ use std::{
 use tests::{Hook, Host, Mesh, hearten, parts::free_port, until};
 
 /// Commands that other tests run, because they wait for a person, or change hosts or keys.
-const ELSEWHERE: [&str; 23] = [
+const ELSEWHERE: [&str; 24] = [
     // `mesh_secrets.rs`, `onboarding.rs` and the fleet
     "secret",
     "notifier add",
     "power add",
     "hold lift",
+    "undo",
     "status --wait",
     "discover",
     "watch",

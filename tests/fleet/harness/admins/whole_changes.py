@@ -3,7 +3,16 @@
 import re
 
 from .approval import UNDO, approve, differences, disk
-from .safe_undo import SITES, lock_out, page, program, protect, scanned, serves, undoes_only
+from .safe_undo import (
+    SITES,
+    lock_out,
+    page,
+    program,
+    protect,
+    scanned,
+    serves,
+    undoes_only,
+)
 from .scene import happens
 from .situation import Harm, Missed, Topic
 from .units import Unit, put, wait_until

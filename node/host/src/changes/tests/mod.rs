@@ -77,9 +77,13 @@ impl Folder {
         Undo { path: self.path(name), good, replaced: self.state(name) }
     }
 
-    /// What `hearten undo` would do to return to this time.
+    /// The way back to this time, if the folder has the settings of a service.
     fn undo_to(&self, to: Timestamp) -> Vec<Undo> {
-        let (history, services) = (&self.store.load(HISTORY), &Services::new());
+        let mut service = protocol_changes::Service::default();
+        service.roots.clone_from(&self.recorder.roots);
+        service.protected.insert(format!("{}/etc", self.top.display()));
+        service.record_load(wall_clock());
+        let (history, services) = (&self.store.load(HISTORY), &[("shop".into(), service)].into());
         let planner = &|all: &[Undo]| contract::plan_all(&self.store, all);
         let request = UndoRequest {
             targets: vec![format!("{}/etc", self.top.display())],
