@@ -187,7 +187,7 @@ impl<'a> Choice<'a> {
         }
     }
 
-    /// Data comes all the time, so it doesn't count. An undo is a change of its own, however soon it has followed.
+    /// Data comes all the time, so it doesn't count. An undo always counts as a separate change.
     fn before_latest_change(&self) -> Option<Timestamp> {
         let mut all = self.record.history.changes_since(Timestamp::default(), self.record.host);
         all.retain(|it| self.covers(&it.subject) && !self.undos_of(it).is_empty());

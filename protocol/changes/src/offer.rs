@@ -32,7 +32,7 @@ pub(crate) struct Offer {
     /// The path that is tried alone, before the others.
     pub(crate) first: Option<String>,
     pub(crate) risks: BTreeSet<Risk>,
-    /// Those who gain access.
+    /// The users and groups that gain access.
     gains: BTreeSet<String>,
 }
 

@@ -39,7 +39,7 @@ impl Undo {
         self.good.as_ref().is_some_and(|it| it.with_entries)
     }
 
-    /// Those who can do more with it afterward, such as `the user anna`.
+    /// The users and groups that gain access, such as `the user anna`.
     pub(crate) fn who_gains_access(&self, host: &dyn Host) -> Vec<String> {
         let both = self.good.as_ref().zip(self.replaced.as_ref());
         let Some((good, now)) = both.filter(|(a, b)| a.kind == b.kind && a.kind != Kind::Link)

@@ -149,7 +149,7 @@ fn add(folder: &Path, source: &Path, bytes: u64, hash: Option<&str>) -> io::Resu
     copy.persist(&path).map(|_| path).map_err(|it| it.error)
 }
 
-/// apt downloads with the rights of its own user, so the file is compared with the signed index afterward.
+/// apt downloads as the user `_apt`, so the file is compared with the signed index afterward.
 fn download(folder: &Path, (name, version): (&str, &str), seconds: u32) -> io::Result<PathBuf> {
     let wanted = format!("{name}={version}");
     let index = Writer::Agent.output(ASK_SECONDS, &["apt-cache", "show", "--", &wanted])?;

@@ -76,7 +76,7 @@ impl Store {
         Self(data.join("changes"))
     }
 
-    /// It has a limit of its own, so it lies beside the record.
+    /// It has a separate size limit, so it lies outside the record.
     pub(super) fn folder_of_packages(&self) -> PathBuf {
         self.0.with_file_name("packages")
     }

@@ -1,4 +1,4 @@
-//! What `hearten undo` takes back.
+//! The choices of `hearten undo`.
 
 use super::*;
 use crate::internal::{LocalUndo, NoWayBack, Plan, Record, UndoRequest};

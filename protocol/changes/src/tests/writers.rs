@@ -1,4 +1,4 @@
-//! Who has written a file, and what has followed, tell code from data.
+//! The writer and the next load tell code from data.
 
 use super::*;
 
