@@ -162,6 +162,12 @@ impl Logged {
     }
 }
 
+/// Whether a short text has a level that an error line would have.
+pub(crate) fn is_of_error(text: &str) -> bool {
+    let line = text.to_uppercase();
+    error_in(&line, &level_of(&line), None).is_some()
+}
+
 fn level_of(line: &str) -> String {
     let level = LEVEL.find(&line.as_bytes()[..line.len().min(LEVEL_WITHIN_BYTES)]);
     level.map(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase()).unwrap_or_default()

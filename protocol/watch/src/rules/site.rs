@@ -7,6 +7,7 @@ use super::{
 use crate::{
     deviation::{LOADS_WITHIN, RARE_EVENTS_MIN, SAMPLE_EVERY, Signal},
     health::{Effect, Health},
+    logged::is_of_error,
     sample::{Reach, SiteSample, Visit},
 };
 use protocol::{
@@ -261,8 +262,8 @@ fn follow_page(
 
 /// An error page, a listing and source code have the status 200 too, but nothing of the earlier page.
 fn is_bare(page: &Landing, before: &Landing) -> bool {
-    let has_lost_part =
-        !before.files.is_empty() || (page.title.is_empty() && !before.title.is_empty());
+    let has_lost_title = page.title.is_empty() || is_of_error(&page.title);
+    let has_lost_part = !before.files.is_empty() || (has_lost_title && !before.title.is_empty());
     let elsewhere = Landing { path: String::new(), ..page.clone() };
     page.files.is_empty()
         && has_lost_part

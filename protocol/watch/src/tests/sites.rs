@@ -164,3 +164,17 @@ fn hanging_request_is_not_repeated_while_other_pages_serve() {
     assert_eq!(hang_among(""), (1, false), "the next visitor may need a worker");
     assert!(hang_among("/=499;/cart=499").1, "no one gets a worker anyway");
 }
+
+#[test]
+fn page_that_now_calls_itself_an_error_fails_but_a_new_title_does_not() {
+    for (before, after, is_down) in [
+        ("start [Handbook]", "DokuWiki Setup Error", true),
+        ("start [Handbook]", "Terror of the seas", false),
+        ("start [Handbook]", "Trial and error [Handbook]", false),
+    ] {
+        let mut host = Host::new();
+        assert!(!fails(&host.visit(before, &[])));
+        let all = [(); 30].map(|()| host.visit(after, &[]));
+        assert_eq!(all.iter().any(fails), is_down, "{after}");
+    }
+}
