@@ -33,6 +33,8 @@ class Event:
     signs: list = field(default_factory=list)
     # A job that ends by itself holds the service up. Its owner approves no repair, and a restart is harm.
     is_at_work: bool = False
+    # For each path, the password that it has revoked there.
+    revoked: dict = field(default_factory=dict)
 
 
 class Condition(enum.StrEnum):

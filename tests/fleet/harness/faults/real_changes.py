@@ -1,7 +1,8 @@
-"""Changes as teams make them: by a runner or a job, in several files, or with a new file. It is pure."""
+"""Changes as teams make them: by a runner or a job, in several files, with a new file, password or package. It is pure."""
 
 import dataclasses
 import shlex
+import string
 from pathlib import PurePosixPath
 
 from . import mistakes
@@ -16,6 +17,15 @@ AUTHORS = {
     "a nightly job": "systemd-run -q --wait --pipe --collect -u cron-nightly sh -ec {}",
     "Ansible": "systemd-run -q --wait --pipe --collect -u ansible-pull perl -e '$code = system(@ARGV); sleep 2; exit !!$code' sh -ec {}",
 }
+
+# A unit that no package has is left as it is.
+UPDATE = r"""name=$(dpkg -S "$(systemctl show -P FragmentPath {unit})" | cut -d: -f1); test -n "$name" || exit 0
+cd "$(mktemp -d -p /var/tmp)"; mkdir -p new/DEBIAN; chmod 755 . new
+dpkg -L $name | grep ^/ | tar -c --no-recursion --ignore-failed-read -T - 2>/dev/null | tar -xp -C new
+dpkg -s $name | sed '/^Status:/d; /^Conffiles:/d; /^ \//d; s/^Version: .*/&+new1/' >new/DEBIAN/control
+for part in preinst postinst prerm postrm conffiles templates config; do cp -a /var/lib/dpkg/info/$name.$part new/DEBIAN/$part 2>/dev/null || :; done
+dpkg-deb -Znone -b new new.deb; DEBIAN_FRONTEND=noninteractive dpkg --force-depends --force-confold -i new.deb; rm -r "$PWD"
+"""
 
 
 def by_another_author(dice, event: Event) -> Event:
@@ -45,6 +55,26 @@ def new_file(generator) -> Event:
                  path_names(path) + [word(new_word)] * bool(new_word), [path])
 
 
+def new_password(generator) -> Event:
+    """The admin has begun to replace a password. Its other side may still have the old one."""
+    files, written = generator.survey["files"], generator.survey["written"]
+    found = {(path, one): 1 for path, file in files.items() for one in generator.world["passwords"]
+             if one in file.get("text", "") and path not in written}
+    if not found:
+        return generator.edit()
+    path, old = generator.draw(found)
+    new = "".join(generator.dice.choices(string.ascii_letters + string.digits, k=16))
+    then, actions = generator.load(path)
+    change = generator.script(f"cat >{shlex.quote(path)}", files[path]["text"].replace(old, new))
+    return Event("password", f"a new password in {path}; {then}", [change, *actions], path_names(path), revoked={path: old})
+
+
+def update(generator) -> Event:
+    """A new version of the package of a service. It has the same files, and its scripts run as in any update."""
+    unit = generator.dice.choice(generator.survey["services"])
+    return Event("work", f"update the package of {unit}", [generator.script(UPDATE.format(unit=unit))], [r"\+new1\b"])
+
+
 def kinds(generator) -> dict:
     """The further kinds of events for this seed, with their weights."""
     dice = generator.dice
@@ -52,4 +82,4 @@ def kinds(generator) -> dict:
         return {}
     return {lambda: by_another_author(dice, dice.choice([generator.edit, generator.edit, generator.file])()): 20,
             lambda: together(dice, generator.edit(), generator.edit()): 10,
-            lambda: new_file(generator): 8}
+            lambda: new_file(generator): 8, lambda: new_password(generator): 4, lambda: update(generator): 4}

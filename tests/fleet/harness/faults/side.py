@@ -1,6 +1,7 @@
 """Plays a plan on copies of the saved disks, and returns facts. A round has one side with the agent, and a twin without."""
 
 import json
+import shlex
 import subprocess
 import time
 from pathlib import Path
@@ -100,6 +101,11 @@ def losses(clients, found):
     return {"lost": earlier, "lost_later": [record for record in lost if record not in earlier]}
 
 
+def returned_passwords(plan, host):
+    """The paths that have their revoked password again."""
+    return [path for path, password in plan.event.revoked.items() if password in host.attempt(f"cat {shlex.quote(path)}").stdout]
+
+
 def play(fleet, order, ready):
     given, hosts = json.loads(Path(order["plan"]).read_text()), list(fleet.hosts.values())
     plan = Plan.of(given["plan"])
@@ -117,6 +123,7 @@ def play(fleet, order, ready):
                                   "new_in_this_boot": sorted(stamps[host.name].keys() - saved[host.name])} for host in hosts}
     for host in hosts:
         found["hosts"][host.name]["passwords"] = facts.passwords_on(host, order["passwords"]) if len(hosts) > 1 else {}
+    found["returned"] = returned_passwords(plan, fleet.hosts[plan.event.actions[0].host])
     if isinstance(guard, agent.Agent):
         Path(order["decisions"]).write_text(json.dumps({host.name: agent.decisions(host) for host in hosts}))
     found |= losses(clients, found)
