@@ -1,4 +1,4 @@
-//! Makes all decisions of Hearten, without I/O.
+//! Makes the decisions of the mesh, without I/O.
 //!
 //! This crate and those in its folder read no clock, open no socket and draw no random numbers. Time,
 //! randomness and the environment are arguments, and everything that is iterated over is ordered. The

@@ -16,7 +16,14 @@ use std::{
 fn pages() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let book = PAGES.iter().map(|page| root.join("book").join(page.path));
-    let others = ["README.md", "tests/README.md", "tests/benchmarks.md", "tests/features.md"];
+    let others = [
+        "README.md",
+        "tests/README.md",
+        "tests/benchmarks.md",
+        "tests/features.md",
+        "tests/ci.md",
+        "tests/faults.md",
+    ];
     let others = others.into_iter().map(|path| root.join("..").join(path));
     let read = |path: PathBuf| {
         let text =

@@ -62,7 +62,7 @@ pub(crate) fn measure(sizes: &[u32]) -> Result<()> {
 /// The other figures took minutes, so they are printed even if one is missing.
 fn or_nan(seconds: Result<f64>) -> f64 {
     seconds.unwrap_or_else(|error| {
-        eprintln!("{error:#}; HEARTEN_KEEP=1 keeps the logs");
+        eprintln!("{error:#}; HEARTEN_KEEP=1 keeps the data");
         f64::NAN
     })
 }
