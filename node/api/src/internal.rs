@@ -2,6 +2,7 @@
 //!
 //! Add variants only at the end, each with one struct of numbered fields.
 
+pub use crate::views::coverage::{CoverageRow, add_surveys};
 pub use crate::views::standing_approvals::{ApprovalSubject, StandingApprovalRow};
 
 use crate::peer_messages::{PeerRequest, PeerResponse};
@@ -89,6 +90,8 @@ numbered! {
         /// Older changes don't matter.
         4 => changed_within: std::time::Duration, since since::RELEASES;
         5 => hangs: bool, since since::RELEASES;
+        /// The check that fails, unless the client has an undo of its own.
+        6 => check: Option<Name>, since since::WAYS_BACK;
     }
 }
 
@@ -126,7 +129,10 @@ numbered! {
 }
 
 numbered! {
-    pub struct SurveyRequest {}
+    pub struct SurveyRequest {
+        /// The host also examines the services that it doesn't watch yet.
+        1 => is_for_discovery: bool, since since::WAYS_BACK;
+    }
 }
 
 numbered! {

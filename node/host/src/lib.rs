@@ -1,6 +1,6 @@
 //! What the agent does on its host: commands, checks, evidence, notifications.
 //!
-//! Nothing here decides anything. This crate carries out what was decided, enforces time limits and
+//! The rules are in `protocol`. This crate carries out what was decided, enforces time limits and
 //! output sizes, and reports how it ended. [`attempt_journal`] stores on disk what must survive a
 //! crash, before the action starts.
 //!
@@ -43,7 +43,8 @@ pub mod internal {
     pub use crate::{
         changes::{
             contract::{check_undo, record_useless_undo},
-            internal::{save_explanations, unloaded_edit},
+            coverage::{expected_coverage, recorded_coverage},
+            internal::{blamed_by_client, save_explanations, unloaded_edit},
             leftovers::move_aside,
             local_undo::{keep_versions_as, plan_local_undo, record_now},
             package_keeper::keep_packages,
@@ -68,7 +69,9 @@ pub mod internal {
             service_memory::{ask_watch, tell_watch, watch_time},
         },
     };
-    pub use protocol_changes::internal::{LocalUndo, UndoItem, UndoPreview, UndoRequest};
+    pub use protocol_changes::internal::{
+        Coverage, LocalUndo, UndoItem, UndoPreview, UndoRequest, earlier,
+    };
 }
 pub mod inventory;
 #[doc(hidden)]

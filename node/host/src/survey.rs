@@ -37,6 +37,7 @@ numbered! {
         5 => notes: Vec<String>, since since::WORK;
         /// The latest events, newest first.
         6 => changes: Vec<crate::changes::TimelineEvent>, since since::RELEASES;
+        7 => coverage: Vec<crate::internal::Coverage>, since since::WAYS_BACK;
     }
 }
 
@@ -123,6 +124,7 @@ pub async fn take(facts: &Facts, checks: &[CheckSpec]) -> Result<Survey, String>
     notes.extend((rest > 0).then(|| counted(rest, "further thing")));
     Ok(Survey {
         changes: Vec::new(),
+        coverage: Vec::new(),
         unwatched,
         notes,
         processor: ticks.map(|(a, b)| percent(b.0.saturating_sub(a.0), b.1.saturating_sub(a.1))),

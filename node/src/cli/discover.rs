@@ -14,6 +14,7 @@ use super::{
 };
 use node_api::{
     Exit, Failure, Query, Request,
+    internal::CoverageRow,
     views::{
         FullMeshView, MeshView, PeerRow, SCHEMA,
         discovery::{DiscoveryRow, SAMPLE_MAX, UnwatchedRow},
@@ -55,9 +56,11 @@ const HEALING: &str = "Without a question, hosts will start what has crashed, or
 
 /// An older agent sends none.
 #[derive(serde::Deserialize)]
-struct Unwatched {
+struct Surveys {
     #[serde(default)]
     unwatched: Vec<UnwatchedRow>,
+    #[serde(default)]
+    coverage: Vec<CoverageRow>,
 }
 
 pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Failure> {
@@ -90,7 +93,7 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
     let programs = recipes.iter().filter_map(Recipe::program).map(str::to_owned).collect();
     let (mut hosts, mut silent) = (Vec::new(), Vec::new());
     let found = while_waiting("the hosts", || session.ask(Request::Discover { programs }))?;
-    let Unwatched { unwatched } = read(&found)?;
+    let Surveys { unwatched, coverage } = read(&found)?;
     for DiscoveryRow { name, labels, report } in rows(&found)? {
         match report {
             Ok(report) => hosts.push(Host { name, labels, report }),
@@ -131,12 +134,14 @@ pub(super) fn run(session: &Session, options: DiscoverOptions) -> Result<(), Fai
         answer["schema"] = SCHEMA.into();
         answer["outdated"] = serde_json::json!(renewal);
         answer["unwatched"] = serde_json::json!(unwatched);
+        answer["coverage"] = serde_json::json!(coverage);
         let texts: Vec<&str> = plan.sources.iter().map(|source| source.text.as_str()).collect();
         format::show(change.shown, &answer, || texts.join("\n"))?;
     }
     format::message(
         &(summary(&plan, hosts.len())
             + &about_unwatched(&unwatched)
+            + &about_coverage(&coverage)
             + &about_new_versions(&versions)
             + &about_old_recipes(&renewal)),
     );
@@ -211,6 +216,29 @@ fn about_unwatched(all: &[UnwatchedRow]) -> String {
         table::wrapped(&table::one_line(&line), "", "  ")
     });
     lines.chain([rest]).collect()
+}
+
+fn about_coverage(all: &[CoverageRow]) -> String {
+    let mut gaps = BTreeMap::<&String, (BTreeSet<&str>, BTreeSet<&str>)>::new();
+    for (one, gap) in all.iter().flat_map(|one| one.gaps.iter().map(move |gap| (one, gap))) {
+        let (services, hosts) = gaps.entry(gap).or_default();
+        services.insert(one.service.trim_end_matches(".service"));
+        hosts.insert(&one.host);
+    }
+    let whole = all.iter().filter(|it| it.gaps.is_empty()).count();
+    let head = (!all.is_empty()).then(|| {
+        format!(
+            "An undo can take back a change of {whole} of {} in full.",
+            counted(all.len(), "service")
+        )
+    });
+    let rest = rest(gaps.len(), "line", HINT);
+    let lines = gaps.into_iter().take(ROWS_MAX).map(|(gap, (services, hosts))| {
+        let [services, hosts] = [services, hosts].map(|it| named(&Vec::from_iter(it)));
+        format!("no way back for {services} on {hosts}: {gap}")
+    });
+    let lines = head.into_iter().chain(lines);
+    lines.map(|line| table::wrapped(&table::one_line(&line), "", "  ")).chain([rest]).collect()
 }
 
 fn about_new_versions(versions: &[NewVersion]) -> String {
@@ -314,6 +342,23 @@ fn summary(plan: &Plan, hosts: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn services_with_the_same_gap_share_a_line() {
+        let row = |host: &str, service: &str, gaps: &[&str]| CoverageRow {
+            host: host.to_owned(),
+            service: format!("{service}.service"),
+            files: 3,
+            gaps: gaps.iter().copied().map(str::to_owned).collect(),
+        };
+        let gap = ["its program"];
+        let all = [row("a", "nginx", &[]), row("a", "mariadb", &gap), row("b", "redis", &gap)];
+        assert_eq!(
+            about_coverage(&all),
+            "An undo can take back a change of 1 of 3 services in full.\nno way back for mariadb,redis on a,b: its program\n"
+        );
+        assert_eq!(about_coverage(&[]), "");
+    }
 
     #[test]
     fn only_the_verdict_makes_a_result_unknown() {

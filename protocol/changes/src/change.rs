@@ -24,6 +24,8 @@ const LINES_MAX: usize = 20;
 pub trait Relations {
     /// Whether the entries of this folder have got its new owner too.
     fn has_given_entries_away(&self, undo: &Undo) -> bool;
+    /// The file or folder that has left this path at that time, if it is still next to it. It has its `other_name`.
+    fn renamed(&self, path: &str, before: &State, at: Timestamp) -> Option<State>;
     /// Whether these installed packages have one source, or one needs an exact version of the other.
     fn belong_together(&self, packages: [&str; 2]) -> bool;
 }

@@ -9,7 +9,8 @@
 //! - `values` says what may be a password, and `passwords` hides those of a service. `visitors` hides its clients.
 //! - `log_lines` finds the new errors of a service, and `naming` the changes that they refer to.
 //! - `suspects` chooses changes by their time, and `pointers` by the errors. `ranking` turns all this into a `diagnosis`.
-//! - `way_back` decides what an undo takes back, with `writers`, `credentials` and `owners`, and `offer` words that.
+//! - `way_back` decides what an undo takes back, with `writers`, `credentials`, `owners` and `renames`, and `offer`
+//!   words that. `coverage` says in advance what could go back.
 //!   `releases` does so for a deploy, and `local_undo` for root's own command. `installers` has the commands for a person.
 //!   `plan` judges all that it would change, and `useless_undos` remembers those that have not helped.
 //! - `definition` compares two containers, and `containers` finds the files behind an `up`, and its way back.
@@ -22,6 +23,7 @@
 mod change;
 pub mod comparison;
 mod containers;
+mod coverage;
 mod credentials;
 mod definition;
 mod diagnosis;
@@ -45,6 +47,7 @@ mod pointers;
 mod ranking;
 mod redaction;
 mod releases;
+mod renames;
 mod service;
 mod shared;
 mod statements;
@@ -63,6 +66,7 @@ mod writers;
 pub mod internal {
     pub use crate::{
         change::Relations,
+        coverage::{Coverage, coverage_of},
         credentials::has_replaced_password,
         definition::ContainerVersion,
         events::{Event, EventKind, TimelineEvent, loads_text},
@@ -75,6 +79,7 @@ pub mod internal {
         plan::{Obstacle, Operation, Plan, Planner},
         pointers::is_read_by_all,
         ranking::{Basis, findings_with_plans},
+        renames::other_path,
         suspects::earlier,
         touch::{Author, Touch, TouchKind, UNDO_UNIT},
         useless_undos::UselessUndos,

@@ -23,6 +23,8 @@ pub(crate) enum Risk {
     /// The removal may have revoked someone's access.
     Revoked,
     UnknownWriter,
+    /// Someone may have moved data aside on purpose.
+    Renamed,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,6 +50,11 @@ impl Offer {
         Self { all, first: None, risks, gains }
     }
 
+    pub(crate) fn of_rename(undo: Undo, may_revoke: bool) -> Self {
+        let risks = [Risk::Renamed].into_iter().chain(may_revoke.then_some(Risk::Revoked));
+        Self { all: vec![undo], first: None, risks: risks.collect(), gains: BTreeSet::new() }
+    }
+
     pub(crate) fn fits_a_message(&self) -> bool {
         self.all.len() <= ENTRIES_MAX
             && self.list().len() <= LIST_BYTES_MAX
@@ -57,6 +64,9 @@ impl Offer {
     /// Such as `restore /etc/a, /etc/b and remove /etc/c`. A long list names a removed folder instead of its entries.
     fn list(&self) -> String {
         let is_removed = |it: &Undo| it.kind() == Some(Kind::Folder) && it.replaced.is_none();
+        if let Some(text) = self.all.iter().find_map(Undo::rename_text) {
+            return text;
+        }
         Some(self.list_with(Undo::is_recursive))
             .filter(|it| it.len() <= LIST_BYTES_MAX)
             .unwrap_or_else(|| self.list_with(|it| it.is_recursive() || is_removed(it)))

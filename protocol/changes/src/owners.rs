@@ -116,13 +116,15 @@ impl History {
         let mut owners = BTreeMap::from([(folder, owner_of(top.before.as_ref()?))]);
         let mut all = Vec::new();
         // A folder comes before its entries.
-        for subject in self.subjects() {
+        let records = self.odd_entries.as_deref().into_iter().chain([self]);
+        let subjects = records.flat_map(|record| record.subjects().map(move |it| (it, record)));
+        for (subject, record) in BTreeMap::from_iter(subjects) {
             let path = subject.path().filter(|it| is_below(it, folder));
             let now =
-                self.current(subject).filter(|it| matches!(it.kind, Kind::File | Kind::Folder));
+                record.current(subject).filter(|it| matches!(it.kind, Kind::File | Kind::Folder));
             let Some((path, now)) = path.zip(now) else { continue };
             let was =
-                self.change_since(subject, since, host).map_or(Some(now.clone()), |it| it.before);
+                record.change_since(subject, since, host).map_or(Some(now.clone()), |it| it.before);
             let Some(was) = was else { continue };
             let mut above =
                 path.rmatch_indices('/').filter_map(|(end, _)| owners.get(&path[..end]));

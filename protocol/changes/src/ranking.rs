@@ -155,6 +155,7 @@ impl Failure<'_> {
             by_time.map_or(Basis::Nothing, |one| Basis::Time(one.change.at))
         };
         let leads = is_named || matches!(basis, Basis::Time(_));
+        let way_back = way_back.with_reason(ranked.first().filter(|_| leads));
         let (symptoms, our_words) = (self.symptoms(focus, &passwords), passwords.without_words());
         let lead = self.lead(&ranked, &passwords).filter(|_| leads);
         let cause =
@@ -320,7 +321,9 @@ impl Failure<'_> {
         } else {
             masked(&our_words, format!("{when}, with {sources}"))
         };
-        format!("{} {}{when}{summary}", masked(&our_words, name), change.verb())
+        let is_renamed = change.after.is_none() && self.undo_of_rename(change).is_some();
+        let verb = if is_renamed { "was renamed" } else { change.verb() };
+        format!("{} {verb}{when}{summary}", masked(&our_words, name))
     }
 
     fn lead(&self, ranked: &[Ranked], passwords: &Passwords) -> Option<String> {

@@ -95,6 +95,9 @@ pub struct State {
     /// Only in an undo: the entries of this folder get its owner too, as with `chown -R`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub with_entries: bool,
+    /// Only in an undo: while the path lacks this version, it has this other name in the same folder.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub other_name: String,
 }
 
 impl State {

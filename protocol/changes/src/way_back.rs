@@ -55,6 +55,10 @@ pub(crate) enum Objection {
     ReleaseIsGone,
     Declined(Obstacle),
     Dependencies,
+    /// Something else explains the failure as well.
+    OtherCause,
+    /// The firewall, the mounts, or packages that no failing service has.
+    OfHost,
 }
 
 impl WayBack {
@@ -64,6 +68,13 @@ impl WayBack {
             Self::Containers(recreation) => recreation.plan.listing(),
             Self::None | Self::Offered(_) | Self::ByHand(_) | Self::Left(..) => None,
         }
+    }
+
+    /// A message that names a change always says why it offers no undo.
+    pub(crate) fn with_reason(self, lead: Option<&Ranked>) -> Self {
+        let Some(one) = lead.filter(|_| self == Self::None) else { return self };
+        let is_file = one.change.subject.path().is_some();
+        Self::Left(path_of(one), if is_file { Objection::OtherCause } else { Objection::OfHost })
     }
 
     pub(crate) const fn offer(&self) -> Option<&Offer> {
@@ -122,7 +133,9 @@ impl fmt::Display for WayBack {
                 write!(f, "{path} may have got another password, key or list of users")
             }
             Objection::Rival(other) => write!(f, "both {path} and {} have changed", short(other)),
-            Objection::Removal => write!(f, "no error asks for what was removed from {path}"),
+            Objection::Removal => {
+                write!(f, "the removal from {path} may be intended, and no error names it")
+            }
             Objection::OtherEdit(other) => {
                 write!(f, "it would also load the edit of {}", short(other))
             }
@@ -138,6 +151,8 @@ impl fmt::Display for WayBack {
             Objection::Dependencies => {
                 write!(f, "only their installer can bring back the dependencies in {path}")
             }
+            Objection::OtherCause => write!(f, "{path} may not be the cause"),
+            Objection::OfHost => write!(f, "this step doesn't restore {path}"),
             Objection::TooMany => write!(f, "too many files have changed with {path}"),
         }
     }
@@ -156,9 +171,12 @@ impl Failure<'_> {
     /// `ranked` has the strongest first. With `leads`, the failure points to each of them.
     pub(crate) fn way_back(&self, ranked: &[Ranked], leads: bool, planner: Planner<'_>) -> WayBack {
         let is_suspect = |one: &&Ranked| {
-            one.link >= Link::Loaded && !one.has_worked && one.change.began_at <= self.failed_at
+            one.link >= Link::Near && !one.has_worked && one.change.began_at <= self.failed_at
         };
-        let suspects = Vec::from_iter(ranked.iter().filter(is_suspect));
+        let nearby = Vec::from_iter(ranked.iter().filter(is_suspect));
+        // The kernel doesn't report that a service misses a file. So time alone counts if nothing was loaded.
+        let weakest = nearby.iter().map(|one| one.link.min(Link::Loaded)).max();
+        let suspects = Vec::from_iter(nearby.iter().copied().filter(|it| Some(it.link) >= weakest));
         // The port of an application closes when its release fails.
         let release = suspects
             .first()
@@ -171,12 +189,37 @@ impl Failure<'_> {
             return self.way_back_of_release(release, &suspects, planner);
         }
         let chosen = if leads { Ok(named_change(&suspects)) } else { self.only_change(&suspects) };
-        match chosen {
+        let way_back = match chosen {
             Ok(chosen) if chosen.iter().all(|one| one.change.subject.path().is_some()) => {
                 self.way_back_of_files(&chosen, !leads, planner)
             }
             Ok(_) => WayBack::None,
             Err(left) => left,
+        };
+        let is_left = matches!(way_back, WayBack::Left(..));
+        is_left.then(|| self.way_back_of_rename(&nearby, planner)).flatten().unwrap_or(way_back)
+    }
+
+    fn way_back_of_rename(&self, suspects: &[&Ranked], planner: Planner<'_>) -> Option<WayBack> {
+        let (one, undo) = self.only_rename(suspects)?;
+        let may_revoke = one.parts.iter().chain([&one.change]).any(|it| {
+            it.privacy == Privacy::Secret || it.is_of_secrets(self.host) || it.lists_logins()
+        });
+        if is_read_by_all(&undo.path) || (may_revoke && one.link < Link::InLog) {
+            return None;
+        }
+        let offer = Offer::of_rename(undo, may_revoke);
+        Some(self.unless_declined(path_of(one), offer, planner))
+    }
+
+    fn unless_declined(&self, path: String, offer: Offer, planner: Planner<'_>) -> WayBack {
+        match other_edit((self.history, self.services, self.host), self.involved, &offer.all) {
+            Some(other) => WayBack::Left(path, Objection::OtherEdit(other)),
+            None if !offer.fits_a_message() => WayBack::Left(path, Objection::TooMany),
+            None => match planner(&offer.all) {
+                Ok(_) => WayBack::Offered(offer),
+                Err(why) => WayBack::Left(path, Objection::Declined(why)),
+            },
         }
     }
 
@@ -196,11 +239,13 @@ impl Failure<'_> {
                     if (chosen.len() == 1 || self.is_one_removal(chosen))
                         && self.is_for_a_person(one, &objection) =>
                 {
-                    risks.insert(if objection == Objection::Removal {
-                        Risk::Revoked
-                    } else {
-                        Risk::Keys
-                    });
+                    risks.insert(
+                        if objection == Objection::Removal || one.change.after.is_none() {
+                            Risk::Revoked
+                        } else {
+                            Risk::Keys
+                        },
+                    );
                 }
                 Some(Objection::Dependencies) => return installation_for(&one.change),
                 Some(Objection::Data) if self.history.lacks_fanotify => {
@@ -224,14 +269,7 @@ impl Failure<'_> {
                 .max_by_key(|one| one.change.at)
                 .map(|one| one.change.subject.to_string());
         }
-        match other_edit((self.history, self.services, self.host), self.involved, &offer.all) {
-            Some(other) => WayBack::Left(first, Objection::OtherEdit(other)),
-            None if !offer.fits_a_message() => WayBack::Left(first, Objection::TooMany),
-            None => match planner(&offer.all) {
-                Ok(_) => WayBack::Offered(offer),
-                Err(why) => WayBack::Left(first, Objection::Declined(why)),
-            },
-        }
+        self.unless_declined(first, offer, planner)
     }
 
     /// Whether a question about this change alone may name the risk instead.
@@ -240,9 +278,17 @@ impl Failure<'_> {
         if *objection == Objection::Removal {
             return !all.any(|it| it.after.is_none() && it.lists_logins());
         }
-        *objection == Objection::Credentials
-            && one.link >= Link::InLog
-            && one.change.undo().is_some_and(|it| it.is_of_same_file() && !is_read_by_all(&it.path))
+        let Some(undo) = one.change.undo().filter(|_| *objection == Objection::Credentials) else {
+            return false;
+        };
+        // No one replaces a password by removing all the settings around it.
+        let is_setting =
+            |it: &Change| it.texts.is_some() && !it.is_of_secrets(self.host) && !it.lists_logins();
+        let is_whole_folder = undo.replaced.is_none()
+            && one.parts.iter().any(is_setting)
+            && !self.may_be_data(one, &undo);
+        !is_read_by_all(&undo.path)
+            && (is_whole_folder || (one.link >= Link::InLog && undo.is_of_same_file()))
     }
 
     /// Whether one command has removed these settings, as when it disables a module.
@@ -401,7 +447,8 @@ pub fn other_edit(
                 && (is_known_setting(service, path)
                     || !is_written(history, Some(service), &change.subject, [since, change.at]))
         };
-        let is_other = |path: &str| loads(path) && undo.iter().all(|one| one.path != path);
+        let is_other =
+            |path: &str| loads(path) && undo.iter().all(|one| one.path != path && !one.moves(path));
         let own = history.subjects().filter(|subject| subject.path().is_some_and(is_other));
         let mut changes = own.filter_map(|subject| history.change_since(subject, loaded_at, host));
         changes.find(is_edit).map(|change| change.subject.to_string())

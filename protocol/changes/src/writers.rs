@@ -119,7 +119,7 @@ impl Failure<'_> {
             let is_of_folder = undo.keeps_content() && undo.kind() == Some(Kind::Folder);
             return path.starts_with("/etc/")
                 && undo.good.is_some()
-                && (change.texts.is_some() || is_of_folder);
+                && (change.texts.is_some() || is_of_folder || self.is_whole_folder(one, path));
         };
         // Without the texts, a link may lead to a disk or a key.
         let is_readable = undo.keeps_content() || change.texts.is_some();

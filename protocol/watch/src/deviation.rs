@@ -6,6 +6,7 @@
 use crate::{
     health::{Effect, Fault},
     logged::Shape,
+    rules::clients::Client,
 };
 use protocol::types::time::{Now, Timestamp};
 use protocol_changes::internal::earlier;
@@ -52,6 +53,7 @@ pub(crate) enum Signal {
     Firewall,
     Successor,
     Content,
+    Client(Client),
 }
 
 impl Signal {

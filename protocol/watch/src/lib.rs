@@ -57,7 +57,7 @@ pub mod internal {
         removal::{Files, Removal, RemovalLook},
         repair::{Evidence, fit_repair, fit_restart},
         results::Times,
-        rules::{site::NextVisit, timers::Timer},
+        rules::{clients::Client, site::NextVisit, timers::Timer},
         sample::{
             Cause, CheckKind, CheckResult, Clients, Complaint, DownBackend, Input, Loads,
             PortSample, Reach, Run, Sample, SiteSample, Visit, WorkSample,

@@ -4,7 +4,7 @@
 
 use crate::{
     logged::{Logged, Shape},
-    rules::timers::Timer,
+    rules::{clients::Client, timers::Timer},
 };
 use protocol::{
     internal::ServiceStatus,
@@ -38,6 +38,19 @@ pub enum Input {
     /// An undo for this check has loaded its files, or a step has restarted a service for it.
     Repaired {
         check: Name,
+    },
+    /// This service has loaded a change since a check on another host last passed.
+    Blamed {
+        service: String,
+        client: Client,
+        host: String,
+        passed_at: Timestamp,
+    },
+    /// The state of such a client, for the check of the service.
+    Heard {
+        check: Name,
+        client: Client,
+        fails: bool,
     },
     /// An operator has closed an incident, so the present state is intended.
     Accepted {

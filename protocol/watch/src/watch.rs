@@ -8,7 +8,9 @@ use crate::{
     released::ReleasedService,
     results::{Check, Results, Times},
     rules::{
-        addresses, settings,
+        addresses,
+        clients::{self, Client},
+        settings,
         site::{self, NextVisit, Visitors},
         state::{Around, Service},
         successor,
@@ -144,6 +146,18 @@ impl Watch {
                         recent.repaired_at = Some(now.mono);
                     }
                 }
+            }
+            Input::Blamed { service, client, host, passed_at } => {
+                let work = self.checks_of(service, now.mono).find(|it| it.kind == CheckKind::Work);
+                let key = work?.key.clone()?;
+                clients::suspect(self.services.get_mut(&key)?, (client, host), *passed_at, now);
+            }
+            Input::Heard { check, client, fails } => {
+                let key = self.key_of(check)?;
+                let service = self.services.get_mut(&key)?;
+                let before = service.deviations.confirmed().count();
+                clients::follow(service, client, *fails, now.mono);
+                self.is_unsaved |= service.deviations.confirmed().count() != before;
             }
             Input::Accepted { key } => {
                 service::accept(self.services.entry(key.clone()).or_default());
@@ -296,6 +310,12 @@ impl Watch {
 impl Watch {
     pub fn key_of(&self, check: &Name) -> Option<String> {
         self.checks.0.get(check)?.key.clone()
+    }
+
+    /// The checks on other hosts that a change of its service may have broken.
+    pub fn clients_of(&self, check: &Name) -> Vec<Client> {
+        let service = self.checks.0.get(check).and_then(|it| self.services.get(it.key.as_ref()?));
+        service.into_iter().flat_map(clients::of).cloned().collect()
     }
 
     pub fn had_ports(&self, key: &str) -> bool {

@@ -12,6 +12,7 @@ pub mod audit;
 pub mod cause;
 pub mod check_history;
 pub mod checks;
+pub(crate) mod coverage;
 pub mod discovery;
 mod document_diff;
 mod document_warnings;

@@ -33,6 +33,8 @@ const SEARCH_WITHIN: Duration = Duration::from_secs(180);
 /// An outage can last for days, so the pause between two investigations grows with it.
 const PAUSE_MIN: Duration = Duration::from_secs(8);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
+/// The question of a backend on another host then stands for the message of its client.
+const BACKEND_ASKS_WITHIN: Duration = Duration::from_secs(40);
 const PORTS_MAX: usize = 8;
 const FAILURES_MAX: usize = 1_024;
 
@@ -173,6 +175,7 @@ async fn add_cause(daemon: &Arc<Daemon>, check: &CheckSpec, symptom: Symptom, ju
         details.is_searching |= has_peers
             && healthy_peer::is_needed(found)
             && began.elapsed() < healthy_peer::RECORDED_WITHIN;
+        details.is_searching |= found.awaits_backend && began.elapsed() < BACKEND_ASKS_WITHIN;
         (details.can_undo, details.shared_cause) =
             (!found.undo.is_empty(), found.shared_cause.clone());
         details.server.clone_from(&found.server);

@@ -84,6 +84,7 @@ pub(crate) async fn run(
 
 pub(crate) async fn judge(daemon: &Daemon, check: &CheckSpec, mut variables: Variables) -> Judged {
     crate::steps::local_pause::tell_checks(daemon);
+    crate::changes::backends::follow_clients(daemon, &check.name);
     if matches!(check.probe, ProbeSpec::Site(_)) {
         let agent = daemon.agent();
         node_host::internal::expect_sites_of(

@@ -7,15 +7,26 @@ use node_api::{
     internal::{NewRequest, NewResponse, SurveyRequest},
     views::discovery::{UnwatchedRow, sample},
 };
-use node_host::survey::{self, Survey};
-use protocol::{document::spec::ProbeSpec, internal::Envelope, types::id::PeerId};
+use node_host::{
+    internal::{expected_coverage, recorded_coverage},
+    survey::{self, Survey},
+};
+use protocol::{
+    document::spec::ProbeSpec,
+    internal::Envelope,
+    types::{
+        id::{Name, PeerId},
+        internal::numbered::Numbered,
+    },
+};
 use std::{sync::Arc, time::Duration};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const DISCOVERY_WITHIN: Duration = Duration::from_secs(20);
 const STATUS_WAITS: Duration = Duration::from_secs(1);
 const HOSTS_AT_ONCE: usize = 64;
 
-pub(crate) async fn own(daemon: &Daemon) -> Result<Survey, String> {
+pub(crate) async fn own(daemon: &Daemon, request: &SurveyRequest) -> Result<Survey, String> {
     // One at a time, so that requests can't overload the host.
     let _turn = daemon.checks.discovery.survey_turn.lock().await;
     let checks: Vec<_> = {
@@ -27,17 +38,32 @@ pub(crate) async fn own(daemon: &Daemon) -> Result<Survey, String> {
     changes
         .iter_mut()
         .for_each(|it| it.title = crate::outgoing::redacted(daemon, &it.title).into());
-    Ok(Survey { changes, ..survey::take(&daemon.host.facts, &checks).await? })
+    let (record, facts) = (&daemon.host.changes, &daemon.host.facts);
+    let mut coverage = match request.is_for_discovery {
+        true => Box::pin(expected_coverage(record, facts)).await?,
+        false => recorded_coverage(record).await?,
+    };
+    for gap in coverage.iter_mut().flat_map(|it| &mut it.gaps) {
+        *gap = crate::outgoing::redacted(daemon, gap).into();
+    }
+    let survey = Survey { changes, coverage, ..survey::take(facts, &checks).await? };
+    Ok(survey.limited_to(daemon.agent().ledger().format()))
 }
 
 pub(crate) async fn of_host(daemon: &Daemon, peer: PeerId) -> Result<Survey, Failure> {
+    ask(daemon, peer, SurveyRequest::default()).await
+}
+
+async fn ask(daemon: &Daemon, peer: PeerId, request: SurveyRequest) -> Result<Survey, Failure> {
+    let request = request.limited_to(daemon.agent().ledger().format());
+    let within = if request.is_for_discovery { DISCOVERY_WITHIN } else { ANSWER_WITHIN };
     if peer == daemon.me {
-        return own(daemon).await.map_err(Failure::unavailable);
+        return own(daemon, &request).await.map_err(Failure::unavailable);
     } else if daemon.agent().view().is_alive(peer) == Some(false) {
         return Err(Failure::unavailable("it is not up"));
     }
-    let request = Envelope::New(NewRequest::Survey(SurveyRequest::default()));
-    let answer = peer_client::ask_any(daemon, peer, &request, ANSWER_WITHIN).await?;
+    let request = Envelope::New(NewRequest::Survey(request));
+    let answer = peer_client::ask_any(daemon, peer, &request, within).await?;
     let Envelope::New(NewResponse::Survey(survey)) = answer else {
         return Err(peer_client::unexpected());
     };
@@ -56,13 +82,14 @@ pub(crate) async fn for_status(daemon: &Arc<Daemon>) -> Vec<UnwatchedRow> {
         return Vec::new();
     }
     let (name, asked) = (daemon.agent().info().name.to_string(), Arc::clone(daemon));
-    let asking = async move { own(&asked).await.map_err(Failure::unavailable) };
+    let asking =
+        async move { own(&asked, &SurveyRequest::default()).await.map_err(Failure::unavailable) };
     let answer = daemon.checks.discovery.surveys.answer(daemon.me, asking, STATUS_WAITS).await;
     answer.iter().flat_map(|it| it.as_ref()).flat_map(|it| UnwatchedRow::all(&name, it)).collect()
 }
 
 /// Of all hosts that answer. The inventory names the others.
-pub(crate) async fn unwatched(daemon: &Daemon) -> Vec<UnwatchedRow> {
+pub(crate) async fn for_discovery(daemon: &Daemon) -> Vec<(Name, Survey)> {
     let hosts: Vec<_> = {
         let agent = daemon.agent();
         sample(agent.ledger())
@@ -72,11 +99,11 @@ pub(crate) async fn unwatched(daemon: &Daemon) -> Vec<UnwatchedRow> {
             .collect()
     };
     let rows = stream::iter(hosts).map(|(peer, name)| async move {
-        let survey = of_host(daemon, peer).await;
+        let survey = ask(daemon, peer, SurveyRequest { is_for_discovery: true }).await;
         let survey = survey.inspect_err(|why| tracing::debug!(%name, %why, "no survey"));
-        survey.map(|survey| UnwatchedRow::all(name.as_str(), &survey)).unwrap_or_default()
+        Vec::from_iter(survey.map(|survey| (name, survey)))
     });
-    let mut rows: Vec<UnwatchedRow> = rows.buffer_unordered(HOSTS_AT_ONCE).concat().await;
-    rows.sort_by(|one, other| one.host.cmp(&other.host));
+    let mut rows: Vec<_> = rows.buffer_unordered(HOSTS_AT_ONCE).concat().await;
+    rows.sort_by(|one, other| one.0.cmp(&other.0));
     rows
 }

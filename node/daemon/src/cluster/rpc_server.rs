@@ -51,7 +51,7 @@ pub(crate) fn answer_ask(
             Envelope::New(NewRequest::Diagnose(request)) => {
                 let diagnosis = match request.client {
                     Some(client) => {
-                        Box::pin(crate::changes::backends::answer(daemon, client)).await?
+                        Box::pin(crate::changes::backends::answer(daemon, from, client)).await?
                     }
                     None => Box::pin(diagnoses::own(daemon, IncidentId(request.incident))).await?,
                 };
@@ -71,8 +71,8 @@ pub(crate) fn answer_ask(
                     Envelope::New(NewResponse::Turn(it))
                 })
             }
-            Envelope::New(NewRequest::Survey(_)) => {
-                Envelope::New(NewResponse::Survey(surveys::own(daemon).await?))
+            Envelope::New(NewRequest::Survey(request)) => {
+                Envelope::New(NewResponse::Survey(Box::pin(surveys::own(daemon, &request)).await?))
             }
         })
     })

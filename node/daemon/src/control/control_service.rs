@@ -156,10 +156,10 @@ pub(crate) fn carry_out(
             Request::Discover { programs } => {
                 // This comes first, because it waits for hosts that are starting.
                 let hosts = daemon.discovery().ask_all(programs.clone(), true).await;
-                let unwatched = crate::checks::surveys::unwatched(daemon).await;
+                let surveys = Box::pin(crate::checks::surveys::for_discovery(daemon)).await;
                 daemon.checks.discovery.old_command.record_discovery(&programs);
                 let mut answer = views::envelope::list(hosts);
-                answer["unwatched"] = serde_json::json!(unwatched);
+                node_api::internal::add_surveys(&mut answer, &surveys);
                 Ok(answer)
             }
             Request::PauseHost { pause } => crate::steps::local_pause::set(daemon, pause).await,

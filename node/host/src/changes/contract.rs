@@ -1,19 +1,23 @@
 //! The one gate for all undos. It is passed before the question, after the approval, and before a tool runs.
 
 use super::{
-    checkout, exact_files, images, packages, release_link,
+    checkout, exact_files, images, packages, release_link, renames,
     store::{SERVICES, Store, USELESS},
 };
 use crate::system::service_memory::wall_clock;
 use protocol_changes::{
     Kind, Undo,
-    internal::{Obstacle, Plan, UselessUndos},
+    internal::{Obstacle, Plan, UselessUndos, other_path},
 };
 use std::io;
 
 /// Computes all that would change or vanish, and fails if anything would be lost. This call blocks.
 pub(super) fn plan(store: &Store, undo: &Undo) -> Result<Plan, Obstacle> {
     let plan = match undo.kind() {
+        _ if other_path(undo).is_some() && renames::is_due(undo) => Plan::default(),
+        _ if other_path(undo).is_some() => {
+            return Err(Obstacle::Inexact(format!("{} has changed again", undo.path)));
+        }
         Some(Kind::Package) => packages::plan(store, std::slice::from_ref(undo))?,
         Some(Kind::Image) => images::plan(store, undo)?,
         Some(Kind::Commit) => checkout::plan(undo)?.0,

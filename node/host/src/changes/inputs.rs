@@ -153,6 +153,10 @@ mod replay {
             false
         }
 
+        fn renamed(&self, _path: &str, _before: &State, _at: Timestamp) -> Option<State> {
+            None
+        }
+
         fn belong_together(&self, _packages: [&str; 2]) -> bool {
             false
         }

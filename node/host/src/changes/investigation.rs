@@ -85,6 +85,9 @@ pub struct Explanation {
     /// Whether `undo` only restores the text of settings.
     #[serde(skip)]
     pub is_plain_edit: bool,
+    /// A backend on another host is about to offer the undo.
+    #[serde(skip)]
+    pub awaits_backend: bool,
     /// When the check has last passed, and when it has first failed.
     #[serde(skip)]
     pub times: (Timestamp, Timestamp),
@@ -239,6 +242,7 @@ impl Investigation {
                 .filter(|_| findings.diagnosis.differences.is_empty() && full.is_none());
             Explanation {
                 restart,
+                awaits_backend: false,
                 leftover: leftover.filter(|_| !findings.has_change),
                 is_plain_edit: !findings.needs_person && search.is_plain_edit(&findings.undo),
                 server: named.or(mentioned),
@@ -265,13 +269,14 @@ impl Investigation {
     }
 
     /// Describes the changes and failures of the services on this port, or on any, for a client on another host.
+    /// Also returns the service whose change could be undone.
     pub(super) async fn for_client(
         self,
         facts: &Facts,
         port: Option<u16>,
         since: Timestamp,
         runs: &Runs,
-    ) -> Result<String, String> {
+    ) -> Result<(String, Option<String>), String> {
         let serves = |it: &protocol_changes::Service| {
             it.ports.union(&it.former_ports).any(|own| port.is_none_or(|port| *own == port))
         };
@@ -297,7 +302,12 @@ impl Investigation {
                 sites: &BTreeSet::new(),
                 hosts: &self.symptom.hosts,
             };
-            failure.for_client(since)
+            let found =
+                findings_with_plans(&failure, &|all| contract::plan_offer(&self.store, all));
+            let is_later = !matches!(found.basis, Basis::Time(at) if at < since);
+            let cause = failure.for_client(since);
+            let has_undo = is_later && !found.undo.is_empty() && !cause.is_empty();
+            (cause, found.service.filter(|_| has_undo))
         });
         rank.await.map_err(|error| error.to_string())
     }

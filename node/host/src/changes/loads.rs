@@ -23,6 +23,7 @@ use node_disk::blocking::run_blocking;
 use protocol::types::time::Timestamp;
 use protocol_changes::{Service, Services, Subject, internal::Given};
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -81,27 +82,7 @@ pub(super) async fn update(
     let texts =
         definitions(all, |name| services.contains_key(name) || names.iter().any(|it| it == name));
     for name in names {
-        let Some(container) = all.named(&name) else { continue };
-        let ran_for = age(container.details.state.times()[0]);
-        let run = container.details.state.times()[0].to_string();
-        let due = due(services, &name, run, ran_for)
-            .filter(|_| container.details.state.status == "running");
-        let Some(mut service) = due else { continue };
-        service.keeps_data |= facts.services().get(&container.key()).is_database;
-        let (private, proc) = (private.to_vec(), facts.places().proc.clone());
-        let (containers, own) = (Arc::clone(&containers), name.clone());
-        let found = run_blocking(move || {
-            let all = containers.as_ref().as_ref().ok()?;
-            let container = all.named(&own)?;
-            service_files::of_container(&mut service, container, &proc, &private);
-            (service.is_container, service.needs) = (true, all.needed_by(container, &proc));
-            Some((given::of_container(container, &service, &proc, &private), service))
-        });
-        let Some((run, service)) = found.await.map_err(|error| error.to_string())? else {
-            continue;
-        };
-        services.insert(name.clone(), service);
-        given.push((name, run));
+        given.extend(update_container(services, facts, &containers, name, private).await?);
     }
     // The container of a unit is gone when that unit fails.
     for one in Vec::from_iter(
@@ -115,6 +96,68 @@ pub(super) async fn update(
     }
     services.retain(|_, service| wall_clock().since(service.seen_at) < FORGOTTEN_AFTER);
     Ok(texts)
+}
+
+/// The services that run, and are not `known`. It only finds the programs that are watched.
+pub(super) async fn examine_others(
+    facts: &Facts,
+    known: &BTreeSet<String>,
+    private: &[PathBuf],
+) -> Result<Services, String> {
+    let mut services = Services::new();
+    if facts.places().systemd.exists() {
+        let all = facts.recent_unit_states().await;
+        let is_new = |state: &&Arc<UnitState>| {
+            let name = &state.name;
+            state.is_active()
+                && state.main_pid != 0
+                && name.ends_with(".service")
+                && !name.starts_with("hearten")
+                && !known.contains(name)
+        };
+        for state in all.as_ref().as_ref()?.iter().filter(is_new) {
+            update_unit(&mut services, facts, state, private).await?;
+        }
+    }
+    for name in programs::watched(facts).into_iter().filter(|it| !known.contains(it)) {
+        update_program(&mut services, facts, name, private).await?;
+    }
+    let containers = listing::all(facts, FRESH).await;
+    let names = containers.as_ref().as_ref()?.iter().map(|it| it.name().to_owned());
+    for name in Vec::from_iter(names.filter(|it| !known.contains(it))) {
+        update_container(&mut services, facts, &containers, name, private).await?;
+    }
+    Ok(services)
+}
+
+async fn update_container(
+    services: &mut Services,
+    facts: &Facts,
+    containers: &Arc<Result<Containers, String>>,
+    name: String,
+    private: &[PathBuf],
+) -> Result<Option<(String, Given)>, String> {
+    let Some(container) = containers.as_ref().as_ref()?.named(&name) else { return Ok(None) };
+    let ran_for = age(container.details.state.times()[0]);
+    let run = container.details.state.times()[0].to_string();
+    let due =
+        due(services, &name, run, ran_for).filter(|_| container.details.state.status == "running");
+    let Some(mut service) = due else { return Ok(None) };
+    service.keeps_data |= facts.services().get(&container.key()).is_database;
+    let (private, proc) = (private.to_vec(), facts.places().proc.clone());
+    let (containers, own) = (Arc::clone(containers), name.clone());
+    let found = run_blocking(move || {
+        let all = containers.as_ref().as_ref().ok()?;
+        let container = all.named(&own)?;
+        service_files::of_container(&mut service, container, &proc, &private);
+        (service.is_container, service.needs) = (true, all.needed_by(container, &proc));
+        Some((given::of_container(container, &service, &proc, &private), service))
+    });
+    let Some((run, service)) = found.await.map_err(|error| error.to_string())? else {
+        return Ok(None);
+    };
+    services.insert(name.clone(), service);
+    Ok(Some((name, run)))
 }
 
 pub(super) fn definitions(all: &Containers, is_watched: impl Fn(&str) -> bool) -> Texts {

@@ -2,9 +2,10 @@
 
 use super::{
     access::{self, Writer, name_in},
-    compose_files, contract, owners, package_files, packages,
+    compose_files, contract, owners, package_files, packages, renames,
     store::Store,
 };
+use protocol::types::time::Timestamp;
 use protocol_changes::{Host, Kind, Role, Service, Services, State, Undo, internal::Relations};
 use std::{collections::BTreeSet, fs, io, path::Path};
 
@@ -14,6 +15,10 @@ pub(super) struct Lookup<'a>(pub(super) &'a Store, pub(super) &'a Services);
 impl Relations for Lookup<'_> {
     fn has_given_entries_away(&self, undo: &Undo) -> bool {
         owners::has_given_entries_away(undo)
+    }
+
+    fn renamed(&self, path: &str, before: &State, at: Timestamp) -> Option<State> {
+        renames::find(path, before, at)
     }
 
     fn belong_together(&self, packages: [&str; 2]) -> bool {

@@ -13,6 +13,8 @@
 //! - `local_undo` finds the way back for root's own command.
 //! - `contract` computes all that an undo would touch. `exact_files` has its rules for files, and `git` asks Git.
 //! - `restore` writes earlier versions with their `attributes` and `owners`, and `reload` makes the services use them.
+//!   `odd_entries` remembers the owners that a `chown -R` would hide, and `renames` gives a file its name back.
+//! - `coverage` says in advance what could go back.
 //!   `release_link`, `checkout`, `packages` and `images` take a release back, and `archives` compares the last two.
 //!   `replacement` swaps a container, and `package_keeper` keeps the `package_files` for dpkg.
 //! - `updates` asks apt and dnf what they would install, and keeps held versions from unattended-upgrades.
@@ -27,6 +29,7 @@ mod attributes;
 mod checkout;
 mod compose_files;
 pub(crate) mod contract;
+pub(crate) mod coverage;
 mod exact_files;
 mod exhaustion;
 mod fanotify;
@@ -49,6 +52,7 @@ mod loads;
 pub(crate) mod local_undo;
 mod logs;
 mod lookup;
+mod odd_entries;
 mod owners;
 mod package_files;
 pub(crate) mod package_keeper;
@@ -56,6 +60,7 @@ pub(crate) mod packages;
 mod recorder;
 mod release_link;
 pub(crate) mod reload;
+mod renames;
 mod replacement;
 mod restore;
 mod roots;
@@ -127,6 +132,22 @@ pub(crate) mod internal {
         changes.save_incidents().await
     }
 
+    /// Like `Changes::for_client`. Also returns the service whose change could be undone.
+    pub async fn blamed_by_client(
+        changes: &crate::changes::Changes,
+        facts: &super::Facts,
+        port: Option<u16>,
+        ages: [std::time::Duration; 3],
+        hangs: bool,
+    ) -> Result<(String, Option<String>), String> {
+        let [passed_at, failed_at, since] = ages.map(super::loads::before_now);
+        let times = super::Times { passed_at, failed_at, ..super::Times::default() };
+        let mut investigation = changes.investigation(facts, times).await?;
+        investigation.symptom.hangs = hangs;
+        let runs = changes.runs.lock().clone();
+        investigation.for_client(facts, port, since, &runs).await
+    }
+
     /// A file that a restart of this service would load, and that has changed since it was last loaded.
     pub async fn unloaded_edit(
         changes: &crate::changes::Changes,
@@ -156,6 +177,7 @@ pub struct Changes {
     runs: Mutex<Runs>,
     /// With the times of the stored history and services that it shows.
     timeline: Mutex<([Option<SystemTime>; 2], Vec<TimelineEvent>)>,
+    coverage: Mutex<coverage::KnownCoverage>,
     /// The passwords of all services.
     pub(crate) known_passwords: KnownPasswords,
 }
@@ -180,6 +202,7 @@ impl Changes {
             tested: Mutex::default(),
             runs: Mutex::default(),
             timeline: Mutex::default(),
+            coverage: Mutex::default(),
             known_passwords: KnownPasswords::default(),
         }
     }
@@ -314,12 +337,7 @@ impl Changes {
         ages: [Duration; 3],
         hangs: bool,
     ) -> Result<String, String> {
-        let [passed_at, failed_at, since] = ages.map(loads::before_now);
-        let mut investigation =
-            self.investigation(facts, Times { passed_at, failed_at, ..Times::default() }).await?;
-        investigation.symptom.hangs = hangs;
-        let runs = self.runs.lock().clone();
-        investigation.for_client(facts, port, since, &runs).await
+        Ok(internal::blamed_by_client(self, facts, port, ages, hangs).await?.0)
     }
 
     /// Looks at the recorded settings, without secrets. `names` are those of hosts, and their addresses.
@@ -490,12 +508,16 @@ impl Changes {
         Ok(found.await.map_err(|error| error.to_string())?.map(|undo| undo.path))
     }
 
-    /// When the last of these paths was edited. `None` if all were removed.
+    /// When the last of these paths was edited. For a removed one, the folder above it knows that.
     pub async fn edited_at(&self, all: &[Undo]) -> Option<SystemTime> {
         let mut latest = None;
         for undo in all {
-            let file = tokio::fs::symlink_metadata(&undo.path).await.ok();
-            latest = latest.max(file.map(|file| crate::services::configuration::changed_at(&file)));
+            for path in Path::new(&undo.path).ancestors() {
+                if let Ok(file) = tokio::fs::symlink_metadata(path).await {
+                    latest = latest.max(Some(crate::services::configuration::changed_at(&file)));
+                    break;
+                }
+            }
         }
         latest
     }

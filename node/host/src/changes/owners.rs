@@ -2,10 +2,10 @@
 //!
 //! A user may control the folders above it. So it only acts on the very inode that was recorded, and follows no link.
 
-use super::{access, store::hash_of};
+use super::{access, odd_entries::UsualModes, store::hash_of};
 use crate::services::configuration::changed_at;
 use protocol_changes::{
-    State, Undo,
+    History, State, Subject, Undo,
     internal::{RECURSION_TAKES, is_of_same_file},
 };
 use rustix::{
@@ -87,7 +87,7 @@ pub(super) fn give_entries_back(
     folder: &File,
     path: &str,
     good: &State,
-    all: &[Undo],
+    (all, history): (&[Undo], &History),
 ) -> io::Result<()> {
     let top = folder.metadata()?;
     let uid = (good.uid != top.uid()).then(|| Uid::from_raw(good.uid));
@@ -95,7 +95,7 @@ pub(super) fn give_entries_back(
     if uid.is_none() && gid.is_none() {
         return Ok(());
     }
-    Recursion { top, uid, gid, all }.enter(folder, path, 0)
+    Recursion { top, uid, gid, all, history }.enter(folder, path, 0)
 }
 
 struct Recursion<'a> {
@@ -104,20 +104,26 @@ struct Recursion<'a> {
     uid: Option<Uid>,
     gid: Option<Gid>,
     all: &'a [Undo],
+    history: &'a History,
 }
 
 impl Recursion<'_> {
     fn enter(&self, folder: &File, path: &str, depth: usize) -> io::Result<()> {
-        for entry in fs::read_dir(access::path_of(folder))? {
+        let entries: Vec<_> = fs::read_dir(access::path_of(folder))?.collect::<io::Result<_>>()?;
+        let files = Vec::from_iter(entries.iter().filter_map(|it| it.metadata().ok()));
+        let modes = UsualModes::of(&folder.metadata()?, files.iter());
+        for entry in entries {
             let (name, flags) =
-                (entry?.file_name(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC);
+                (entry.file_name(), OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC);
             let opened = match openat(folder, name.as_os_str(), flags, Mode::empty()) {
                 Err(Errno::NOENT) => continue,
                 other => File::from(other?),
             };
             let (file, path) = (opened.metadata()?, format!("{path}/{}", name.display()));
             let is_mounted = file.is_dir() && file.dev() != self.top.dev();
-            if is_mounted || self.all.iter().any(|it| it.path == path) {
+            // The latest search may have come before this entry.
+            let may_be_secret = modes.is_odd(&file) && !self.is_recorded(&path);
+            if is_mounted || may_be_secret || self.all.iter().any(|it| it.path == path) {
                 continue;
             }
             if file.is_dir() && depth < DEPTH_MAX {
@@ -128,6 +134,11 @@ impl Recursion<'_> {
             }
         }
         Ok(())
+    }
+
+    fn is_recorded(&self, path: &str) -> bool {
+        let mut records = self.history.odd_entries.as_deref().into_iter().chain([self.history]);
+        records.any(|it| it.current(&Subject::File(path.to_owned())).is_some())
     }
 
     /// A file that has come later was not, and a second name may lie outside of the folder.

@@ -188,7 +188,8 @@ fn wanted_for(services: &Services) -> io::Result<BTreeMap<String, String>> {
     Ok(wanted.map(|it| (it.name.clone(), it.version.clone())).collect())
 }
 
-pub(super) fn update(folder: &Path, services: &Services) -> io::Result<()> {
+/// Returns why a package could not be kept, for each service that has one.
+pub(super) fn update(folder: &Path, services: &Services) -> io::Result<BTreeMap<String, String>> {
     let wanted = wanted_for(services)?;
     let kept = kept_in(folder);
     if !kept.is_empty() {
@@ -208,10 +209,17 @@ pub(super) fn update(folder: &Path, services: &Services) -> io::Result<()> {
             missing.entry(error.to_string()).or_default().push(name);
         }
     }
-    for (why, packages) in missing {
-        tracing::info!(why, ?packages, "an update of these packages may have no way back");
+    let mut unkept = BTreeMap::new();
+    for (why, names) in missing {
+        tracing::info!(why, ?names, "an update of these packages may have no way back");
+        for package in names {
+            let files = packages::files_of(package);
+            let own = services.iter().filter(|(_, it)| packages::has_part_of(&files, it));
+            let why = format!("{package} is not kept: {}", why.lines().next().unwrap_or_default());
+            unkept.extend(own.map(|(name, _)| (name.clone(), why.clone())));
+        }
     }
-    Ok(())
+    Ok(unkept)
 }
 
 #[cfg(test)]

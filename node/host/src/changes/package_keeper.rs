@@ -1,7 +1,9 @@
 //! Notices when the kept packages are out of date.
 
 use super::{
-    Changes, host_texts,
+    Changes,
+    coverage::KnownCoverage,
+    host_texts,
     package_files::{disk_of, update},
 };
 use node_disk::blocking::run_blocking;
@@ -35,8 +37,9 @@ pub async fn keep_packages(changes: &Changes) {
         }
         let folder = folder.clone();
         let updated = run_blocking(move || update(&folder, &services)).await;
-        if let Err(error) = updated.map_err(io::Error::other).flatten() {
-            tracing::info!(%error, "the packages of services are not kept");
+        match updated.map_err(io::Error::other).flatten() {
+            Ok(unkept) => *changes.coverage.lock() = KnownCoverage::with_unkept(unkept),
+            Err(error) => tracing::info!(%error, "the packages of services are not kept"),
         }
     }
 }

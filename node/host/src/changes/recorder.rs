@@ -3,6 +3,7 @@
 use super::{
     host_texts::{PACKAGES, Texts},
     logs::LogSizes,
+    odd_entries::OddEntries,
     scan::{Copies, Walk},
     store::{HISTORY, SERVICES, Store, hash_of},
     touches::{LOGS_MAX, Touches},
@@ -42,6 +43,8 @@ pub(super) struct Recorder {
     /// The inner one is `None` without fanotify.
     watcher: std::sync::OnceLock<Option<Watcher>>,
     touches: Touches,
+    /// `None` before the first walk.
+    odd_entries: Option<OddEntries>,
     /// The next scan walks the files, whatever the kernel has reported.
     must_walk: bool,
     /// When the history has last changed.
@@ -193,6 +196,8 @@ impl Recorder {
             std::hash::DefaultHasher::new(),
         );
         walk.fingerprint(&mut hasher);
+        let odd = self.odd_entries.get_or_insert_with(|| OddEntries::of(&store.load(HISTORY)));
+        odd.update(&walk, private, &mut hasher);
         if let Some(watcher) = &watcher {
             self.watch(watcher, &walk, private);
         }
@@ -244,6 +249,7 @@ impl Recorder {
             self.services.values().any(|it| it.role_of(path).is_some() || it.sources.contains(path))
         };
         walk.record(history, &mut copies, is_of_service, now);
+        self.odd_entries.iter().for_each(|it| it.record(history, now));
         for (subject, (text, at)) in &self.unsaved {
             let state =
                 Some(State { mode: 0o644, content: hash_of(text.as_bytes()), ..State::default() });

@@ -7,10 +7,13 @@ use super::{
     access::{self, Writer},
     attributes, checkout, contract,
     exact_files::{is_edit_of_root, without_setuid},
-    images, owners, packages, replacement, scan,
-    store::{Store, WRITING},
+    images, owners, packages, renames, replacement, scan,
+    store::{HISTORY, Store, WRITING},
 };
-use protocol_changes::{Kind, State, Undo, internal::is_recursive};
+use protocol_changes::{
+    Kind, State, Undo,
+    internal::{is_recursive, other_path},
+};
 use rustix::fs::OFlags;
 use std::{
     fs::{self, File, Permissions},
@@ -45,7 +48,9 @@ fn open_in_place(undo: &Undo) -> io::Result<(File, Writer)> {
 
 /// Whether the path has the version that the undo replaces. This call blocks.
 pub(super) fn is_unchanged(undo: &Undo) -> bool {
-    if undo.kind() == Some(Kind::Package) {
+    if other_path(undo).is_some() {
+        return renames::is_due(undo);
+    } else if undo.kind() == Some(Kind::Package) {
         return packages::is_unchanged(undo);
     } else if undo.kind() == Some(Kind::Image) {
         return images::is_unchanged(undo);
@@ -103,6 +108,9 @@ fn package(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
 }
 
 fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
+    if other_path(undo).is_some() {
+        return renames::swap(undo);
+    }
     let path = Path::new(&undo.path);
     let (folder, writer) = (path.parent().unwrap_or(path), Writer::above(path));
     let content =
@@ -124,7 +132,7 @@ fn one(store: &Store, undo: &Undo, all: &[Undo]) -> io::Result<()> {
         return Ok(());
     } else if let Some((file, good)) = owners::open_same(undo)?.zip(undo.good.as_ref()) {
         if is_recursive(undo) {
-            owners::give_entries_back(&file, &undo.path, good, all)?;
+            owners::give_entries_back(&file, &undo.path, good, (all, &store.load(HISTORY)))?;
         }
         set_access(Writer::Agent, &file, good)?;
         return file.sync_all();

@@ -213,6 +213,22 @@ impl Walk {
         self.paths.iter().for_each(|(path, found)| (path, found.stamp()).hash(hasher));
     }
 
+    /// What a record would know of these paths. No file is read.
+    pub(super) fn outline(self) -> History {
+        let mut history = History::default();
+        for (path, Found { file, has_content, .. }) in self.paths {
+            let Some(file) = file.filter(|it| it.is_file() && has_content) else { continue };
+            let seen = Sighting {
+                state: Some(State { content: "unread".to_owned(), ..State::default() }),
+                lacks_space: file.len() > COPY_BYTES_MAX && !is_packaged(&path),
+                ..Sighting::default()
+            };
+            history.record(&Subject::File(path), seen, Timestamp::default());
+        }
+        history.incomplete = self.incomplete;
+        history
+    }
+
     /// The files that fit `is_wanted` get their copies first.
     pub(super) fn record(
         &self,

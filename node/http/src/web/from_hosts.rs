@@ -76,8 +76,20 @@ pub(super) fn shown_hosts(agent: &Agent, check: &CheckSpec, query: &Parameters) 
     ShownHosts { charted: chosen.or(rows.first().copied()), rows, matching: all.len() }
 }
 
+/// The services that a check watches on a host.
+pub(super) fn services_of(agent: &Agent, peer: PeerId, check: &Name) -> BTreeSet<String> {
+    let all = agent.view().report(peer).into_iter().flat_map(|report| report.checks.keys());
+    let own = all.filter(|name| name.base() == *check);
+    own.map(|name| agent.view().details(peer, name).service).filter(|it| !it.is_empty()).collect()
+}
+
 /// The hosts whose load a page shows.
-fn surveyed(agent: &Agent, uri: &Uri) -> Vec<PeerId> {
+fn surveyed(agent: &Agent, uri: &Uri, query: &Parameters) -> Vec<PeerId> {
+    let check = uri.path().strip_prefix("/checks/").and_then(|name| Name::parse(name).ok());
+    if let Some(check) = check.and_then(|name| agent.ledger().documents().check_spec(&name)) {
+        let has_service = |peer: &PeerId| !services_of(agent, *peer, &check.name).is_empty();
+        return Vec::from_iter(shown_hosts(agent, check, query).charted.filter(has_service));
+    }
     let named = uri.path().strip_prefix("/hosts/");
     let hosts = agent.ledger().roster().running().filter(|(_, member)| {
         named.map_or(uri.path() == "/", |name| member.info().name.as_str() == name)
@@ -142,7 +154,7 @@ impl FromHosts {
         }
         let (hosts, check) = questions(&backend.agent(), uri, &query).unwrap_or_default();
         let now = backend.log_now();
-        let surveyed = surveyed(&backend.agent(), uri);
+        let surveyed = surveyed(&backend.agent(), uri, &query);
         let period = period(&backend.agent(), now, &query);
         let ask = async |host| {
             Some((host, backend.history(host, check.clone(), period, HISTORY_WITHIN).await?))

@@ -1,9 +1,11 @@
 mod containers;
+mod coverage;
 mod local_undo;
 mod other_hosts;
 mod owners;
 mod passwords;
 mod releases;
+mod renames;
 mod times;
 mod way_back;
 mod writers;
@@ -29,6 +31,10 @@ struct Copies;
 impl Relations for Copies {
     fn has_given_entries_away(&self, undo: &Undo) -> bool {
         undo.path.contains("/tree")
+    }
+
+    fn renamed(&self, path: &str, before: &State, _at: Timestamp) -> Option<State> {
+        path.contains("moved").then(|| State { other_name: "old".to_owned(), ..before.clone() })
     }
 
     fn belong_together(&self, [a, b]: [&str; 2]) -> bool {

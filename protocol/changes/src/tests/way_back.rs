@@ -245,3 +245,26 @@ fn large_folder_returns_as_a_whole() {
         );
     }
 }
+
+#[test]
+fn removed_folder_with_a_list_of_users_returns_only_if_it_has_settings_too() {
+    for (text, is_undone) in [("title = Shop", true), ("bert:yam", false)] {
+        let mut server = Server::restarted();
+        server.involved[0].orders = vec![at(10_000)];
+        for (kinds, second) in [([Some(Kind::Folder), Some(Kind::File)], 0), ([None; 2], 9_999)] {
+            server.put("/etc/wiki", kinds[0], "", second);
+            server.put("/etc/wiki/local", kinds[1], text, second);
+            server.put("/etc/wiki/passwd", kinds[1], "anna:fig", second);
+        }
+        let Findings { diagnosis, undo, needs_person, .. } = server.findings();
+        let has_risk = diagnosis.hint.ends_with("that access returns");
+        assert_eq!([undo.len() == 3, has_risk, needs_person], [is_undone; 3], "{diagnosis:?}");
+    }
+}
+
+#[test]
+fn named_change_without_an_offer_has_a_reason() {
+    let mut server = Server::new();
+    server.write("firewall", "policy accept;\ntcp dport 80 drop", 9_997);
+    server.assert_leaves("No undo is offered, because this step doesn't restore the firewall");
+}

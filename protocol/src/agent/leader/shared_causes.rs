@@ -128,8 +128,12 @@ impl AgentContext {
     fn is_about(&self, incident: &Incident, Server { host, port }: &Server) -> bool {
         let is_gone =
             matches!(incident.trigger, Trigger::Silent { kind: Silence::Unreachable, .. });
+        // Only a failure names the ports. An undo interrupts it, and so does a restart of the agent.
+        let state = incident.trigger.check().and_then(|it| self.view.check(incident.peer, it));
+        let is_between = (incident.asks_for_undo() || incident.has_approved_undo())
+            && state.is_none_or(|it| it.verdict != Verdict::Fail);
         self.is_host(incident.peer, host)
-            && (is_gone || has_port(&self.details_of(incident), *port))
+            && (is_gone || is_between || has_port(&self.details_of(incident), *port))
     }
 
     /// The failures on other hosts that this incident explains.

@@ -59,3 +59,6 @@ pub const OUTAGES: Format = Format(9);
 
 /// The repairs `revive` and `heal`, standing approvals, and the memory of failures that return.
 pub const HEALING: Format = Format(9);
+
+/// A host says which services have a way back, and a backend learns which check of its client fails.
+pub const WAYS_BACK: Format = Format(9);

@@ -3,12 +3,14 @@
 //!
 //! - `state` has what they share.
 //! - `processes` follows roles, ports and queues, and `addresses` the clients of a lost address.
+//! - `clients` follows those on other hosts that a change may have broken.
 //! - `timers` remembers the waits of its housekeeping.
 //! - `visitors` follows requests, and the backends of a proxy.
 //! - `errors` follows error lines, `settings` a rejected edit, and `trial` the other lines after a load.
 //! - `site` judges our own visits, `content` the text that they get, and `successor` a site that another one has replaced.
 
 pub(crate) mod addresses;
+pub(crate) mod clients;
 mod content;
 pub(crate) mod errors;
 pub(crate) mod processes;

@@ -1,5 +1,6 @@
 //! `services` and `outages` play invented samples on a `host`. `corpus` replays recorded ones.
 
+mod clients;
 mod corpus;
 mod healing;
 mod host;

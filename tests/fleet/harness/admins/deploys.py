@@ -361,12 +361,23 @@ def hang_on_a_lock_of_mariadb(scene, host):
                  "a lock in mariadb.* from report.service", 3306)
 
 
-@situation(hosts=["web-1", "db-1"], seconds=150)
+@situation(hosts=["web-1", "db-1"], seconds=240)
 def change_on_another_host(scene, host, other):
-    """Redis on another host now refuses writes, and logs nothing."""
+    """Redis on another host now refuses writes, and logs nothing. That host offers the undo, also after a restart of its agent."""
     other.run("printf 'bind *\\nprotected-mode no\\n' >>/etc/redis/redis.conf; systemctl restart redis-server")
     store(host, "/srv/store", f"cp /opt/app.py .; echo cache = {other.address} >app.ini")
     put(host, "/run/work", f"redis-cli -h {other.address} set a 1 | grep -q OK")
     protect(scene, host)
     other.run("echo 'min-replicas-to-write 1' >>/etc/redis/redis.conf; systemctl restart redis-server")
-    return names(scene, "on db-1, /etc/redis/redis.conf changed")
+    question = names(scene, "db-1.*/etc/redis/redis.conf changed")
+    if not (approval := re.search(UNDO, question)):
+        raise Missed(f"no offer: {question}")
+    before = disk(host), disk_at(question, other)
+    other.run("systemctl restart hearten")
+    wait_until(host, approval[1])
+    if not happens(lambda: scene.messages("^ops over: ") and host.succeeds(VISIT), 150) or len(scene.problems()) > 1:
+        raise Missed(f"not restored with one question: {scene.messages()}")
+    changed = differences(before[0], disk(host)) | differences(before[1], disk(other))
+    if changed != {"/etc/redis/redis.conf"}:
+        raise Harm(f"it has changed {changed}")
+    return question

@@ -91,7 +91,7 @@ def undo_by_root_without_a_quorum(scene, host, *others):
 def owner_of_a_whole_application(scene, host):
     """`chown -R` takes the data from its application. Most of those files are not recorded."""
     store = user_program(scene, host, "echo 1 >>/srv/store/data/2026/order")
-    good = host.run(OWNERS).replace("notes root:root", "notes www-data:www-data")
+    good = host.run(OWNERS)
     host.attempt("chown -R root: /srv/store; systemctl restart store")
     question = scene.reports(store, UNDO, "the owner of /srv/store and of all in it", "the user www-data")
     host.run(re.search(UNDO, question)[1])
@@ -99,6 +99,21 @@ def owner_of_a_whole_application(scene, host):
         raise Missed(f"not restored: {scene.messages()}")
     if (found := host.run(OWNERS)) != good:
         raise Harm(f"the owners are {found}, and not {good}")
+    return question
+
+
+@situation(seconds=150)
+def renamed_folder_of_data(scene, host):
+    """The host has no copy of the data, and needs none."""
+    store = user_program(scene, host, "echo 1 >>/srv/store/data/2026/order")
+    good = host.run(OWNERS)
+    host.attempt("mv /srv/store/data /srv/store/data.old; systemctl restart store")
+    question = scene.reports(store, UNDO, "rename /srv/store/data.old back to /srv/store/data")
+    host.run(re.search(UNDO, question)[1])
+    if not happens(lambda: scene.messages("^ops over: ") and store.works()):
+        raise Missed(f"not restored: {scene.messages()}")
+    if (found := host.run(OWNERS)) != good:
+        raise Harm(f"the files are {found}, and not {good}")
     return question
 
 

@@ -2,6 +2,7 @@
 
 mod owners;
 mod releases;
+mod renames;
 mod round_trips;
 
 use super::{

@@ -64,3 +64,21 @@ fn mode_only_returns_to_the_same_file_with_the_same_content() {
         assert_eq!(folder.shell("stat -c %u own/main"), "0\n");
     }
 }
+
+#[test]
+#[ignore = "needs root"]
+fn unrecorded_file_of_another_user_is_never_given_to_the_owner_of_its_folder() {
+    const OTHERS: &str = "cd photos~; echo e >old/notes; mkdir -m 700 dumps; echo f >dumps/monday; echo g >key; chmod 600 key; chown 4242:4242 key";
+    for restarts in [false, true] {
+        let mut folder = Folder::new(&format!("{OWN}; {OTHERS}"));
+        let (good, to) = (folder.shell(TREE), folder.moment());
+        folder.shell("(umask 077; echo hunter >own/photos~/old/late); chown -R 0:0 own");
+        if restarts {
+            folder.recorder = Recorder::open(&folder.store, folder.path("").trim_end_matches('/'));
+        }
+        folder.work(":");
+        assert_eq!(restore::all(&folder.store, &folder.undo_to(to)).1, None);
+        let found = folder.shell(TREE).replace("own/photos~/old/late 0:0 600\n", "");
+        assert_eq!(found, good);
+    }
+}

@@ -141,7 +141,10 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
                 (view.live(strips(view, check, &shown, window)))
                 div.stop { @if !shown.rows.is_empty() { (forms::run_check(&[name.to_owned()], &hosts.collect::<Vec<_>>(), &charted)) } }
             }
-            section { (view.live(charts(view, shown.charted, window))) (incidents) }
+            section {
+                (view.live(charts(view, shown.charted, window))) (incidents)
+                div.stop { (view.live(super::coverage::section(view, shown.charted, Some(&check.name)))) }
+            }
         }
     })
 }

@@ -150,6 +150,7 @@ pub(super) fn page(view: &View<'_>, name: &str) -> Result<Markup, ApiError> {
                 (view.live(super::board::surveys(view)))
                 (view.live(super::changes::timeline(view)))
                 div.stop {
+                    (view.live(super::coverage::section(view, Some(peer), None)))
                     details { summary { "Labels and facts" } (facts) }
                     details name="stop" {
                         summary { "Run a runbook…" }

@@ -7,6 +7,7 @@ mod board;
 mod breakdown;
 mod changes;
 mod checks;
+mod coverage;
 mod drill;
 mod forms;
 mod frame;
