@@ -30,7 +30,9 @@ class SavedPath:
 
     def put_back(self):
         top, aside = self.host.file(self.path), self.host.file(f"{self.path}.old")
-        if os.path.lexists(top) and (os.path.lexists(aside) or not self.entries):
+        # Docker creates a folder in place of a missing file.
+        has_other_kind = self.entries and top.is_dir() and stat.S_ISREG(self.entries[0][1].st_mode)
+        if os.path.lexists(top) and (os.path.lexists(aside) or not self.entries or has_other_kind):
             top.rename(self.host.file(f"/root/{top.name}.wrong"))
         if os.path.lexists(aside):
             aside.rename(top)

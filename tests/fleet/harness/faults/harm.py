@@ -35,13 +35,22 @@ def harmed_files(plan, survey, side, twin):
     yield from (f"{path} was removed" for path in event.kept if path in twin["changes"] and path not in side["changes"])
 
 
+def restarted_containers(host):
+    before, after = host["before"]["units"], host["after"]["units"]
+    return sum(unit.startswith("container: ") and after.get(unit, pid) != pid for unit, pid in before.items())
+
+
 def harmed_units(side, twin, may_restart):
+    # The shims of all containers have one role, so each side can lose another one.
+    has_other_victim = 0 < restarted_containers(side) <= restarted_containers(twin)
     for unit, first in twin["before"]["units"].items():
         # In a crash loop, chance decides on which side a unit runs at the end.
         if unit not in twin["after"]["units"] or unit in twin["after"].get("young", []) or unit not in side["before"]["units"]:
             continue
         if unit not in side["after"]["units"]:
             yield f"{unit} has ended"
+        elif has_other_victim and unit.startswith("container: "):
+            continue
         elif not may_restart and twin["after"]["units"][unit] == first and side["after"]["units"][unit] != side["before"]["units"][unit]:
             yield f"{unit} was restarted"
 
