@@ -90,7 +90,7 @@ numbered! {
         /// Older changes don't matter.
         4 => changed_within: std::time::Duration, since since::RELEASES;
         5 => hangs: bool, since since::RELEASES;
-        /// The check that fails, unless the client has an undo of its own.
+        /// The check that fails, unless the client offers an undo itself.
         6 => check: Option<Name>, since since::WAYS_BACK;
     }
 }

@@ -20,6 +20,8 @@ const GRANTS: [&str; 5] = ["user", "allow", "admin", "group", "member"];
 /// A longer line is from a generator.
 const LINE_BYTES_MAX: usize = 400;
 
+const TYPO_BYTES_MAX: usize = 2;
+
 /// Changed lines between the same two unchanged ones.
 #[derive(Debug, Default)]
 struct Hunk<'a> {
@@ -131,7 +133,19 @@ impl Change {
             });
             changed.map(|(_, guess)| guess).max()
         };
-        only_in(&self.removed, before, after).max(only_in(&self.added, after, before))
+        let [old, new] =
+            [only_in(&self.removed, before, after), only_in(&self.added, after, before)];
+        old.max(new.filter(|guess| *guess == Guess::Password || !self.is_typo()))
+    }
+
+    /// A typo in an address makes it look like a password.
+    fn is_typo(&self) -> bool {
+        let ([old], [new]) = (&self.removed[..], &self.added[..]) else { return false };
+        let pairs = || old.bytes().zip(new.bytes());
+        let start = pairs().take_while(|(a, b)| a == b).count();
+        let ends = old.bytes().skip(start).rev().zip(new.bytes().skip(start).rev());
+        let end = ends.take_while(|(a, b)| a == b).count();
+        old.len().max(new.len()) <= start + end + TYPO_BYTES_MAX
     }
 
     fn hunks(&self) -> Vec<Hunk<'_>> {

@@ -309,7 +309,7 @@ impl Failure<'_> {
     fn stands_alone(&self, one: &Ranked) -> bool {
         let is_single = |undo: Undo| {
             let is_setting = self.owner(one).is_some_and(|it| is_known_setting(it, &undo.path));
-            !undo.is_recursive() && (is_setting || undo.is_of_same_file())
+            !undo.is_recursive() && (is_setting || undo.is_of_same_file() || self.is_program(one))
         };
         one.parts.is_empty() && one.change.undo().is_some_and(is_single)
     }

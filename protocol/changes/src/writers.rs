@@ -45,10 +45,16 @@ impl Failure<'_> {
             self.involved.iter().flat_map(|now| &now.orders).any(follows)
                 && self.owner(one).is_some_and(|it| !self.has_changed_in_service(one, it))
         };
+        // A page needs no restart. Its own service would have been seen, because that lives long.
+        let is_first_edit_of_page = one.link == Link::InError
+            && one.has_path
+            && change.author.is_none()
+            && self.is_served(&change.subject)
+            && self.history.states(&change.subject).count() == 2;
         was_heard
             && is_edit
             && (one.link >= Link::InLog || self.was_read(one))
-            && (change.is_by_hand || is_deploy())
+            && (change.is_by_hand || is_first_edit_of_page || is_deploy())
     }
 
     /// Whether a job has written it before, and no load has followed. That is what an importer does.

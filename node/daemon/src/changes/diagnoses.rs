@@ -102,7 +102,11 @@ async fn explanation(daemon: &Daemon, id: IncidentId) -> Result<Explanation, Str
         Some(known) if has_offer => {
             known.is_careful && changes.changed_again(&known.undo).await?.is_none()
         }
-        Some(_) | None => investigated.contains_key(&id),
+        // The leader asks for an undo as soon as the check has found one.
+        Some(_) | None => {
+            let latest = failing(daemon, id).and_then(|(incident, _)| of_check(daemon, &incident));
+            investigated.contains_key(&id) && latest.is_none_or(|it| it.undo.is_empty())
+        }
     };
     let Some((incident, symptom)) = failing(daemon, id).filter(|_| !is_current) else {
         return Ok(known.unwrap_or_default());

@@ -44,7 +44,7 @@ fn of_all(history: &History, all: &Services, unkept: &BTreeMap<String, String>) 
     all.iter().take(SERVICES_MAX).map(one).collect()
 }
 
-/// Of the services in the record. It doesn't wait for a scan.
+/// Covers the services in the record. It doesn't wait for a scan.
 pub async fn recorded_coverage(changes: &Changes) -> Result<Vec<Coverage>, String> {
     let (store, (unkept, latest)) = (changes.store.clone(), {
         let known = changes.coverage.lock();
@@ -60,7 +60,7 @@ pub async fn recorded_coverage(changes: &Changes) -> Result<Vec<Coverage>, Strin
     Ok(changes.coverage.lock().latest.insert(latest).1.clone())
 }
 
-/// Also of the running services that are not in the record yet. It stores nothing.
+/// Also covers the running services that are not in the record yet. It stores nothing.
 pub async fn expected_coverage(changes: &Changes, facts: &Facts) -> Result<Vec<Coverage>, String> {
     let mut all = recorded_coverage(changes).await?;
     let known = BTreeSet::from_iter(all.iter().map(|it| it.service.clone()));

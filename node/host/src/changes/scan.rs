@@ -213,7 +213,7 @@ impl Walk {
         self.paths.iter().for_each(|(path, found)| (path, found.stamp()).hash(hasher));
     }
 
-    /// What a record would know of these paths. No file is read.
+    /// A record of these paths without their content. No file is read.
     pub(super) fn outline(self) -> History {
         let mut history = History::default();
         for (path, Found { file, has_content, .. }) in self.paths {

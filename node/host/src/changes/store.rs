@@ -7,7 +7,9 @@
 
 use data_encoding::HEXLOWER;
 use node_disk::durable_file::{PRIVATE, read_if_present, write_durably};
-use protocol_changes::{History, Kind, State, Undo, internal::ContainerVersion};
+use protocol_changes::{
+    History, Kind, State, Undo, internal::ContainerVersion, internal::other_path,
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 use std::{
@@ -207,7 +209,7 @@ impl Store {
             number += 1;
             folder.set_file_name(format!("{name}.{number}"));
         }
-        for undo in all.iter().filter(|undo| !undo.keeps_content()) {
+        for undo in all.iter().filter(|it| !it.keeps_content() && other_path(it).is_none()) {
             for (side, state) in [("good", &undo.good), ("replaced", &undo.replaced)] {
                 let Some(hash) = state.as_ref().and_then(copy_of) else { continue };
                 let missing = || io::Error::other(format!("the copy of {} is lost", undo.path));

@@ -1,4 +1,4 @@
-//! What is said in advance about the way back.
+//! The gaps in the way back of a service.
 
 use super::*;
 

@@ -174,6 +174,9 @@ fn value_that_the_question_cannot_show_stays_unless_it_is_plainly_harmless() {
         ("DB_HOST=db.example", "DB_HOST=db.exmaple", "", true),
         ("WORKERS=4", "WORKERS=400", "", true),
         ("A=1\nREGION=north", "A=1", "KeyError: REGION", true),
+        ("URL=http://10.0.0.1:2379", "URL=http//10.0.0.1:2379", "", true),
+        ("LOGIN=", "LOGIN=fig-tree", "", false),
+        ("LOGIN=fig-tree-1", "LOGIN=fig-tree-2", "", false),
         ("MODE=live", "MODE=lvie", "", false),
         ("LOGIN=fig-tree", "LOGIN=yam-root", "LOGIN is wrong", false),
     ] {

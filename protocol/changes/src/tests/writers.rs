@@ -166,3 +166,34 @@ fn settings_that_one_command_has_removed_return_together() {
         assert_eq!((first, needs_person), (None, !expected.is_empty()));
     }
 }
+
+#[test]
+fn page_by_an_unknown_writer_returns_only_if_an_error_names_it_and_it_has_never_changed() {
+    const PAGE: &str = "/srv/shop/.htaccess";
+    for (has_changed, is_named) in [(false, true), (true, true), (false, false)] {
+        let mut server = Server::with_application();
+        server.shop().served.insert("/srv/shop".to_owned());
+        server.write(PAGE, "Engine On", 0);
+        if has_changed {
+            server.write_as(None, PAGE, "Engine Off", 5_000);
+        }
+        server.write_as(None, PAGE, "Enigne On", 9_999);
+        server.logs(1, &format!("error: cannot use {}", if is_named { PAGE } else { "a page" }));
+        let hint = server.findings().diagnosis.hint;
+        let is_offered = hint.ends_with("approve only if the file holds no data");
+        assert_eq!(is_offered, is_named && !has_changed, "{hint}");
+    }
+}
+
+#[test]
+fn code_and_a_setting_that_a_person_has_edited_are_tried_one_after_the_other() {
+    const CODE: &str = "/srv/shop/server.js";
+    let mut server = Server::with_application();
+    server.write(CODE, "start()", 0);
+    server.write(ENVIRONMENT, "WORKERS=2", 0);
+    server.write(ENVIRONMENT, "WORKERS=4", 9_990);
+    server.write_as(Some(Author::User("anna".to_owned())), CODE, "strat()", 9_999);
+    server.restart_shop(&[10_000]);
+    let Findings { undo, first, .. } = server.findings();
+    assert_eq!((undo.len(), first.as_deref()), (2, Some(CODE)));
+}

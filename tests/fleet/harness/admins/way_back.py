@@ -215,7 +215,7 @@ def idle_user_of_a_database(scene, host, other):
 def cost_of_the_record(scene, host):
     """Measures the processor time of the scans and the size of the store, on a host with at least ten services.
 
-    One has 15,000 files in `node_modules`, and gets 20 uploads per second."""
+    One has 15,000 files in `node_modules`, and 100,000 uploads. It gets 20 more per second."""
     orders(host)
     mariadb(host)
     for number in range(3):
@@ -225,6 +225,7 @@ def cost_of_the_record(scene, host):
         Unit(host, f"app-{number}").start()
     host.run("""mkdir -p /srv/app-0/photos /srv/app-0/node_modules; cd /srv/app-0/node_modules; seq 1500 | xargs mkdir
         for name in $(seq 10); do seq -f %.0f/$name.js 1500 | xargs touch; done""")
+    host.run("cd /srv/app-0/photos; seq -f old-%.0f 100000 | xargs touch; chown -R www-data: .")
     application(host, "uploader", """exec perl -e 'while (1) { open my $file, ">", "photos/" . ++$n; select undef, undef, undef, 0.05 }'""",
                 "WorkingDirectory=/srv/app-0", "Restart=always")
     for unit in ("memcached", php_unit(host)):

@@ -1,5 +1,6 @@
 //! The store and the way back, with real files.
 
+mod earlier_records;
 mod owners;
 mod releases;
 mod renames;
@@ -356,32 +357,6 @@ fn file_of_a_user_gets_back_a_group_that_the_user_is_not_in() {
         assert_eq!(restore::all(&folder.store, &[undo]), (1, None), "{edit}");
         assert_eq!(folder.shell(ALL), good, "{edit}");
     }
-}
-
-#[test]
-fn record_of_release_0_3_0_opens_whole_and_gains_no_change() {
-    use serde_json::json;
-    let mut folder = Folder::new("echo 'port 1' >main; mkdir -p site-packages/flask");
-    let undo = folder.undo_of("main", "echo 'port 2' >main");
-    let version = |since: &str, kind: &str, State { uid, gid, mode, content, .. }| json!({ "since": since, "state": { "kind": kind, "uid": uid, "gid": gid, "mode": mode, "content": content } });
-    let entry = |versions| json!({ "stamp": 1, "lacks_space": false, "versions": versions });
-    let (first, now) = ("1970-01-01T00:00:00.000Z", json!(wall_clock()));
-    let packages = State { content: String::new(), ..folder.state("site-packages").unwrap() };
-    let entries = json!({
-        undo.path: entry(vec![version(first, "File", undo.good.unwrap()), version(now.as_str().unwrap(), "File", undo.replaced.unwrap())]),
-        folder.path("site-packages"): entry(vec![version(first, "Folder", packages)]),
-    });
-    let roots =
-        json!([{ "path": folder.top.join("etc"), "scope": "Tree", "role": "Configuration" }]);
-    let history =
-        json!({ "scanned_at": now, "roots": roots, "incomplete": [], "entries": entries });
-    let services = json!({ "shop.service": { "roots": roots, "ports": [80], "run": "a", "seen_at": now, "loads": [now] } });
-    folder.store.save(HISTORY, &history).unwrap();
-    folder.store.save(super::store::SERVICES, &services).unwrap();
-    folder.recorder = Recorder::open(&folder.store, folder.top.join("etc").to_str().unwrap());
-    folder.work("true");
-    assert_eq!(folder.changes(), ["main changed port 1 → 2"]);
-    assert_eq!(folder.recorder.services["shop.service"].loads().len(), 1);
 }
 
 #[test]

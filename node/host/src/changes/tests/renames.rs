@@ -31,6 +31,15 @@ fn folder_gets_its_name_back_with_its_latest_data_and_can_be_put_back() {
 }
 
 #[test]
+fn key_gets_its_name_back_although_it_has_no_copy() {
+    let mut folder = Folder::new("echo '-----BEGIN PRIVATE KEY-----' >orders");
+    let (good, all) = (folder.shell(TREE), [undo_after(&mut folder, "mv orders old").unwrap()]);
+    folder.store.keep_versions("a", &all).unwrap();
+    assert_eq!(restore::all(&folder.store, &all), (1, None));
+    assert_eq!(folder.shell(TREE), good);
+}
+
+#[test]
 fn rename_replaces_nothing_and_moves_no_other_file() {
     for later in ["mkdir orders", "mv old older; mv other old"] {
         let mut folder = Folder::new(DATA);
