@@ -29,6 +29,7 @@ def set_up(site):
 
         backend files
             server lighttpd 127.0.0.1:{site.port} check\nEND""")
+    site.put("/etc/systemd/system/lighttpd.service.d/files.conf", f"[Service]\nProtectHome=no\nReadWritePaths={site.folder}/files")
     site.enable("lighttpd haproxy")
 
 
